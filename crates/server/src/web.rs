@@ -17,13 +17,16 @@ use crate::telemetry::Calls;
 /// How long a browser may cache a preflight response.
 const PREFLIGHT_MAX_AGE: Duration = Duration::from_secs(3_600);
 /// Request headers that pages may send in addition to the CORS-safelisted ones.
-const ALLOWED_HEADERS: [HeaderName; 6] = [
+const ALLOWED_HEADERS: [HeaderName; 8] = [
     header::AUTHORIZATION,
     header::CONTENT_TYPE,
     HeaderName::from_static("x-grpc-web"),
     HeaderName::from_static("x-user-agent"),
     HeaderName::from_static("grpc-timeout"),
     HeaderName::from_static("traceparent"),
+    // Nodes ignore these two, but tracing libraries add them.
+    HeaderName::from_static("tracestate"),
+    HeaderName::from_static("baggage"),
 ];
 /// Response headers that pages may read.
 const EXPOSED_HEADERS: [HeaderName; 4] = [

@@ -12,8 +12,8 @@ use eunoe_node::telemetry::metrics::{self, count};
 use eunoe_types::GroupId;
 use futures::Stream;
 use futures::future::{BoxFuture, FutureExt as _, select};
-use rustls::ServerConfig;
 use rustls::server::NoServerSessionStorage;
+use rustls::{DistinguishedName, ServerConfig};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::JoinSet;
@@ -74,6 +74,8 @@ type EvictionSignal<I> = Arc<dyn Fn(&I) -> BoxFuture<'static, ()> + Send + Sync>
 /// The TLS side of a listener. `I` is the identity that a handshake authenticates.
 pub struct Acceptor<I> {
     config: Arc<ServerConfig>,
+    is_certificate_required: bool,
+    serves_browsers: bool,
     material: TlsMaterial,
     admit: Admit<I>,
     eviction: EvictionSignal<I>,
@@ -140,12 +142,11 @@ impl Acceptor<PeerIdentity> {
 }
 
 impl<I: ConnectionIdentity> Acceptor<I> {
-    /// Also allows HTTP/1.1.
+    /// Also serves browsers: allows HTTP/1.1, and names the authorities when it requests a certificate.
+    /// Otherwise a browser may ask its user to choose among unrelated certificates.
     #[must_use]
     pub fn with_http1(mut self) -> Self {
-        Arc::make_mut(&mut self.config)
-            .alpn_protocols
-            .push(b"http/1.1".to_vec());
+        self.serves_browsers = true;
         self
     }
 
@@ -155,27 +156,27 @@ impl<I: ConnectionIdentity> Acceptor<I> {
         mandatory: bool,
         (admit, eviction): (Admit<I>, EvictionSignal<I>),
     ) -> Result<Self, TlsError> {
-        let verifier = AdmittedClients {
-            material: material.clone(),
-            admit: Arc::clone(&admit),
-            mandatory,
-        };
-        let mut config = ServerConfig::builder_with_provider(Arc::clone(material.provider()))
-            .with_protocol_versions(&[&rustls::version::TLS13])?
-            .with_client_cert_verifier(Arc::new(verifier))
-            .with_cert_resolver(Arc::new(OwnCertificate(material.clone())));
-        config.alpn_protocols = vec![b"h2".to_vec()];
-        // Disable resumption: a resumed session would not present its certificate, which may have expired or
-        // been rejected since.
-        config.session_storage = Arc::new(NoServerSessionStorage {});
-        config.send_tls13_tickets = 0;
         Ok(Self {
-            config: Arc::new(config),
+            config: Arc::new(server_config(material, &admit, mandatory, Vec::new())?),
+            is_certificate_required: mandatory,
+            serves_browsers: false,
             material: material.clone(),
             admit,
             eviction,
             limits,
         })
+    }
+
+    /// The configuration for a handshake. For browsers it is built each time, because a reload may change the
+    /// authorities.
+    fn current_config(&self) -> Result<Arc<ServerConfig>, rustls::Error> {
+        if !self.serves_browsers {
+            return Ok(Arc::clone(&self.config));
+        }
+        let hints = self.material.current().roots.subjects();
+        let mut config = server_config(&self.material, &self.admit, self.is_certificate_required, hints)?;
+        config.alpn_protocols.push(b"http/1.1".to_vec());
+        Ok(Arc::new(config))
     }
 
     /// The connections on `listener` whose handshake succeeded. They fail once `close` is cancelled. Dropping
@@ -185,6 +186,30 @@ impl<I: ConnectionIdentity> Acceptor<I> {
         let task = AbortOnDropHandle::new(tokio::spawn(accept(self, listener, close, sender)));
         Incoming { ready, _task: task }
     }
+}
+
+fn server_config<I: ConnectionIdentity>(
+    material: &TlsMaterial,
+    admit: &Admit<I>,
+    mandatory: bool,
+    hints: Vec<DistinguishedName>,
+) -> Result<ServerConfig, rustls::Error> {
+    let verifier = AdmittedClients {
+        material: material.clone(),
+        admit: Arc::clone(admit),
+        mandatory,
+        hints,
+    };
+    let mut config = ServerConfig::builder_with_provider(Arc::clone(material.provider()))
+        .with_protocol_versions(&[&rustls::version::TLS13])?
+        .with_client_cert_verifier(Arc::new(verifier))
+        .with_cert_resolver(Arc::new(OwnCertificate(material.clone())));
+    config.alpn_protocols = vec![b"h2".to_vec()];
+    // Disable resumption: a resumed session would not present its certificate, which may have expired or been
+    // rejected since.
+    config.session_storage = Arc::new(NoServerSessionStorage {});
+    config.send_tls13_tickets = 0;
+    Ok(config)
 }
 
 /// A stream of connections; see [`Acceptor::incoming`]. It ends only with the listener's task.
@@ -258,7 +283,8 @@ impl<I: ConnectionIdentity> Acceptor<I> {
         (permit, address_permit): (OwnedSemaphorePermit, AddressPermit),
     ) -> io::Result<TlsConnection<I>> {
         tcp.set_nodelay(true)?;
-        let stream = TlsAcceptor::from(Arc::clone(&self.config)).accept(tcp).await?;
+        let config = self.current_config().map_err(io::Error::other)?;
+        let stream = TlsAcceptor::from(config).accept(tcp).await?;
         let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
         let chain: Vec<_> = chain
             .iter()

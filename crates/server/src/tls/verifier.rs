@@ -51,6 +51,8 @@ pub(super) struct AdmittedClients<I> {
     pub(super) admit: Admit<I>,
     /// Whether a connection without a certificate is rejected. An invalid certificate always is.
     pub(super) mandatory: bool,
+    /// The authorities to name in the certificate request, if any.
+    pub(super) hints: Vec<DistinguishedName>,
 }
 
 impl<I> fmt::Debug for AdmittedClients<I> {
@@ -64,10 +66,8 @@ impl<I> ClientCertVerifier for AdmittedClients<I> {
         self.mandatory
     }
 
-    /// Sends no hints: a caller has only one certificate, and the authority may change while this verifier is
-    /// in use.
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        &[]
+        &self.hints
     }
 
     fn verify_client_cert(

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::sync::{Arc, Mutex};
 
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 use eunoe_client::input;
@@ -16,6 +17,13 @@ use eunoe_tests::wait::until;
 use eunoe_types::VirtualShard;
 use http_body_util::BodyExt as _;
 use prost::Message;
+use rustls::client::ResolvesClientCert;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::sign::CertifiedKey;
+use rustls::{ClientConfig, RootCertStore, SignatureScheme};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
 use tonic::body::Body;
 use tonic::codegen::http::{HeaderMap, Request, Response};
 
@@ -116,6 +124,14 @@ impl Page<'_> {
     }
 }
 
+fn assert_page_is_allowed(preflight: &HeaderMap) {
+    assert_eq!(preflight["access-control-allow-origin"], PAGE);
+    let allowed = preflight["access-control-allow-headers"].to_str().unwrap();
+    for header in ["traceparent", "tracestate", "baggage"] {
+        assert!(allowed.contains(header), "{allowed}");
+    }
+}
+
 async fn start() -> Cluster {
     let web = format!("[web]\norigins = [\"{PAGE}\"]\n");
     Cluster::start_with(Setup {
@@ -143,7 +159,7 @@ async fn allowed_origin_writes_and_reads_over_http_1_and_others_cannot() {
     };
     let page = page_of(1);
     let allowed = page.preflight().await;
-    assert_eq!(allowed["access-control-allow-origin"], PAGE);
+    assert_page_is_allowed(&allowed);
     let mut new = input::support(
         "talk",
         input::participant(ParticipantKind::Visitor, "visitor/anna"),
@@ -228,4 +244,45 @@ async fn assert_leader_hints(cluster: &Cluster, pages: &[Page<'_>], id: &str, li
             assert_eq!(named, (!is_leader).then_some(leader.as_str()));
         }
     }
+}
+
+/// Records the authorities that a server names, by which a browser filters its user's certificates.
+#[derive(Debug, Default)]
+struct NamedAuthorities(Mutex<Vec<Vec<u8>>>);
+
+impl ResolvesClientCert for NamedAuthorities {
+    fn resolve(&self, names: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
+        *self.0.lock().unwrap() = names.iter().map(|name| name.to_vec()).collect();
+        None
+    }
+
+    fn has_certs(&self) -> bool {
+        true
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_browser_is_asked_only_for_a_certificate_of_the_clusters_authority() {
+    let cluster = start().await;
+    let mut roots = RootCertStore::empty();
+    let ca = fs::read(cluster.dir().join("tls/ca.pem")).unwrap();
+    roots.add(CertificateDer::from_pem_slice(&ca).unwrap()).unwrap();
+    let expected = roots.subjects()[0].as_ref().to_vec();
+    let named = Arc::new(NamedAuthorities::default());
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+    let config = ClientConfig::builder_with_provider(provider)
+        .with_protocol_versions(&[&rustls::version::TLS13])
+        .unwrap()
+        .with_root_certificates(roots)
+        .with_client_cert_resolver(Arc::<NamedAuthorities>::clone(&named));
+    let endpoint = cluster.context("platform", TENANT, Some(1)).endpoints[0].clone();
+    let tcp = TcpStream::connect(endpoint.trim_start_matches("https://"))
+        .await
+        .unwrap();
+    let name = ServerName::try_from("localhost").unwrap();
+    TlsConnector::from(Arc::new(config))
+        .connect(name, tcp)
+        .await
+        .unwrap();
+    assert_eq!(*named.0.lock().unwrap(), [expected]);
 }
