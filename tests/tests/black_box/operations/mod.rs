@@ -4,6 +4,7 @@ mod install;
 mod key_servers;
 mod lifecycle;
 mod outages;
+mod reflection;
 mod telemetry;
 pub(crate) mod upgrade;
 mod vaults;

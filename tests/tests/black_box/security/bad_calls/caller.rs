@@ -222,7 +222,7 @@ impl Caller {
 
     /// Calls a unary or streaming method with one message. Returns all response messages, or the error that
     /// ends the call.
-    pub(super) async fn call(
+    pub(crate) async fn call(
         &self,
         to: &Address,
         path: &'static str,
