@@ -12,7 +12,7 @@ use eunoe_types::{BootId, Fault, NodeId, Realm, VaultClass};
 use eunoe_vault::ErasableVault;
 
 use super::vaults;
-use crate::config::Config;
+use crate::config::{Config, VaultConfig};
 use crate::env;
 use crate::transparency::cosigned::{CosignState, LastCosigned};
 
@@ -82,6 +82,10 @@ impl Signer {
 
     /// Reads the vault's class again. A token that was unavailable at start-up reports it only later.
     pub(crate) fn update_vault_class(&self, config: &Config, vault: &dyn ErasableVault) {
+        // No other class changes, and describing a file vault may wait for its disk.
+        if !matches!(config.vault, VaultConfig::Pkcs11(_)) {
+            return;
+        }
         let class = vaults::attested_class(config, vault);
         *self.vault.lock().unwrap_or_else(PoisonError::into_inner) = class;
     }

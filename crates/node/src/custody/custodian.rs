@@ -74,6 +74,7 @@ pub(crate) async fn destroy_old_roots(shared: Arc<NodeContext>) -> Result<(), No
             && (done.as_ref() != Some(&needed_roots_key(&epoch)) || Instant::now() >= next_scan)
         {
             let (remaining, oldest) = destroy_obsolete_shares(&shared, &epoch, &mut share_read).await?;
+            shared.signer.update_vault_class(&shared.config, &*shared.vault);
             // Attest even while shares remain: epochs may change faster than a vault deletes.
             let is_attested = match oldest {
                 Some(oldest) => attest(&shared, oldest).await?,
@@ -185,7 +186,6 @@ async fn destroy_obsolete_shares(
     let scanned = scanned.await?;
     let is_unresponsive = scanned.as_ref().is_err_and(VaultError::is_transient);
     shared.set_vault_is_unresponsive(is_unresponsive);
-    shared.signer.update_vault_class(&shared.config, &*shared.vault);
     let (slots, is_listed, read) = match scanned {
         Ok(scanned) => scanned,
         Err(error @ VaultError::Gone(_)) => {

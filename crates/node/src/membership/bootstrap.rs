@@ -212,8 +212,8 @@ async fn attempt(shared: &Arc<NodeContext>) -> Result<(), NodeError> {
     Ok(())
 }
 
-/// Sends the first root's shares to all members. Returns false if this node stops leading first. It stores its
-/// own share last.
+/// Sends the first root's shares to all members. Returns false if this node stops leading first. It stores
+/// its own share last.
 async fn distribute_shares(
     shared: &Arc<NodeContext>,
     slot: Slot,

@@ -154,16 +154,15 @@ async fn a_node_starts_before_its_authority_and_the_issuers_keys_are_written() {
     let (ca, away) = (cluster.dir().join("tls/ca.pem"), cluster.dir().join("away"));
     fs::rename(&ca, &away).unwrap();
     fs::remove_file(cluster.dir().join("oidc/jwks.json")).unwrap();
+    let served = || cluster.log(1).matches("the node serves").count();
+    let before = served();
     let (_child, _process) = cluster.start_as_child(1).await;
     until_true("the node waits", async || {
         cluster.log(1).contains("waiting for a file")
     })
     .await;
     fs::rename(&away, &ca).unwrap();
-    until_true("the node serves again", async || {
-        cluster.log(1).matches("the node serves").count() == 2
-    })
-    .await;
+    until_true("the node serves again", async || served() > before).await;
     assert!(
         cluster
             .log(1)
