@@ -5,8 +5,8 @@ use eunoe_proto::cluster::{
     AddNodeRequest, DeclareNodeRequest, DecommissionNodeRequest, DocumentKind, DrainNodeRequest,
     GetStatusRequest, GetStatusResponse, LimitDistanceRequest, ListNodesRequest, ListShardsRequest, Node,
     PromoteNodeRequest, ReadmitNodeRequest, RecordDocumentRequest, RecordSiteRequest, RecordTransferRequest,
-    RemoveNodeRequest, RotateRootRequest, RotateRootResponse, SealRequest, ShardRange, SuspendNodeRequest,
-    SuspensionReason, TransferLeaderRequest, UnsealRequest,
+    RemoveNodeRequest, RotateRootRequest, RotateRootResponse, SealRequest, SetNodeAddressRequest, ShardRange,
+    SuspendNodeRequest, SuspensionReason, TransferLeaderRequest, UnsealRequest,
 };
 
 use crate::channels::Connection;
@@ -81,6 +81,12 @@ impl<'a> Cluster<'a> {
     /// reasons.
     pub async fn remove_node(&self, request: RemoveNodeRequest) -> Result<Node, ClientError> {
         let rpc = |channel, request| async move { stub(channel).remove_node(request).await };
+        present(self.client.call(Repeat::Safe, request, rpc).await?.node)
+    }
+
+    /// Changes the addresses at which a member is reached. Idempotent.
+    pub async fn set_node_address(&self, request: SetNodeAddressRequest) -> Result<Node, ClientError> {
+        let rpc = |channel, request| async move { stub(channel).set_node_address(request).await };
         present(self.client.call(Repeat::Safe, request, rpc).await?.node)
     }
 

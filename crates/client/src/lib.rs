@@ -98,7 +98,7 @@ pub mod cluster_types {
         AddNodeRequest, BackupKind, BackupSet, CreateBackupResponse, DeclareNodeRequest,
         DecommissionNodeRequest, DocumentKind, DrillResult, EvidenceKind, GetStatusResponse, Group, Limit,
         ListBackupsResponse, Node, NodeState, PruneBackupsResponse, RecordSiteRequest, RecordTransferRequest,
-        RemoveNodeRequest, Root, RotateRootResponse, ShardRange, Survival, Suspension, SuspensionReason,
-        TransferInstrument, Voters,
+        RemoveNodeRequest, Root, RotateRootResponse, SetNodeAddressRequest, ShardRange, Survival, Suspension,
+        SuspensionReason, TransferInstrument, Voters,
     };
 }

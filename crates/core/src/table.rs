@@ -130,6 +130,8 @@ pub(crate) const BACKUP: u8 = 0x51;
 
 /// Control group: nodes that store only root shares.
 pub(crate) const RECOVERY: u8 = 0x52;
+/// Control group: the addresses that each node last reported from its configuration.
+pub(crate) const ADDRESS_REPORT: u8 = 0x80;
 
 /// Control group: the epoch whose root an operator asked to rotate.
 pub(crate) const ROTATION: u8 = 0x68;

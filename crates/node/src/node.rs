@@ -25,7 +25,7 @@ use crate::groups::Groups;
 use crate::health::HealthState;
 use crate::identity::candidate::Authorities;
 use crate::identity::directory::PeerDirectory;
-use crate::membership::{bootstrap, drain, step_down, version};
+use crate::membership::{addresses, bootstrap, drain, step_down, version};
 use crate::peer::calls::Peers;
 use crate::peer::handler::PeerHandler;
 use crate::peer_handler::Handler;
@@ -156,6 +156,7 @@ impl Node {
         let starting = |what| shared.health.set(HealthState::Starting(what));
         let groups = shared.groups()?;
         shared.spawn(placement::follow_members(Arc::clone(shared)));
+        shared.spawn(addresses::follow_configuration(Arc::clone(shared)));
         shared.spawn(bootstrap::bootstrap_realm(Arc::clone(shared)));
         if !shared.config.recovery {
             // A node that cannot be called may win an election and never get beyond the steps below.

@@ -11,6 +11,7 @@ use super::erasure::command::{CANCEL, CANCEL_WITH_NEWEST_TENANT, CancelErasure, 
 use super::erasure::epoch_command::{Decommission, EpochChunk, ShareEpoch, StartEpoch, SwitchEpoch};
 use super::erasure::purge::AttestPurged;
 use super::keys::command::{NewKey, Page};
+use super::membership::addresses::AddressCommand;
 use super::membership::approval::NodeApproval;
 use super::residency::distance_limit::LimitDistance;
 use super::residency::documents::RecordDocument;
@@ -64,6 +65,8 @@ pub enum Command<'a> {
     MarkLeaving(NodeId),
     /// Removes a node permanently.
     RemoveNode(NodeId),
+    /// Changes a node's addresses, or records those in its configuration.
+    Addresses(AddressCommand),
     /// Records that a process is about to receive the root. Committed before the root is sent.
     GrantRoot {
         /// The process.
@@ -226,6 +229,7 @@ impl<'a> Command<'a> {
             Self::Sweep => drop(e.u8(15)),
             Self::CancelErasure(cancel) => cancel.encode(&mut e),
             Self::MarkLeaving(node) => drop(e.u8(17).varint(node.0)),
+            Self::Addresses(payload) => payload.encode(e.u8(80)),
             Self::ShareEpoch(share) => share.encode(e.u8(20)),
             Self::VerifyEpoch(verify) => verify.encode(e.u8(21)),
             Self::LeaseExpired(expired) => expired.encode(e.u8(22)),
@@ -326,6 +330,7 @@ impl<'a> Command<'a> {
             77 => Self::LimitDistance(LimitDistance::decode(&mut d)?),
             78 => Self::RecordDocument(RecordDocument::decode(&mut d)?),
             79 => Self::ApproveNode(NodeApproval::decode(&mut d)?),
+            80 => Self::Addresses(AddressCommand::decode(&mut d)?),
             unknown => return Err(DecodeError::UnknownTag(unknown)),
         };
         d.finish()?;

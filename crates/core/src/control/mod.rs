@@ -59,6 +59,7 @@ pub use erasure::row::{EpochRow, ErasureRow, ErasureState, PendingEpoch, Pending
 pub(crate) use invariant::check_row;
 pub use keys::command::{NewKey, NewRow, Page};
 pub use machine::ControlMachine;
+pub use membership::addresses::{AddressCommand, Addresses, ReportAddresses, SetAddresses};
 pub use membership::approval::{NodeApproval, approvers};
 pub use membership::recovery::recovery_holders;
 pub use query::{

@@ -108,6 +108,8 @@ pub enum Rejection {
     TooManyRules,
     /// Another node is already marked as leaving.
     AnotherLeaving,
+    /// The address belongs to another member, or to the node's other listener.
+    AddressInUse,
     /// The lease length of a process is zero or exceeds the maximum.
     BadLease,
     /// The lease of the process may not have expired after the attested wait.
@@ -119,7 +121,7 @@ pub enum Rejection {
 }
 
 impl Rejection {
-    const ALL: [(u8, Rejection); 37] = [
+    const ALL: [(u8, Rejection); 38] = [
         (1, Self::GenesisDone),
         (2, Self::NoGenesis),
         (3, Self::PagesMissing),
@@ -157,6 +159,7 @@ impl Rejection {
         (42, Self::TooManyRules),
         (43, Self::KeyNotErased),
         (60, Self::AnotherLeaving),
+        (61, Self::AddressInUse),
     ];
 
     fn tag(self) -> u8 {

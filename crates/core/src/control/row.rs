@@ -7,7 +7,7 @@ use eunoe_types::{
 use crate::{FORMAT, known_format, table};
 
 /// Maximum length of an address or site, in bytes.
-const ADDRESS_BYTES_MAX: usize = 256;
+pub(super) const ADDRESS_BYTES_MAX: usize = 256;
 
 /// The parameters fixed at genesis.
 #[derive(Clone, Debug, PartialEq, Eq)]

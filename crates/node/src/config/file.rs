@@ -112,9 +112,10 @@ struct ListenFile {
 struct MemberFile {
     /// The node's id.
     node_id: u64,
-    /// Its `host:port` for clients.
+    /// Its `host:port` for clients. Editing a node's own entry changes the address that the cluster stores.
     client: String,
-    /// Its `host:port` for other nodes.
+    /// Its `host:port` for other nodes, which try it if the stored address does not answer. Editing a node's
+    /// own entry changes the stored address.
     peer: String,
     /// SHA-256 of the public key (SPKI) that it must present, as 64 hex digits.
     spki_sha256: String,

@@ -444,6 +444,7 @@ pub(super) fn erasure_rejection(rejection: Rejection) -> ApiError {
         | Rejection::NoGenesis
         | Rejection::PagesMissing
         | Rejection::NodeIdUsed
+        | Rejection::AddressInUse
         | Rejection::NoSuchNode
         | Rejection::WrongEpoch
         | Rejection::WrongVersion

@@ -1,5 +1,6 @@
-//! Membership: bootstrap, admission, draining, removal and the cluster version.
+//! Membership: bootstrap, admission, addresses, draining, removal and the cluster version.
 
+pub mod addresses;
 pub mod admission;
 pub(crate) mod bootstrap;
 pub mod drain;

@@ -94,6 +94,9 @@ pub trait PeerCalls: Send + Sync + 'static {
     /// Fetches the state of `to`.
     async fn ping(&self, to: NodeId) -> Result<PeerState, TransportError>;
 
+    /// Whether `node`, which may be this one, presents its key at `address`.
+    async fn answers_at(&self, node: NodeId, address: &str) -> bool;
+
     /// Measures the round-trip time to `to`. The response echoes a fresh nonce, so it cannot have been sent
     /// before the request.
     async fn round_trip(&self, to: NodeId) -> Result<Duration, TransportError>;

@@ -96,6 +96,7 @@ const METHODS: &[(&str, &[Row])] = &[
             ("AddNode", OPERATORS),
             ("PromoteNode", OPERATORS),
             ("RemoveNode", OPERATORS),
+            ("SetNodeAddress", OPERATORS),
             ("DrainNode", OPERATORS),
             ("TransferLeader", OPERATORS),
             ("DecommissionNode", OPERATORS),

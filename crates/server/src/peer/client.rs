@@ -258,6 +258,10 @@ impl PeerCalls for PeerClient {
         read_state(to, reply.into_inner())
     }
 
+    async fn answers_at(&self, node: NodeId, address: &str) -> bool {
+        self.links.answers_at(node, address).await
+    }
+
     async fn round_trip(&self, to: NodeId) -> Result<Duration, TransportError> {
         let mut link = self.link(to)?;
         let mut nonce = [0; 16];

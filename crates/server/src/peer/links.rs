@@ -10,7 +10,8 @@ use eunoe_node::identity::peer::{PeerEntry, SpkiHash};
 use eunoe_proto::peer::peer_service_client::PeerServiceClient;
 use eunoe_raft::{Channel, TransportError};
 use eunoe_types::NodeId;
-use tonic::transport::{Channel as GrpcChannel, Endpoint};
+use tonic::transport::{Channel as GrpcChannel, Endpoint, Uri};
+use tower::Service as _;
 
 use super::PEER_MESSAGE_BYTES_MAX;
 use crate::tls::{LastBinding, PeerConnector, TlsMaterial};
@@ -56,6 +57,8 @@ pub struct PeerLinks {
 struct Inner {
     material: TlsMaterial,
     directory: PeerDirectory,
+    /// The members in this node's configuration.
+    configured: BTreeMap<NodeId, PeerEntry>,
     links: Mutex<BTreeMap<(NodeId, LinkChannel), Link>>,
     /// Nodes that did not respond to the last call.
     unresponsive: Mutex<BTreeSet<NodeId>>,
@@ -73,10 +76,21 @@ pub(super) struct Link {
 impl PeerLinks {
     /// Creates links from this node to the nodes in `directory`, without connecting yet.
     pub fn new(material: TlsMaterial, directory: PeerDirectory) -> Self {
+        Self::with_configured(material, directory, BTreeMap::new())
+    }
+
+    /// Like [`new`](Self::new), but a node that does not answer at its address in `directory` is also tried
+    /// at the one in `configured`.
+    pub fn with_configured(
+        material: TlsMaterial,
+        directory: PeerDirectory,
+        configured: BTreeMap<NodeId, PeerEntry>,
+    ) -> Self {
         Self {
             inner: Arc::new(Inner {
                 material,
                 directory,
+                configured,
                 links: Mutex::default(),
                 unresponsive: Mutex::default(),
             }),
@@ -103,10 +117,27 @@ impl PeerLinks {
             }
             Err(error @ (TransportError::Unreachable | TransportError::Timeout | TransportError::Broken)) => {
                 if unresponsive.insert(node) {
-                    tracing::warn!(%node, %error, "a peer is not responding");
+                    let entry = self.inner.directory.get(node);
+                    let address = entry.as_ref().map(|entry| entry.address.as_str());
+                    let configured_address =
+                        entry.as_ref().and_then(|entry| self.inner.fallback(node, entry));
+                    tracing::warn!(%node, address, configured_address, %error, "a peer is not responding");
                 }
             }
         }
+    }
+
+    /// Whether `node` completes a handshake at `address`.
+    pub(super) async fn answers_at(&self, node: NodeId, address: &str) -> bool {
+        let Some(mut entry) = self.inner.directory.get(node) else {
+            return false;
+        };
+        address.clone_into(&mut entry.address);
+        let directory = self.inner.directory.clone();
+        let Ok(mut connector) = PeerConnector::new(&self.inner.material, directory, node, &entry) else {
+            return false;
+        };
+        connector.call(Uri::from_static(ENDPOINT)).await.is_ok()
     }
 
     /// The connection to `node`. Fails if the node is not admitted, is at a site that the placement policy
@@ -141,12 +172,20 @@ impl PeerLinks {
 }
 
 impl Inner {
+    /// The configured address of the node with this id and key, if it differs from the one in `entry`.
+    fn fallback(&self, node: NodeId, entry: &PeerEntry) -> Option<&str> {
+        let configured = self.configured.get(&node)?;
+        let differs = configured.spki_sha256 == entry.spki_sha256 && configured.address != entry.address;
+        differs.then_some(configured.address.as_str())
+    }
+
     fn open(&self, node: NodeId, entry: PeerEntry) -> Result<Link, TransportError> {
         let connector =
             PeerConnector::new(&self.material, self.directory.clone(), node, &entry).map_err(|error| {
                 tracing::error!(%node, %error, "failed to set up TLS for a peer connection");
                 TransportError::Unreachable
             })?;
+        let connector = connector.with_fallback(self.fallback(node, &entry));
         let binding = connector.binding();
         let channel = Endpoint::from_static(ENDPOINT)
             .initial_stream_window_size(STREAM_WINDOW_BYTES)

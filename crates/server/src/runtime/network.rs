@@ -22,7 +22,8 @@ impl NetworkStack {
         let material = TlsMaterial::load(config)?;
         let issuer = config.oidc.as_ref().map(Issuer::load_or_reject_all);
         let directory = PeerDirectory::new(config.placement, config.peer_entries());
-        let links = PeerLinks::new(material.clone(), directory.clone());
+        let configured = config.peer_entries().collect();
+        let links = PeerLinks::with_configured(material.clone(), directory.clone(), configured);
         Ok(Self {
             material,
             issuer,

@@ -1,6 +1,7 @@
 //! Connects to a peer: TCP, then TLS to exactly that node.
 
 use std::io;
+use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -8,7 +9,7 @@ use std::time::Duration;
 use eunoe_node::identity::directory::PeerDirectory;
 use eunoe_node::identity::peer::{PeerEntry, PeerIdentity};
 use eunoe_types::NodeId;
-use futures::future::{BoxFuture, FutureExt as _};
+use futures::future::{BoxFuture, Either, FutureExt as _, select, select_ok};
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls::client::Resumption;
@@ -24,6 +25,8 @@ use super::{Authenticated, Binding, LastBinding, TlsConnection, TlsError, TlsMat
 
 /// Timeout for name resolution and connecting, combined.
 pub(super) const CONNECT_DEADLINE: Duration = Duration::from_secs(2);
+/// How long the stored address is tried alone. An address that no longer exists may never refuse.
+const FALLBACK_DELAY: Duration = Duration::from_millis(250);
 /// Used instead of a host name in the handshake. The peer has only one certificate.
 const SERVER_NAME: &str = "peer";
 
@@ -48,6 +51,8 @@ type Connection = TlsConnection<PeerIdentity, TlsStream<TcpStream>>;
 #[derive(Clone)]
 pub(crate) struct PeerConnector {
     address: Arc<str>,
+    /// Another address of the same peer, for when `address` does not lead to it.
+    fallback: Option<Arc<str>>,
     peer: PeerIdentity,
     material: TlsMaterial,
     tls: TlsConnector,
@@ -85,6 +90,7 @@ impl PeerConnector {
         config.resumption = Resumption::disabled();
         Ok(Self {
             address: entry.address.as_str().into(),
+            fallback: None,
             peer: expected,
             material: material.clone(),
             tls: TlsConnector::from(Arc::new(config)),
@@ -92,19 +98,44 @@ impl PeerConnector {
         })
     }
 
+    /// Makes the connector also try `fallback`. The peer must present the same key there.
+    pub(crate) fn with_fallback(mut self, fallback: Option<&str>) -> Self {
+        self.fallback = fallback.map(Arc::from);
+        self
+    }
+
     /// A handle to the channel binding of this connector's latest connection, updated on each reconnect.
     pub(crate) fn binding(&self) -> LastBinding {
         self.binding.clone()
     }
 
-    async fn connect(self) -> Result<TokioIo<Connection>, ConnectError> {
-        let tcp = TcpStream::connect(&*self.address)
-            .await
-            .map_err(ConnectError::Tcp)?;
+    async fn handshake(&self, address: &str) -> Result<TlsStream<TcpStream>, ConnectError> {
+        let tcp = TcpStream::connect(address).await.map_err(ConnectError::Tcp)?;
         tcp.set_nodelay(true).map_err(ConnectError::Tcp)?;
         let name = ServerName::try_from(SERVER_NAME)
             .map_err(|_| ConnectError::Tls(io::ErrorKind::InvalidInput.into()))?;
-        let stream = self.tls.connect(name, tcp).await.map_err(ConnectError::Tls)?;
+        self.tls.connect(name, tcp).await.map_err(ConnectError::Tls)
+    }
+
+    /// Completes a handshake at the peer's address or, if that fails or is slow, at whichever is first.
+    async fn reach(&self) -> Result<TlsStream<TcpStream>, ConnectError> {
+        let first = self.handshake(&self.address).boxed();
+        let Some(fallback) = self.fallback.as_deref() else {
+            return first.await;
+        };
+        let delay = pin!(tokio::time::sleep(FALLBACK_DELAY));
+        let mut attempts = match select(first, delay).await {
+            Either::Left((Ok(stream), _)) => return Ok(stream),
+            Either::Left((Err(_), _)) => Vec::new(),
+            Either::Right(((), first)) => vec![first],
+        };
+        attempts.push(self.handshake(fallback).boxed());
+        let (stream, _slower) = select_ok(attempts).await?;
+        Ok(stream)
+    }
+
+    async fn connect(self) -> Result<TokioIo<Connection>, ConnectError> {
+        let stream = self.reach().await?;
         let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
         let chain = chain.iter().map(|certificate| certificate.clone().into_owned());
         let binding =

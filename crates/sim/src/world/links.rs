@@ -308,6 +308,11 @@ impl PeerCalls for Links {
         state.ok_or(TransportError::Refused)
     }
 
+    async fn answers_at(&self, node: NodeId, _address: &str) -> bool {
+        // The simulated network routes by id.
+        self.ping(node).await.is_ok()
+    }
+
     async fn round_trip(&self, to: NodeId) -> Result<Duration, TransportError> {
         let sent_at = Instant::now();
         let answered = self.call_node(to, PING_TIMEOUT, false, |_| ready(true)).await?;

@@ -1,6 +1,9 @@
 //! Membership commands. Each prints its result and the operator's next step.
 
-use eunoe_client::cluster_types::{AddNodeRequest, Node, NodeState, RemoveNodeRequest};
+use clap::Args;
+use eunoe_client::cluster_types::{
+    AddNodeRequest, Node, NodeState, RemoveNodeRequest, SetNodeAddressRequest,
+};
 use eunoe_client::{ClientError, Cluster, Outcome};
 
 use super::{node_json, node_text};
@@ -12,6 +15,19 @@ use crate::common::output::{self, Output};
 const RETRY_ADVICE: &str =
     "next: run the same command again. It resumes where this one stopped and repeats nothing";
 
+/// `eunoe cluster set-address`
+#[derive(Args)]
+pub(crate) struct SetAddressArgs {
+    /// Id of the node
+    id: u64,
+    /// New address of the node's client service
+    #[arg(long, value_name = "HOST:PORT", required_unless_present = "peer")]
+    client: Option<String>,
+    /// New address that peers use to reach the node
+    #[arg(long, value_name = "HOST:PORT")]
+    peer: Option<String>,
+}
+
 pub(super) async fn add(global: &Global, cluster: &Cluster<'_>, node: AddNodeRequest) -> Result<(), Failure> {
     let added = cluster.add_node(node).await;
     report_change(global, added, |node| match node.state() {
@@ -22,6 +38,25 @@ pub(super) async fn add(global: &Global, cluster: &Cluster<'_>, node: AddNodeReq
                 node.id
             )
         }
+    })
+}
+
+pub(super) async fn set_address(
+    global: &Global,
+    cluster: &Cluster<'_>,
+    args: SetAddressArgs,
+) -> Result<(), Failure> {
+    let request = SetNodeAddressRequest {
+        node_id: args.id,
+        client_address: args.client,
+        peer_address: args.peer,
+    };
+    report_change(global, cluster.set_node_address(request).await, |node| {
+        format!(
+            "next: make node {} listen at {} for clients and at {} for peers, and update `members` in every \
+             node's configuration and the endpoints of your clients",
+            node.id, node.client_address, node.peer_address
+        )
     })
 }
 

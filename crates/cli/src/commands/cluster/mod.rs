@@ -69,6 +69,8 @@ pub(crate) enum ClusterCommand {
         #[arg(long)]
         allow_no_spare: bool,
     },
+    /// Change the addresses at which a member is reached. Its id, key and site stay the same
+    SetAddress(members::SetAddressArgs),
     /// Record evidence that a removed node's vault and memory are permanently gone
     Decommission {
         /// Id of the removed node
@@ -225,6 +227,7 @@ pub(crate) async fn run(global: &Global, command: ClusterCommand) -> Result<(), 
             output::result(global.output, &status_json(&status), || status_text(&status))
         }
         ClusterCommand::Add(node) => members::add(global, &cluster, node.request()?).await,
+        ClusterCommand::SetAddress(args) => members::set_address(global, &cluster, args).await,
         ClusterCommand::Promote { id } => members::promote(global, &cluster, id).await,
         ClusterCommand::Remove {
             id: node_id,

@@ -10,6 +10,7 @@ use eunoe_types::{Decoder, ErasureId, Kid, NodeId};
 
 use super::custody::rotation::RotationRow;
 use super::erasure::full_rekey::FullRekeyRow;
+use super::membership::addresses::ReportRow;
 use super::membership::approval::ApprovalRow;
 use super::query::index_of;
 use super::residency::latency::coordinates_of;
@@ -36,6 +37,7 @@ pub(crate) fn check_row(
     match table {
         table::GENESIS => genesis(pass, view, value)?,
         table::NODE => node(pass, key, value)?,
+        table::ADDRESS_REPORT => address_report(pass, view, key, value)?,
         table::RESIDENCY_ENTRY => log::residency_entry(pass, view, key, value)?,
         table::RESIDENCY => log::residency(pass, view, value)?,
         table::CLAIMS if value.len() != CLAIMS_BYTES => return Err(Unchecked::Malformed),
@@ -116,6 +118,13 @@ fn node(pass: &mut Pass, key: &[u8], value: &[u8]) -> Result<(), Unchecked> {
         row.id == NodeId(u64::from_be_bytes(part(key, 0)?)),
         Rule::NodesStored,
     );
+    Ok(())
+}
+
+fn address_report(pass: &mut Pass, view: &dyn StateView, key: &[u8], value: &[u8]) -> Result<(), Unchecked> {
+    ReportRow::decode(value)?;
+    let node = NodeId(u64::from_be_bytes(part(key, 0)?));
+    pass.expect(row_exists(view, &NodeRow::key(node))?, Rule::NodesStored);
     Ok(())
 }
 

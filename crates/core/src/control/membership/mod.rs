@@ -1,5 +1,6 @@
 //! Membership: admission, approval and removal of nodes.
 
+pub(crate) mod addresses;
 pub(crate) mod apply;
 pub(crate) mod approval;
 pub(crate) mod recovery;

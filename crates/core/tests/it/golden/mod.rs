@@ -2,6 +2,7 @@
 //! tests. Such a change needs a new format version and a decoder for the old one; updating the golden table
 //! is never enough.
 
+mod addresses;
 mod admission;
 mod control_commands;
 mod control_rows;

@@ -47,6 +47,7 @@ const CONTROL: &[(&str, &str)] = &[
     ("TooManyRules", "01032a"),
     ("KeyNotErased", "01032b"),
     ("AnotherLeaves", "01033c"),
+    ("AddressInUse", "01033d"),
     ("NodeFar", "010326"),
     ("NotJudged", "010327"),
 ];
@@ -146,6 +147,7 @@ fn control_replies() -> Vec<(String, control::Reply)> {
         Rejection::TooManyRules,
         Rejection::KeyNotErased,
         Rejection::AnotherLeaving,
+        Rejection::AddressInUse,
         Rejection::NodeTooFar,
         Rejection::NotApproved,
     ];

@@ -93,14 +93,9 @@ impl Cluster {
             false => Command::AdmitNode { time, node },
         };
         self.admit(&admit, row.id, &certificate).await?;
-        let node = Node {
-            address: row.peer_address.clone(),
-            spki_sha256: row.spki_sha256,
-        };
-        let learner = GroupChange::AddLearner { id: row.id, node };
         let added = match recovery {
-            true => self.change(self.control(), &learner, CHANGE_TIMEOUT).await,
-            false => self.change_all(&learner, CHANGE_TIMEOUT).await,
+            true => self.add_learner(self.control(), &row).await,
+            false => self.add_learner_to_all(&row).await,
         };
         added.map_err(|error| {
             error.partial("the node is admitted but not yet in every group; add it again to continue")
@@ -108,6 +103,24 @@ impl Cluster {
         Ok(proto::AddNodeResponse {
             node: Some(self.find(row.id.0).await?),
         })
+    }
+
+    async fn add_learner_to_all(&self, row: &NodeRow) -> ApiResult<()> {
+        let groups = self.groups().all();
+        let changes = join_all(groups.map(|group| self.add_learner(group, row)));
+        combine_results(changes.await)
+    }
+
+    /// Adds an admitted node to a group. A group keeps the address with which a member joined it and refuses
+    /// another, although only the control group's row is used to connect.
+    async fn add_learner(&self, group: &GroupHandle, row: &NodeRow) -> ApiResult<()> {
+        let known = group.leadership().members.nodes.get(&row.id).cloned();
+        let node = Node {
+            address: known.map_or_else(|| row.peer_address.clone(), |known| known.address),
+            spki_sha256: row.spki_sha256,
+        };
+        let learner = GroupChange::AddLearner { id: row.id, node };
+        self.change(group, &learner, CHANGE_TIMEOUT).await
     }
 
     pub(super) async fn promote(

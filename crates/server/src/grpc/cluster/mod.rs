@@ -1,5 +1,6 @@
 //! `eunoe.cluster.v1.ClusterService`: cluster status and administration for operators.
 
+mod addresses;
 mod approval;
 mod backup;
 mod groups;
@@ -22,7 +23,7 @@ use eunoe_node::peer::outcome::{ApprovalRefusal, GroupChange, PeerState};
 use eunoe_proto::cluster as proto;
 use eunoe_raft::{GroupHandle, TransportError};
 use eunoe_store::{LogEngine as _, SegmentLog};
-use eunoe_types::{ErrorCode, Fault, GroupId, NodeId, Realm, limits};
+use eunoe_types::{Fault, GroupId, NodeId, Realm, limits};
 use futures::future::{BoxFuture, join_all};
 
 use super::roots;
@@ -305,14 +306,8 @@ impl Cluster {
 
 fn cluster_rejection(rejection: Rejection) -> ApiError {
     match rejection {
-        Rejection::NodeIdUsed => ApiError {
-            field: Some("certificate".into()),
-            ..ApiError::new(
-                ErrorCode::AlreadyExists,
-                "NODE_ID_USED",
-                "node ids cannot be reused",
-            )
-        },
+        Rejection::NodeIdUsed => addresses::id_used(),
+        Rejection::AddressInUse => addresses::in_use(),
         Rejection::NoSuchNode => ApiError::not_found("node_id", "no such node"),
         Rejection::NodeAdmitted => {
             ApiError::precondition("NODE_ADMITTED", "the node is admitted; remove it first")

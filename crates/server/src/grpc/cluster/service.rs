@@ -105,6 +105,14 @@ impl ClusterService for Cluster {
             .await
     }
 
+    async fn set_node_address(
+        &self,
+        request: Request<proto::SetNodeAddressRequest>,
+    ) -> Result<Response<proto::SetNodeAddressResponse>, Status> {
+        self.respond(request, async |request| self.set_addresses(request).await)
+            .await
+    }
+
     async fn drain_node(
         &self,
         request: Request<proto::DrainNodeRequest>,

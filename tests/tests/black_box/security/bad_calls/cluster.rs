@@ -4,7 +4,7 @@ use eunoe_proto::cluster::{
     AddNodeRequest, CreateBackupRequest, DocumentKind, DrainNodeRequest, DrillRestoreRequest,
     GetStatusRequest, LimitDistanceRequest, ListBackupsRequest, ListNodesRequest, ListShardsRequest,
     PromoteNodeRequest, PruneBackupsRequest, RecordDocumentRequest, RecordSiteRequest, RemoveNodeRequest,
-    RotateRootRequest, TransferLeaderRequest,
+    RotateRootRequest, SetNodeAddressRequest, TransferLeaderRequest,
 };
 use tonic::Code;
 
@@ -17,6 +17,7 @@ const LIST_SHARDS: &str = "/eunoe.cluster.v1.ClusterService/ListShards";
 const ADD: &str = "/eunoe.cluster.v1.ClusterService/AddNode";
 const PROMOTE: &str = "/eunoe.cluster.v1.ClusterService/PromoteNode";
 const REMOVE: &str = "/eunoe.cluster.v1.ClusterService/RemoveNode";
+const SET_ADDRESS: &str = "/eunoe.cluster.v1.ClusterService/SetNodeAddress";
 const DRAIN: &str = "/eunoe.cluster.v1.ClusterService/DrainNode";
 const ROTATE: &str = "/eunoe.cluster.v1.ClusterService/RotateRoot";
 const TRANSFER: &str = "/eunoe.cluster.v1.ClusterService/TransferLeader";
@@ -70,6 +71,24 @@ fn removals(rows: &mut Rows) {
         &lost,
         forbidden("NODE_ANSWERS"),
     );
+}
+
+/// Adds rows for address changes that must be rejected.
+fn addresses(rows: &mut Rows) {
+    let set = |node_id: u64, client: Option<&str>, peer: Option<&str>| SetNodeAddressRequest {
+        node_id,
+        client_address: client.map(str::to_owned),
+        peer_address: peer.map(str::to_owned),
+    };
+    for (name, call, field) in [
+        ("no address", set(1, None, None), "peer_address"),
+        ("an empty address", set(1, Some(""), None), "client_address"),
+        ("no port", set(1, None, Some("node1")), "peer_address"),
+    ] {
+        rows.invalid(name, SET_ADDRESS, &call, field);
+    }
+    let unknown = set(NO_NODE, None, Some("127.0.0.1:2"));
+    rows.absent("an unknown node", SET_ADDRESS, &unknown, "node_id");
 }
 
 /// Adds rows for invalid site records, location documents and distance limits.
@@ -155,6 +174,7 @@ pub(super) fn changes(world: &World) -> Vec<Row> {
         rows.absent(&name, DRAIN, &DrainNodeRequest { node_id }, "node_id");
     }
     removals(&mut rows);
+    addresses(&mut rows);
     sites(&mut rows);
     rows.invalid("no epoch", ROTATE, &RotateRootRequest { epoch: None }, "epoch");
     let future = RotateRootRequest {

@@ -1,5 +1,6 @@
 //! State transitions for membership: approval, admission and removal of nodes.
 
+pub(crate) mod addresses;
 pub(crate) mod approval;
 pub(crate) mod lifecycle;
 pub(crate) mod recovery;

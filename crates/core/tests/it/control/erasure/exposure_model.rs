@@ -99,6 +99,7 @@ impl ExposureModel {
             | Command::AttestRoundTrips(_)
             | Command::LimitDistance(_)
             | Command::RecordDocument(_)
+            | Command::Addresses(_)
             | Command::ApproveNode(_)
             | Command::Egress(_) => {}
         }

@@ -1,4 +1,5 @@
 //! Admission of nodes.
 
+mod addresses;
 mod approval;
 mod recovery;
