@@ -120,6 +120,8 @@ pub(crate) const ERASED_SEQ: u8 = 0x46;
 pub(crate) const UNPURGED: u8 = 0x47;
 /// Control group: for each node, the number of erased keys whose ciphertext is purged from its files.
 pub(crate) const PURGE_STATUS: u8 = 0x48;
+/// Control group: the current round of final purge attestations.
+pub(crate) const PURGE_ROUND: u8 = 0x8c;
 /// Control group: the later erasure of the same name that supersedes an erasure, by the earlier one.
 pub(crate) const SUPERSEDED: u8 = 0x49;
 

@@ -120,8 +120,12 @@ pub enum Command<'a> {
     PutRetention(PutRetention<'a>),
     /// Fences expired keys.
     Expire(Expire),
-    /// A node attests how many erased keys its files are purged of.
+    /// A node attests how many erased keys its files are purged of, in round 0.
     AttestPurged(AttestPurged),
+    /// Like [`AttestPurged`](Self::AttestPurged), in the given round.
+    AttestPurgedInRound(u64, AttestPurged),
+    /// Starts a new round of purge attestations, because this node may have sent unpurged files to others.
+    StartPurgeRound(NodeId),
     /// Marks these erasures as unpurged again, because older data was restored. Applied before any Raft log
     /// exists.
     ResetPurged(Vec<ErasureId>),
@@ -244,6 +248,8 @@ impl<'a> Command<'a> {
             Self::PutRetention(new) => new.encode(e.u8(30)),
             Self::Expire(payload) => payload.encode(e.u8(31)),
             Self::AttestPurged(payload) => payload.encode(e.u8(32)),
+            Self::AttestPurgedInRound(round, payload) => payload.encode(e.u8(92).varint(*round)),
+            Self::StartPurgeRound(node) => drop(e.u8(93).varint(node.0)),
             Self::ResetPurged(erasures) => encode_ids(e.u8(42), erasures),
             Self::RotateRoot(epoch) => {
                 e.u8(60).varint(*epoch);
@@ -311,6 +317,8 @@ impl<'a> Command<'a> {
             30 => Self::PutRetention(PutRetention::decode(&mut d)?),
             31 => Self::Expire(Expire::decode(&mut d)?),
             32 => Self::AttestPurged(AttestPurged::decode(&mut d)?),
+            92 => Self::AttestPurgedInRound(d.varint()?, AttestPurged::decode(&mut d)?),
+            93 => Self::StartPurgeRound(NodeId(d.varint()?)),
             40 => Self::RecordBackup(RecordBackup::decode(&mut d)?),
             41 => Self::StartIncarnation(StartIncarnation::decode(&mut d)?),
             42 => Self::ResetPurged(d.list(limits::EPOCH_ERASURES_MAX, |d| Ok(ErasureId(d.array()?)))?),

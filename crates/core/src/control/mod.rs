@@ -48,7 +48,7 @@ pub use erasure::epoch_command::{
 pub use erasure::full_rekey::{next_to_replace, pages_to_replace};
 pub use erasure::purge::{
     AttestPurged, PurgeStatusRow, erased_count, erased_keys, files, is_purged, min_purge_status,
-    oldest_unpurged_ms, purge_is_due, purged_erasures, unpurged_nodes,
+    oldest_unpurged_ms, purge_is_due, purge_round, purged_erasures, unpurged_nodes,
 };
 pub use erasure::query::{
     FencedKey, LeafRow, current_root, destruction_is_due, erasure, erasures_in_progress, erasures_of,

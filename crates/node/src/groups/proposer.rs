@@ -35,7 +35,8 @@ fn required_sender(command: &Command<'_>) -> Option<NodeId> {
         Command::VerifyEpoch(report) => Some(report.node),
         Command::VaultRolledBack(report) => Some(report.node),
         Command::RegisterKeys(report) => Some(report.node),
-        Command::AttestPurged(report) => Some(report.node),
+        Command::AttestPurged(report) | Command::AttestPurgedInRound(_, report) => Some(report.node),
+        Command::StartPurgeRound(node) => Some(*node),
         Command::AttestRoundTrips(report) => Some(report.node),
         Command::ApproveNode(report) => Some(report.node),
         Command::Egress(EgressCommand::Reads(report)) => Some(report.node),
@@ -84,8 +85,14 @@ mod tests {
     }
 
     /// Returns the commands in which `node` reports on itself.
-    fn self_reports(node: NodeId) -> [Command<'static>; 6] {
+    fn self_reports(node: NodeId) -> [Command<'static>; 8] {
         let signature = [0; 64];
+        let purged = AttestPurged {
+            node,
+            files: PurgeStatusRow::default(),
+            time: TIME,
+            signature,
+        };
         [
             Command::AttestDestroyed(AttestDestroyed {
                 node,
@@ -108,12 +115,9 @@ mod tests {
                 cosign: [3; 32],
                 signature,
             }),
-            Command::AttestPurged(AttestPurged {
-                node,
-                files: PurgeStatusRow::default(),
-                time: TIME,
-                signature,
-            }),
+            Command::AttestPurged(purged),
+            Command::AttestPurgedInRound(1, purged),
+            Command::StartPurgeRound(node),
             Command::AttestRoundTrips(RoundTrips {
                 node,
                 answers: Vec::new(),

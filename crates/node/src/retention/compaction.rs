@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_core::control::{self, AttestPurged, Command, PurgeStatusRow, Reply};
-use eunoe_core::data;
+use eunoe_core::{VERSION_7, data};
 use eunoe_raft::{CompactionError, GroupHandle, RaftNode};
 use eunoe_types::Fault;
 use tokio::time::{Instant, sleep, timeout};
@@ -40,6 +40,9 @@ struct ForcedCompaction {
     clean: u64,
     /// The count of snapshot installs at the last compaction; `None` before the first.
     compacted: Option<u64>,
+    /// Whether a compaction has replaced files that may have come from another node, and no round of
+    /// attestations has been started since. This node may have passed those files on.
+    owes_round: bool,
     /// Since when the files have contained unpurged ciphertext.
     unpurged_since: Option<Instant>,
     /// The time within which files must be purged of erased data.
@@ -104,6 +107,7 @@ impl ForcedCompaction {
         Self {
             clean: 0,
             compacted: None,
+            owes_round: false,
             unpurged_since: None,
             deadline,
             took: None,
@@ -134,9 +138,11 @@ impl ForcedCompaction {
             let (own, all) = (control::files(view, node)?, control::min_purge_status(view)?);
             // Data that only other nodes still hold is no reason to compact again.
             let age = control::oldest_unpurged_ms(view, own.clean, env::now())?;
-            Ok::<_, Fault>((erased, own, all, (control::purge_is_due(view)?, age)))
+            let has_rounds = control::cluster_version(view)? >= Some(VERSION_7);
+            let round = has_rounds.then_some(control::purge_round(view)?);
+            Ok::<_, Fault>((erased, own, all, round, (control::purge_is_due(view)?, age)))
         };
-        let (Some(erased), own, all, (is_due, age_ms)) = groups.control().with_view(read)?? else {
+        let (Some(erased), own, all, round, (is_due, age_ms)) = groups.control().with_view(read)?? else {
             return Ok(false);
         };
         if self.is_compaction_due(erased, own.clean, Duration::from_millis(age_ms)) {
@@ -148,6 +154,11 @@ impl ForcedCompaction {
                 self.compact_files(shared, raft).await?;
                 self.clean = removed;
             }
+        }
+        if self.owes_round && round.is_some() {
+            propose(shared, Command::StartPurgeRound(node)).await?;
+            self.owes_round = false;
+            return Ok(true);
         }
         let mut attestation = PurgeStatusRow {
             clean: own.clean.max(self.clean),
@@ -174,7 +185,7 @@ impl ForcedCompaction {
             return Ok(false);
         }
         self.unpurged_since = None;
-        attest(shared, attestation).await?;
+        attest(shared, round.unwrap_or_default(), attestation).await?;
         Ok(true)
     }
 
@@ -192,6 +203,13 @@ impl ForcedCompaction {
         waited.is_some_and(|waited| waited >= self.batching_delay())
     }
 
+    /// Records a complete compaction that started after `installed` snapshot installs. Earlier processes of
+    /// this node may have installed snapshots too.
+    fn record_compaction(&mut self, installed: u64) {
+        self.owes_round |= self.compacted != Some(installed);
+        self.compacted = Some(installed);
+    }
+
     async fn compact_files(&mut self, shared: &Arc<NodeContext>, raft: &RaftNode) -> Result<(), StepError> {
         let (installed, started) = (shared.installed(), Instant::now());
         // Include the control group: its state held key tree rows that can unwrap erased keys.
@@ -200,7 +218,7 @@ impl ForcedCompaction {
         }
         let compacted = timeout(COMPACTION_MAX, raft.compact_log()).await;
         compacted.map_err(|_| StepError::TooLong)??;
-        self.compacted = Some(installed);
+        self.record_compaction(installed);
         let took = started.elapsed();
         self.took = Some(took);
         tracing::info!(
@@ -256,13 +274,21 @@ async fn compact_state(shared: &Arc<NodeContext>, group: &GroupHandle) -> Result
     Err(StepError::TooLong)
 }
 
-async fn attest(shared: &Arc<NodeContext>, files: PurgeStatusRow) -> Result<(), StepError> {
-    let command = Command::AttestPurged(shared.signer.sign(AttestPurged {
+async fn attest(shared: &Arc<NodeContext>, round: u64, files: PurgeStatusRow) -> Result<(), StepError> {
+    let attestation = shared.signer.sign(AttestPurged {
         node: shared.config.node_id,
         files,
         time: env::now(),
         signature: attester::UNSIGNED,
-    }));
+    });
+    let command = match round {
+        0 => Command::AttestPurged(attestation),
+        round => Command::AttestPurgedInRound(round, attestation),
+    };
+    propose(shared, command).await
+}
+
+async fn propose(shared: &Arc<NodeContext>, command: Command<'static>) -> Result<(), StepError> {
     let reply = shared.groups()?.propose_control(command.encode().into()).await;
     match Reply::decode(&reply.map_err(|_| StepError::NoLeader)?).map_err(Fault::from)? {
         Reply::Done => {
@@ -299,6 +325,22 @@ mod tests {
         );
         assert!(!compaction.is_compaction_due(3, 3, quarter));
         assert!(compaction.is_compaction_due(5, 3, quarter));
+    }
+
+    #[test]
+    fn compaction_after_a_start_or_a_snapshot_install_requires_a_new_round() {
+        let mut compaction = ForcedCompaction::new(Duration::from_secs(60));
+        let owed = [0, 0, 2, 2].map(|installed| {
+            compaction.record_compaction(installed);
+            std::mem::take(&mut compaction.owes_round)
+        });
+        assert_eq!(owed, [true, false, true, false]);
+        compaction.record_compaction(4);
+        compaction.record_compaction(4);
+        assert!(
+            compaction.owes_round,
+            "a later compaction does not replace the round"
+        );
     }
 
     #[test]

@@ -2,18 +2,21 @@
 //! Purging is housekeeping that reclaims space: an erasure is complete without it.
 //!
 //! Erased keys get consecutive sequence numbers. Data groups remove the ciphertext in that order, and each
-//! node attests the number up to which its files are purged. It does so in two rounds. After the first
-//! (`clean`), a node may still receive a snapshot from a peer whose files are not purged yet. Once all nodes
-//! have completed the first round, such a snapshot can come only from a node that received one in the
-//! meantime and passes its own on. The second attestation (`settled`) is therefore final, and an erasure is
-//! purged when it is settled on all admitted nodes.
+//! node attests the number up to which its files are purged. It does so in two stages. After the first
+//! (`clean`), a node may still receive a snapshot from a peer whose files are not purged yet, and pass it on.
+//! The second (`settled`) states that the node has installed no snapshot since its last compaction.
+//!
+//! Second attestations count only within one round. A node starts a new round after it compacts files that it
+//! may have received, because it may have sent them to a node that had already attested. If all admitted
+//! nodes attest in the same round, their files were all purged at the same moment: when the round had started
+//! and the last first attestation was committed. No node can receive the ciphertext after that.
 
 use eunoe_evidence::Statement;
 use eunoe_types::{DecodeError, Decoder, Encoder, ErasureId, Fault, Kid, NodeId, TimeMs};
 
 use super::row::{ErasureRow, ErasureState, kid_of};
 use crate::control::custody::attestation::{NodeAttestation, signature};
-use crate::control::query::admitted;
+use crate::control::query::{admitted, index_of};
 use crate::control::scan::range;
 use crate::control::transparency::event::Event;
 use crate::state_view::decoded;
@@ -24,7 +27,7 @@ use crate::{FORMAT, Row, ScanRange, StateView, known_format, table};
 pub struct PurgeStatusRow {
     /// Purged locally. Peers may still send ciphertext of these keys.
     pub clean: u64,
-    /// Purged permanently, including transfers in flight.
+    /// Purged including transfers in flight, as attested in the current round.
     pub settled: u64,
 }
 
@@ -148,6 +151,15 @@ pub fn erased_keys(view: &dyn StateView, after: u64, rows_max: usize) -> Result<
 /// Returns the purge counts that a node has attested.
 pub fn files(view: &dyn StateView, node: NodeId) -> Result<PurgeStatusRow, Fault> {
     Ok(decoded(view, &PurgeStatusRow::key(node), PurgeStatusRow::decode)?.unwrap_or_default())
+}
+
+pub(crate) fn round_key() -> Vec<u8> {
+    table::key(table::PURGE_ROUND, &[])
+}
+
+/// Returns the round in which `settled` counts are attested. Always 0 before cluster version 7.
+pub fn purge_round(view: &dyn StateView) -> Result<u64, Fault> {
+    Ok(decoded(view, &round_key(), index_of)?.unwrap_or_default())
 }
 
 /// Returns the minimum of the purge counts of all admitted nodes.

@@ -91,6 +91,7 @@ pub(crate) fn check_row(
         table::ERASED_SEQ => purging::erased(pass, view, key, value)?,
         table::UNPURGED => purging::unpurged(pass, view, key)?,
         table::PURGE_STATUS => purging::files(pass, view, key, value)?,
+        table::PURGE_ROUND => drop(index_of(value)?),
         // Encrypted pages cannot be checked. The other tables have empty or unstructured values.
         table::PAGE | table::SEAL | table::DOCUMENT | table::SINK | table::CLAIMS | table::TRANSFER => {}
         _ => return Err(Unchecked::Malformed),

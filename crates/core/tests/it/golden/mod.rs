@@ -9,6 +9,7 @@ mod control_rows;
 pub(crate) mod data_commands;
 mod data_rows;
 mod egress;
+mod purge_rounds;
 mod replies;
 mod residency;
 mod retention;

@@ -1,19 +1,19 @@
 //! Records erased keys and the purge attestations of nodes.
 
-use eunoe_types::{ErasureId, Fault, Kid, limits};
+use eunoe_types::{ErasureId, Fault, Kid, NodeId, limits};
 
 use crate::control::custody::apply::node_keys::{self, record_attestation};
 use crate::control::custody::row::SummaryRow;
 use crate::control::erasure::lookup::named_erasure;
 use crate::control::erasure::purge::{
     AttestPurged, PurgeStatusRow, erased_count, erased_seq_key, files, min_purge_status, number_of,
-    unpurged_key,
+    purge_round, round_key, unpurged_key,
 };
 use crate::control::erasure::row::{ErasureRow, kid_of};
-use crate::control::query::{admitted, is_admitted};
+use crate::control::query::{admitted, cluster_version, is_admitted};
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::transparency::event::Event;
-use crate::{Txn, table};
+use crate::{Txn, VERSION_7, table};
 
 /// Assigns sequence numbers to erased keys and returns the last one.
 pub(super) fn number_erased_keys(txn: &mut Txn<'_>, keys: &[Kid]) -> Result<u64, Fault> {
@@ -26,7 +26,7 @@ pub(super) fn number_erased_keys(txn: &mut Txn<'_>, keys: &[Kid]) -> Result<u64,
 }
 
 /// Applies a node's purge attestation, and marks erasures as purged once they are settled on all nodes.
-pub(crate) fn clean(txn: &mut Txn<'_>, attestation: &AttestPurged) -> Result<Answer, Fault> {
+pub(crate) fn clean(txn: &mut Txn<'_>, round: u64, attestation: &AttestPurged) -> Result<Answer, Fault> {
     if !is_admitted(txn, attestation.node)? {
         return Ok(Err(Rejection::NoSuchNode));
     }
@@ -39,9 +39,10 @@ pub(crate) fn clean(txn: &mut Txn<'_>, attestation: &AttestPurged) -> Result<Ans
     let mut row = files(txn, attestation.node)?;
     row.clean = row.clean.max(attestation.files.clean);
     txn.put(PurgeStatusRow::key(attestation.node), row.encode());
-    // A `settled` count is ignored until all nodes are clean up to it. The node attests it again later.
+    // A `settled` count is ignored until all nodes are clean up to it, or if it belongs to another round. The
+    // node attests it again later.
     let by_all = min_purge_status(txn)?.clean;
-    if (row.settled + 1..=by_all).contains(&attestation.files.settled) {
+    if round == purge_round(txn)? && (row.settled + 1..=by_all).contains(&attestation.files.settled) {
         row.settled = attestation.files.settled;
         txn.put(PurgeStatusRow::key(attestation.node), row.encode());
         record_attestation(txn, attestation)?;
@@ -60,6 +61,50 @@ pub(crate) fn clean(txn: &mut Txn<'_>, attestation: &AttestPurged) -> Result<Ans
         txn.delete(key);
     }
     Ok(Ok(Reply::Done))
+}
+
+/// Applies a purge attestation that names its round.
+pub(crate) fn clean_in_round(
+    txn: &mut Txn<'_>,
+    round: u64,
+    attestation: &AttestPurged,
+) -> Result<Answer, Fault> {
+    if cluster_version(txn)? < Some(VERSION_7) {
+        return Ok(Err(Rejection::WrongVersion));
+    }
+    clean(txn, round, attestation)
+}
+
+/// Starts a new round because `node` may have sent unpurged files to other nodes.
+pub(crate) fn request_round(txn: &mut Txn<'_>, node: NodeId) -> Result<Answer, Fault> {
+    if cluster_version(txn)? < Some(VERSION_7) {
+        return Ok(Err(Rejection::WrongVersion));
+    }
+    if !is_admitted(txn, node)? {
+        return Ok(Err(Rejection::NoSuchNode));
+    }
+    start_round(txn)?;
+    Ok(Ok(Reply::Done))
+}
+
+/// Discards the `settled` counts of all purges that are not complete, and those still in flight. Has no effect
+/// before cluster version 7.
+pub(crate) fn start_round(txn: &mut Txn<'_>) -> Result<(), Fault> {
+    if cluster_version(txn)? < Some(VERSION_7) {
+        return Ok(());
+    }
+    let round = purge_round(txn)?.saturating_add(1);
+    txn.put(round_key(), round.to_be_bytes().to_vec());
+    let logged = txn.decoded(&SummaryRow::key(), SummaryRow::decode)?;
+    let complete = logged.map_or(0, |logged| logged.purged);
+    for node in admitted(txn)? {
+        let mut row = files(txn, node)?;
+        if row.settled > complete {
+            row.settled = complete;
+            txn.put(PurgeStatusRow::key(node), row.encode());
+        }
+    }
+    Ok(())
 }
 
 /// Marks erasures as unpurged again, because restored data may contain ciphertext that had been removed. They

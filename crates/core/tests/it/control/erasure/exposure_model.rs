@@ -88,6 +88,8 @@ impl ExposureModel {
             | Command::PutRetention(_)
             | Command::Expire(_)
             | Command::AttestPurged(_)
+            | Command::AttestPurgedInRound(..)
+            | Command::StartPurgeRound(_)
             | Command::ResetPurged(_)
             | Command::RotateRoot(_)
             | Command::ReplaceLogKey

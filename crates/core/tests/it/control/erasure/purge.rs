@@ -1,6 +1,7 @@
 //! Purge tracking. An erasure is purged once every admitted node has attested twice that its files hold none
 //! of the erased data.
 
+use eunoe_core::VERSION_7;
 use eunoe_core::control::{self, AttestPurged, Command, PurgeStatusRow, Rejection, Reply, StartIncarnation};
 use eunoe_types::{NodeId, TimeMs};
 
@@ -18,14 +19,37 @@ fn erased() -> Group {
     group
 }
 
-fn attest_purged(group: &mut Group, node: u64, clean: u64, settled: u64) -> Reply {
+fn attestation(node: u64, clean: u64, settled: u64) -> AttestPurged {
     let attestation = AttestPurged {
         node: NodeId(node),
         files: PurgeStatusRow { clean, settled },
         time: NOW,
         signature: UNSIGNED,
     };
-    group.propose(&Command::AttestPurged(signed(REALM, attestation)))
+    signed(REALM, attestation)
+}
+
+fn attest_purged(group: &mut Group, node: u64, clean: u64, settled: u64) -> Reply {
+    group.propose(&Command::AttestPurged(attestation(node, clean, settled)))
+}
+
+/// Gives a node's second attestation for the one erased key.
+fn settle(group: &mut Group, round: u64, node: u64) {
+    let command = Command::AttestPurgedInRound(round, attestation(node, 1, 1));
+    assert_eq!(group.propose(&command), Reply::Done);
+}
+
+/// Returns a group at version 7 in which only node 2 has not given its second attestation.
+fn waiting_for_node_2() -> Group {
+    let mut group = erased();
+    assert_eq!(group.propose(&Command::RaiseVersion(VERSION_7)), Reply::Done);
+    for node in 1..=3 {
+        assert_eq!(attest_purged(&mut group, node, 1, 0), Reply::Done);
+    }
+    settle(&mut group, 0, 1);
+    settle(&mut group, 0, 3);
+    assert_eq!(missing(&group), [2]);
+    group
 }
 
 fn missing(group: &Group) -> Vec<u64> {
@@ -141,4 +165,65 @@ fn attestation_for_live_keys_or_an_unknown_node_is_rejected() {
         attest_purged(&mut group, 9, 1, 0),
         Reply::Rejected(Rejection::NoSuchNode)
     );
+}
+
+/// Node 2 installed an unpurged snapshot from node 1, and sent its own to node 3 after node 3 had attested.
+#[test]
+fn snapshot_passed_on_between_attestations_delays_the_purge() {
+    let mut group = waiting_for_node_2();
+    assert_eq!(group.propose(&Command::StartPurgeRound(NodeId(2))), Reply::Done);
+    settle(&mut group, 1, 2);
+    settle(&mut group, 1, 1);
+    assert_eq!(missing(&group), [3]);
+    // Attestations from before the installation may still be in flight.
+    settle(&mut group, 0, 3);
+    assert_eq!(attest_purged(&mut group, 3, 1, 1), Reply::Done);
+    assert_eq!(missing(&group), [3]);
+    assert_eq!(group.erasure(erasure_id(0)).purged, None);
+    assert!(!events(&group).iter().any(|leaf| leaf.contains("files-purged")));
+
+    // Node 3 compacts again, and may have passed the files on too.
+    assert_eq!(group.propose(&Command::StartPurgeRound(NodeId(3))), Reply::Done);
+    assert_eq!(missing(&group), [1, 2, 3]);
+    (1..=3).for_each(|node| settle(&mut group, 2, node));
+    assert_eq!(group.erasure(erasure_id(0)).purged, Some(NOW));
+}
+
+#[test]
+fn removing_the_last_node_to_attest_requires_new_attestations() {
+    let mut group = waiting_for_node_2();
+    assert_eq!(group.propose(&Command::RemoveNode(NodeId(2))), Reply::Done);
+    assert!(!control::purge_is_due(&group.rows).expect("decodes"));
+    assert_eq!(missing(&group), [1, 3]);
+    settle(&mut group, 1, 1);
+    settle(&mut group, 1, 3);
+    assert_eq!(group.erasure(erasure_id(0)).purged, Some(NOW));
+}
+
+#[test]
+fn new_round_keeps_complete_purges() {
+    let mut group = waiting_for_node_2();
+    settle(&mut group, 0, 2);
+    assert_eq!(group.propose(&Command::StartPurgeRound(NodeId(1))), Reply::Done);
+    assert_eq!(
+        control::min_purge_status(&group.rows).expect("decodes").settled,
+        1
+    );
+    assert_eq!(group.erasure(erasure_id(0)).purged, Some(NOW));
+}
+
+#[test]
+fn rounds_require_version_7_and_an_admitted_node() {
+    let mut group = erased();
+    for command in [
+        Command::StartPurgeRound(NodeId(1)),
+        Command::AttestPurgedInRound(0, attestation(1, 1, 0)),
+    ] {
+        assert_eq!(group.propose(&command), Reply::Rejected(Rejection::WrongVersion));
+    }
+    assert_eq!(group.propose(&Command::RemoveNode(NodeId(3))), Reply::Done);
+    assert_eq!(group.propose(&Command::RaiseVersion(VERSION_7)), Reply::Done);
+    let removed = group.propose(&Command::StartPurgeRound(NodeId(3)));
+    assert_eq!(removed, Reply::Rejected(Rejection::NoSuchNode));
+    assert_eq!(control::purge_round(&group.rows).expect("decodes"), 0);
 }
