@@ -1,8 +1,9 @@
 //! The backup calls of `ClusterService`. Long-running calls report their progress.
 
 use eunoe_proto::cluster::{
-    CreateBackupRequest, CreateBackupResponse, DrillRestoreRequest, DrillRestoreResponse, DrillResult,
-    ListBackupsRequest, ListBackupsResponse, PruneBackupsRequest, PruneBackupsResponse,
+    CreateBackupRequest, CreateBackupResponse, DisableBackupsRequest, DrillRestoreRequest,
+    DrillRestoreResponse, DrillResult, ListBackupsRequest, ListBackupsResponse, PruneBackupsRequest,
+    PruneBackupsResponse,
 };
 
 use crate::chat::present;
@@ -54,6 +55,16 @@ impl Cluster<'_> {
                 return Ok(response);
             }
         }
+    }
+
+    /// Stops erasures from waiting for exports of the key trees. Existing backup sets become permanently
+    /// unusable. It fails while a node has a backup destination. Idempotent.
+    pub async fn disable_backups(&self) -> Result<(), ClientError> {
+        let rpc = |channel, request| async move { stub(channel).disable_backups(request).await };
+        self.client
+            .call(Repeat::Safe, DisableBackupsRequest {}, rpc)
+            .await
+            .map(drop)
     }
 
     /// Rehearses a restore of the newest backup sets on one node, without affecting the cluster. `progress`

@@ -129,6 +129,10 @@ pub(crate) const SUPERSEDED: u8 = 0x49;
 pub(crate) const EXPORT: u8 = 0x50;
 /// Control group: recorded backups, by manifest hash.
 pub(crate) const BACKUP: u8 = 0x51;
+/// Control group: whether a node's configuration has a backup destination, by node.
+pub(crate) const DESTINATION: u8 = 0x8a;
+/// Control group: present from the first report of a backup destination until an operator disables backups.
+pub(crate) const BACKUPS_ENABLED: u8 = 0x8b;
 
 /// Control group: nodes that store only root shares.
 pub(crate) const RECOVERY: u8 = 0x52;

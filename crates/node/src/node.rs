@@ -13,6 +13,7 @@ use eunoe_vault::ErasableVault;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use crate::backup::report;
 use crate::chat::{Edge, Quota};
 use crate::config::Config;
 use crate::context::NodeContext;
@@ -189,6 +190,7 @@ impl Node {
             return Ok(());
         }
         starting("waiting for the root key");
+        shared.spawn(report::report_destination(Arc::clone(shared)));
         shared.spawn(drain::step_down_while_suspended(Arc::clone(shared)));
         shared.spawn(verify::verify_attempts(Arc::clone(shared)));
         shared.spawn(unseal::keep_unsealed(Arc::clone(shared)));

@@ -13,7 +13,7 @@ pub(super) fn write(dir: &Path, setup: &Setup) -> io::Result<PathBuf> {
     let more = format!("\n[limits]\n{}\n{}", setup.limits, setup.tables);
     fs::write(&limits, more)?;
     for (node, tables) in &setup.tables_of {
-        fs::write(dir.join(format!("node-{node}.toml.more")), tables)?;
+        write_tables_of(dir, *node, tables)?;
     }
     let of_node = format!("'{}'/$(basename \"$2\").more", dir.display());
     let edit = if setup.cuttable { links::EDIT } else { "cat" };
@@ -39,6 +39,11 @@ pub(super) fn write(dir: &Path, setup: &Setup) -> io::Result<PathBuf> {
     fs::write(&launcher, script)?;
     fs::set_permissions(&launcher, fs::Permissions::from_mode(0o755))?;
     Ok(launcher)
+}
+
+/// Writes the tables that the script appends to one node's configuration.
+pub(super) fn write_tables_of(dir: &Path, node: u64, tables: &str) -> io::Result<()> {
+    fs::write(dir.join(format!("node-{node}.toml.more")), tables)
 }
 
 /// Returns a shell command that rewrites a node's configuration to use the data directory chosen by the test.

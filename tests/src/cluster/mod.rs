@@ -161,6 +161,15 @@ impl Cluster {
         self.dir().join(format!("conf/node-{node}.toml.limited"))
     }
 
+    /// Replaces a node's [`Setup::tables_of`], with effect from its next start.
+    ///
+    /// # Panics
+    ///
+    /// If they cannot be written.
+    pub fn set_tables_of(&self, node: u64, tables: &str) {
+        launcher::write_tables_of(self.temp_dir.path(), node, tables).expect("write the node's tables");
+    }
+
     /// Runs `eunoed fsck` on a stopped node. Returns whether its files are intact, and the findings.
     ///
     /// # Panics

@@ -114,6 +114,10 @@ pub enum Command<'a> {
     RegisterKeys(RegisterKeys),
     /// Records that a backup set is complete and durable.
     RecordBackup(RecordBackup),
+    /// A node reports whether its configuration has a backup destination. If it has, backups are enabled.
+    ReportDestination(NodeId, bool),
+    /// Disables backups, provided that no admitted node has a destination.
+    DisableBackups,
     /// Starts a new incarnation from restored data, before any Raft log exists.
     StartIncarnation(StartIncarnation),
     /// Sets the retention periods of a class.
@@ -192,6 +196,10 @@ fn encode_ids(e: &mut Encoder, erasures: &[ErasureId]) {
     }
 }
 
+fn admission(d: &mut Decoder<'_>) -> Result<(TimeMs, NodeRow), DecodeError> {
+    Ok((TimeMs(d.varint()?), NodeRow::decode_from(d)?))
+}
+
 impl<'a> Command<'a> {
     /// Encodes the command.
     pub fn encode(&self) -> Vec<u8> {
@@ -209,16 +217,12 @@ impl<'a> Command<'a> {
             }
             Self::AdmitNode { time, node } => node.encode_into(e.u8(4).varint(time.0)),
             Self::AdmitRecovery { time, node } => node.encode_into(e.u8(43).varint(time.0)),
-            Self::RemoveNode(node) => {
-                e.u8(5).varint(node.0);
-            }
+            Self::RemoveNode(node) => drop(e.u8(5).varint(node.0)),
             Self::GrantRoot { process, epoch } => {
                 process.encode(e.u8(6));
                 e.varint(*epoch);
             }
-            Self::RaiseVersion(version) => {
-                e.u8(7).varint(u64::from(*version));
-            }
+            Self::RaiseVersion(version) => drop(e.u8(7).varint(u64::from(*version))),
             Self::RequestErasure(request) => request.encode(e.u8(8)),
             Self::ExpandErasure(id) => {
                 e.u8(9).fixed(id.as_bytes());
@@ -244,6 +248,8 @@ impl<'a> Command<'a> {
             }
             Self::RegisterKeys(keys) => keys.encode(e.u8(26)),
             Self::RecordBackup(backup) => backup.encode(e.u8(40)),
+            Self::ReportDestination(node, has) => drop(e.u8(90).varint(node.0).u8(u8::from(*has))),
+            Self::DisableBackups => drop(e.u8(91)),
             Self::StartIncarnation(start) => start.encode(e.u8(41)),
             Self::PutRetention(new) => new.encode(e.u8(30)),
             Self::Expire(payload) => payload.encode(e.u8(31)),
@@ -283,10 +289,7 @@ impl<'a> Command<'a> {
                 time: TimeMs(d.varint()?),
                 keys: d.list(limits::COMMAND_OPERATIONS_MAX, NewKey::decode)?,
             },
-            4 => Self::AdmitNode {
-                time: TimeMs(d.varint()?),
-                node: NodeRow::decode_from(&mut d)?,
-            },
+            4 => admission(&mut d).map(|(time, node)| Self::AdmitNode { time, node })?,
             5 => Self::RemoveNode(NodeId(d.varint()?)),
             6 => Self::GrantRoot {
                 process: Process::decode(&mut d)?,
@@ -320,12 +323,11 @@ impl<'a> Command<'a> {
             92 => Self::AttestPurgedInRound(d.varint()?, AttestPurged::decode(&mut d)?),
             93 => Self::StartPurgeRound(NodeId(d.varint()?)),
             40 => Self::RecordBackup(RecordBackup::decode(&mut d)?),
+            90 => Self::ReportDestination(NodeId(d.varint()?), d.flag()?),
+            91 => Self::DisableBackups,
             41 => Self::StartIncarnation(StartIncarnation::decode(&mut d)?),
             42 => Self::ResetPurged(d.list(limits::EPOCH_ERASURES_MAX, |d| Ok(ErasureId(d.array()?)))?),
-            43 => Self::AdmitRecovery {
-                time: TimeMs(d.varint()?),
-                node: NodeRow::decode_from(&mut d)?,
-            },
+            43 => admission(&mut d).map(|(time, node)| Self::AdmitRecovery { time, node })?,
             50 => Self::ReplaceLogKey,
             60 => Self::RotateRoot(d.varint()?),
             70 => Self::Suspend(Suspend::decode(&mut d)?),

@@ -2,7 +2,7 @@
 
 use eunoe_types::{Fault, LogPosition};
 
-use super::backup::apply::sets;
+use super::backup::apply::{rule, sets};
 use super::command::Command;
 use super::custody::apply::grant::grant;
 use super::custody::apply::{holder, node_keys, rotation, seal};
@@ -56,6 +56,8 @@ impl Machine for ControlMachine {
             Command::ReplaceLogKey => log_key::replace(txn)?,
             Command::CancelErasure(cancellation) => cancel::cancel(txn, at, cancellation)?,
             Command::RecordBackup(new) => sets::record(txn, new)?,
+            Command::ReportDestination(node, has) => rule::report(txn, *node, *has)?,
+            Command::DisableBackups => rule::disable(txn)?,
             Command::StartIncarnation(new) => sets::start_incarnation(txn, at, new)?,
             Command::PutRetention(new) => retention::apply::put(txn, new)?,
             Command::Expire(payload) => retention::apply::expire(txn, at, payload)?,

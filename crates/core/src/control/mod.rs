@@ -28,9 +28,8 @@ mod scan;
 mod transparency;
 mod version;
 
-pub use backup::sets::{
-    BackupSetKind, ExportRow, RecordBackup, StartIncarnation, awaits_export, last_export,
-};
+pub use backup::rule::{awaits_export, nodes_by_destination, reported_destination, uses_backups};
+pub use backup::sets::{BackupSetKind, ExportRow, RecordBackup, StartIncarnation, last_export};
 pub use command::{Command, Genesis};
 pub use custody::attestation::{
     AttestDestroyed, LeaseExpired, NodeAttestation, RegisterKeys, VaultRolledBack, VerifyEpoch,

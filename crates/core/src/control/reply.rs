@@ -110,6 +110,8 @@ pub enum Rejection {
     AnotherLeaving,
     /// The address belongs to another member, or to the node's other listener.
     AddressInUse,
+    /// An admitted node still has a backup destination.
+    DestinationConfigured,
     /// The lease length of a process is zero or exceeds the maximum.
     BadLease,
     /// The lease of the process may not have expired after the attested wait.
@@ -121,7 +123,7 @@ pub enum Rejection {
 }
 
 impl Rejection {
-    const ALL: [(u8, Rejection); 38] = [
+    const ALL: &[(u8, Rejection)] = &[
         (1, Self::GenesisDone),
         (2, Self::NoGenesis),
         (3, Self::PagesMissing),
@@ -160,6 +162,7 @@ impl Rejection {
         (43, Self::KeyNotErased),
         (60, Self::AnotherLeaving),
         (61, Self::AddressInUse),
+        (70, Self::DestinationConfigured),
     ];
 
     fn tag(self) -> u8 {

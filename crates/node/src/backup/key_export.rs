@@ -6,18 +6,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_core::{StateView, control};
-use eunoe_types::Fault;
+use eunoe_types::{Fault, NodeId};
 use tokio::time::Instant;
 
-use crate::backup::{Backups, has_fetched};
+use crate::backup::{BARRIER_TIMEOUT, Backups, has_fetched};
 use crate::context::NodeContext;
 use crate::error::NodeError;
 use crate::groups::wait_changed;
 
-/// How often the leader polls without a change notification.
+/// How often a node polls without a change notification.
 const INTERVAL: Duration = Duration::from_secs(2);
 /// Delay after a failed export.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
+/// If the leader has no destination, how long a node waits for each node that should export before it.
+const TURN: Duration = Duration::from_secs(10);
 /// Maximum time that the next re-key waits for an export.
 const EXPORT_WAIT_MAX: Duration = Duration::from_secs(30);
 /// Minimum interval between two such waits.
@@ -31,15 +33,26 @@ pub(crate) fn has_old_copy(shared: &NodeContext) -> bool {
     config.backup.is_some() && has_fetched(&config.data_dir.join(DRILL_DIR))
 }
 
-/// Exports each epoch's key trees whenever this node leads the control group. Runs until the node shuts down.
+/// Exports each epoch's key trees whenever it is this node's turn. Runs until the node shuts down.
 pub async fn export(shared: Arc<NodeContext>, backups: Arc<Backups>) -> Result<(), NodeError> {
     let control = shared.groups()?.control().clone();
     let mut changed = shared.custodian.watch();
+    let mut due_since: Option<Instant> = None;
     loop {
         changed.mark_unchanged();
-        if control.leadership().is_leader && !control.with_view(is_exported)?? {
+        let leader = control.leadership().leader;
+        let delay = control.with_view(|view| export_delay(view, shared.config.node_id, leader))??;
+        due_since = delay.map(|_| due_since.unwrap_or_else(Instant::now));
+        if due_since
+            .zip(delay)
+            .is_some_and(|(since, delay)| since.elapsed() >= delay)
+        {
             match backups.export().await {
-                Ok(created) => tracing::info!(epoch = created.header.epoch, "the key trees are exported"),
+                Ok(created) => {
+                    tracing::info!(epoch = created.header.epoch, "the key trees are exported");
+                    // A follower that has not applied the record yet would export again, which is harmless.
+                    let _applied_or_not = control.read_barrier(BARRIER_TIMEOUT).await;
+                }
                 Err(error) => {
                     if let Some(fault) = error.fault {
                         return Err(fault.into());
@@ -59,6 +72,36 @@ pub async fn export(shared: Arc<NodeContext>, backups: Arc<Backups>) -> Result<(
     }
 }
 
+/// Returns how long this node, which has a destination, waits before it exports. `None` if it does not.
+/// The control group's leader exports. If it has no destination, the nodes that have one take turns in the
+/// order of their ids, because any of them may be down.
+fn export_delay(
+    view: &dyn StateView,
+    own: NodeId,
+    leader: Option<NodeId>,
+) -> Result<Option<Duration>, Fault> {
+    if !control::awaits_export(view, true)? {
+        return Ok(None);
+    }
+    match leader {
+        Some(leader) if leader == own => Ok(Some(Duration::ZERO)),
+        Some(leader) if control::reported_destination(view, leader)? == Some(false) => {
+            // A suspended node cannot record an export.
+            let suspended = control::suspended(view)?;
+            let mut exporters = control::nodes_by_destination(view, true)?;
+            exporters.retain(|node| !suspended.contains(node));
+            let turn = (0u32..).zip(exporters).find(|(_, node)| *node == own);
+            Ok(turn.map(|(earlier, _)| TURN * earlier))
+        }
+        Some(_) | None => Ok(None),
+    }
+}
+
+/// Returns whether this node has a destination to export to. A recovery holder exports nothing.
+pub fn can_export(shared: &NodeContext) -> bool {
+    shared.config.backup.is_some() && !shared.config.recovery
+}
+
 /// Decides whether the next re-key waits for the export of the current key trees. Vaults retain a former
 /// share until the current epoch's trees are exported, so no erasure would complete if re-keys always
 /// outpaced exports.
@@ -72,7 +115,8 @@ impl ExportWait {
     /// Returns whether the next re-key should wait. It waits only occasionally, and for at most
     /// [`EXPORT_WAIT_MAX`]: erasing a large tenant takes thousands of re-keys, and a destination may be down.
     pub(crate) fn should_wait(&mut self, shared: &NodeContext) -> Result<bool, NodeError> {
-        if shared.config.backup.is_none() || shared.groups()?.control().with_view(is_exported)?? {
+        let awaits_export = |view: &dyn StateView| control::awaits_export(view, can_export(shared));
+        if !shared.groups()?.control().with_view(awaits_export)?? {
             return Ok(false);
         }
         let now = Instant::now();
@@ -85,25 +129,14 @@ impl ExportWait {
 }
 
 /// Returns the oldest epoch whose share of a former root may be retained. `None` if none is retained, because
-/// the current key trees are exported or no destination is configured. A share that this node attested as
+/// the current key trees are exported or the cluster uses no backups. A share that this node attested as
 /// destroyed has reappeared through a rollback and is always destroyed.
 pub(crate) fn oldest_retained_epoch(shared: &NodeContext) -> Result<Option<u64>, NodeError> {
-    let has_destination = shared.config.backup.is_some();
-    // A recovery holder exists only for restores and exports nothing itself, so its configuration may lack
-    // the destination that the other nodes have.
-    if !has_destination && !shared.config.recovery {
-        return Ok(None);
-    }
     let (groups, own) = (shared.groups()?, shared.config.node_id);
     let oldest = groups.control().with_view(|view| {
         let held = control::holder(view, own)?;
-        let is_retained = control::awaits_export(view, has_destination)?;
+        let is_retained = control::awaits_export(view, can_export(shared))?;
         Ok::<_, Fault>(is_retained.then(|| held.map_or(0, |held| held.share)))
     });
     Ok(oldest??)
-}
-
-/// Returns whether the current epoch's key trees have been exported.
-pub fn is_exported(view: &dyn StateView) -> Result<bool, Fault> {
-    Ok(!control::awaits_export(view, true)?)
 }

@@ -8,6 +8,7 @@
 mod drill;
 pub mod key_export;
 mod prune;
+pub(crate) mod report;
 pub mod setup;
 pub mod space;
 

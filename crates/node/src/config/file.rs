@@ -75,8 +75,8 @@ pub(super) struct File {
     /// The witnessing of the transparency log. It is the same on all nodes.
     #[serde(default)]
     audit: AuditFile,
-    /// The backup destination: either `directory` or `s3`. It is the same on all nodes. If it is set, each
-    /// epoch's key trees are exported before the shares of the previous root are destroyed.
+    /// The backup destination: either `directory` or `s3`. It is the same on all nodes. Once any node has
+    /// it, each epoch's key trees are exported before the shares of the previous root are destroyed.
     backup: Option<BackupFile>,
     /// Calls from browsers over gRPC-Web.
     #[serde(default)]

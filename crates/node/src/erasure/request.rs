@@ -82,7 +82,7 @@ pub struct ErasureView {
     pub row: ErasureRow,
     /// Nodes that may still hold a root that can unwrap the erased keys.
     pub missing: Vec<NodeId>,
-    /// Whether the current epoch's key trees have not yet been exported to any backup destination.
+    /// Whether the cluster uses backups, and the current epoch's key trees have not been exported yet.
     pub unexported: bool,
     /// Nodes whose files may still contain unpurged ciphertext.
     pub unpurged: Vec<NodeId>,
@@ -400,8 +400,7 @@ pub(super) fn erasure_not_found() -> ApiError {
 
 fn load_erasure_view(view: &dyn StateView, id: ErasureId, row: ErasureRow) -> Result<ErasureView, Fault> {
     let missing = control::missing_holders(view, &row)?;
-    let (epoch, last) = (control::epoch(view)?, control::last_export(view)?);
-    let unexported = last.map(|last| last.epoch) < epoch.map(|epoch| epoch.epoch);
+    let unexported = control::awaits_export(view, false)?;
     let unpurged = control::unpurged_nodes(view, &row)?;
     Ok(ErasureView {
         id,
@@ -457,6 +456,7 @@ pub(super) fn erasure_rejection(rejection: Rejection) -> ApiError {
         | Rejection::BadSharing
         | Rejection::NotVerified
         | Rejection::NodeAdmitted
+        | Rejection::DestinationConfigured
         | Rejection::Sealed
         | Rejection::SiteMalformed
         | Rejection::SiteNotAllowed

@@ -36,7 +36,7 @@ fn required_sender(command: &Command<'_>) -> Option<NodeId> {
         Command::VaultRolledBack(report) => Some(report.node),
         Command::RegisterKeys(report) => Some(report.node),
         Command::AttestPurged(report) | Command::AttestPurgedInRound(_, report) => Some(report.node),
-        Command::StartPurgeRound(node) => Some(*node),
+        Command::StartPurgeRound(node) | Command::ReportDestination(node, _) => Some(*node),
         Command::AttestRoundTrips(report) => Some(report.node),
         Command::ApproveNode(report) => Some(report.node),
         Command::Egress(EgressCommand::Reads(report)) => Some(report.node),
@@ -53,9 +53,9 @@ pub(super) fn needs_other_proposer(from: NodeId, is_suspended: bool, command: &C
 }
 
 /// Returns whether a suspended node may still propose this command, because no other node can: the state of
-/// its shares, vault and files, its signing keys, its latency measurements and its read counts. It may not
-/// request a root, verify an epoch or approve a new node. `Sweep` claims nothing, and a node that purges its
-/// files needs a later log entry.
+/// its shares, vault and files, its signing keys, its backup destination, its latency measurements and its
+/// read counts. It may not request a root, verify an epoch or approve a new node. `Sweep` claims nothing, and
+/// a node that purges its files needs a later log entry.
 fn is_self_report(from: NodeId, command: &Command<'_>) -> bool {
     let requires_trust = matches!(
         command,
@@ -85,7 +85,7 @@ mod tests {
     }
 
     /// Returns the commands in which `node` reports on itself.
-    fn self_reports(node: NodeId) -> [Command<'static>; 8] {
+    fn self_reports(node: NodeId) -> [Command<'static>; 9] {
         let signature = [0; 64];
         let purged = AttestPurged {
             node,
@@ -118,6 +118,7 @@ mod tests {
             Command::AttestPurged(purged),
             Command::AttestPurgedInRound(1, purged),
             Command::StartPurgeRound(node),
+            Command::ReportDestination(node, true),
             Command::AttestRoundTrips(RoundTrips {
                 node,
                 answers: Vec::new(),
@@ -180,6 +181,7 @@ mod tests {
             Command::RemoveNode(OTHER),
             Command::MarkLeaving(OTHER),
             Command::RotateRoot(1),
+            Command::DisableBackups,
             Command::AbortEpoch { attempt: 1 },
             Command::SummariseResidency(TIME),
             Command::CreateKeys {

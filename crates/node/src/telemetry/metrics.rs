@@ -147,8 +147,8 @@ metrics! {
              have stopped; if fewer remain, all data is lost");
         ROOT_HOLDERS = ("eunoe_root_holders", Kind::Gauge, "1", [], "Nodes that hold a share of the current root according to the log");
         KEYS_EXPORTED = ("eunoe_key_trees_exported", Kind::Gauge, "1", [], "1 if the current epoch's key trees are in the backup destination; \
-             no erasure reaches DESTROYED while it is 0. Reported only if a \
-             destination is configured");
+             no erasure reaches DESTROYED while it is 0. Reported only if the \
+             cluster uses backups");
         LOG_UNCOSIGNED = ("eunoe_log_uncosigned_seconds", Kind::Gauge, "s", [], "How long transparency log entries have waited for a checkpoint \
              with the node and witness signatures that the policy requires, as \
              seen by the control group's leader; 0 on other nodes");

@@ -106,6 +106,7 @@ const METHODS: &[(&str, &[Row])] = &[
             ("ListBackups", OPERATORS),
             ("DrillRestore", OPERATORS),
             ("PruneBackups", OPERATORS),
+            ("DisableBackups", OPERATORS),
             ("RotateRoot", OPERATORS),
             ("SuspendNode", OPERATORS),
             ("ReadmitNode", OPERATORS),

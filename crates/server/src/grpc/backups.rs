@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use eunoe_backup::{Header, ListedBackupSet};
+use eunoe_core::StateView;
 use eunoe_core::control::{self, BackupSetKind};
 use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_node::backup::{Backups, CreatedBackup, DrillReport};
@@ -106,6 +107,22 @@ pub(super) fn drill_result(report: &DrillReport, survival: proto::Survival) -> p
         took_ms: report.took_ms,
         survival: Some(survival),
     }
+}
+
+/// Returns the state of the key export, if the cluster uses backups.
+pub(super) fn status(view: &dyn StateView) -> Result<Option<proto::BackupStatus>, Fault> {
+    if !control::uses_backups(view)? {
+        return Ok(None);
+    }
+    let ids = |has_destination: bool| -> Result<Vec<u64>, Fault> {
+        let nodes = control::nodes_by_destination(view, has_destination)?;
+        Ok(nodes.into_iter().map(|node| node.0).collect())
+    };
+    Ok(Some(proto::BackupStatus {
+        awaits_export: control::awaits_export(view, false)?,
+        with_destination: ids(true)?,
+        without_destination: ids(false)?,
+    }))
 }
 
 /// Returns the cluster's fault tolerance, given the just-observed `root` and `nodes`.

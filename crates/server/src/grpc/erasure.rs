@@ -31,19 +31,12 @@ pub struct Erasures {
     edge: Edge,
     log: Arc<dyn Audit>,
     faults: Faults,
-    exports: bool,
 }
 
 impl Erasures {
-    /// Creates a service for `edge` that builds receipts from `log`. `exports` indicates whether the node
-    /// exports key trees before it destroys a root.
-    pub fn new(edge: Edge, log: Arc<dyn Audit>, faults: Faults, exports: bool) -> Self {
-        Self {
-            edge,
-            log,
-            faults,
-            exports,
-        }
+    /// Creates a service for `edge` that builds receipts from `log`.
+    pub fn new(edge: Edge, log: Arc<dyn Audit>, faults: Faults) -> Self {
+        Self { edge, log, faults }
     }
 
     async fn request(
@@ -58,7 +51,7 @@ impl Erasures {
             .erase(&tenant, erasure_request(&caller, request)?)
             .await?;
         Ok(proto::RequestErasureResponse {
-            erasure: Some(erasure(requested.view, self.exports)),
+            erasure: Some(erasure(requested.view)),
             created: requested.created,
             ticket: requested
                 .ticket
@@ -81,7 +74,7 @@ impl Erasures {
         };
         let view = self.edge.cancel_erasure(&tenant, &id, &by).await?;
         Ok(proto::CancelErasureResponse {
-            erasure: Some(erasure(view, self.exports)),
+            erasure: Some(erasure(view)),
         })
     }
 
@@ -95,7 +88,7 @@ impl Erasures {
             .erasure(tenant.as_ref(), &id, &viewer(&caller, &request.ticket)?)
             .await?;
         Ok(proto::GetErasureResponse {
-            erasure: Some(erasure(view, self.exports)),
+            erasure: Some(erasure(view)),
         })
     }
 
@@ -126,7 +119,7 @@ impl Erasures {
         let token = input::page_token(&request.page_token);
         let (page, next) = self.edge.erasures(&tenant, size, token).await?;
         Ok(proto::ListErasuresResponse {
-            erasures: page.into_iter().map(|view| erasure(view, self.exports)).collect(),
+            erasures: page.into_iter().map(erasure).collect(),
             next_page_token: next.unwrap_or_default(),
         })
     }
@@ -150,10 +143,10 @@ impl Erasures {
             .edge
             .watch_erasure(tenant, id, viewer(&caller, &request.ticket)?, is_final)
             .await?;
-        let (faults, exports) = (self.faults.clone(), self.exports);
+        let faults = self.faults.clone();
         let to_response = move |step: ApiResult<ErasureView>| match step {
             Ok(view) => Ok(proto::WatchErasureResponse {
-                erasure: Some(erasure(view, exports)),
+                erasure: Some(erasure(view)),
             }),
             Err(error) => Err(to_status(&error, &faults)),
         };
@@ -275,9 +268,8 @@ pub(super) fn erasure_request(
     })
 }
 
-/// Converts an erasure to its protocol message. `exports` indicates whether key trees are exported before
-/// roots are destroyed.
-fn erasure(view: ErasureView, exports: bool) -> proto::Erasure {
+/// Converts an erasure to its protocol message.
+fn erasure(view: ErasureView) -> proto::Erasure {
     let row = view.row;
     let held = row.hold_s > 0 && row.fenced.1 > 0;
     let hold_end = held.then(|| TimeMs(row.fenced.0.0.saturating_add(u64::from(row.hold_s) * 1_000)));
@@ -329,7 +321,7 @@ fn erasure(view: ErasureView, exports: bool) -> proto::Erasure {
         commitment: bytes::Bytes::copy_from_slice(&row.commit),
         hold_end_time: timestamp(hold_end),
         cancel_time: timestamp(row.state.cancelled()),
-        awaits_export: exports && view.unexported && state == proto::ErasureState::Rekeyed,
+        awaits_export: view.unexported && state == proto::ErasureState::Rekeyed,
         purge_time: timestamp(row.purged),
         unpurged_nodes: view.unpurged.iter().map(|node| node.0).collect(),
     }

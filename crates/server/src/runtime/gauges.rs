@@ -68,12 +68,7 @@ pub(super) fn observe_all(shared: &Arc<NodeContext>, log: &SegmentLog, states: A
         }
         Ok(())
     });
-    if shared.config.backup.is_some() {
-        of_control(shared, &metrics::KEYS_EXPORTED, |view, observed| {
-            observed.set(f64::from(u8::from(key_export::is_exported(view)?)), &[]);
-            Ok(())
-        });
-    }
+    of_node(shared, &metrics::KEYS_EXPORTED, observe_export);
     of_node(shared, &metrics::DRAINING, |shared, observed| {
         let draining = shared.is_draining() || shared.health.get() == HealthState::Draining;
         observed.set(f64::from(u8::from(draining)), &[]);
@@ -193,6 +188,19 @@ fn of_control(
         if let Some(control) = shared.group(GroupId::CONTROL) {
             let _result = control.with_view(|view| values(view, observed));
         }
+    });
+}
+
+/// Reports whether the current key trees are exported, if the cluster uses backups.
+fn observe_export(shared: &NodeContext, observed: &Observed<'_>) {
+    let Some(group) = shared.group(GroupId::CONTROL) else {
+        return;
+    };
+    let _result = group.with_view(|view| {
+        if key_export::can_export(shared) || control::uses_backups(view)? {
+            observed.set(f64::from(u8::from(!control::awaits_export(view, true)?)), &[]);
+        }
+        Ok::<_, Fault>(())
     });
 }
 

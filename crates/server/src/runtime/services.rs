@@ -157,8 +157,7 @@ async fn client_service(
     let shared = &core.shared;
     let edge = core.edge(stop.clone())?;
     let audit: Arc<dyn Audit> = Arc::<TransparencyLog>::clone(transparency_log);
-    let exports = shared.config.backup.is_some();
-    let erasures = Erasures::new(edge.clone(), Arc::clone(&audit), shared.faults.clone(), exports);
+    let erasures = Erasures::new(edge.clone(), Arc::clone(&audit), shared.faults.clone());
     let erasures = ErasureServiceServer::new(erasures).max_decoding_message_size(REQUEST_BYTES_MAX);
     let policies = PolicyServiceServer::new(Policies::new(edge.clone(), shared.faults.clone()))
         .max_decoding_message_size(REQUEST_BYTES_MAX);

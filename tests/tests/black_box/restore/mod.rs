@@ -5,6 +5,7 @@ mod drills;
 mod incarnations;
 mod interrupted;
 mod outage;
+mod missing_destination;
 mod pruning;
 mod recovery;
 mod volume;

@@ -59,6 +59,15 @@ pub(crate) async fn prune(global: &Global, cluster: &Cluster<'_>, keep: u32) -> 
     })
 }
 
+/// `eunoe cluster backups disable`
+pub(crate) async fn disable(global: &Global, cluster: &Cluster<'_>) -> Result<(), Failure> {
+    cluster.disable_backups().await?;
+    output::result(global.output, &json!({"disabled": true}), || {
+        "backups are off: erasures do not wait for an export, and existing backup sets become unusable"
+            .to_owned()
+    })
+}
+
 /// `eunoe cluster drill restore`
 pub(crate) async fn drill(global: &Global, cluster: &Cluster<'_>) -> Result<(), Failure> {
     let bar = progress("checked:");

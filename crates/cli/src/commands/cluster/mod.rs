@@ -1,6 +1,7 @@
 //! `eunoe cluster …`: cluster administration.
 
 mod backup;
+mod backup_status;
 mod members;
 mod rotate;
 pub(crate) mod show;
@@ -143,6 +144,9 @@ pub(crate) enum BackupsCommand {
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_000))]
         keep: u32,
     },
+    /// Turn backups off, after you have removed the backup destination from every node. Existing backup sets
+    /// become permanently unusable
+    Disable,
 }
 
 /// `eunoe cluster drill …`
@@ -217,6 +221,18 @@ async fn drain(global: &Global, cluster: &Cluster<'_>, id: u64) -> Result<(), Fa
     }
 }
 
+async fn backups(
+    global: &Global,
+    cluster: &Cluster<'_>,
+    command: Option<BackupsCommand>,
+) -> Result<(), Failure> {
+    match command {
+        None => backup::list_all(global, cluster).await,
+        Some(BackupsCommand::Prune { keep }) => backup::prune(global, cluster, keep).await,
+        Some(BackupsCommand::Disable) => backup::disable(global, cluster).await,
+    }
+}
+
 /// Runs the command.
 pub(crate) async fn run(global: &Global, command: ClusterCommand) -> Result<(), Failure> {
     let client = operator_client(global, timeout_for(&command)).await?;
@@ -275,10 +291,7 @@ pub(crate) async fn run(global: &Global, command: ClusterCommand) -> Result<(), 
             })
         }
         ClusterCommand::Backup => backup::create(global, &cluster).await,
-        ClusterCommand::Backups { command: None } => backup::list_all(global, &cluster).await,
-        ClusterCommand::Backups {
-            command: Some(BackupsCommand::Prune { keep }),
-        } => backup::prune(global, &cluster, keep).await,
+        ClusterCommand::Backups { command } => backups(global, &cluster, command).await,
         ClusterCommand::Drill(Drill::Restore) => backup::drill(global, &cluster).await,
         ClusterCommand::RotateRoot(arguments) => rotate::run(global, &cluster, &arguments).await,
         ClusterCommand::Drain { id } => drain(global, &cluster, id).await,

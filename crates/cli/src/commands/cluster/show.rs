@@ -3,6 +3,7 @@
 use eunoe_client::cluster_types::{GetStatusResponse, Group, Node, Root, Suspension, Voters};
 use serde_json::{Map, Value, json};
 
+use super::backup_status;
 use crate::common::failure::Failure;
 use crate::common::json::short;
 use crate::common::options::Global;
@@ -129,6 +130,7 @@ pub(super) fn status_json(status: &GetStatusResponse) -> Value {
         "groups": status.groups.iter().map(group_json).collect::<Vec<_>>(),
         "epoch": status.epoch,
         "root": status.root.as_ref().map(root_json),
+        "backups": status.backups.as_ref().map(backup_status::to_json),
         "realm": status.realm,
         "placement_policy": status.placement_policy,
         "cluster_version": status.cluster_version,
@@ -150,6 +152,12 @@ pub(super) fn status_text(status: &GetStatusResponse) -> String {
         status.node_id
     )];
     lines.extend(status.root.iter().map(|root| root_text(root, &status.nodes)));
+    lines.extend(
+        status
+            .backups
+            .iter()
+            .map(|backups| backup_status::to_text(backups, &status.nodes)),
+    );
     lines.extend(status.nodes.iter().map(node_text));
     lines.extend(status.groups.iter().map(group_text));
     lines.join("\n")

@@ -1,4 +1,5 @@
 //! Backups and restores.
 
 pub(crate) mod apply;
+pub(crate) mod rule;
 pub(crate) mod sets;

@@ -3,7 +3,6 @@
 
 use eunoe_types::{DecodeError, Decoder, Encoder, Fault, TimeMs};
 
-use crate::control::epoch;
 use crate::control::row::NodeRow;
 use crate::state_view::decoded;
 use crate::{FORMAT, StateView, known_format, table};
@@ -160,13 +159,4 @@ impl ExportRow {
 /// Returns the latest export of the key trees recorded in this incarnation.
 pub fn last_export(view: &dyn StateView) -> Result<Option<ExportRow>, Fault> {
     decoded(view, &ExportRow::key(), ExportRow::decode)
-}
-
-/// Whether a restore would still need an earlier root: backups are in use, and the current epoch's key trees
-/// have not been exported yet. A node with no configured destination infers from an earlier export that
-/// backups are in use.
-pub fn awaits_export(view: &dyn StateView, has_destination: bool) -> Result<bool, Fault> {
-    let (epoch, last) = (epoch(view)?, last_export(view)?);
-    let is_behind = |now: u64| last.map_or(has_destination, |last| last.epoch < now);
-    Ok(epoch.is_some_and(|epoch| is_behind(epoch.epoch)))
 }

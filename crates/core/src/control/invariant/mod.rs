@@ -8,6 +8,7 @@ mod retention;
 
 use eunoe_types::{Decoder, ErasureId, Kid, NodeId};
 
+use super::backup::rule::decode_destination;
 use super::custody::rotation::RotationRow;
 use super::erasure::full_rekey::FullRekeyRow;
 use super::membership::addresses::ReportRow;
@@ -84,6 +85,8 @@ pub(crate) fn check_row(
         table::ROOT => epochs::root(pass, view, key, value)?,
         table::EXPORT => epochs::export(pass, view, value)?,
         table::BACKUP => drop(part::<32>(key, 0)?),
+        table::DESTINATION => destination(pass, view, key, value)?,
+        table::BACKUPS_ENABLED => Decoder::new(value).finish()?,
         table::RECOVERY => recovery(pass, view, key)?,
         table::RETENTION => retention::rule(pass, view, key, value)?,
         table::BUCKET => retention::bucket(pass, view, key)?,
@@ -153,6 +156,13 @@ fn approval(pass: &mut Pass, view: &dyn StateView, key: &[u8], value: &[u8]) -> 
 }
 
 fn recovery(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Result<(), Unchecked> {
+    let node = NodeId(u64::from_be_bytes(part(key, 0)?));
+    pass.expect(row_exists(view, &NodeRow::key(node))?, Rule::NodesStored);
+    Ok(())
+}
+
+fn destination(pass: &mut Pass, view: &dyn StateView, key: &[u8], value: &[u8]) -> Result<(), Unchecked> {
+    decode_destination(value)?;
     let node = NodeId(u64::from_be_bytes(part(key, 0)?));
     pass.expect(row_exists(view, &NodeRow::key(node))?, Rule::NodesStored);
     Ok(())

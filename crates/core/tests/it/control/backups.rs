@@ -9,7 +9,7 @@ use eunoe_types::{Incarnation, NodeId, TimeMs};
 
 use super::group::{GENESIS_TIME, Group, erasure_id, kid, node, request};
 
-fn backup(kind: BackupSetKind, epoch: u64, index: u64) -> RecordBackup {
+pub(super) fn backup(kind: BackupSetKind, epoch: u64, index: u64) -> RecordBackup {
     RecordBackup {
         kind,
         manifest: [index as u8; 32],
@@ -22,7 +22,7 @@ fn backup(kind: BackupSetKind, epoch: u64, index: u64) -> RecordBackup {
 
 /// Builds the command that starts a new incarnation. With `is_behind`, old-cluster nodes may have shares of
 /// roots that the restored state does not know.
-fn start_incarnation(id: u64, is_behind: bool) -> Command<'static> {
+pub(super) fn start_incarnation(id: u64, is_behind: bool) -> Command<'static> {
     Command::StartIncarnation(StartIncarnation {
         node: node(id),
         keys: [0x4e; 32],

@@ -4,6 +4,7 @@
 
 mod addresses;
 mod admission;
+mod backup_rule;
 mod control_commands;
 mod control_rows;
 pub(crate) mod data_commands;

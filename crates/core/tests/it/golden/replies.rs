@@ -48,6 +48,7 @@ const CONTROL: &[(&str, &str)] = &[
     ("KeyNotErased", "01032b"),
     ("AnotherLeaves", "01033c"),
     ("AddressInUse", "01033d"),
+    ("DestinationConfigured", "010346"),
     ("NodeFar", "010326"),
     ("NotJudged", "010327"),
 ];
@@ -148,6 +149,7 @@ fn control_replies() -> Vec<(String, control::Reply)> {
         Rejection::KeyNotErased,
         Rejection::AnotherLeaving,
         Rejection::AddressInUse,
+        Rejection::DestinationConfigured,
         Rejection::NodeTooFar,
         Rejection::NotApproved,
     ];

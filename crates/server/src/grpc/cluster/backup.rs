@@ -3,13 +3,16 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use eunoe_core::VERSION_7;
+use eunoe_core::control::{self, Command, Rejection};
 use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_proto::cluster as proto;
+use eunoe_types::ErrorCode;
 use futures::future::FutureExt as _;
 use futures::stream::BoxStream;
 use tonic::Status;
 
-use super::Cluster;
+use super::{CHANGE_TIMEOUT, Cluster, cluster_rejection};
 use crate::grpc::{backups, roots};
 
 /// Maximum backup sets of one kind that an operator may keep. Equal to the listing limit.
@@ -76,6 +79,33 @@ impl Cluster {
             ..Default::default()
         };
         Ok(backups::progress_stream(work.boxed(), removed, progress, faults))
+    }
+
+    pub(super) async fn turn_backups_off(&self) -> ApiResult<proto::DisableBackupsResponse> {
+        let group = self.control();
+        group.read_barrier(CHANGE_TIMEOUT).await?;
+        if group.with_view(control::cluster_version)?? < Some(VERSION_7) {
+            return Err(cluster_rejection(Rejection::WrongVersion));
+        }
+        // `apply` checks this too, but cannot name the nodes.
+        let configured = group.with_view(|view| control::nodes_by_destination(view, true))??;
+        if !configured.is_empty() {
+            let ids: Vec<String> = configured.iter().map(|node| node.0.to_string()).collect();
+            let message = format!(
+                "these nodes still have a backup destination: {}; restart them without [backup] first",
+                ids.join(", ")
+            );
+            return Err(ApiError::new(
+                ErrorCode::FailedPrecondition,
+                "DESTINATION_CONFIGURED",
+                message,
+            ));
+        }
+        self.propose(&Command::DisableBackups).await?;
+        tracing::warn!(
+            "an operator disabled backups; existing backup sets become unusable with the next epoch"
+        );
+        Ok(proto::DisableBackupsResponse {})
     }
 
     pub(super) fn drill_restore(&self) -> ApiResult<ProgressStream<proto::DrillRestoreResponse>> {

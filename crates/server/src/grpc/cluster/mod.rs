@@ -114,6 +114,7 @@ impl Cluster {
             placement_policy: policy.map(|policy| policy.to_string()).unwrap_or_default(),
             root,
             oldest_dead_seconds: unpurged_ms / 1_000,
+            backups: self.control().with_view(super::backups::status)??,
         })
     }
 
@@ -359,6 +360,7 @@ fn cluster_rejection(rejection: Rejection) -> ApiError {
         | Rejection::TooFewHolders
         | Rejection::BadSharing
         | Rejection::NotVerified
+        | Rejection::DestinationConfigured
         | Rejection::NoSuchErasure
         | Rejection::TenantCreated
         | Rejection::Superseded

@@ -55,6 +55,14 @@ impl ClusterService for Cluster {
             .await
     }
 
+    async fn disable_backups(
+        &self,
+        request: Request<proto::DisableBackupsRequest>,
+    ) -> Result<Response<proto::DisableBackupsResponse>, Status> {
+        self.respond(request, async |_| self.turn_backups_off().await)
+            .await
+    }
+
     async fn get_status(
         &self,
         request: Request<proto::GetStatusRequest>,

@@ -1,10 +1,10 @@
 //! Cluster changes that must be rejected.
 
 use eunoe_proto::cluster::{
-    AddNodeRequest, CreateBackupRequest, DocumentKind, DrainNodeRequest, DrillRestoreRequest,
-    GetStatusRequest, LimitDistanceRequest, ListBackupsRequest, ListNodesRequest, ListShardsRequest,
-    PromoteNodeRequest, PruneBackupsRequest, RecordDocumentRequest, RecordSiteRequest, RemoveNodeRequest,
-    RotateRootRequest, SetNodeAddressRequest, TransferLeaderRequest,
+    AddNodeRequest, CreateBackupRequest, DisableBackupsRequest, DocumentKind, DrainNodeRequest,
+    DrillRestoreRequest, GetStatusRequest, LimitDistanceRequest, ListBackupsRequest, ListNodesRequest,
+    ListShardsRequest, PromoteNodeRequest, PruneBackupsRequest, RecordDocumentRequest, RecordSiteRequest,
+    RemoveNodeRequest, RotateRootRequest, SetNodeAddressRequest, TransferLeaderRequest,
 };
 use tonic::Code;
 
@@ -28,6 +28,7 @@ const RECORD_SITE: &str = "/eunoe.cluster.v1.ClusterService/RecordSite";
 const RECORD_DOCUMENT: &str = "/eunoe.cluster.v1.ClusterService/RecordDocument";
 const LIMIT_DISTANCE: &str = "/eunoe.cluster.v1.ClusterService/LimitDistance";
 const PRUNE: &str = "/eunoe.cluster.v1.ClusterService/PruneBackups";
+const DISABLE_BACKUPS: &str = "/eunoe.cluster.v1.ClusterService/DisableBackups";
 
 /// An id that no node has.
 const NO_NODE: u64 = 77;
@@ -234,6 +235,7 @@ pub(super) fn unauthorised(world: &World) -> Vec<Row> {
         rows.refused(role, BACKUPS, &ListBackupsRequest {}, refused);
         rows.refused(role, DRILL, &DrillRestoreRequest {}, refused);
         rows.refused(role, PRUNE, &PruneBackupsRequest { keep: 1 }, refused);
+        rows.refused(role, DISABLE_BACKUPS, &DisableBackupsRequest {}, refused);
     }
     rows.refused("subject", PROMOTE, &PromoteNodeRequest { node_id }, refused);
     rows.refused("subject", DRAIN, &DrainNodeRequest { node_id }, refused);

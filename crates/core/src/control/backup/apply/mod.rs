@@ -1,4 +1,5 @@
 //! State transitions for backups and restores.
 
 mod old_shares;
+pub(crate) mod rule;
 pub(crate) mod sets;

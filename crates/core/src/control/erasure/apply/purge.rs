@@ -87,8 +87,8 @@ pub(crate) fn request_round(txn: &mut Txn<'_>, node: NodeId) -> Result<Answer, F
     Ok(Ok(Reply::Done))
 }
 
-/// Discards the `settled` counts of all purges that are not complete, and those still in flight. Has no effect
-/// before cluster version 7.
+/// Discards the `settled` counts of all purges that are not complete, and those still in flight. Has no
+/// effect before cluster version 7.
 pub(crate) fn start_round(txn: &mut Txn<'_>) -> Result<(), Fault> {
     if cluster_version(txn)? < Some(VERSION_7) {
         return Ok(());

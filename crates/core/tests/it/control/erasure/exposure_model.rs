@@ -45,17 +45,14 @@ impl ExposureModel {
             }
             Command::StartEpoch(start) => {
                 self.record_sharing((start.epoch, start.attempt.into()), current, &start.sharing);
-                start
-                    .recipients
-                    .iter()
-                    .for_each(|process| self.record_grant(process.node, current));
+                for process in &start.recipients {
+                    self.record_grant(process.node, current);
+                }
             }
             Command::SwitchEpoch(switch) => {
                 let root_id = (current + 1, switch.attempt.into());
-                self.roots
-                    .get_mut(&root_id)
-                    .expect("the attempt was started")
-                    .unwraps_epoch = current + 1;
+                let root = self.roots.get_mut(&root_id).expect("the attempt was started");
+                root.unwraps_epoch = current + 1;
             }
             Command::GrantRoot { process, .. } => self.record_grant(process.node, current),
             Command::AttestDestroyed(payload) => self.record_attestation(payload.node, payload.epoch),
@@ -84,6 +81,8 @@ impl ExposureModel {
             | Command::Seal(_)
             | Command::RegisterKeys(_)
             | Command::RecordBackup(_)
+            | Command::ReportDestination(..)
+            | Command::DisableBackups
             | Command::StartIncarnation(_)
             | Command::PutRetention(_)
             | Command::Expire(_)
