@@ -28,7 +28,9 @@ mod scan;
 mod transparency;
 mod version;
 
-pub use backup::rule::{awaits_export, nodes_by_destination, reported_destination, uses_backups};
+pub use backup::rule::{
+    awaits_export, nodes_by_destination, oldest_retained_epoch, reported_destination, uses_backups,
+};
 pub use backup::sets::{BackupSetKind, ExportRow, RecordBackup, StartIncarnation, last_export};
 pub use command::{Command, Genesis};
 pub use custody::attestation::{

@@ -128,15 +128,9 @@ impl ExportWait {
     }
 }
 
-/// Returns the oldest epoch whose share of a former root may be retained. `None` if none is retained, because
-/// the current key trees are exported or the cluster uses no backups. A share that this node attested as
-/// destroyed has reappeared through a rollback and is always destroyed.
+/// Returns [`control::oldest_retained_epoch`] for this node.
 pub(crate) fn oldest_retained_epoch(shared: &NodeContext) -> Result<Option<u64>, NodeError> {
     let (groups, own) = (shared.groups()?, shared.config.node_id);
-    let oldest = groups.control().with_view(|view| {
-        let held = control::holder(view, own)?;
-        let is_retained = control::awaits_export(view, can_export(shared))?;
-        Ok::<_, Fault>(is_retained.then(|| held.map_or(0, |held| held.share)))
-    });
-    Ok(oldest??)
+    let read = |view: &dyn StateView| control::oldest_retained_epoch(view, own, can_export(shared));
+    Ok(groups.control().with_view(read)??)
 }

@@ -36,8 +36,7 @@ pub(super) fn destroy_obsolete_shares(
         false => Vec::new(),
     };
     let is_present = |slot: &Slot| pending.binary_search(slot).is_err();
-    // Earlier shares were destroyed only after an export, so the oldest remaining share belongs to the latest
-    // export.
+    // `retain_from` is no earlier than the latest export, so the first share from there on belongs to it.
     let is_retainable = |slot: &Slot| retain_from.is_some_and(|from| slot.epoch >= from) && is_present(slot);
     let retained = listed.iter().copied().find(is_retainable).filter(is_old);
     let is_due = |slot: &Slot| is_old(slot) && is_present(slot) && retained != Some(*slot);

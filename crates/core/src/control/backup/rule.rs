@@ -4,6 +4,7 @@
 use eunoe_types::{DecodeError, Decoder, Fault, NodeId};
 
 use super::sets::last_export;
+use crate::control::erasure::query::holder;
 use crate::control::query::{admitted, epoch};
 use crate::state_view::decoded;
 use crate::{StateView, table};
@@ -54,4 +55,20 @@ pub fn awaits_export(view: &dyn StateView, has_destination: bool) -> Result<bool
         Some(last) => Ok(last.epoch < now.epoch),
         None => Ok(has_destination || uses_backups(view)?),
     }
+}
+
+/// Returns the oldest epoch whose share of a former root `node` may retain, or `None` if it retains none. A
+/// share from before the last export is not needed. One that the node attested as destroyed has reappeared
+/// through a rollback and is always destroyed.
+pub fn oldest_retained_epoch(
+    view: &dyn StateView,
+    node: NodeId,
+    has_destination: bool,
+) -> Result<Option<u64>, Fault> {
+    if !awaits_export(view, has_destination)? {
+        return Ok(None);
+    }
+    let attested = holder(view, node)?.map_or(0, |held| held.share);
+    let exported = last_export(view)?.map_or(0, |last| last.epoch);
+    Ok(Some(attested.max(exported)))
 }

@@ -111,3 +111,20 @@ fn commands_require_version_7_and_a_node_that_can_export() {
         assert_eq!(reply, Reply::Rejected(Rejection::NoSuchNode));
     }
 }
+
+/// The node has the shares of epochs 0 and 1, and missed the moment between an export and the next epoch.
+#[test]
+fn slow_node_retains_the_share_of_the_last_export_not_an_older_one() {
+    let mut group = upgraded();
+    let retained =
+        |group: &Group| control::oldest_retained_epoch(&group.rows, NodeId(3), false).expect("decodes");
+    assert_eq!(retained(&group), Some(0));
+    accept(
+        &mut group,
+        &Command::RecordBackup(backup(BackupSetKind::Keys, 1, 19)),
+    );
+    assert_eq!(retained(&group), None);
+    assert_eq!(group.start_rekey(Vec::new(), Vec::new()), Reply::Done);
+    group.switch();
+    assert_eq!(retained(&group), Some(1));
+}
