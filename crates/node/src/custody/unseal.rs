@@ -17,7 +17,7 @@ use super::attester::KeyRegistration;
 use super::custodian::{pending_slot, slot_of};
 use super::key_registration::ensure_registered;
 use crate::context::NodeContext;
-use crate::erasure::rekey::root_recipients;
+use crate::erasure::recipients::root_recipients;
 use crate::error::NodeError;
 use crate::failpoint::{self, Failpoint};
 use crate::groups::wait_changed;

@@ -11,7 +11,7 @@ use eunoe_types::{BootId, NodeId};
 use futures::future::join_all;
 use tokio::time::Instant;
 
-use super::rekey::eligible_holders;
+use super::recipients::eligible_holders;
 use crate::backoff::Backoff;
 use crate::context::NodeContext;
 use crate::error::NodeError;

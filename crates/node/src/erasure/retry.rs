@@ -7,7 +7,7 @@ use std::time::Duration;
 use eunoe_core::control::Process;
 use tokio::time::Instant;
 
-use super::rekey::eligible_holders;
+use super::recipients::eligible_holders;
 use super::reshare::active_peers;
 use crate::backoff::Backoff;
 use crate::context::NodeContext;
