@@ -3,8 +3,9 @@
 use eunoe_types::{Bucket, Day, DecodeError, Fault, Kid, RetentionClass, RetentionPeriods, TimeMs, limits};
 
 use super::row::{DEFAULT_CLASS, RetentionRow, bucket_key, bucket_prefix, passed_key, passed_of};
+use crate::control::scan::range;
 use crate::state_view::decoded;
-use crate::{Row, ScanRange, StateView, table};
+use crate::{Row, StateView, table};
 
 /// The key of a bucket that is not erased.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,21 +16,6 @@ pub struct BucketKey {
     pub kid: Kid,
 }
 
-fn rows(
-    view: &dyn StateView,
-    (from, to): (&[u8], &[u8]),
-    backward: bool,
-    rows_max: usize,
-) -> Result<Vec<Row>, Fault> {
-    view.scan(&ScanRange {
-        from,
-        to,
-        backward,
-        rows_max,
-        bytes_max: usize::MAX,
-    })
-}
-
 /// Returns the latest rule of a tenant's class with its version, or `None` if it has no rule.
 pub fn retention(
     view: &dyn StateView,
@@ -37,7 +23,7 @@ pub fn retention(
     class: RetentionClass,
 ) -> Result<Option<(u32, RetentionRow)>, Fault> {
     let prefix = RetentionRow::prefix(tenant, class);
-    let newest = rows(view, (&prefix, &table::after_prefix(&prefix)), true, 1)?.pop();
+    let newest = range(view, (&prefix, &table::after_prefix(&prefix)), true, 1)?.pop();
     let read = |(key, row): Row| Ok((RetentionRow::version_of(&key)?, RetentionRow::decode(&row)?));
     newest.map(read).transpose()
 }
@@ -116,7 +102,7 @@ pub fn next_bucket_class(
         || vec![table::BUCKET],
         |(tenant, class)| table::after_prefix(&table::key(table::BUCKET, &[tenant.as_bytes(), &[class.0]])),
     );
-    let next = rows(view, (&from, &table::after_prefix(&[table::BUCKET])), false, 1)?.pop();
+    let next = range(view, (&from, &table::after_prefix(&[table::BUCKET])), false, 1)?.pop();
     next.map(|(key, _)| {
         let (tenant, key) = bucket_of(&key)?;
         Ok((tenant, key.bucket.class))
@@ -137,7 +123,7 @@ pub fn buckets(
         |last| [&bucket_key(&tenant, last.bucket, &last.kid)[..], &[0]].concat(),
     );
     let to = table::after_prefix(&table::key(table::BUCKET, &[tenant.as_bytes(), &[class.0]]));
-    let found = rows(view, (&from, &to), false, rows_max)?;
+    let found = range(view, (&from, &to), false, rows_max)?;
     found.iter().map(|(key, _)| Ok(bucket_of(key)?.1)).collect()
 }
 
