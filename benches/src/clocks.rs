@@ -1,4 +1,4 @@
-//! Advances the wall clock of nodes, which only an instrumented `eunoed` allows.
+//! Advances the wall and monotonic clocks of nodes, which only an instrumented `eunoed` allows.
 
 use std::ffi::OsString;
 use std::path::PathBuf;

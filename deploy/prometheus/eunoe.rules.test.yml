@@ -190,6 +190,33 @@ tests:
             exp_annotations:
               summary: "Only 5980 more residency entries fit in a residency report. After that, no report can be generated."
 
+  # The clocks jump back by an hour.
+  - interval: 1m
+    input_series:
+      - series: 'eunoe_clock_offset_seconds{job="eunoe", instance="one"}'
+        values: '0x10 -3600x20'
+      - series: 'eunoe_clock_unconfirmed_seconds{job="eunoe", instance="one"}'
+        values: '0x10 -3600x20'
+    alert_rule_test:
+      - alertname: EunoeClockSkewed
+        eval_time: 10m
+        exp_alerts: []
+      - alertname: EunoeClockSkewed
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: eunoe, instance: one, severity: warning}
+            exp_annotations:
+              summary: "The clock of one is over a minute from the cluster's time."
+      - alertname: EunoeTimeUnconfirmed
+        eval_time: 10m
+        exp_alerts: []
+      - alertname: EunoeTimeUnconfirmed
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: eunoe, severity: critical}
+            exp_annotations:
+              summary: "Most clocks differ from the confirmed time. If they are ahead, data expires by them within a day."
+
   # Retention expiry and a purge are overdue.
   - interval: 1m
     input_series:

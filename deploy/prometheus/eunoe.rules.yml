@@ -78,6 +78,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Data is still readable more than an hour after its retention period expired."
+      - alert: EunoeClockSkewed
+        expr: abs(eunoe_clock_offset_seconds) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} is over a minute from the cluster's time."
+      - alert: EunoeTimeUnconfirmed
+        expr: max by (job) (abs(eunoe_clock_unconfirmed_seconds)) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Most clocks differ from the confirmed time. If they are ahead, data expires by them within a day."
       - alert: EunoeDeadBytesStay
         expr: max by (job) (eunoe_oldest_dead_bytes_age_seconds) > max by (job) (eunoe_purge_deadline_seconds)
         for: 10m

@@ -2,11 +2,12 @@
 
 use eunoe_proto::cluster::cluster_service_client::ClusterServiceClient;
 use eunoe_proto::cluster::{
-    AddNodeRequest, DeclareNodeRequest, DecommissionNodeRequest, DocumentKind, DrainNodeRequest,
-    GetStatusRequest, GetStatusResponse, LimitDistanceRequest, ListNodesRequest, ListShardsRequest, Node,
-    PromoteNodeRequest, ReadmitNodeRequest, RecordDocumentRequest, RecordSiteRequest, RecordTransferRequest,
-    RemoveNodeRequest, RotateRootRequest, RotateRootResponse, SealRequest, SetNodeAddressRequest, ShardRange,
-    SuspendNodeRequest, SuspensionReason, TransferLeaderRequest, UnsealRequest,
+    AddNodeRequest, Clock, ConfirmTimeRequest, DeclareNodeRequest, DecommissionNodeRequest, DocumentKind,
+    DrainNodeRequest, GetStatusRequest, GetStatusResponse, LimitDistanceRequest, ListNodesRequest,
+    ListShardsRequest, Node, PromoteNodeRequest, ReadmitNodeRequest, RecordDocumentRequest,
+    RecordSiteRequest, RecordTransferRequest, RemoveNodeRequest, RotateRootRequest, RotateRootResponse,
+    SealRequest, SetNodeAddressRequest, ShardRange, SuspendNodeRequest, SuspensionReason,
+    TransferLeaderRequest, UnsealRequest,
 };
 
 use crate::channels::Connection;
@@ -172,6 +173,13 @@ impl<'a> Cluster<'a> {
     pub async fn record_site(&self, request: RecordSiteRequest) -> Result<Vec<u64>, ClientError> {
         let rpc = |channel, request| async move { stub(channel).record_site(request).await };
         Ok(self.client.call(Repeat::Safe, request, rpc).await?.nodes)
+    }
+
+    /// Sets the cluster's confirmed time to that of the nodes' clocks, if they show the requested time.
+    pub async fn confirm_time(&self, request: ConfirmTimeRequest) -> Result<Clock, ClientError> {
+        let rpc = |channel, request| async move { stub(channel).confirm_time(request).await };
+        let response = self.client.call(Repeat::Safe, request, rpc).await?;
+        present(response.clock)
     }
 
     /// Sets the distance limit. Nodes that may be more than `distance_km` from a majority of the others are

@@ -95,10 +95,11 @@ pub mod policy_types {
 /// The generated `eunoe.cluster.v1` types that the API uses.
 pub mod cluster_types {
     pub use eunoe_proto::cluster::{
-        AddNodeRequest, BackupKind, BackupSet, BackupStatus, CreateBackupResponse, DeclareNodeRequest,
-        DecommissionNodeRequest, DocumentKind, DrillResult, EvidenceKind, GetStatusResponse, Group, Limit,
-        ListBackupsResponse, Node, NodeState, PruneBackupsResponse, RecordSiteRequest, RecordTransferRequest,
-        RemoveNodeRequest, Root, RotateRootResponse, SetNodeAddressRequest, ShardRange, Survival, Suspension,
-        SuspensionReason, TransferInstrument, Voters,
+        AddNodeRequest, BackupKind, BackupSet, BackupStatus, Clock, ConfirmTimeRequest, CreateBackupResponse,
+        DeclareNodeRequest, DecommissionNodeRequest, DocumentKind, DrillResult, EvidenceKind,
+        GetStatusResponse, Group, Limit, ListBackupsResponse, Node, NodeClock, NodeState,
+        PruneBackupsResponse, RecordSiteRequest, RecordTransferRequest, RemoveNodeRequest, Root,
+        RotateRootResponse, SetNodeAddressRequest, ShardRange, Survival, Suspension, SuspensionReason,
+        TransferInstrument, Voters,
     };
 }

@@ -113,6 +113,8 @@ pub(crate) const RETENTION: u8 = 0x43;
 pub(crate) const BUCKET: u8 = 0x44;
 /// Control group: the latest time that is known to have passed.
 pub(crate) const TIME_PASSED: u8 = 0x45;
+/// Control group: how many times that time has been confirmed.
+pub(crate) const TIME_CONFIRMATIONS: u8 = 0x84;
 /// Control group: erased keys by sequence number.
 pub(crate) const ERASED_SEQ: u8 = 0x46;
 /// Control group: erasures whose ciphertext may remain in a file, by the sequence number of their last erased

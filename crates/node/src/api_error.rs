@@ -7,6 +7,7 @@ use eunoe_custody::KeyringError;
 use eunoe_raft::ReadError;
 use eunoe_types::{ErrorCode, Fault, Outcome, Retry};
 
+use crate::clock::cluster_clock::NoDate;
 use crate::groups::SubmitError;
 
 /// Why a call, or one message of a call, failed.
@@ -73,9 +74,12 @@ impl ApiError {
 
     /// This node's clock is behind, so data that it accepted now would expire immediately.
     pub fn clock_behind() -> Self {
-        let message =
-            "this node's clock is behind, so data accepted now would expire too early; try another node";
-        Self::unavailable("CLOCK_BEHIND", message)
+        let message = "this node's clock is behind the cluster's time, so data accepted now would expire too \
+                       early; try another node. If all nodes report this, see `eunoe cluster status`";
+        Self {
+            retry: Retry::OtherNode,
+            ..Self::unavailable("CLOCK_BEHIND", message)
+        }
     }
 
     /// This node is shutting down.
@@ -177,6 +181,22 @@ impl From<KeyringError> for ApiError {
             KeyringError::Fault(fault) => fault.into(),
             KeyringError::Key(_) => Self::exhausted("KEY_MEMORY", "key memory is full", 1_000),
             KeyringError::WrongRoot | KeyringError::Seal(_) => Self::internal("keyring operation failed"),
+        }
+    }
+}
+
+impl From<NoDate> for ApiError {
+    fn from(error: NoDate) -> Self {
+        match error {
+            NoDate::Behind => Self::clock_behind(),
+            NoDate::Unconfirmed => Self {
+                retry: Retry::OtherNode,
+                ..Self::unavailable(
+                    "CLOCK_UNCONFIRMED",
+                    "this node's clock is months ahead of the cluster's confirmed time; try another node. \
+                     If all nodes report this, see `eunoe cluster status`",
+                )
+            },
         }
     }
 }

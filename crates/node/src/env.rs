@@ -43,7 +43,15 @@ pub fn now() -> TimeMs {
         return environment.time_of_day();
     }
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    TimeMs(u64::try_from(since.as_millis()).unwrap_or(u64::MAX)).after_days(failpoint::days_ahead())
+    let time_ms = u64::try_from(since.as_millis()).unwrap_or(u64::MAX);
+    TimeMs(time_ms.saturating_add_signed(failpoint::clock_error_ms())).after_days(failpoint::days_ahead())
+}
+
+/// The monotonic clock that confirms the passing of time, in milliseconds. It is the lease clock, plus the
+/// days that a test lets pass.
+pub(crate) fn monotonic_ms() -> u64 {
+    let boot_ms = eunoe_custody::LeaseClock::now_ms(&BootClock);
+    TimeMs(boot_ms).after_days(failpoint::days_ahead()).0
 }
 
 /// The lease clock. It is monotonic and keeps counting while the machine is suspended.

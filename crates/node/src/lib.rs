@@ -12,6 +12,7 @@ pub mod api_error;
 mod backoff;
 pub mod backup;
 pub mod chat;
+pub mod clock;
 pub mod config;
 pub mod context;
 pub mod custody;

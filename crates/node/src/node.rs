@@ -15,6 +15,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::backup::report;
 use crate::chat::{Edge, Quota};
+use crate::clock::keeper;
 use crate::config::Config;
 use crate::context::NodeContext;
 use crate::custody::attester::SigningParts;
@@ -194,11 +195,16 @@ impl Node {
         shared.spawn(drain::step_down_while_suspended(Arc::clone(shared)));
         shared.spawn(verify::verify_attempts(Arc::clone(shared)));
         shared.spawn(unseal::keep_unsealed(Arc::clone(shared)));
+        // Holds are measured when they are first seen, so the re-key driver needs the time from its start.
+        keeper::learn_time(shared).await?;
+        shared.spawn(keeper::keep_time(Arc::clone(shared)));
         shared.spawn(rekey::drive(Arc::clone(shared)));
         shared.spawn(expiry::expire_periodically(Arc::clone(shared)));
         shared.spawn(purge::purge(Arc::clone(shared)));
         shared.spawn(upload_gc::drop_stale_uploads(Arc::clone(shared)));
         unseal::wait_first_unseal(shared).await;
+        // A new cluster had no time before its bootstrap.
+        keeper::learn_time(shared).await?;
         let balanced = Arc::clone(shared);
         shared.spawn(async move {
             drain::balance_leaders(balanced).await;

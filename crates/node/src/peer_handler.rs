@@ -175,6 +175,7 @@ pub fn state(shared: &NodeContext, requester: NodeId) -> PeerState {
         vault_unresponsive: shared.vault_is_unresponsive(),
         vault: shared.vault.descriptor().class,
         time: env::now(),
+        clock: groups.as_ref().and_then(|groups| groups.clock().report()),
         lease_ms: shared.config.erasure.lease_ms(),
         version: CLUSTER_VERSION,
     }

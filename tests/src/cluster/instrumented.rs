@@ -39,7 +39,8 @@ pub fn eunoed() -> PathBuf {
     target.join("debug/eunoed-instrumented")
 }
 
-/// Sets the wall clock of all instrumented nodes `days` days ahead of the machine's.
+/// Lets `days` days pass on all instrumented nodes, counted from the machine's time. Their monotonic clocks
+/// confirm those days.
 ///
 /// # Panics
 ///
@@ -49,6 +50,19 @@ pub fn set_clocks_ahead(failpoints: &Path, days: u32) {
     // Write atomically, because the nodes read the file continuously.
     fs::write(&new, days.to_string()).expect("write the clock offset file");
     fs::rename(&new, &file).expect("rename the clock offset file");
+}
+
+/// Makes the wall clock of these instrumented processes wrong by `days` days, or that of all if there are
+/// none. Their monotonic clocks do not change.
+///
+/// # Panics
+///
+/// If the file cannot be written.
+pub fn set_clock_error(failpoints: &Path, days: i64, processes: &[i32]) {
+    let (file, new) = (failpoints.join("clock-error"), failpoints.join("clock-error.new"));
+    let processes: Vec<String> = processes.iter().map(i32::to_string).collect();
+    fs::write(&new, format!("{days} {}", processes.join(" "))).expect("write the clock error file");
+    fs::rename(&new, &file).expect("rename the clock error file");
 }
 
 /// What happens to a process when it reaches a failpoint.

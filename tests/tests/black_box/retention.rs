@@ -25,7 +25,7 @@ use crate::transparency::receipts::{AuditFiles, path};
 /// Number of data groups in an `eunoe dev` cluster.
 const DATA_GROUPS: u32 = 4;
 
-async fn put(cluster: &Cluster, class: &str, message_days: u32, closed_days: Option<u32>) {
+pub(crate) async fn put(cluster: &Cluster, class: &str, message_days: u32, closed_days: Option<u32>) {
     let dpo = connect(cluster.context("dpo", TENANT, None)).await;
     let rule = PutRetentionRequest {
         retention_class: class.to_owned(),
@@ -37,7 +37,7 @@ async fn put(cluster: &Cluster, class: &str, message_days: u32, closed_days: Opt
 }
 
 /// Creates a conversation in a retention class and returns its id.
-async fn open(client: &Client, name: &str, class: &str) -> String {
+pub(crate) async fn open(client: &Client, name: &str, class: &str) -> String {
     let mut request = input::support(name, visitor(name), PURPOSE);
     request.retention_class = class.to_owned();
     client.create_conversation(request).await.unwrap().conversation.id
@@ -53,7 +53,7 @@ async fn messages(client: &Client, id: &str) -> Vec<Message> {
 }
 
 /// Waits until the cluster has started `count` retention erasures, and returns them.
-async fn expired(client: &Client, count: usize) -> Vec<Erasure> {
+pub(crate) async fn expired(client: &Client, count: usize) -> Vec<Erasure> {
     until("the expired data is being erased", async || {
         let page = client
             .erasures()

@@ -19,7 +19,7 @@ use super::residency::egress::EgressCommand;
 use super::residency::entries::Declare;
 use super::residency::latency::{RecordSite, RoundTrips};
 use super::residency::suspension::{Readmit, Suspend};
-use super::retention::{Expire, PutRetention};
+use super::retention::{ConfirmTime, Expire, PutRetention};
 use super::row::{NodeRow, PageName};
 use crate::FORMAT;
 use crate::placement::Policy;
@@ -124,6 +124,8 @@ pub enum Command<'a> {
     PutRetention(PutRetention<'a>),
     /// Fences expired keys.
     Expire(Expire),
+    /// Sets the stored time to that of the majority's clocks, even if it is earlier.
+    ConfirmTime(ConfirmTime),
     /// A node attests how many erased keys its files are purged of, in round 0.
     AttestPurged(AttestPurged),
     /// Like [`AttestPurged`](Self::AttestPurged), in the given round.
@@ -224,15 +226,11 @@ impl<'a> Command<'a> {
             }
             Self::RaiseVersion(version) => drop(e.u8(7).varint(u64::from(*version))),
             Self::RequestErasure(request) => request.encode(e.u8(8)),
-            Self::ExpandErasure(id) => {
-                e.u8(9).fixed(id.as_bytes());
-            }
+            Self::ExpandErasure(id) => drop(e.u8(9).fixed(id.as_bytes())),
             Self::StartEpoch(start) => start.encode(e.u8(10)),
             Self::EpochChunk(chunk) => chunk.encode(e.u8(11)),
             Self::SwitchEpoch(switch) => switch.encode(e.u8(12)),
-            Self::AbortEpoch { attempt } => {
-                e.u8(13).varint(u64::from(*attempt));
-            }
+            Self::AbortEpoch { attempt } => drop(e.u8(13).varint(u64::from(*attempt))),
             Self::AttestDestroyed(attest) => attest.encode(e.u8(14)),
             Self::Sweep => drop(e.u8(15)),
             Self::CancelErasure(cancel) => cancel.encode(&mut e),
@@ -243,9 +241,7 @@ impl<'a> Command<'a> {
             Self::LeaseExpired(expired) => expired.encode(e.u8(22)),
             Self::Decommission(decommission) => decommission.encode(e.u8(23)),
             Self::VaultRolledBack(rolled_back) => rolled_back.encode(e.u8(24)),
-            Self::Seal(sealed) => {
-                e.u8(25).u8(u8::from(*sealed));
-            }
+            Self::Seal(sealed) => drop(e.u8(25).u8(u8::from(*sealed))),
             Self::RegisterKeys(keys) => keys.encode(e.u8(26)),
             Self::RecordBackup(backup) => backup.encode(e.u8(40)),
             Self::ReportDestination(node, has) => drop(e.u8(90).varint(node.0).u8(u8::from(*has))),
@@ -253,13 +249,12 @@ impl<'a> Command<'a> {
             Self::StartIncarnation(start) => start.encode(e.u8(41)),
             Self::PutRetention(new) => new.encode(e.u8(30)),
             Self::Expire(payload) => payload.encode(e.u8(31)),
+            Self::ConfirmTime(payload) => payload.encode(e.u8(84)),
             Self::AttestPurged(payload) => payload.encode(e.u8(32)),
             Self::AttestPurgedInRound(round, payload) => payload.encode(e.u8(92).varint(*round)),
             Self::StartPurgeRound(node) => drop(e.u8(93).varint(node.0)),
             Self::ResetPurged(erasures) => encode_ids(e.u8(42), erasures),
-            Self::RotateRoot(epoch) => {
-                e.u8(60).varint(*epoch);
-            }
+            Self::RotateRoot(epoch) => drop(e.u8(60).varint(*epoch)),
             Self::ReplaceLogKey => drop(e.u8(50)),
             Self::Suspend(payload) => payload.encode(e.u8(70)),
             Self::Readmit(payload) => payload.encode(e.u8(71)),
@@ -319,6 +314,7 @@ impl<'a> Command<'a> {
             26 => Self::RegisterKeys(RegisterKeys::decode(&mut d)?),
             30 => Self::PutRetention(PutRetention::decode(&mut d)?),
             31 => Self::Expire(Expire::decode(&mut d)?),
+            84 => Self::ConfirmTime(ConfirmTime::decode(&mut d)?),
             32 => Self::AttestPurged(AttestPurged::decode(&mut d)?),
             92 => Self::AttestPurgedInRound(d.varint()?, AttestPurged::decode(&mut d)?),
             93 => Self::StartPurgeRound(NodeId(d.varint()?)),
@@ -330,21 +326,27 @@ impl<'a> Command<'a> {
             43 => admission(&mut d).map(|(time, node)| Self::AdmitRecovery { time, node })?,
             50 => Self::ReplaceLogKey,
             60 => Self::RotateRoot(d.varint()?),
-            70 => Self::Suspend(Suspend::decode(&mut d)?),
-            71 => Self::Readmit(Readmit::decode(&mut d)?),
-            72 => Self::SummariseResidency(TimeMs(d.varint()?)),
-            73 => Self::Declare(Declare::decode(&mut d)?),
-            74 => Self::RecordSite(RecordSite::decode(&mut d)?),
-            75 => Self::AttestRoundTrips(RoundTrips::decode(&mut d)?),
-            76 => Self::Egress(EgressCommand::decode(&mut d)?),
-            77 => Self::LimitDistance(LimitDistance::decode(&mut d)?),
-            78 => Self::RecordDocument(RecordDocument::decode(&mut d)?),
-            79 => Self::ApproveNode(NodeApproval::decode(&mut d)?),
             80 => Self::Addresses(AddressCommand::decode(&mut d)?),
-            unknown => return Err(DecodeError::UnknownTag(unknown)),
+            tag => Self::decode_residency(tag, &mut d)?,
         };
         d.finish()?;
         Ok(command)
+    }
+
+    fn decode_residency(tag: u8, d: &mut Decoder<'a>) -> Result<Self, DecodeError> {
+        Ok(match tag {
+            70 => Self::Suspend(Suspend::decode(d)?),
+            71 => Self::Readmit(Readmit::decode(d)?),
+            72 => Self::SummariseResidency(TimeMs(d.varint()?)),
+            73 => Self::Declare(Declare::decode(d)?),
+            74 => Self::RecordSite(RecordSite::decode(d)?),
+            75 => Self::AttestRoundTrips(RoundTrips::decode(d)?),
+            76 => Self::Egress(EgressCommand::decode(d)?),
+            77 => Self::LimitDistance(LimitDistance::decode(d)?),
+            78 => Self::RecordDocument(RecordDocument::decode(d)?),
+            79 => Self::ApproveNode(NodeApproval::decode(d)?),
+            unknown => return Err(DecodeError::UnknownTag(unknown)),
+        })
     }
 }
 

@@ -61,6 +61,7 @@ impl Machine for ControlMachine {
             Command::StartIncarnation(new) => sets::start_incarnation(txn, at, new)?,
             Command::PutRetention(new) => retention::apply::put(txn, new)?,
             Command::Expire(payload) => retention::apply::expire(txn, at, payload)?,
+            Command::ConfirmTime(payload) => retention::apply::confirm_time(txn, payload)?,
             Command::AttestPurged(payload) => purge::clean(txn, 0, payload)?,
             Command::AttestPurgedInRound(round, payload) => purge::clean_in_round(txn, *round, payload)?,
             Command::StartPurgeRound(node) => purge::request_round(txn, *node)?,

@@ -86,6 +86,7 @@ pub use retention::{
     BucketKey, DEFAULT_CLASS, Expire, KeyToExpire, PutRetention, RetentionRow, buckets, is_day_expired,
     newest_time, next_bucket_class, retention, retention_class, retention_periods, retentions,
 };
+pub use retention::{ConfirmTime, time_confirmations};
 pub use row::PageName;
 pub use row::{GenesisRow, KeyState, KeyStateRow, NodeRow, NodeState, PastIncarnation};
 pub use transparency::log_key::{LogKeyRow, NextLogKey, log_key, log_key_row};

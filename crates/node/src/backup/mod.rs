@@ -28,7 +28,6 @@ use eunoe_types::{ErrorCode, Fault, GroupId, NodeId, Realm, Retry, TimeMs};
 use tokio::sync::Mutex;
 
 use crate::api_error::{ApiError, ApiResult};
-use crate::env;
 use crate::groups::Groups;
 use crate::residency::policy::allowed;
 
@@ -255,7 +254,7 @@ impl Backups {
     /// abandoned. It is never more than that step in the future, because a restore repeats the erasures
     /// requested since the timestamp.
     async fn time_of(&self, kind: BackupSetKind) -> ApiResult<TimeMs> {
-        let now = env::now();
+        let now = self.parts.groups.clock().date_or_own();
         let latest = self.destination.latest_by(self.parts.node, kind).await;
         let after = latest
             .map_err(api_error)?

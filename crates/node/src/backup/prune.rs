@@ -11,7 +11,6 @@ use eunoe_types::{Fault, TimeMs};
 
 use super::{Backups, api_error, can_decrypt};
 use crate::api_error::{ApiError, ApiResult};
-use crate::env;
 
 impl Backups {
     /// Removes unusable backup sets and keeps the `keep` newest of the others. `removed` counts the removed
@@ -28,9 +27,10 @@ impl Backups {
             };
             let (genesis, exported) = self.control().with_view(read)??;
             let found = without(self.list().await?, &done);
+            let now = self.parts.groups.clock().expiry_time();
             let prunable = genesis
                 .zip(exported)
-                .and_then(|(genesis, exported)| prunable(&found, &genesis, exported.epoch, keep, env::now()));
+                .and_then(|(genesis, exported)| prunable(&found, &genesis, exported.epoch, keep, now));
             let prunable = prunable.ok_or_else(|| {
                 ApiError::precondition(
                     "NO_BACKUP",

@@ -18,7 +18,6 @@ use super::idempotency::request_id;
 use super::rejection::rejection_error;
 use super::{Edge, Person, Position};
 use crate::api_error::ApiResult;
-use crate::env;
 use crate::failpoint::{self, Failpoint};
 use crate::groups::{SubmitError, Submitted};
 use crate::telemetry::metrics;
@@ -113,7 +112,7 @@ impl Edge {
             self.newest_of_principal(cached.principal).await?;
         }
         let author_kid = self.inner.keys.subject(tenant, &message.author.subject).await?;
-        let time = env::now();
+        let time = self.inner.groups.clock().date()?;
         let bucket = Bucket {
             class: cached.retention,
             day: time.day(),

@@ -13,7 +13,6 @@ use super::rejection::rejection_error;
 use super::tokens::{decode_conversation, encode_conversation};
 use super::{ConversationName, Edge, MaybeErased, ParticipantView, Person, Reader, page_size};
 use crate::api_error::{ApiError, ApiResult};
-use crate::env;
 use crate::groups::SubmitError;
 
 /// Maximum conversations scanned for one page, including those filtered out.
@@ -151,7 +150,7 @@ impl Edge {
         let people = new.participants.iter().zip(kids);
         let references = people.map(|(person, kid)| self.encrypt_participant(tenant, id, key, *kid, person));
         let encrypted = EncryptedConversation {
-            time: env::now(),
+            time: self.inner.groups.clock().date()?,
             naming: self.encrypt_row(refs, id, ROW_CONVERSATION, &naming.encode())?,
             references: references.collect::<ApiResult<_>>()?,
         };
@@ -237,7 +236,7 @@ impl Edge {
     ) -> ApiResult<ConversationView> {
         self.inner.quota.take(tenant, 1)?;
         let cached = self.readable(tenant, &Reader::Tenant, name, purpose).await?;
-        let now = env::now();
+        let now = self.inner.groups.clock().date()?;
         let newest_time = self.inner.groups.control().with_view(control::newest_time)??;
         if now.after_days(1) < newest_time {
             // Retention periods counted from this time would expire days too early.

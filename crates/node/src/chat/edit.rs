@@ -18,7 +18,6 @@ use super::read::page_of;
 use super::rejection::{no_such_message, rejection_error};
 use super::{ConversationName, Edge, MessageRef, Person, Reader};
 use crate::api_error::{ApiError, ApiResult};
-use crate::env;
 
 /// Maximum attempts of an edit that races with other edits of the same message.
 const ATTEMPTS: usize = 8;
@@ -126,7 +125,7 @@ impl Edge {
                     conversation: cached.id,
                     message: edit_target.row.id,
                     id,
-                    time: env::now(),
+                    time: self.inner.groups.clock().date()?,
                     number,
                     sections: sections
                         .iter()
@@ -178,7 +177,7 @@ impl Edge {
         let operation = data::encode_operation(&Operation::Redact(Redact {
             conversation: cached.id,
             seq,
-            time: env::now(),
+            time: self.inner.groups.clock().date_or_own(),
             reason,
         }));
         let reply = self.execute(&cached.id, operation).await?;

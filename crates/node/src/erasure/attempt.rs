@@ -18,7 +18,7 @@ use tokio::time::{Instant, timeout};
 use super::recipients::{Recipients, recipients};
 use super::rekey_error::RekeyError;
 use crate::context::NodeContext;
-use crate::env::{self, SystemEntropy};
+use crate::env::SystemEntropy;
 use crate::error::NodeError;
 use crate::failpoint::{self, Failpoint};
 use crate::groups::{COMMAND_TIMEOUT, wait_changed};
@@ -81,7 +81,7 @@ pub(super) async fn rekey(shared: &Arc<NodeContext>, keys: Vec<Kid>) -> Result<(
     let switch = SwitchEpoch {
         attempt,
         digest,
-        time: env::now(),
+        time: shared.groups()?.clock().date_or_own(),
     };
     let submitted = async { failpoint::reached(Failpoint::SwitchProposed) };
     // Order matters: the proposal starts before the failpoint is reached.

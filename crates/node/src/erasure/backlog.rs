@@ -32,8 +32,8 @@ impl FenceTimers {
     }
 
     /// Records an erasure that is on hold for `hold_s` seconds after its fence. Like the period, a hold
-    /// expires either by the wall clocks of the fence's proposer and this node, or by the time elapsed since
-    /// this node first saw it, whichever comes first.
+    /// expires either by the fence's timestamp and the confirmed `time`, or by the time elapsed since this
+    /// node first saw it, whichever comes first.
     pub(crate) fn hold(
         &mut self,
         held: HeldErasure,
@@ -73,7 +73,7 @@ impl FenceTimers {
     }
 
     /// Whether the fence at `index`, with timestamp `fenced` from its proposer's clock, has waited for the
-    /// period: either by this node's wall clock `time`, or by the time from its first sighting to `now`.
+    /// period: either by the confirmed `time`, or by the time from its first sighting to `now`.
     pub(crate) fn has_waited(&self, index: u64, fenced: TimeMs, (time, now): (TimeMs, Instant)) -> bool {
         let by_clocks = Duration::from_millis(time.0.saturating_sub(fenced.0));
         let first_seen = self.first_seen.get(&index);

@@ -8,7 +8,6 @@ use eunoe_types::{ErasureId, ErrorCode, Fault, TenantId};
 use super::request::{ErasureView, erasure_not_found, erasure_rejection};
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Edge;
-use crate::env;
 use crate::identity::requester::RequesterIdentity;
 
 /// Maximum attempts of a cancellation that races with the creation of tenants.
@@ -101,7 +100,7 @@ impl Edge {
         let command = Command::CancelErasure(CancelErasure {
             id: *id,
             newest_tenant,
-            time: env::now(),
+            time: self.inner.groups.clock().date_or_own(),
         });
         // Release the keys first: waiting for a quorum may take a long time.
         drop(tenant);

@@ -20,7 +20,6 @@ use crate::backup::key_export::ExportWait;
 use crate::context::NodeContext;
 use crate::custody::attester::KeyRegistration;
 use crate::custody::lease_expiry;
-use crate::env;
 use crate::error::NodeError;
 use crate::groups::wait_changed;
 
@@ -87,7 +86,8 @@ async fn step(
         propose(shared, Command::Sweep.encode()).await?;
         sweeps += 1;
     }
-    let keys = control.with_view(|view| due(view, waiting, (env::now(), Instant::now())))??;
+    let now = (shared.groups()?.clock().end_of_wait(), Instant::now());
+    let keys = control.with_view(|view| due(view, waiting, now))??;
     let waits = keys.is_some() && exports.should_wait(shared)?;
     if let Some(keys) = keys
         && !waits

@@ -19,7 +19,6 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::chat::tokens::{decode_number, encode_number};
 use crate::chat::{ConversationName, Edge};
 use crate::custody::keys::FENCE_SPREAD;
-use crate::env;
 use crate::groups::wait_changed;
 use crate::identity::requester::RequesterIdentity;
 use crate::telemetry::metrics;
@@ -142,7 +141,7 @@ impl Edge {
             hold_s: request.hold_s,
             same_name_keys,
             nonce: request.nonce.map(|nonce| nonce_commitment(&id.0, &nonce)),
-            time: env::now(),
+            time: self.inner.groups.clock().start_of_wait(),
         });
         let opening = self.commitment_opening(&tenant, &request.target, target)?;
         // Release the keys first: waiting for a quorum may take a long time.

@@ -17,9 +17,13 @@ use super::Failpoint;
 /// step, such as `4711-switch-applied`, arms that step once. The file contains `kill` or `stop`.
 pub const DIR_ENV_VAR: &str = "EUNOE_FAILPOINTS";
 
-/// The file that holds the number of days by which the wall clock is advanced, for all processes that use the
-/// directory.
+/// The file that holds the number of days that have passed on both the wall clock and the monotonic clock,
+/// for all processes that use the directory. Leases and timers are not affected.
 const DAYS_AHEAD: &str = "days-ahead";
+
+/// The file that holds the number of days by which only the wall clock is wrong. If process ids follow the
+/// number, it applies only to those processes.
+const CLOCK_ERROR: &str = "clock-error";
 
 /// How long to wait for a signal to be delivered.
 const SIGNAL_DELIVERY: Duration = Duration::from_millis(200);
@@ -66,6 +70,20 @@ fn dir() -> Option<&'static PathBuf> {
 pub(crate) fn days_ahead() -> u32 {
     let days = dir().and_then(|dir| fs::read_to_string(dir.join(DAYS_AHEAD)).ok());
     days.and_then(|days| days.trim().parse().ok()).unwrap_or_default()
+}
+
+/// Reads this process's clock error from the file [`CLOCK_ERROR`] in the failpoint directory.
+pub(crate) fn clock_error_ms() -> i64 {
+    let text = dir().and_then(|dir| fs::read_to_string(dir.join(CLOCK_ERROR)).ok());
+    let text = text.unwrap_or_default();
+    let numbers: Vec<i64> = text
+        .split_whitespace()
+        .filter_map(|word| word.parse().ok())
+        .collect();
+    match numbers.split_first() {
+        Some((days, ids)) if ids.is_empty() || ids.contains(&std::process::id().into()) => days * 86_400_000,
+        Some(_) | None => 0,
+    }
 }
 
 /// Returns the step's signal and disarms the step, so that it fires once.

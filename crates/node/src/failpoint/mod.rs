@@ -72,9 +72,16 @@ impl Failpoint {
 pub(crate) const fn reached(_step: Failpoint) {}
 
 #[cfg(feature = "failpoints")]
-pub(crate) use armed::{days_ahead, reached};
+pub(crate) use armed::{clock_error_ms, days_ahead, reached};
 
-/// Returns the days by which a test advanced the wall clock: always 0 without the feature.
+/// Returns the milliseconds by which a test made the wall clock wrong: always 0 without the feature.
+#[cfg(not(feature = "failpoints"))]
+#[inline(always)]
+pub(crate) const fn clock_error_ms() -> i64 {
+    0
+}
+
+/// Returns the days that a test let pass: always 0 without the feature.
 #[cfg(not(feature = "failpoints"))]
 #[inline(always)]
 pub(crate) const fn days_ahead() -> u32 {

@@ -18,6 +18,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
 
+use crate::clock::cluster_clock::ClusterClock;
 use crate::peer::calls::Peers;
 use batcher::ProposalBatcher;
 pub use membership::{ChangeError, change, change_locally, transfer_leadership};
@@ -80,6 +81,7 @@ pub struct Groups {
     /// delay each other.
     bulk: Vec<ProposalBatcher>,
     peers: Peers,
+    clock: ClusterClock,
 }
 
 impl Groups {
@@ -93,12 +95,18 @@ impl Groups {
             bulk: data.iter().map(start).collect(),
             data,
             peers,
+            clock: ClusterClock::default(),
         })
     }
 
     /// The control group.
     pub fn control(&self) -> &GroupHandle {
         &self.control
+    }
+
+    /// The cluster's time, which continues from the time that the control group stores.
+    pub fn clock(&self) -> &ClusterClock {
+        &self.clock
     }
 
     /// All data groups.

@@ -12,7 +12,7 @@ use eunoe_core::control::{self, NodeRow, NodeState, Rejection, Reply};
 use eunoe_crypto::{DealtRoot, Entropy, Levels, MetaPage};
 use eunoe_custody::{GenesisParams, PreparedGenesis, prepare_genesis};
 use eunoe_raft::{GroupHandle, MembershipError, Node};
-use eunoe_types::{GroupId, NodeId};
+use eunoe_types::{GroupId, NodeId, TimeMs};
 use eunoe_vault::Slot;
 use futures::future::join_all;
 
@@ -177,10 +177,10 @@ pub(crate) async fn bootstrap_realm(shared: Arc<NodeContext>) -> Result<(), Node
 }
 
 async fn attempt(shared: &Arc<NodeContext>) -> Result<(), NodeError> {
-    let number = attempt_number()?;
+    let (number, time) = (attempt_number()?, majority_time(shared).await);
     let prepared = {
         let own = Arc::clone(shared);
-        shared.blocking(move || prepare(&own, number)).await??
+        shared.blocking(move || prepare(&own, number, time)).await??
     };
     let slot = Slot {
         epoch: 0,
@@ -275,7 +275,20 @@ async fn distribute_shares(
     }
 }
 
-fn prepare(shared: &NodeContext, number: u32) -> Result<PreparedGenesis, NodeError> {
+/// Returns the time that most members' clocks have reached. It is the cluster's first confirmed time, so one
+/// wrong clock must not decide it.
+async fn majority_time(shared: &NodeContext) -> TimeMs {
+    let members = shared.config.members.iter().map(|member| member.node_id);
+    let others = members.filter(|id| *id != shared.config.node_id);
+    let pings: Vec<_> = others.map(|id| shared.peers.ping(id)).collect();
+    let states = join_all(pings).await.into_iter().flatten();
+    let own = env::now();
+    let times: Vec<TimeMs> = states.map(|state| state.time).chain([own]).collect();
+    let nodes = times.len();
+    control::time_passed(times, nodes).unwrap_or(own)
+}
+
+fn prepare(shared: &NodeContext, number: u32, time: TimeMs) -> Result<PreparedGenesis, NodeError> {
     let config = &shared.config;
     let levels = Levels::new(shared.key_levels()).map_err(|_| NodeError::Levels)?;
     let nodes = config.members.iter().map(node_row).collect();
@@ -286,7 +299,7 @@ fn prepare(shared: &NodeContext, number: u32) -> Result<PreparedGenesis, NodeErr
         levels,
         attempt: u64::from(number),
         data_groups: config.data_groups,
-        time: env::now(),
+        time,
         nodes,
         policy: config.placement,
         bootstrap_process: shared.process(),

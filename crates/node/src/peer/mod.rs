@@ -1,7 +1,6 @@
 //! The traits and types of calls between nodes, independent of the transport, and the query of all clocks.
 
 pub mod calls;
-pub(crate) mod clocks;
 pub mod handler;
 pub mod inbound;
 pub mod outcome;

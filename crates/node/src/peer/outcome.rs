@@ -207,6 +207,17 @@ impl From<CertificateRejection> for ApprovalRefusal {
     }
 }
 
+/// The cluster's time as one node keeps it on its monotonic clock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClockReport {
+    /// The number of confirmations of the time that the node has applied.
+    pub confirmations: u64,
+    /// The confirmed time.
+    pub confirmed: TimeMs,
+    /// The date that it gives to new data, if a majority of the clocks agreed on it.
+    pub settled: Option<TimeMs>,
+}
+
 /// The state that a node reports about itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerState {
@@ -239,6 +250,8 @@ pub struct PeerState {
     pub vault: VaultClass,
     /// Its wall-clock time.
     pub time: TimeMs,
+    /// The cluster's time as it keeps it. `None` until it has read the clocks, and from older releases.
+    pub clock: Option<ClockReport>,
     /// The maximum duration of its leases, in milliseconds.
     pub lease_ms: u64,
     /// The newest cluster version that its release can run.

@@ -1,6 +1,7 @@
 //! Retention expiry. The control group's leader repeatedly scans for days and closed conversations that have
 //! expired under the rules, and proposes their erasure. It acts on stored state, never on a timer, so a crash
-//! cannot cause one to be missed. `apply` checks each again against the clocks of several nodes.
+//! cannot cause one to be missed. `apply` checks each again against the clocks of several nodes, which the
+//! leader limits to the confirmed time.
 //!
 //! All nodes scan, so that each can report what is overdue if the leader does nothing.
 
@@ -15,13 +16,15 @@ use eunoe_raft::GroupHandle;
 use eunoe_types::{ErasureId, Fault, Kid, NodeId, RetentionClass, TimeMs, limits};
 use tokio::time::sleep;
 
+use crate::clock::keeper;
 use crate::context::NodeContext;
-use crate::env::{self, SystemEntropy};
+use crate::env::SystemEntropy;
 use crate::error::NodeError;
-use crate::peer::clocks::Clocks;
 
 /// Interval between rounds. Expiry has a granularity of one day.
 const ROUND_INTERVAL: Duration = Duration::from_secs(10);
+/// How old the stored time may get. After a stop of all nodes, only the stored time is confirmed.
+const STORE_INTERVAL_MS: u64 = 10 * 60_000;
 /// Delay after a command, so that a year's data expiring together does not starve other commands.
 const STEP_DELAY: Duration = Duration::from_millis(50);
 /// Keys scanned per batch.
@@ -71,18 +74,18 @@ pub(crate) async fn expire_periodically(shared: Arc<NodeContext>) -> Result<(), 
 
 impl Round {
     async fn start(shared: &Arc<NodeContext>) -> Result<Self, NodeError> {
-        let (control, here) = (shared.groups()?.control().clone(), env::now());
+        let groups = shared.groups()?;
         let mut round = Self {
             clocks: Vec::new(),
-            now: here,
+            now: groups.clock().expiry_time(),
             overdue_ms: 0,
         };
-        if control.leadership().is_leader {
-            let clocks = Clocks::query(&shared.peers, &control).await?;
-            let times = clocks.readings.iter().map(|(_, time)| *time).collect();
-            // Without enough clocks nothing is proposed, and the overdue time is measured by the local clock.
-            if let Some(now) = control::time_passed(times, clocks.nodes) {
-                (round.now, round.clocks) = (now, clocks.readings);
+        if groups.control().leadership().is_leader {
+            let clocks = keeper::read_clocks(&groups, &shared.peers).await?;
+            // Without enough clocks nothing is proposed, and only the overdue time is measured.
+            if let Some(majority) = clocks.majority_time() {
+                let now = groups.clock().limit(majority);
+                (round.now, round.clocks) = (now, clocks.for_command(|time| time.min(now)));
             }
         }
         Ok(round)
@@ -91,7 +94,8 @@ impl Round {
     async fn run(&mut self, shared: &Arc<NodeContext>) -> Result<(), NodeError> {
         let groups = shared.groups()?;
         let newest_time = groups.control().with_view(control::newest_time)??;
-        if newest_time.day() < self.now.day() {
+        let is_old = self.now.0.saturating_sub(newest_time.0) >= STORE_INTERVAL_MS;
+        if is_old || newest_time.day() < self.now.day() {
             // Advance the cluster's time first, so that nothing is written to past days, whatever a node's
             // clock reads.
             self.propose(shared, Vec::new()).await?;

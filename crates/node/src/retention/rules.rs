@@ -1,12 +1,13 @@
 //! Retention rules: how long a tenant's conversation content is kept.
 
+use eunoe_core::VERSION_7;
 use eunoe_core::control::{self, Command, PutRetention, Rejection, Reply, RetentionRow};
 use eunoe_custody::Tenant;
 use eunoe_types::{ErrorCode, Fault, Kid, RetentionClass, RetentionPeriods, TenantId};
 
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Edge;
-use crate::peer::clocks::Clocks;
+use crate::clock::readings::Clocks;
 
 /// A rule to set, already validated against the limits.
 pub struct NewRetention {
@@ -32,13 +33,19 @@ impl Edge {
         self.inner.quota.take(tenant, 1)?;
         // Create the tenant if needed: a controller may set a rule before the first write.
         let tenant = self.inner.keys.tenant(tenant).await?.key().kid();
-        let clocks = Clocks::query(&self.inner.peers, self.inner.groups.control()).await?;
+        let (control, clock) = (self.inner.groups.control(), self.inner.groups.clock());
+        let clocks = Clocks::query(&self.inner.peers, control).await?;
+        let mut now = clock.date()?;
+        if control.with_view(control::cluster_version)?? < Some(VERSION_7) {
+            // In these versions, a rule's date advances the time by which data expires.
+            now = clock.limit(now);
+        }
         let command = Command::PutRetention(PutRetention {
             tenant,
             name: &new.name,
             periods: new.periods,
             after: new.after,
-            clocks: clocks.readings,
+            clocks: clocks.for_command(|_| now),
         });
         let reply = self.inner.groups.propose_control(command.encode().into()).await?;
         match Reply::decode(&reply).map_err(Fault::from)? {

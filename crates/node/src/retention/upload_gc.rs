@@ -8,7 +8,6 @@ use eunoe_types::{ConversationId, TimeMs};
 use tokio::time::Instant;
 
 use crate::context::NodeContext;
-use crate::env;
 use crate::error::NodeError;
 use crate::groups::Groups;
 
@@ -26,7 +25,8 @@ pub(crate) async fn drop_stale_uploads(shared: Arc<NodeContext>) -> Result<(), N
         tokio::time::sleep(retention.min(SCAN_INTERVAL_MAX)).await;
         let groups = shared.groups()?;
         let retention = u64::try_from(retention.as_millis()).unwrap_or(u64::MAX);
-        scan(&groups, TimeMs(env::now().0.saturating_sub(retention))).await?;
+        let now = groups.clock().expiry_time();
+        scan(&groups, TimeMs(now.0.saturating_sub(retention))).await?;
     }
 }
 

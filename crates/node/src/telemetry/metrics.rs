@@ -129,6 +129,8 @@ metrics! {
         OLDEST_FENCE = ("eunoe_oldest_fence_age_seconds", Kind::Gauge, "s", [], "Age of the oldest fenced erasure that is not yet re-keyed, \
              excluding those on hold; 0 if there is none");
         RETENTION_OVERDUE = ("eunoe_retention_overdue_seconds", Kind::Gauge, "s", [], "How long data whose retention period has expired has remained unfenced; 0 if there is none");
+        CLOCK_OFFSET = ("eunoe_clock_offset_seconds", Kind::Gauge, "s", [], "How far the node's wall clock is ahead of the cluster's time; negative if it is behind");
+        CLOCK_UNCONFIRMED = ("eunoe_clock_unconfirmed_seconds", Kind::Gauge, "s", [], "How far most wall clocks are ahead of the confirmed time; negative if they are behind, and 0 within 15 minutes");
         OLDEST_UNPURGED = ("eunoe_oldest_dead_bytes_age_seconds", Kind::Gauge, "s", [], "Time since the oldest key erasure for which some node has not yet \
              attested that it purged the ciphertext from its log, state, \
              snapshots and temporary files; 0 if there is none");

@@ -108,6 +108,7 @@ const METHODS: &[(&str, &[Row])] = &[
             ("PruneBackups", OPERATORS),
             ("DisableBackups", OPERATORS),
             ("RotateRoot", OPERATORS),
+            ("ConfirmTime", OPERATORS),
             ("SuspendNode", OPERATORS),
             ("ReadmitNode", OPERATORS),
             ("DeclareNode", OPERATORS),

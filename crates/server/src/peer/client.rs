@@ -9,8 +9,8 @@ use eunoe_node::env::SystemEntropy;
 use eunoe_node::peer::calls::PeerCalls;
 use eunoe_node::peer::handler::TransferSigner;
 use eunoe_node::peer::outcome::{
-    ApprovalRefusal, ChangeOutcome, GrantError, GrantedLease, GroupChange, PeerState, ProposeOutcome,
-    RootMaterial, RootPart,
+    ApprovalRefusal, ChangeOutcome, ClockReport, GrantError, GrantedLease, GroupChange, PeerState,
+    ProposeOutcome, RootMaterial, RootPart,
 };
 use eunoe_node::telemetry::trace;
 use eunoe_proto::peer::propose_response::Outcome;
@@ -353,6 +353,11 @@ pub(super) fn read_state(from: NodeId, reply: PingResponse) -> Result<PeerState,
             vault: reply.vault_class.parse().map_err(|_| TransportError::Broken)?,
             boot: BootId::try_from(&reply.boot_id[..]).map_err(|_| TransportError::Broken)?,
             time: TimeMs(reply.time_ms),
+            clock: reply.confirmed_time_ms.map(|confirmed| ClockReport {
+                confirmations: reply.time_confirmations,
+                confirmed: TimeMs(confirmed),
+                settled: reply.settled_time_ms.map(TimeMs),
+            }),
             lease_ms: reply.lease_ms,
             // Releases that support only version 1 do not set this field.
             version: reply.cluster_version.max(1),

@@ -5,6 +5,7 @@ use std::sync::{Arc, Weak};
 use eunoe_core::StateView;
 use eunoe_core::control::{self, Stage};
 use eunoe_node::backup::key_export;
+use eunoe_node::clock::cluster_clock::ClockStatus;
 use eunoe_node::context::NodeContext;
 use eunoe_node::env;
 use eunoe_node::health::HealthState;
@@ -20,6 +21,7 @@ use tokio::time::Instant;
 pub(super) fn observe_all(shared: &Arc<NodeContext>, log: &SegmentLog, states: Arc<RocksStates>) {
     if !shared.config.recovery {
         observe_seal(shared);
+        observe_clock(shared);
     }
     of_node(shared, &metrics::EPOCH, |shared, observed| {
         if let Ok(keys) = shared.keyring.unsealed() {
@@ -231,6 +233,26 @@ fn of_groups(
             }
         }
     });
+}
+
+fn observe_clock(shared: &Arc<NodeContext>) {
+    of_node(shared, &metrics::CLOCK_OFFSET, |shared, observed| {
+        let offsets = clock_status(shared)
+            .into_iter()
+            .flat_map(|status| status.offsets_ms);
+        for (_, offset_ms) in offsets.filter(|(node, _)| *node == shared.config.node_id) {
+            observed.set(offset_ms as f64 / 1e3, &[]);
+        }
+    });
+    of_node(shared, &metrics::CLOCK_UNCONFIRMED, |shared, observed| {
+        if let Some(status) = clock_status(shared) {
+            observed.set(status.unconfirmed_ms as f64 / 1e3, &[]);
+        }
+    });
+}
+
+fn clock_status(shared: &NodeContext) -> Option<ClockStatus> {
+    shared.groups().ok()?.clock().status()
 }
 
 fn statuses(shared: &NodeContext) -> Vec<GroupStatus> {

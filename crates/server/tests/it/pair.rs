@@ -13,8 +13,8 @@ use eunoe_node::peer::calls::PeerCalls as _;
 use eunoe_node::peer::handler::{PeerHandler, TransferSigner};
 use eunoe_node::peer::inbound::RaftInbound;
 use eunoe_node::peer::outcome::{
-    ApprovalRefusal, ChangeOutcome, ChangeRefusal, GrantedLease, GroupChange, PeerState, ProposeOutcome,
-    RefusedGrant, RootMaterial, RootPart,
+    ApprovalRefusal, ChangeOutcome, ChangeRefusal, ClockReport, GrantedLease, GroupChange, PeerState,
+    ProposeOutcome, RefusedGrant, RootMaterial, RootPart,
 };
 use eunoe_raft::{CallKind, Channel, PeerTransport as _, ServeError, Target, TransportError};
 use eunoe_server::peer::{GrpcTransport, PeerClient, PeerLinks, PeerServer};
@@ -278,6 +278,11 @@ pub(crate) fn state() -> PeerState {
         vault_unresponsive: true,
         vault: VaultClass::Hsm,
         time: TimeMs(1_700_000_000_000),
+        clock: Some(ClockReport {
+            confirmations: 3,
+            confirmed: TimeMs(1_600_000_000_000),
+            settled: Some(TimeMs(1_650_000_000_000)),
+        }),
         lease_ms: 5_000,
         version: 2,
     }

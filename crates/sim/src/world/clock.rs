@@ -52,6 +52,11 @@ impl Clocks {
         self.advanced_ms.set(self.advanced_ms.get() + by_ms);
     }
 
+    /// Returns the time on a host whose wall clock has not jumped on its own.
+    pub(super) fn common_time(&self) -> TimeMs {
+        TimeMs((START_MS + self.now.get() / 1_000).saturating_add_signed(self.advanced_ms.get()))
+    }
+
     /// Makes one host's wall clock jump.
     pub(super) fn jump(&self, host: Host, by_ms: i64) {
         *self.offset_ms.borrow_mut().entry(host).or_default() += by_ms;

@@ -114,6 +114,8 @@ events! {
     RuleSet "a retention rule set";
     /// One node's clock jumped ahead by more than the retention period.
     OneClockAhead "one clock ahead by many days";
+    /// All clocks jumped by more than the retention period, unconfirmed, and later jumped back.
+    AllClocksWrong "all clocks wrong by many days";
     /// Expired data became unreadable after all clocks had passed its retention period.
     Expired "a day and a closed conversation expired by retention rules";
     /// During fault injection, a node attested that it had purged the ciphertext of erased keys from its

@@ -4,8 +4,8 @@
 mod drills;
 mod incarnations;
 mod interrupted;
-mod outage;
 mod missing_destination;
+mod outage;
 mod pruning;
 mod recovery;
 mod volume;

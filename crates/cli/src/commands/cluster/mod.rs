@@ -2,6 +2,7 @@
 
 mod backup;
 mod backup_status;
+mod clock;
 mod members;
 mod rotate;
 pub(crate) mod show;
@@ -120,6 +121,9 @@ pub(crate) enum ClusterCommand {
     Drill(Drill),
     /// Replace the root key, for example because a vault may have been copied
     RotateRoot(rotate::RotateArgs),
+    /// Confirm the time after a clock jump or a long stop, or take it back
+    #[command(subcommand)]
+    Clock(clock::ClockCommand),
     /// Move all leaderships off a node
     Drain {
         /// Id of the node
@@ -294,6 +298,7 @@ pub(crate) async fn run(global: &Global, command: ClusterCommand) -> Result<(), 
         ClusterCommand::Backups { command } => backups(global, &cluster, command).await,
         ClusterCommand::Drill(Drill::Restore) => backup::drill(global, &cluster).await,
         ClusterCommand::RotateRoot(arguments) => rotate::run(global, &cluster, &arguments).await,
+        ClusterCommand::Clock(command) => clock::run(global, &cluster, command).await,
         ClusterCommand::Drain { id } => drain(global, &cluster, id).await,
         ClusterCommand::TransferLeader { group, to } => transfer(global, &cluster, group, to).await,
     }

@@ -4,6 +4,7 @@ use eunoe_client::cluster_types::{GetStatusResponse, Group, Node, Root, Suspensi
 use serde_json::{Map, Value, json};
 
 use super::backup_status;
+use super::clock::{clock_json, clock_text};
 use crate::common::failure::Failure;
 use crate::common::json::short;
 use crate::common::options::Global;
@@ -131,6 +132,7 @@ pub(super) fn status_json(status: &GetStatusResponse) -> Value {
         "epoch": status.epoch,
         "root": status.root.as_ref().map(root_json),
         "backups": status.backups.as_ref().map(backup_status::to_json),
+        "clock": status.clock.as_ref().map(clock_json),
         "realm": status.realm,
         "placement_policy": status.placement_policy,
         "cluster_version": status.cluster_version,
@@ -158,6 +160,7 @@ pub(super) fn status_text(status: &GetStatusResponse) -> String {
             .iter()
             .map(|backups| backup_status::to_text(backups, &status.nodes)),
     );
+    lines.extend(status.clock.iter().map(clock_text));
     lines.extend(status.nodes.iter().map(node_text));
     lines.extend(status.groups.iter().map(group_text));
     lines.join("\n")

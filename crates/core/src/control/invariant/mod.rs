@@ -91,6 +91,7 @@ pub(crate) fn check_row(
         table::RETENTION => retention::rule(pass, view, key, value)?,
         table::BUCKET => retention::bucket(pass, view, key)?,
         table::TIME_PASSED => drop(passed_of(value)?),
+        table::TIME_CONFIRMATIONS => drop(index_of(value)?),
         table::ERASED_SEQ => purging::erased(pass, view, key, value)?,
         table::UNPURGED => purging::unpurged(pass, view, key)?,
         table::PURGE_STATUS => purging::files(pass, view, key, value)?,

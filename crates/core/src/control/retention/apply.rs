@@ -3,17 +3,18 @@
 use eunoe_types::{Fault, KeyKind, Kid, LogPosition, NodeId, RequesterMac, RetentionClass, TimeMs, limits};
 
 use super::command::{Expire, KeyToExpire, PutRetention};
+use super::confirmation::{ConfirmTime, confirmations_key, time_confirmations};
 use super::query::time_passed;
 use super::query::{newest_time, retention, retention_periods};
 use super::row::{DEFAULT_CLASS, RetentionRow, passed_key};
-use crate::Txn;
 use crate::control::erasure::apply::fence;
 use crate::control::erasure::command::RequestErasure;
 use crate::control::erasure::lookup;
-use crate::control::query::{admitted, key_state};
+use crate::control::query::{admitted, cluster_version, key_state};
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::row::{KeyState, KeyStateRow};
 use crate::control::transparency::event::Event;
+use crate::{Txn, VERSION_7};
 
 /// The erasure reason for expired keys, as numbered in the API.
 pub const REASON_RETENTION: u8 = 5;
@@ -36,11 +37,16 @@ pub(crate) fn put(txn: &mut Txn<'_>, new: &PutRetention<'_>) -> Result<Answer, F
     if version == limits::RETENTION_VERSIONS_MAX {
         return Ok(Err(Rejection::TooManyRules));
     }
-    if advance_time(txn, &new.clocks)?.is_none() {
+    // From version 7, a rule may be dated after the confirmed time, so its date does not advance that time.
+    let now = match cluster_version(txn)? >= Some(VERSION_7) {
+        true => passed(txn, &new.clocks)?,
+        false => advance_time(txn, &new.clocks)?,
+    };
+    let Some(now) = now else {
         return Ok(Err(Rejection::TooFewClocks));
-    }
+    };
     // Clocks may have gone back since the last command. The one-day grace period counts from the later time.
-    let now = newest_time(txn)?;
+    let now = now.max(newest_time(txn)?);
     let leaf = record(txn, new, (class, version + 1))?;
     let row = RetentionRow {
         name: new.name.to_owned(),
@@ -119,6 +125,23 @@ pub(crate) fn expire(txn: &mut Txn<'_>, at: LogPosition, command: &Expire) -> Re
             let _fenced_or_taken = fence::request_by_rule(txn, at, &request, rule)?;
         }
     }
+    Ok(Ok(Reply::Done))
+}
+
+/// Replaces the stored time with that of the majority's clocks, even if it is earlier.
+pub(crate) fn confirm_time(txn: &mut Txn<'_>, command: &ConfirmTime) -> Result<Answer, Fault> {
+    if cluster_version(txn)? < Some(VERSION_7) {
+        return Ok(Err(Rejection::WrongVersion));
+    }
+    if command.after != time_confirmations(txn)? {
+        return Ok(Err(Rejection::WrongAttempt));
+    }
+    let Some(now) = passed(txn, &command.clocks)? else {
+        return Ok(Err(Rejection::TooFewClocks));
+    };
+    txn.put(passed_key(), now.0.to_be_bytes().to_vec());
+    let confirmations = command.after.saturating_add(1);
+    txn.put(confirmations_key(), confirmations.to_be_bytes().to_vec());
     Ok(Ok(Reply::Done))
 }
 

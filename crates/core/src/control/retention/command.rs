@@ -68,14 +68,14 @@ impl<'a> PutRetention<'a> {
     }
 }
 
-fn encode_clocks(clocks: &[(NodeId, TimeMs)], e: &mut Encoder) {
+pub(super) fn encode_clocks(clocks: &[(NodeId, TimeMs)], e: &mut Encoder) {
     e.varint(clocks.len() as u64);
     clocks.iter().for_each(|(node, time)| {
         e.varint(node.0).varint(time.0);
     });
 }
 
-fn decode_clocks(d: &mut Decoder<'_>) -> Result<Vec<(NodeId, TimeMs)>, DecodeError> {
+pub(super) fn decode_clocks(d: &mut Decoder<'_>) -> Result<Vec<(NodeId, TimeMs)>, DecodeError> {
     d.list(limits::HOLDERS_MAX, |d| {
         Ok((NodeId(d.varint()?), TimeMs(d.varint()?)))
     })

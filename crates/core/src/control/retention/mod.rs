@@ -6,10 +6,12 @@
 
 pub(crate) mod apply;
 mod command;
+mod confirmation;
 pub(crate) mod query;
 mod row;
 
 pub use command::{Expire, KeyToExpire, PutRetention};
+pub use confirmation::{ConfirmTime, time_confirmations};
 pub(super) use query::bucket_of;
 pub use query::{
     BucketKey, buckets, is_day_expired, newest_time, next_bucket_class, retention, retention_class,

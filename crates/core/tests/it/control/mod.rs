@@ -12,4 +12,5 @@ mod membership;
 mod properties;
 mod residency;
 mod retention;
+mod time;
 mod transparency;

@@ -1,7 +1,8 @@
 //! Golden retention commands and the rows that they write, in a separate command history.
 
+use eunoe_core::VERSION_7;
 use eunoe_core::control::{
-    AttestPurged, Command, Expire, KeyToExpire, NewKey, NewRow, PurgeStatusRow, PutRetention,
+    AttestPurged, Command, ConfirmTime, Expire, KeyToExpire, NewKey, NewRow, PurgeStatusRow, PutRetention,
 };
 use eunoe_types::{
     Bucket, Day, ErasureId, KeyKind, Kid, NodeId, Realm, RetentionClass, RetentionPeriods, TimeMs,
@@ -134,4 +135,25 @@ fn rows_match_golden_bytes() {
         .filter(|(key, _)| ("43".."46").contains(&&key[..2]) || key.starts_with("48"))
         .collect();
     assert_golden(ROWS, &retention_rows);
+}
+
+#[test]
+fn confirmation_of_the_time_matches_golden_bytes() {
+    let confirm = || {
+        let clocks = vec![(NodeId(1), TimeMs(1_700_000_000_300))];
+        (
+            "confirm the time",
+            Command::ConfirmTime(ConfirmTime { after: 0, clocks }),
+        )
+    };
+    assert_commands(&[("confirm the time", "0154000101acd295ffbc31")], vec![confirm()]);
+    let rows = rows_after(3, vec![("raise", Command::RaiseVersion(VERSION_7)), confirm()]);
+    let time_rows: Vec<_> = rows_of(&rows)
+        .into_iter()
+        .filter(|(key, _)| key.starts_with("45") || key.starts_with("84"))
+        .collect();
+    assert_golden(
+        &[("45", "0000018bcfe5692c"), ("84", "0000000000000001")],
+        &time_rows,
+    );
 }

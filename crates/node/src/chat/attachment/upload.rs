@@ -18,7 +18,6 @@ use crate::chat::idempotency::request_id;
 use crate::chat::permits::CallPermit;
 use crate::chat::rejection::rejection_error;
 use crate::chat::{CAPACITY_TIMEOUT, Edge, MessageRef, Person, Reader, with_nonces};
-use crate::env;
 use crate::groups::SubmitError;
 
 /// The header of an upload, already validated against the limits.
@@ -92,7 +91,7 @@ impl Edge {
                 let (day, bucket) = match edited {
                     Some(of_message) => of_message,
                     None => {
-                        let day = env::now().day();
+                        let day = self.inner.groups.clock().date()?.day();
                         let class = cached.retention;
                         (day, self.inner.keys.bucket(&tenant, Bucket { class, day }).await?)
                     }
@@ -250,7 +249,7 @@ impl Upload {
             attachment: self.id,
             number: self.number,
             last,
-            time: env::now(),
+            time: self.edge.inner.groups.clock().date()?,
             section: Section {
                 keys: match self.keys.number {
                     Some(number) => KeySetRef::Number(number),

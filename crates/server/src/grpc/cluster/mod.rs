@@ -3,6 +3,7 @@
 mod addresses;
 mod approval;
 mod backup;
+mod clock;
 mod groups;
 mod members;
 mod residency;
@@ -115,6 +116,7 @@ impl Cluster {
             root,
             oldest_dead_seconds: unpurged_ms / 1_000,
             backups: self.control().with_view(super::backups::status)??,
+            clock: self.clock(),
         })
     }
 

@@ -187,6 +187,14 @@ impl ClusterService for Cluster {
             .await
     }
 
+    async fn confirm_time(
+        &self,
+        request: Request<proto::ConfirmTimeRequest>,
+    ) -> Result<Response<proto::ConfirmTimeResponse>, Status> {
+        self.respond(request, async |request| self.confirm(request).await)
+            .await
+    }
+
     async fn limit_distance(
         &self,
         request: Request<proto::LimitDistanceRequest>,

@@ -1,6 +1,6 @@
-//! Advances wall clocks by days: first on one node, which must not expire anything, then on all nodes, after
-//! which data past its retention period must expire. The jump also makes nodes purge the ciphertext of erased
-//! keys from their files.
+//! Moves wall clocks by days: first on one node, then on all nodes and back, which must expire nothing. Then
+//! all clocks advance and an operator confirms the time, after which data past its retention period must
+//! expire. The jump also makes nodes purge the ciphertext of erased keys from their files.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use eunoe_core::{StateView, control};
 use eunoe_node::chat::PageStart;
+use eunoe_node::clock::confirm::{Direction, confirm_time};
 use eunoe_types::{Fault, GroupId, Kid};
 use rand::RngExt as _;
 use rand::rngs::SmallRng;
@@ -26,7 +27,11 @@ use crate::world::{Shape, World};
 /// purge.
 const DAYS_MS: i64 = 15 * 86_400_000;
 /// How long only one clock is ahead.
-const ONE_AHEAD_FOR: std::ops::Range<Micros> = 500 * MS..8_000 * MS;
+const ONE_AHEAD_FOR: std::ops::Range<Micros> = 300 * MS..2_000 * MS;
+/// How long all clocks are wrong.
+const ALL_WRONG_FOR: std::ops::Range<Micros> = 500 * MS..6_000 * MS;
+/// The jump is confirmed once the stored time is this close to the clocks, which differ by days.
+const CONFIRMED_WITHIN_DAYS: u32 = 7;
 /// Interval between scans for stored and purged data.
 const SCAN_INTERVAL: Micros = 1_000 * MS;
 
@@ -37,6 +42,10 @@ enum Stage {
     Before,
     /// One node's clock is ahead, until the given time.
     OneAhead(Host, Micros),
+    /// All clocks are wrong by this many milliseconds, until the given time.
+    AllWrong(i64, Micros),
+    /// All clocks are right again, until the given time.
+    Returned(Micros),
     /// All clocks are past the expiry.
     Passed,
 }
@@ -84,21 +93,75 @@ impl World {
                 self.coverage.count(Event::OneClockAhead);
                 Stage::OneAhead(host, self.now + days.random.random_range(ONE_AHEAD_FOR))
             }
-            Stage::OneAhead(host, until) if self.now >= until || !self.plan.is_on() => {
-                let expiring: Vec<_> = self.ledger.state().expiring.keys().copied().collect();
-                for chat in expiring {
-                    let operation = Operation::Expire(chat);
-                    self.ledger.start(Client(CLIENTS + 4), Node(0), operation);
-                }
+            Stage::OneAhead(host, until) if self.is_over(until) => {
+                let is_behind = days.random.random_range(0..4) == 0;
+                let by_ms = if is_behind { -DAYS_MS } else { DAYS_MS };
                 self.clocks.jump(host, -DAYS_MS);
-                self.clocks.advance_all(DAYS_MS);
+                self.clocks.advance_all(by_ms);
+                self.coverage.count(Event::AllClocksWrong);
                 self.trace
-                    .note(self.now, format_args!("all clocks jump ahead by days"));
+                    .note(self.now, format_args!("all clocks are wrong by {by_ms} ms"));
+                Stage::AllWrong(by_ms, self.now + days.random.random_range(ALL_WRONG_FOR))
+            }
+            Stage::AllWrong(by_ms, until) if self.is_over(until) => {
+                self.clocks.advance_all(-by_ms);
+                self.trace.note(self.now, format_args!("all clocks jump back"));
+                Stage::Returned(self.now + SCAN_INTERVAL)
+            }
+            Stage::Returned(until) if self.is_over(until) => {
+                self.let_days_pass();
                 Stage::Passed
             }
-            Stage::Before | Stage::OneAhead(..) | Stage::Passed => days.stage,
+            Stage::Passed if self.plan.is_on() && self.now.is_multiple_of(SCAN_INTERVAL) => {
+                self.confirm_days();
+                Stage::Passed
+            }
+            Stage::Before
+            | Stage::OneAhead(..)
+            | Stage::AllWrong(..)
+            | Stage::Returned(_)
+            | Stage::Passed => days.stage,
         };
         self.days = Some(days);
+    }
+
+    fn is_over(&self, until: Micros) -> bool {
+        self.now >= until || !self.plan.is_on()
+    }
+
+    /// Checks that the wrong clocks did not advance the stored time, and then advances all clocks. The oracle
+    /// accepts expired data only from here on.
+    fn let_days_pass(&mut self) {
+        if self.control(control::newest_time) > Some(self.clocks.common_time().after_days(1)) {
+            let violation = "an unconfirmed jump advanced the time by which data expires";
+            self.violations.insert(violation.to_owned());
+        }
+        let expiring: Vec<_> = self.ledger.state().expiring.keys().copied().collect();
+        for chat in expiring {
+            let operation = Operation::Expire(chat);
+            self.ledger.start(Client(CLIENTS + 4), Node(0), operation);
+        }
+        self.clocks.advance_all(DAYS_MS);
+        self.trace
+            .note(self.now, format_args!("all clocks jump ahead by days"));
+    }
+
+    /// Confirms the time as an operator, unless that has taken effect. The nodes take turns.
+    fn confirm_days(&self) {
+        let stored = self.control(control::newest_time).unwrap_or_default();
+        if stored.after_days(CONFIRMED_WITHIN_DAYS) >= self.clocks.common_time() {
+            return;
+        }
+        let serving: Vec<_> = self.members().filter(|node| node.serves()).collect();
+        let turn = (self.now / SCAN_INTERVAL) as usize % serving.len().max(1);
+        let Some(node) = serving.get(turn) else { return };
+        let Some(core) = node.core() else { return };
+        let Ok(groups) = core.groups() else { return };
+        let peers = Arc::clone(&core.shared.peers);
+        let _runtime = node.enter();
+        tokio::spawn(async move {
+            let _retried_later = confirm_time(&groups, &peers, None, Direction::Forward).await;
+        });
     }
 
     /// During fault injection, records the envelopes stored on one node, and whether any node has purged its
@@ -161,6 +224,7 @@ impl World {
     fn await_expiry(&mut self) -> bool {
         let end = self.now + RECOVER_MAX;
         while self.now < end {
+            self.confirm_days();
             let chats: Vec<KnownChat> = self.ledger.state().expiring.values().cloned().collect();
             let (caller, node) = (self.caller(CLIENTS + 4), self.callable_nodes()[0]);
             let is_expired = Arc::new(AtomicBool::new(false));

@@ -44,7 +44,7 @@ pub(super) fn error_outcome(error: &ApiError) -> Outcome {
         return Outcome::Unknown;
     }
     if error.reason == "NOT_FOUND" && error.field.as_deref() == Some("parts") {
-        // The server drops an upload that has waited for its message for a day of wall-clock time.
+        // The server drops an upload that has waited for its message for a day of confirmed time.
         return Outcome::Refused(Refusal::Unavailable);
     }
     Outcome::Refused(match error.reason {

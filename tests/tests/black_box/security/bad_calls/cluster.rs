@@ -1,10 +1,10 @@
 //! Cluster changes that must be rejected.
 
 use eunoe_proto::cluster::{
-    AddNodeRequest, CreateBackupRequest, DisableBackupsRequest, DocumentKind, DrainNodeRequest,
-    DrillRestoreRequest, GetStatusRequest, LimitDistanceRequest, ListBackupsRequest, ListNodesRequest,
-    ListShardsRequest, PromoteNodeRequest, PruneBackupsRequest, RecordDocumentRequest, RecordSiteRequest,
-    RemoveNodeRequest, RotateRootRequest, SetNodeAddressRequest, TransferLeaderRequest,
+    AddNodeRequest, ConfirmTimeRequest, CreateBackupRequest, DisableBackupsRequest, DocumentKind,
+    DrainNodeRequest, DrillRestoreRequest, GetStatusRequest, LimitDistanceRequest, ListBackupsRequest,
+    ListNodesRequest, ListShardsRequest, PromoteNodeRequest, PruneBackupsRequest, RecordDocumentRequest,
+    RecordSiteRequest, RemoveNodeRequest, RotateRootRequest, SetNodeAddressRequest, TransferLeaderRequest,
 };
 use tonic::Code;
 
@@ -20,6 +20,7 @@ const REMOVE: &str = "/eunoe.cluster.v1.ClusterService/RemoveNode";
 const SET_ADDRESS: &str = "/eunoe.cluster.v1.ClusterService/SetNodeAddress";
 const DRAIN: &str = "/eunoe.cluster.v1.ClusterService/DrainNode";
 const ROTATE: &str = "/eunoe.cluster.v1.ClusterService/RotateRoot";
+const CONFIRM_TIME: &str = "/eunoe.cluster.v1.ClusterService/ConfirmTime";
 const TRANSFER: &str = "/eunoe.cluster.v1.ClusterService/TransferLeader";
 const BACKUP: &str = "/eunoe.cluster.v1.ClusterService/CreateBackup";
 const BACKUPS: &str = "/eunoe.cluster.v1.ClusterService/ListBackups";
@@ -137,6 +138,18 @@ fn sites(rows: &mut Rows) {
     );
 }
 
+/// Adds rows for confirmations of a time that is not the nodes'.
+fn times(rows: &mut Rows) {
+    let at = |time_ms| ConfirmTimeRequest {
+        time_ms,
+        rewind: false,
+    };
+    rows.invalid("no time", CONFIRM_TIME, &at(0), "time_ms");
+    let differ = (Code::FailedPrecondition, "CLOCKS_DIFFER", "");
+    rows.refused("a time in 1970", CONFIRM_TIME, &at(1), differ);
+    rows.refused("the largest time", CONFIRM_TIME, &at(u64::MAX), differ);
+}
+
 pub(super) fn changes(world: &World) -> Vec<Row> {
     let mut rows = Rows::of(world.certified("operator"));
     let (good, with) = (node(world), |path: &str| named(world, path));
@@ -177,6 +190,7 @@ pub(super) fn changes(world: &World) -> Vec<Row> {
     removals(&mut rows);
     addresses(&mut rows);
     sites(&mut rows);
+    times(&mut rows);
     rows.invalid("no epoch", ROTATE, &RotateRootRequest { epoch: None }, "epoch");
     let future = RotateRootRequest {
         epoch: Some(u64::MAX),
@@ -231,6 +245,7 @@ pub(super) fn unauthorised(world: &World) -> Vec<Row> {
         rows.refused(role, ADD, &node(world), refused);
         rows.refused(role, REMOVE, &removal(node_id), refused);
         rows.refused(role, ROTATE, &RotateRootRequest { epoch: Some(0) }, refused);
+        rows.refused(role, CONFIRM_TIME, &ConfirmTimeRequest::default(), refused);
         rows.refused(role, BACKUP, &CreateBackupRequest {}, refused);
         rows.refused(role, BACKUPS, &ListBackupsRequest {}, refused);
         rows.refused(role, DRILL, &DrillRestoreRequest {}, refused);

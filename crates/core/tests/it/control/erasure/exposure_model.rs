@@ -86,6 +86,7 @@ impl ExposureModel {
             | Command::StartIncarnation(_)
             | Command::PutRetention(_)
             | Command::Expire(_)
+            | Command::ConfirmTime(_)
             | Command::AttestPurged(_)
             | Command::AttestPurgedInRound(..)
             | Command::StartPurgeRound(_)
