@@ -348,7 +348,7 @@ mod tests {
     #[test]
     fn a_role_may_have_capitals_and_spaces() {
         let chat = parse(r#"{"id":"t","turns":[{"from":" Agent ","text":"x"}]}"#).unwrap();
-        assert_eq!(chat.turns[0].from, ParticipantKind::Agent);
+        assert!(chat.turns[0].from == ParticipantKind::Agent);
     }
 
     #[test]
