@@ -5,13 +5,19 @@ use std::{env, fs};
 
 use prost::Message as _;
 
-const FILES: [&str; 6] = [
+const FILES: [&str; 12] = [
     "eunoe/audit/v1/audit.proto",
     "eunoe/chat/v1/chat.proto",
     "eunoe/cluster/v1/cluster.proto",
     "eunoe/erasure/v1/erasure.proto",
     "eunoe/peer/v1/peer.proto",
     "eunoe/policy/v1/policy.proto",
+    "eunoe/policy/v1/processing.proto",
+    "eunoe/record/v1/record.proto",
+    "eunoe/rights/v1/case.proto",
+    "eunoe/rights/v1/consent.proto",
+    "eunoe/rights/v1/hold.proto",
+    "eunoe/rights/v1/subject.proto",
 ];
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {

@@ -36,3 +36,28 @@ pub mod peer {
 pub mod policy {
     tonic::include_proto!("eunoe.policy.v1");
 }
+
+/// Package `eunoe.record.v1`.
+pub use packages::record::v1 as record;
+/// Package `eunoe.rights.v1`.
+pub use packages::rights::v1 as rights;
+
+/// Generated code refers to another package by a relative path that includes its version.
+mod packages {
+    pub mod chat {
+        pub use crate::chat as v1;
+    }
+    pub mod policy {
+        pub use crate::policy as v1;
+    }
+    pub mod record {
+        pub mod v1 {
+            tonic::include_proto!("eunoe.record.v1");
+        }
+    }
+    pub mod rights {
+        pub mod v1 {
+            tonic::include_proto!("eunoe.rights.v1");
+        }
+    }
+}
