@@ -14,6 +14,7 @@ pub mod fuzzing;
 pub mod invariant;
 mod machine;
 pub mod placement;
+pub mod record;
 mod state_view;
 mod table;
 mod txn;

@@ -181,6 +181,27 @@ pub(crate) const DOCUMENT: u8 = 0x7a;
 /// Control group: the nodes' approvals of joining nodes' certificates, by approver.
 pub(crate) const APPROVAL: u8 = 0x7b;
 
+/// Both kinds of group: encrypted records, by collection, owner and id.
+pub(crate) const RECORD: u8 = 0x90;
+/// Both kinds of group: records by the keys whose erasure deletes them.
+pub(crate) const RECORD_OF_KEY: u8 = 0x91;
+/// Control group: the owners of the latest changes to settings and statuses, by the number of the change.
+pub(crate) const RULE_CHANGE: u8 = 0x92;
+/// Control group: erased keys whose records are to be deleted.
+pub(crate) const RECORD_SWEEP: u8 = 0x93;
+/// Control group: tenants that have policies, decisions or legal holds.
+pub(crate) const RIGHTS: u8 = 0x94;
+/// Control group: the epoch of the latest change that a restore must not lose.
+pub(crate) const UNSAVED: u8 = 0x95;
+/// Control group: the keys that a key is erased with in addition to its parent.
+pub(crate) const ADOPTER: u8 = 0x96;
+/// Control group: legal holds by tenant.
+pub(crate) const HOLD: u8 = 0x97;
+/// Control group: the legal holds that pin a key.
+pub(crate) const PIN: u8 = 0x98;
+/// Control group: the keys that a legal hold pins.
+pub(crate) const PIN_OF_HOLD: u8 = 0x99;
+
 /// Builds a key of `table` from its parts.
 pub(crate) fn key(table: u8, parts: &[&[u8]]) -> Vec<u8> {
     let mut key = Vec::with_capacity(1 + parts.iter().map(|part| part.len()).sum::<usize>());

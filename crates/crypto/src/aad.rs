@@ -11,9 +11,10 @@ const MESSAGE_DOMAIN: &[u8] = b"eunoe/msg/v1";
 const EDIT_DOMAIN: &[u8] = b"eunoe/edit/v1";
 const CHUNK_DOMAIN: &[u8] = b"eunoe/chunk/v1";
 const ROW_DOMAIN: &[u8] = b"eunoe/conv-row/v1";
+const RECORD_DOMAIN: &[u8] = b"eunoe/record/v1";
 
-/// Large enough for the longest AAD: domain, ids, 8 keys and numbers.
-const CAPACITY: usize = 320;
+/// Large enough for the longest AAD: domain, ids, 13 keys and numbers.
+const CAPACITY: usize = 384;
 
 /// Associated data on the stack. The types of its parts bound its length far below the capacity.
 pub struct Aad {
@@ -187,6 +188,33 @@ impl AadSource for ConversationRowAad {
         aad.fixed(&self.conversation.0);
         aad.fixed(&[self.row]);
         aad.fixed(&self.item.to_le_bytes());
+        aad.fixed(&self.version.to_le_bytes());
+        aad.prefixed(key.refs_encoded());
+        aad.fixed(&[suite]);
+        aad
+    }
+}
+
+/// The AAD of a record. Neither another record nor another version of it can be substituted.
+#[derive(Clone, Copy, Debug)]
+pub struct RecordAad<'a> {
+    /// The identity of the cluster's data.
+    pub realm: Realm,
+    /// The record's row key.
+    pub name: &'a [u8],
+    /// The record's version.
+    pub version: u64,
+}
+
+impl Context for RecordAad<'_> {}
+
+impl AadSource for RecordAad<'_> {
+    const LABEL: &'static [u8; 3] = b"rec";
+
+    fn aad(&self, key: &ContentKey, suite: u8) -> Aad {
+        let mut aad = Aad::new(RECORD_DOMAIN);
+        aad.fixed(&self.realm.0);
+        aad.fixed(blake3::hash(self.name).as_bytes());
         aad.fixed(&self.version.to_le_bytes());
         aad.prefixed(key.refs_encoded());
         aad.fixed(&[suite]);

@@ -126,6 +126,12 @@ id16!(
     ErasureId
 );
 
+id16!(
+    /// A legal hold: a MAC of the request id under the tenant's lookup key, or random without one.
+    HoldId
+);
+
+printed_as_hex!(HoldId);
 printed_as_hex!(AttachmentId);
 printed_as_hex!(ErasureId);
 printed_as_hex!(Realm);

@@ -6,7 +6,7 @@ use crate::{DecodeError, Decoder, Encoder, Kid};
 /// change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum KeyKind {
-    /// A data subject.
+    /// A data subject, or one purpose of a data subject.
     Subject = 1,
     /// A conversation.
     Conv = 2,
@@ -72,18 +72,18 @@ impl KeyRef {
 /// Why a list of keys is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum KeyRefsError {
-    /// Fewer than 2 or more than 8.
-    #[error("a key list must have 2 to 8 keys")]
+    /// None, or more than 13.
+    #[error("a key list must have 1 to 13 keys")]
     Count,
-    /// More than 4 subjects.
-    #[error("content can have at most 4 owners")]
+    /// More than 10 subject keys.
+    #[error("content can have at most 10 owners")]
     Owners,
     /// The same subject appears twice, or there are two keys of a kind that may appear only once.
     #[error("the key list repeats a subject or a kind of key")]
     Repeated,
 }
 
-/// The keys that must all exist for content to be readable: owners (0 to 4), CONV, BUCKET, TENANT.
+/// The keys that must all exist for content to be readable: owners (0 to 10), CONV, BUCKET, TENANT.
 ///
 /// The order is canonical (by kind, owners by kid), so that one set of keys gives one content key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -91,11 +91,14 @@ pub struct KeyRefs(Box<[KeyRef]>);
 
 impl KeyRefs {
     /// Minimum number of keys in a list.
-    pub const MIN: usize = 2;
+    pub const MIN: usize = 1;
     /// Maximum number of keys in a list.
-    pub const MAX: usize = 8;
-    /// Maximum number of subjects in a list.
-    pub const OWNERS_MAX: usize = 4;
+    pub const MAX: usize = 13;
+    /// Maximum number of subject keys in a list: the principal, the author and three people whom the content is
+    /// about, each with a purpose key.
+    pub const OWNERS_MAX: usize = 10;
+    /// Maximum number of subject keys that nodes before cluster version 7 can decode.
+    pub const OWNERS_MAX_BEFORE_V7: usize = 4;
 
     /// Sorts and validates the keys.
     pub fn new(refs: impl Into<Vec<KeyRef>>) -> Result<Self, KeyRefsError> {
@@ -200,7 +203,7 @@ mod tests {
     #[test]
     fn lists_that_break_a_rule_are_refused() {
         let conv = key(KeyKind::Conv, 9);
-        assert_eq!(KeyRefs::new([conv]), Err(KeyRefsError::Count));
+        assert_eq!(KeyRefs::new([]), Err(KeyRefsError::Count));
         assert_eq!(
             KeyRefs::new([conv, key(KeyKind::Conv, 8)]),
             Err(KeyRefsError::Repeated)
@@ -213,7 +216,7 @@ mod tests {
             KeyRefs::new([key(KeyKind::Subject, 1), newer]),
             Err(KeyRefsError::Repeated)
         );
-        let five: Vec<_> = (0..5).map(|kid| key(KeyKind::Subject, kid)).collect();
-        assert_eq!(KeyRefs::new(five), Err(KeyRefsError::Owners));
+        let eleven: Vec<_> = (0..11).map(|kid| key(KeyKind::Subject, kid)).collect();
+        assert_eq!(KeyRefs::new(eleven), Err(KeyRefsError::Owners));
     }
 }

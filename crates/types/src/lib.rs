@@ -12,6 +12,7 @@ mod ids;
 mod key_ref;
 pub mod limits;
 mod log_position;
+pub mod reference;
 mod retention;
 mod role;
 pub mod sabotage;
@@ -22,7 +23,7 @@ mod vault_class;
 pub use codec::{DecodeError, Decoder, Encoder};
 pub use error::{ErrorCode, Fault, Outcome, Retry};
 pub use ids::{
-    AttachmentId, BootId, ConversationId, ErasureId, GroupId, Incarnation, Kid, MessageId, NodeId, Realm,
+    AttachmentId, BootId, ConversationId, ErasureId, GroupId, HoldId, Incarnation, Kid, MessageId, NodeId, Realm,
     RequesterMac, Seq, TenantId, TenantIdError, VirtualShard,
 };
 pub use key_ref::{KeyKind, KeyRef, KeyRefs, KeyRefsError};

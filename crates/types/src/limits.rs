@@ -92,3 +92,13 @@ pub const LEASE_S_MAX: u32 = 900;
 pub const ROOT_HOLDERS_MAX: usize = 8;
 /// Maximum nodes of a cluster that may hold a root key at the same time.
 pub const HOLDERS_MAX: usize = 1_024;
+/// Maximum bytes of a record's id.
+pub const RECORD_ID_BYTES_MAX: usize = 160;
+/// Maximum records that one command or operation writes.
+pub const RECORD_WRITES_MAX: usize = 256;
+/// Maximum keys that one command pins, unpins or makes dependent on another.
+pub const PIN_KEYS_MAX: usize = 1_024;
+/// Maximum legal holds per tenant.
+pub const HOLDS_MAX: usize = 1_000;
+/// Maximum visitors linked to one person.
+pub const LINKED_VISITORS_MAX: usize = 64;

@@ -25,6 +25,12 @@ pub enum Sabotage {
     AttestBeforeDestroy,
     /// The root key of an aborted re-key attempt takes effect.
     StaleSwitch,
+    /// The policy check ignores that a consent was withdrawn.
+    IgnoredWithdrawal,
+    /// A node keeps a subject's cached status after it has changed, for example by a restriction.
+    StaleStatus,
+    /// An erasure fences a key that a legal hold has pinned.
+    IgnoredPin,
 }
 
 /// Whether `fault` is selected. Always false without the feature.

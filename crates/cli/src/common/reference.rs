@@ -1,9 +1,10 @@
 //! Finds spellings of a subject reference that look like another spelling. The cluster compares references
 //! byte for byte, so erasing one spelling leaves the others.
 
+pub(crate) use eunoe_types::reference::folded;
+use eunoe_types::reference::is_invisible;
 use serde_json::json;
-use unicode_normalization::{UnicodeNormalization as _, is_nfc};
-use unicode_properties::{GeneralCategory, UnicodeGeneralCategory as _};
+use unicode_normalization::is_nfc;
 
 use super::output::{self, Output};
 
@@ -39,21 +40,6 @@ pub(crate) fn problems(reference: &str) -> impl Iterator<Item = &'static str> {
     checks
         .into_iter()
         .filter_map(|(found, problem)| found.then_some(problem))
-}
-
-/// Returns the form that references share if they differ only in case or in the ways that [`problems`] finds.
-pub(crate) fn folded(reference: &str) -> String {
-    let visible: String = reference.chars().filter(|c| !is_invisible(*c)).collect();
-    visible.trim().to_lowercase().nfc().collect()
-}
-
-fn is_invisible(c: char) -> bool {
-    // The grapheme joiner, Hangul fillers and variation selectors are not in the Format category.
-    let is_blank = matches!(
-        c,
-        '\u{34f}' | '\u{115f}' | '\u{1160}' | '\u{3164}' | '\u{ffa0}' | '\u{fe00}'..='\u{fe0f}'
-    );
-    is_blank || c.is_control() || (!c.is_ascii() && c.general_category() == GeneralCategory::Format)
 }
 
 #[cfg(test)]

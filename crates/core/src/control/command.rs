@@ -20,6 +20,7 @@ use super::residency::entries::Declare;
 use super::residency::latency::{RecordSite, RoundTrips};
 use super::residency::suspension::{Readmit, Suspend};
 use super::retention::{ConfirmTime, Expire, PutRetention};
+use super::rights::command::RightsCommand;
 use super::row::{NodeRow, PageName};
 use crate::FORMAT;
 use crate::placement::Policy;
@@ -160,6 +161,8 @@ pub enum Command<'a> {
     RecordDocument(RecordDocument),
     /// A node approves the certificate of a joining node.
     ApproveNode(NodeApproval),
+    /// Writes a tenant's records, or places or releases a legal hold.
+    Rights(RightsCommand),
 }
 
 /// The command that bootstraps a realm.
@@ -266,6 +269,7 @@ impl<'a> Command<'a> {
             Self::LimitDistance(new) => new.encode(e.u8(77)),
             Self::RecordDocument(payload) => payload.encode(e.u8(78)),
             Self::ApproveNode(payload) => payload.encode(e.u8(79)),
+            Self::Rights(payload) => payload.encode(e.u8(100)),
         }
         e.finish()
     }
@@ -327,6 +331,7 @@ impl<'a> Command<'a> {
             50 => Self::ReplaceLogKey,
             60 => Self::RotateRoot(d.varint()?),
             80 => Self::Addresses(AddressCommand::decode(&mut d)?),
+            100 => Self::Rights(RightsCommand::decode(&mut d)?),
             tag => Self::decode_residency(tag, &mut d)?,
         };
         d.finish()?;

@@ -6,7 +6,7 @@ use super::backup::apply::{rule, sets};
 use super::command::Command;
 use super::custody::apply::grant::grant;
 use super::custody::apply::{holder, node_keys, rotation, seal};
-use super::erasure::apply::{cancel, epoch, fence, purge};
+use super::erasure::apply::{cancel, drop_keys, epoch, fence, purge};
 use super::genesis::apply_genesis;
 use super::keys::apply::create::create_keys;
 use super::keys::apply::pages::stage_pages;
@@ -14,7 +14,7 @@ use super::membership::apply::lifecycle::{mark_leaving, remove};
 use super::membership::apply::{addresses, approval, recovery};
 use super::reply::Reply;
 use super::residency::apply::{distance_limit, documents, egress, entries, latency, suspension};
-use super::retention;
+use super::{retention, rights};
 use super::transparency::apply::log_key;
 use super::version::raise;
 use crate::{Applied, Effect, Machine, Txn};
@@ -44,7 +44,7 @@ impl Machine for ControlMachine {
             Command::SwitchEpoch(switch) => epoch::switch(txn, switch)?,
             Command::AbortEpoch { attempt } => epoch::abort(txn, *attempt)?,
             Command::AttestDestroyed(payload) => holder::attest(txn, payload)?,
-            Command::Sweep => epoch::sweep(txn)?,
+            Command::Sweep => drop_keys::sweep(txn)?,
             Command::ShareEpoch(share) => epoch::share(txn, share)?,
             Command::VerifyEpoch(payload) => epoch::verify(txn, payload)?,
             Command::LeaseExpired(payload) => holder::lease_expired(txn, payload)?,
@@ -76,6 +76,7 @@ impl Machine for ControlMachine {
             Command::LimitDistance(new) => distance_limit::limit(txn, new)?,
             Command::RecordDocument(payload) => documents::record_document(txn, payload)?,
             Command::ApproveNode(payload) => approval::record_approval(txn, payload)?,
+            Command::Rights(payload) => rights::apply::apply(txn, at, payload)?,
         };
         // Creating keys changes no rule, fence, epoch or member. Without this exception, every new subject
         // would wake all tasks that watch those.

@@ -23,6 +23,7 @@ mod query;
 mod reply;
 mod residency;
 mod retention;
+mod rights;
 mod row;
 mod scan;
 mod transparency;
@@ -41,12 +42,13 @@ pub use custody::node_keys::{NodeKeys, keys_of, signers};
 pub use custody::rotation::rotation_is_due;
 pub use custody::row::{HOLDS_NONE, HolderRow, Process, RootCommitments, RootRow, Sharing, SummaryRow};
 pub use custody::seal::is_sealed;
-pub use erasure::command::{CancelErasure, RequestErasure, requester};
+pub use erasure::command::{CancelErasure, REASON_RETENTION, RequestErasure, requester};
 pub use erasure::epoch_command::chunk_digest;
 pub use erasure::epoch_command::{
     Decommission, EpochChunk, EpochLeafRow, EvidenceKind, ShareEpoch, StartEpoch, SwitchEpoch, is_plain,
 };
 pub use erasure::full_rekey::{next_to_replace, pages_to_replace};
+pub use erasure::lookup::is_in_use;
 pub use erasure::purge::{
     AttestPurged, PurgeStatusRow, erased_count, erased_keys, files, is_purged, min_purge_status,
     oldest_unpurged_ms, purge_is_due, purge_round, purged_erasures, unpurged_nodes,
@@ -71,7 +73,7 @@ pub use reply::{KeyOutcome, Rejection, Reply};
 pub use residency::distance_limit::{LimitDistance, distance_limit};
 pub use residency::documents::{DocumentKind, RecordDocument};
 pub use residency::egress::{
-    CountReads, EgressCommand, Instrument, RecordSink, RecordTransfer, SinkKind, is_sink_recorded, transfers,
+    CountReads, EgressCommand, Instrument, RecordSink, RecordTransfer, SinkKind, is_sink_recorded, storage_sites, transfers,
 };
 pub use residency::entries::{
     Declare, RESIDENCY_REPORT_ENTRIES_MAX, ResidencyEntries, residency_entry_count, summarised_residency,
@@ -80,13 +82,17 @@ pub use residency::latency::{PeerLatency, RecordSite, RoundTrips, coordinates};
 pub use residency::placement::placement_policy;
 pub use residency::possession::{drawn_rows, held_rows};
 pub use residency::suspension::{Readmit, Suspend, SuspensionReason, SuspensionRow, suspended, suspension};
-pub use retention::apply::REASON_RETENTION;
 pub use retention::query::time_passed;
 pub use retention::{
     BucketKey, DEFAULT_CLASS, Expire, KeyToExpire, PutRetention, RetentionRow, buckets, is_day_expired,
     newest_time, next_bucket_class, retention, retention_class, retention_periods, retentions,
 };
 pub use retention::{ConfirmTime, time_confirmations};
+pub use rights::adoption::{adopters, dependents};
+pub use rights::changes::{last_rule_change, rule_changes};
+pub use rights::command::{RightsAction, RightsCommand, WriteRecords};
+pub use rights::hold::{HoldRow, ListedHold, hold, holds, holds_of_person, is_pinned, is_pinned_by};
+pub use rights::tenant::{RightsRow, has_unsaved_rights, rights, unconfirmed_since, unconfirmed_tenants};
 pub use row::PageName;
 pub use row::{GenesisRow, KeyState, KeyStateRow, NodeRow, NodeState, PastIncarnation};
 pub use transparency::log_key::{LogKeyRow, NextLogKey, log_key, log_key_row};

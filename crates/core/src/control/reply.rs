@@ -120,6 +120,14 @@ pub enum Rejection {
     NodeTooFar,
     /// Too few nodes approved the new node's certificate within the last day.
     NotApproved,
+    /// A record does not have the expected version.
+    RecordConflict,
+    /// A legal hold pins the key, or an unconfirmed restore may have lost one.
+    Held,
+    /// The tenant has the maximum number of legal holds.
+    TooManyHolds,
+    /// There is no such legal hold, or it is released.
+    NoSuchHold,
 }
 
 impl Rejection {
@@ -163,6 +171,10 @@ impl Rejection {
         (60, Self::AnotherLeaving),
         (61, Self::AddressInUse),
         (70, Self::DestinationConfigured),
+        (100, Self::RecordConflict),
+        (101, Self::Held),
+        (102, Self::TooManyHolds),
+        (103, Self::NoSuchHold),
     ];
 
     fn tag(self) -> u8 {

@@ -9,7 +9,7 @@ use super::purge_row::ClosedConversation;
 use super::query::head;
 use super::reply::{Rejection, Reply, encode_replies};
 use super::row::{ConversationRow, ConversationState, HeadRow, ParticipantRow, SubjectRow, UsableKeySets};
-use super::{append, attach, purge, revise};
+use super::{append, attach, purge, records, revise};
 use crate::{Applied, Effect, Machine, Txn};
 
 /// The state machine of a data group.
@@ -34,7 +34,9 @@ impl Machine for DataMachine {
                 Operation::Append(message) => append::append(txn, &mut last, message)?,
                 Operation::Close { conversation, time } => close(txn, conversation, *time)?,
                 Operation::Purge(request) => purge::purge(txn, request)?,
-                Operation::Edit(edit) => revise::edit(txn, edit)?,
+                Operation::Edit(edit) => revise::edit(txn, edit, false)?,
+                Operation::Rectify(edit) => revise::edit(txn, edit, true)?,
+                Operation::WriteRecords(writes) => records::write(txn, writes)?,
                 Operation::Redact(redact) => revise::redact(txn, redact)?,
                 Operation::StoreChunk(chunk) => attach::store(txn, chunk)?,
                 Operation::DropUpload(upload) => attach::drop_upload(txn, upload)?,
@@ -62,11 +64,11 @@ impl Operation<'_> {
             Operation::Create(new) => Some(new.id),
             Operation::Append(message) => Some(message.conversation),
             Operation::Close { conversation, .. } => Some(*conversation),
-            Operation::Edit(edit) => Some(edit.conversation),
+            Operation::Edit(edit) | Operation::Rectify(edit) => Some(edit.conversation),
             Operation::Redact(redact) => Some(redact.conversation),
             Operation::StoreChunk(chunk) => Some(chunk.conversation),
             Operation::DropUpload(upload) => Some(upload.conversation),
-            Operation::Purge(_) => None,
+            Operation::Purge(_) | Operation::WriteRecords(_) => None,
         }
     }
 }

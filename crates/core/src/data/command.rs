@@ -9,6 +9,7 @@ use super::attach::{AttachmentLink, DropUpload, StoreChunk};
 use super::revise::{Edit, Redact};
 use super::row::{HeadRow, ParticipantKind, Profile};
 use crate::FORMAT;
+use crate::record::RecordWrite;
 
 /// One operation of a command.
 #[derive(Clone, Debug, PartialEq)]
@@ -34,6 +35,10 @@ pub enum Operation<'a> {
     StoreChunk(StoreChunk<'a>),
     /// Drops an attachment that no message has linked.
     DropUpload(DropUpload),
+    /// Like [`Edit`](Self::Edit), but also in a closed conversation.
+    Rectify(Edit<'a>),
+    /// Stores and deletes records, all or none.
+    WriteRecords(Vec<RecordWrite>),
 }
 
 /// Erased keys to purge. All erased keys have sequence numbers from 1, which are the same in every group.
@@ -148,6 +153,8 @@ pub fn encode_operation(operation: &Operation<'_>) -> Vec<u8> {
         Operation::Redact(redact) => redact.encode(e.u8(21)),
         Operation::StoreChunk(chunk) => chunk.encode(e.u8(22)),
         Operation::DropUpload(upload) => upload.encode(e.u8(23)),
+        Operation::Rectify(edit) => edit.encode(e.u8(24)),
+        Operation::WriteRecords(writes) => RecordWrite::encode_all(writes, e.u8(30)),
     }
     e.finish()
 }
@@ -200,6 +207,8 @@ impl<'a> Operation<'a> {
             21 => Ok(Self::Redact(Redact::decode(d)?)),
             22 => Ok(Self::StoreChunk(StoreChunk::decode(d)?)),
             23 => Ok(Self::DropUpload(DropUpload::decode(d)?)),
+            24 => Ok(Self::Rectify(Edit::decode(d)?)),
+            30 => Ok(Self::WriteRecords(RecordWrite::decode_all(d, false)?)),
             unknown => Err(DecodeError::UnknownTag(unknown)),
         }
     }

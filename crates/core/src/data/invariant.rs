@@ -12,7 +12,7 @@ use super::row::{
 };
 use crate::invariant::Invariant as Rule;
 use crate::invariant::checks::{Pass, Unchecked, part, related_row, row_exists};
-use crate::{StateView, table};
+use crate::{StateView, record, table};
 
 /// Checks one row and its consistency with related rows.
 pub(crate) fn check_row(
@@ -49,6 +49,8 @@ pub(crate) fn check_row(
         table::UPLOAD => upload(pass, view, &id(0)?, &AttachmentId(part(key, 16)?), value),
         table::REVISION => revision(pass, view, &id(0)?, RevisionRow::revision_of(key)?, value),
         table::EDIT => edit(pass, view, &id(0)?, value),
+        table::RECORD => record::invariant::record(pass, view, (key, value), false),
+        table::RECORD_OF_KEY => record::invariant::index(pass, view, key),
         _ => Err(Unchecked::Malformed),
     }
 }

@@ -19,6 +19,7 @@ mod last_head;
 mod purge;
 mod purge_row;
 mod query;
+mod records;
 mod reply;
 mod revise;
 mod revision_state;

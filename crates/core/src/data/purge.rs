@@ -21,7 +21,7 @@ use super::reply::{Rejection, Reply};
 use super::row::{
     ConversationRow, ConversationState, HeadRow, KeySetRow, MessageRow, ParticipantRow, SubjectRow,
 };
-use crate::{Txn, table};
+use crate::{Txn, record, table};
 
 /// How much an operation may still read.
 struct Budget {
@@ -66,7 +66,7 @@ pub(super) fn purge(txn: &mut Txn<'_>, request: &Purge) -> Result<Answer, Fault>
     for kid in left {
         txn.put(erased_marker_key(kid), Vec::new());
         budget.take(0);
-        if !purge_key(txn, kid, &mut row, &mut budget)? {
+        if !purge_records(txn, kid, &mut budget)? || !purge_key(txn, kid, &mut row, &mut budget)? {
             break;
         }
         row = PurgeRow {
@@ -78,6 +78,15 @@ pub(super) fn purge(txn: &mut Txn<'_>, request: &Purge) -> Result<Answer, Fault>
         txn.put(PurgeRow::key(), row.encode());
     }
     Ok(Ok(Reply::Purged { done: row.done }))
+}
+
+/// Deletes the records that are encrypted under a key. Returns whether all are gone.
+fn purge_records(txn: &mut Txn<'_>, kid: &Kid, budget: &mut Budget) -> Result<bool, Fault> {
+    // Look for at least one, so that a key without records is done even if the budget is spent.
+    let rows_max = budget.rows.max(1);
+    let deleted = record::apply::delete_under_key(txn, kid, rows_max)?;
+    budget.rows = budget.rows.saturating_sub(deleted);
+    Ok(deleted < rows_max)
 }
 
 /// Purges each conversation that has ciphertext of a key. Returns whether all are done.

@@ -41,6 +41,8 @@ pub enum Reply {
     Stored(Stored),
     /// The upload was dropped, unless a message has linked it or it is still receiving chunks.
     UploadDropped,
+    /// The records were written, now or earlier.
+    RecordsWritten,
 }
 
 /// The result of an append.
@@ -118,10 +120,12 @@ pub enum Rejection {
     NoSuchAttachment,
     /// Another message has linked the attachment.
     AttachmentInUse,
+    /// A record does not have the expected version.
+    RecordConflict,
 }
 
 impl Rejection {
-    const ALL: [(u8, Rejection); 13] = [
+    const ALL: [(u8, Rejection); 14] = [
         (1, Self::NoSuchConversation),
         (2, Self::ConversationDiffers),
         (3, Self::ConversationClosed),
@@ -135,6 +139,7 @@ impl Rejection {
         (22, Self::EditConflict),
         (23, Self::NoSuchAttachment),
         (24, Self::AttachmentInUse),
+        (30, Self::RecordConflict),
     ];
 
     fn tag(self) -> u8 {
@@ -215,6 +220,9 @@ impl Reply {
             Self::UploadDropped => {
                 e.u8(23);
             }
+            Self::RecordsWritten => {
+                e.u8(30);
+            }
             Self::Redacted(redacted) => {
                 e.u8(21)
                     .u8(redacted.reason as u8)
@@ -257,6 +265,7 @@ impl Reply {
                 replayed: d.flag()?,
             })),
             23 => Ok(Self::UploadDropped),
+            30 => Ok(Self::RecordsWritten),
             unknown => Err(DecodeError::UnknownTag(unknown)),
         }
     }

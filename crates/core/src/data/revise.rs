@@ -88,7 +88,8 @@ impl Redact {
     }
 }
 
-pub(super) fn edit(txn: &mut Txn<'_>, edit: &Edit<'_>) -> Result<Answer, Fault> {
+/// Applies an edit. Only a rectification may change a closed conversation.
+pub(super) fn edit(txn: &mut Txn<'_>, edit: &Edit<'_>, is_rectification: bool) -> Result<Answer, Fault> {
     let id = &edit.conversation;
     let Some(mut head) = head(txn, id)? else {
         return Ok(Err(Rejection::NoSuchConversation));
@@ -103,6 +104,9 @@ pub(super) fn edit(txn: &mut Txn<'_>, edit: &Edit<'_>) -> Result<Answer, Fault> 
     }
     let row = message(txn, id, seq)?;
     let row = row.ok_or_else(|| Fault::broken("a message id refers to a missing message"))?;
+    if head.state != ConversationState::Open && !is_rectification {
+        return Ok(Err(Rejection::ConversationClosed));
+    }
     if let Err(rejection) = check(edit, &head, &row) {
         return Ok(Err(rejection));
     }
@@ -162,9 +166,6 @@ fn replay(seq: Seq, known: &EditRow) -> Answer {
 
 /// Runs the checks that can reject an edit, before the first write.
 fn check(edit: &Edit<'_>, head: &HeadRow, row: &MessageRow) -> Result<(), Rejection> {
-    if head.state != ConversationState::Open {
-        return Err(Rejection::ConversationClosed);
-    }
     if let RevisionState::Redacted { .. } = row.revision_state {
         return Err(Rejection::MessageRedacted);
     }

@@ -77,6 +77,10 @@ pub enum Invariant {
     HoldersKnown,
     /// The transparency log has no gaps, and its frontier matches its leaves.
     TransparencyLog,
+    /// A record is encrypted under its owner's key, and is indexed by exactly the keys that delete it.
+    RecordsIndexed,
+    /// A pinned key is active and is listed under an existing legal hold.
+    PinsKept,
 }
 
 impl Invariant {
@@ -110,6 +114,8 @@ impl Invariant {
         Self::DestroyedByAll,
         Self::HoldersKnown,
         Self::TransparencyLog,
+        Self::RecordsIndexed,
+        Self::PinsKept,
     ];
 
     /// Returns the stable name used in metrics, logs and reports.
@@ -143,6 +149,8 @@ impl Invariant {
             Self::DestroyedByAll => "destroyed_by_all",
             Self::HoldersKnown => "holders_known",
             Self::TransparencyLog => "transparency_log",
+            Self::RecordsIndexed => "records_indexed",
+            Self::PinsKept => "pins_kept",
         }
     }
 }

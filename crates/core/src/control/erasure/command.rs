@@ -2,6 +2,9 @@
 
 use eunoe_types::{DecodeError, Decoder, Encoder, ErasureId, Kid, RequesterMac, TimeMs, limits};
 
+/// The erasure reason for expired keys, as numbered in the API.
+pub const REASON_RETENTION: u8 = 5;
+
 /// Flag in the last byte of a requester MAC: the requester authenticated with a token.
 const BY_TOKEN: u8 = 1;
 

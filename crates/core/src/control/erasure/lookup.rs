@@ -4,7 +4,7 @@ use eunoe_types::{ErasureId, Fault, Kid};
 
 use super::query::erasure;
 use super::row::ErasureRow;
-use crate::Txn;
+use crate::{StateView, Txn};
 use crate::control::query::key_state;
 use crate::control::row::{KeyState, KeyStateRow};
 
@@ -17,19 +17,19 @@ pub(crate) fn named_erasure(txn: &Txn<'_>, id: &ErasureId) -> Result<ErasureRow,
 }
 
 /// Whether a key and all its ancestors are active.
-pub(crate) fn is_in_use(txn: &Txn<'_>, kid: Kid) -> Result<bool, Fault> {
-    lineage_is(txn, Some(kid), |key| Ok(key.state == KeyState::Active))
+pub fn is_in_use(view: &dyn StateView, kid: Kid) -> Result<bool, Fault> {
+    lineage_is(view, Some(kid), |key| Ok(key.state == KeyState::Active))
 }
 
 /// Whether a key and all its ancestors exist and satisfy `predicate`.
 pub(super) fn lineage_is(
-    txn: &Txn<'_>,
+    view: &dyn StateView,
     mut next: Option<Kid>,
     predicate: impl Fn(&KeyStateRow) -> Result<bool, Fault>,
 ) -> Result<bool, Fault> {
     for _ in 0..DEPTH {
         let Some(kid) = next else { return Ok(true) };
-        match key_state(txn, &kid)? {
+        match key_state(view, &kid)? {
             Some(key) if predicate(&key)? => next = key.parent,
             Some(_) | None => return Ok(false),
         }

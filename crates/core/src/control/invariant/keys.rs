@@ -11,6 +11,7 @@ use crate::control::erasure::row::{
     ErasureRow, ErasureState, child_key, destroyed_key, erasure_of_key, expand_key, fenced_key,
     key_of_erasure, rekeyed_key,
 };
+use crate::control::rights::adoption::{ADOPTED, adopter_key};
 use crate::control::scan::prefixed;
 use crate::invariant::Invariant as Rule;
 use crate::invariant::checks::{Pass, Unchecked, part, related_row, row_exists};
@@ -77,9 +78,12 @@ fn has_valid_parent(view: &dyn StateView, key: &KeyStateRow, parent: &Kid) -> Re
     })
 }
 
-pub(super) fn child(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Result<(), Unchecked> {
+pub(super) fn child(pass: &mut Pass, view: &dyn StateView, key: &[u8], value: &[u8]) -> Result<(), Unchecked> {
     let (parent, child) = (Kid(part(key, 0)?), Kid(part(key, 16)?));
-    let known = key_row(view, &child)?.is_some_and(|row| row.parent == Some(parent));
+    let known = match value == ADOPTED {
+        true => row_exists(view, &adopter_key(&child, &parent))?,
+        false => key_row(view, &child)?.is_some_and(|row| row.parent == Some(parent)),
+    };
     pass.expect(known, Rule::KeyParents);
     Ok(())
 }

@@ -5,6 +5,7 @@ mod keys;
 mod log;
 mod purging;
 mod retention;
+mod rights;
 
 use eunoe_types::{Decoder, ErasureId, Kid, NodeId};
 
@@ -69,7 +70,7 @@ pub(crate) fn check_row(
         table::RAM_SET => epochs::grant(pass, view, key)?,
         table::HOLDER => epochs::holder(pass, view, key, value)?,
         table::KEY_STATE => keys::key_state(pass, view, &Kid(part(key, 0)?), value)?,
-        table::KEY_CHILD => keys::child(pass, view, key)?,
+        table::KEY_CHILD => keys::child(pass, view, key, value)?,
         table::FENCED => keys::fenced(pass, view, key)?,
         table::ERASURE => keys::erasure(pass, view, &ErasureId(part(key, 0)?), value)?,
         table::ERASURE_OF => keys::erasure_of(pass, view, key, value)?,
@@ -96,6 +97,7 @@ pub(crate) fn check_row(
         table::UNPURGED => purging::unpurged(pass, view, key)?,
         table::PURGE_STATUS => purging::files(pass, view, key, value)?,
         table::PURGE_ROUND => drop(index_of(value)?),
+        table::RECORD..=table::PIN_OF_HOLD => rights::check_row(pass, view, key, value)?,
         // Encrypted pages cannot be checked. The other tables have empty or unstructured values.
         table::PAGE | table::SEAL | table::DOCUMENT | table::SINK | table::CLAIMS | table::TRANSFER => {}
         _ => return Err(Unchecked::Malformed),

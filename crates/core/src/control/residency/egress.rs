@@ -180,6 +180,18 @@ pub fn is_sink_recorded(view: &dyn StateView, kind: SinkKind, site: &str) -> Res
     Ok(view.get(&sink_key(kind.name(), site))?.is_some())
 }
 
+/// Returns the sites where ciphertext is stored: those of the admitted nodes and of all backup destinations that
+/// were ever used.
+pub fn storage_sites(view: &dyn StateView) -> Result<Vec<String>, Fault> {
+    let nodes = crate::control::query::nodes(view)?.into_iter();
+    let mut sites: Vec<String> = nodes.filter(|node| node.state.is_admitted()).map(|node| node.site).collect();
+    let prefix = sink_key("backup", "");
+    for (key, _) in prefixed(view, &prefix, COUNTRIES_MAX)? {
+        sites.push(String::from_utf8_lossy(&key[prefix.len()..]).into_owned());
+    }
+    Ok(sites)
+}
+
 /// Returns the countries for which an operator has recorded a transfer instrument.
 pub fn transfers(view: &dyn StateView) -> Result<Vec<Country>, Fault> {
     let rows = prefixed(view, &[table::TRANSFER], COUNTRIES_MAX)?;

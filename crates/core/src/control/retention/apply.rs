@@ -8,16 +8,13 @@ use super::query::time_passed;
 use super::query::{newest_time, retention, retention_periods};
 use super::row::{DEFAULT_CLASS, RetentionRow, passed_key};
 use crate::control::erasure::apply::fence;
-use crate::control::erasure::command::RequestErasure;
+use crate::control::erasure::command::{REASON_RETENTION, RequestErasure};
 use crate::control::erasure::lookup;
 use crate::control::query::{admitted, cluster_version, key_state};
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::row::{KeyState, KeyStateRow};
 use crate::control::transparency::event::Event;
 use crate::{Txn, VERSION_7};
-
-/// The erasure reason for expired keys, as numbered in the API.
-pub const REASON_RETENTION: u8 = 5;
 
 /// Stores a new version of a class's rule, and creates the class if it does not exist.
 pub(crate) fn put(txn: &mut Txn<'_>, new: &PutRetention<'_>) -> Result<Answer, Fault> {

@@ -1,9 +1,14 @@
 //! Applying erasures: fences a key and all its descendants.
 
+use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{ErasureId, Fault, Kid, LogPosition, TimeMs, limits};
 
 use super::cancel;
-use crate::control::erasure::command::{RequestErasure, are_two_people};
+use crate::control::erasure::command::{REASON_RETENTION, RequestErasure, are_two_people};
+use crate::control::erasure::lookup::named_erasure;
+use crate::control::rights::adoption::adopters;
+use crate::control::rights::hold::{is_pinned, unpin_all};
+use crate::control::rights::tenant::unconfirmed_since;
 use crate::control::erasure::query::erasure;
 use crate::control::erasure::row::{
     ErasureRow, ErasureState, child_key, children_prefix, erasure_of_key, expand_key, fenced_key,
@@ -35,6 +40,9 @@ pub(crate) fn request_by_rule(
     };
     if let Some(answer) = reply_if_taken(txn, &key)? {
         return Ok(answer);
+    }
+    if is_held(txn, request)? {
+        return Ok(Err(Rejection::Held));
     }
     let mut row = ErasureRow {
         number: count(txn, &request.tenant)?,
@@ -85,6 +93,9 @@ fn repeated_request(
         if let Some(answer) = reply_if_taken(txn, &key)? {
             return Ok(answer);
         }
+        if is_held(txn, request)? {
+            return Ok(Err(Rejection::Held));
+        }
         known.urgent |= request.urgent;
         known.hold_s = known.hold_s.max(request.hold_s);
         fence_target(txn, at, (request, None), &mut known)?;
@@ -105,6 +116,20 @@ fn reply_if_taken(txn: &Txn<'_>, key: &KeyStateRow) -> Result<Option<Answer>, Fa
         KeyState::Fenced { erasure: id, .. } => Some(Ok(Reply::Erasure { id, created: false })),
         KeyState::Erased { .. } => Some(Err(Rejection::KeyErased)),
     })
+}
+
+/// Whether a legal hold pins one of the request's keys. A pinned descendant implies a pinned target.
+fn is_held(txn: &Txn<'_>, request: &RequestErasure) -> Result<bool, Fault> {
+    if sabotage::is(Sabotage::IgnoredPin) {
+        return Ok(false);
+    }
+    for kid in request.same_name_keys.iter().chain([&request.target]) {
+        if is_pinned(txn, kid)? {
+            return Ok(true);
+        }
+    }
+    // Expiry waits for the confirmation of a restore, which may have lost a hold.
+    Ok(request.reason == REASON_RETENTION && unconfirmed_since(txn, &request.tenant)?.is_some())
 }
 
 /// Returns the number of erasures of a tenant.
@@ -229,11 +254,19 @@ fn fence_more(txn: &mut Txn<'_>, at: LogPosition, id: &ErasureId, row: &mut Eras
     let found = txn.scan_prefix(&children, after.as_deref(), limits::EXPAND_KEYS_MAX)?;
     for (key, _) in &found {
         let child = kid_of(key)?;
+        let Some(key) = key_state(txn, &child)? else { continue };
         // A child that has its own erasure is destroyed by that erasure.
-        if let Some(key) = key_state(txn, &child)?
-            && may_be_fenced(txn, &key)?
-        {
+        if may_be_fenced(txn, &key)? {
+            // A hold that is being released may still pin it.
+            unpin_all(txn, &child)?;
             fence(txn, at, id, row, &child)?;
+        } else if let KeyState::Fenced { erasure: own, .. } = key.state
+            && own != *id
+            && !adopters(txn, &child)?.is_empty()
+        {
+            // The check of ancestors does not prevent cancelling that erasure, because it may have reached the
+            // key through another owner.
+            cancel::mark_superseded(txn, &own, (id, named_erasure(txn, &own)?.kind))?;
         }
     }
     match found.last() {

@@ -1,6 +1,7 @@
 //! State transitions for erasure: fences, cancellation, re-keys and purges.
 
 pub(crate) mod cancel;
+pub(crate) mod drop_keys;
 pub(crate) mod epoch;
 pub(crate) mod fence;
 pub(crate) mod full_rekey;

@@ -1,0 +1,33 @@
+//! Applies commands for records and legal holds.
+
+pub(in crate::control) mod erased;
+mod holds;
+mod records;
+
+use eunoe_types::{Fault, LogPosition};
+
+use super::command::{RightsAction, RightsCommand};
+use crate::control::erasure::lookup::is_in_use;
+use crate::control::query::cluster_version;
+use crate::control::reply::{Answer, Rejection};
+use crate::{Txn, VERSION_7};
+
+pub(in crate::control) fn apply(
+    txn: &mut Txn<'_>,
+    at: LogPosition,
+    command: &RightsCommand,
+) -> Result<Answer, Fault> {
+    if cluster_version(txn)? < Some(VERSION_7) {
+        return Ok(Err(Rejection::WrongVersion));
+    }
+    if !is_in_use(txn, command.tenant)? {
+        return Ok(Err(Rejection::KeyErased));
+    }
+    match &command.action {
+        RightsAction::Write(batch) => records::write(txn, at, command, batch),
+        RightsAction::PlaceHold { id, hold, writes } => holds::place(txn, at, command, (id, hold), writes),
+        RightsAction::Pin { id, are_people, keys } => holds::pin(txn, command, id, keys, *are_people),
+        RightsAction::ReleaseHold(id) => holds::release(txn, command, id),
+        RightsAction::ConfirmRestore => records::confirm_restore(txn, command),
+    }
+}

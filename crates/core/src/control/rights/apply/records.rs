@@ -1,0 +1,107 @@
+//! Applies writes of records, adoptions and the confirmation of a restore.
+
+use eunoe_types::{Fault, Kid, LogPosition};
+
+use super::holds;
+use crate::control::erasure::lookup::is_in_use;
+use crate::control::erasure::row::child_key;
+use crate::control::query::epoch;
+use crate::control::reply::{Answer, Rejection, Reply};
+use crate::control::rights::adoption::{ADOPTED, ADOPTERS_MAX, adopter_key, adopters};
+use crate::control::rights::changes;
+use crate::control::rights::command::{RightsCommand, WriteRecords};
+use crate::control::rights::tenant::{RightsRow, incarnation, rights};
+use crate::record::apply::{self, Verdict};
+use crate::record::{RecordWrite, Written};
+use crate::{Txn, table};
+
+pub(super) fn write(
+    txn: &mut Txn<'_>,
+    at: LogPosition,
+    command: &RightsCommand,
+    batch: &WriteRecords,
+) -> Result<Answer, Fault> {
+    if let Some(answer) = write_all(txn, at, &batch.writes)? {
+        return Ok(answer);
+    }
+    for (adopter, dependent) in &batch.adoptions {
+        adopt(txn, adopter, dependent)?;
+    }
+    if batch.is_binding {
+        note_binding(txn, command)?;
+    }
+    Ok(Ok(Reply::Done))
+}
+
+/// Writes records. If it changes nothing, returns the command's answer.
+pub(super) fn write_all(
+    txn: &mut Txn<'_>,
+    at: LogPosition,
+    writes: &[RecordWrite],
+) -> Result<Option<Answer>, Fault> {
+    match apply::check(txn, writes, |kid| is_in_use(txn, *kid))? {
+        Verdict::Valid => {}
+        Verdict::Applied => return Ok(Some(Ok(Reply::Done))),
+        Verdict::Conflict => return Ok(Some(Err(Rejection::RecordConflict))),
+        Verdict::KeyErased => return Ok(Some(Err(Rejection::KeyErased))),
+    }
+    let written = Written {
+        index: at.index,
+        epoch: current_epoch(txn)?,
+    };
+    apply::write(txn, writes, written)?;
+    for write in writes.iter().filter(|write| write.name.collection.is_cached()) {
+        changes::note(txn, &write.name.owner)?;
+    }
+    Ok(None)
+}
+
+/// Lists a dependent under its adopter, unless one of them is being erased or it is listed already.
+fn adopt(txn: &mut Txn<'_>, adopter: &Kid, dependent: &Kid) -> Result<(), Fault> {
+    let is_possible = adopter != dependent
+        && is_in_use(txn, *adopter)?
+        && is_in_use(txn, *dependent)?
+        && !txn.contains(&child_key(adopter, dependent))?
+        && adopters(txn, dependent)?.len() < ADOPTERS_MAX;
+    if is_possible {
+        txn.put(child_key(adopter, dependent), ADOPTED.to_vec());
+        txn.put(adopter_key(dependent, adopter), Vec::new());
+        holds::pin_adopter(txn, adopter, dependent)?;
+    }
+    Ok(())
+}
+
+/// Records a write that a restore must not lose unnoticed, and returns the tenant's row.
+pub(super) fn note_binding(txn: &mut Txn<'_>, command: &RightsCommand) -> Result<RightsRow, Fault> {
+    let current = incarnation(txn)?;
+    let stored = rights(txn, &command.tenant)?;
+    let mut row = stored.unwrap_or(RightsRow {
+        confirmed: current,
+        last_change: command.time,
+        releases: 0,
+    });
+    if row.confirmed == current {
+        row.last_change = command.time;
+    }
+    if stored.is_none() {
+        changes::note(txn, &command.tenant)?;
+    }
+    txn.put(RightsRow::key(&command.tenant), row.encode());
+    let epoch = current_epoch(txn)?;
+    txn.put(vec![table::UNSAVED], epoch.to_be_bytes().to_vec());
+    Ok(row)
+}
+
+pub(super) fn confirm_restore(txn: &mut Txn<'_>, command: &RightsCommand) -> Result<Answer, Fault> {
+    if let Some(mut row) = rights(txn, &command.tenant)? {
+        row.confirmed = incarnation(txn)?;
+        txn.put(RightsRow::key(&command.tenant), row.encode());
+        changes::note(txn, &command.tenant)?;
+        note_binding(txn, command)?;
+    }
+    Ok(Ok(Reply::Done))
+}
+
+fn current_epoch(txn: &Txn<'_>) -> Result<u64, Fault> {
+    Ok(epoch(txn)?.map_or(0, |row| row.epoch))
+}

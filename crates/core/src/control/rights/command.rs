@@ -1,0 +1,110 @@
+//! Commands for records and legal holds. They exist from [`VERSION_7`](crate::VERSION_7) on.
+
+use eunoe_types::{DecodeError, Decoder, Encoder, HoldId, Kid, TimeMs, limits};
+
+use super::hold::HoldRow;
+use crate::record::RecordWrite;
+
+/// A command that concerns one tenant's records or legal holds.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RightsCommand {
+    /// The tenant's key, which must be in use.
+    pub tenant: Kid,
+    /// Time on the proposer's clock.
+    pub time: TimeMs,
+    /// What to do.
+    pub action: RightsAction,
+}
+
+/// The action of a [`RightsCommand`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RightsAction {
+    /// Writes records, all or none.
+    Write(WriteRecords),
+    /// Places a legal hold, which pins its target.
+    PlaceHold {
+        /// The hold's id.
+        id: HoldId,
+        /// The hold.
+        hold: HoldRow,
+        /// Records that are written with it.
+        writes: Vec<RecordWrite>,
+    },
+    /// Pins more keys for a hold. Keys that are not in use are skipped.
+    Pin {
+        /// The hold's id.
+        id: HoldId,
+        /// Whether they are the keys of held people, whose later conversations are held too.
+        are_people: bool,
+        /// The keys.
+        keys: Vec<Kid>,
+    },
+    /// Releases a hold and unpins a batch of its keys. The hold is deleted with its last pin.
+    ReleaseHold(HoldId),
+    /// Confirms the current incarnation for the tenant.
+    ConfirmRestore,
+}
+
+/// A batch of writes.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct WriteRecords {
+    /// The records.
+    pub writes: Vec<RecordWrite>,
+    /// Pairs of an adopter and a dependent: erasing the first key also erases the second.
+    pub adoptions: Vec<(Kid, Kid)>,
+    /// Whether processing depends on this write, so that a restore must not lose it unnoticed.
+    pub is_binding: bool,
+}
+
+impl RightsCommand {
+    pub(crate) fn encode(&self, e: &mut Encoder) {
+        e.fixed(self.tenant.as_bytes()).varint(self.time.0);
+        match &self.action {
+            RightsAction::Write(batch) => {
+                RecordWrite::encode_all(&batch.writes, e.u8(1).u8(u8::from(batch.is_binding)));
+                e.varint(batch.adoptions.len() as u64);
+                for (adopter, dependent) in &batch.adoptions {
+                    e.fixed(adopter.as_bytes()).fixed(dependent.as_bytes());
+                }
+            }
+            RightsAction::PlaceHold { id, hold, writes } => {
+                hold.encode_into(e.u8(2).fixed(id.as_bytes()));
+                RecordWrite::encode_all(writes, e);
+            }
+            RightsAction::Pin { id, are_people, keys } => {
+                e.u8(3).fixed(id.as_bytes()).u8(u8::from(*are_people));
+                e.varint(keys.len() as u64);
+                for kid in keys {
+                    e.fixed(kid.as_bytes());
+                }
+            }
+            RightsAction::ReleaseHold(id) => drop(e.u8(4).fixed(id.as_bytes())),
+            RightsAction::ConfirmRestore => drop(e.u8(5)),
+        }
+    }
+
+    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
+        let (tenant, time) = (Kid(d.array()?), TimeMs(d.varint()?));
+        let action = match d.u8()? {
+            1 => RightsAction::Write(WriteRecords {
+                is_binding: d.flag()?,
+                writes: RecordWrite::decode_all(d, true)?,
+                adoptions: d.list(limits::PIN_KEYS_MAX, |d| Ok((Kid(d.array()?), Kid(d.array()?))))?,
+            }),
+            2 => RightsAction::PlaceHold {
+                id: HoldId(d.array()?),
+                hold: HoldRow::decode_from(d)?,
+                writes: RecordWrite::decode_all(d, true)?,
+            },
+            3 => RightsAction::Pin {
+                id: HoldId(d.array()?),
+                are_people: d.flag()?,
+                keys: d.list(limits::PIN_KEYS_MAX, |d| Ok(Kid(d.array()?)))?,
+            },
+            4 => RightsAction::ReleaseHold(HoldId(d.array()?)),
+            5 => RightsAction::ConfirmRestore,
+            unknown => return Err(DecodeError::UnknownTag(unknown)),
+        };
+        Ok(Self { tenant, time, action })
+    }
+}

@@ -1,0 +1,85 @@
+//! What the control group knows in plaintext about a tenant that has policies, decisions or legal holds.
+
+use eunoe_types::{DecodeError, Decoder, Encoder, Fault, Incarnation, Kid, TimeMs};
+
+use crate::control::backup::sets::last_export;
+use crate::control::query::{epoch, genesis, index_of};
+use crate::control::scan::prefixed;
+use crate::state_view::decoded;
+use crate::{FORMAT, StateView, known_format, table};
+
+/// Maximum tenants that one query counts.
+const TENANTS_MAX: usize = 100_000;
+
+/// A tenant that has made a binding write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RightsRow {
+    /// The incarnation for which its records are known to be complete.
+    pub confirmed: Incarnation,
+    /// The time of its last binding write in that incarnation.
+    pub last_change: TimeMs,
+    /// The number of holds that it has released.
+    pub releases: u64,
+}
+
+impl RightsRow {
+    pub(in crate::control) fn key(tenant: &Kid) -> Vec<u8> {
+        table::key(table::RIGHTS, &[tenant.as_bytes()])
+    }
+
+    pub(super) fn encode(&self) -> Vec<u8> {
+        let mut e = Encoder::with_capacity(24);
+        e.u8(FORMAT).varint(u64::from(self.confirmed.0));
+        e.varint(self.last_change.0).varint(self.releases);
+        e.finish()
+    }
+
+    pub(in crate::control) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let mut d = Decoder::new(bytes);
+        known_format(&mut d)?;
+        let row = Self {
+            confirmed: Incarnation(d.varint_u32()?),
+            last_change: TimeMs(d.varint()?),
+            releases: d.varint()?,
+        };
+        d.finish()?;
+        Ok(row)
+    }
+}
+
+/// Returns a tenant's row, if it has made a binding write.
+pub fn rights(view: &dyn StateView, tenant: &Kid) -> Result<Option<RightsRow>, Fault> {
+    decoded(view, &RightsRow::key(tenant), RightsRow::decode)
+}
+
+/// If a restore may have lost binding writes of a tenant and its DPO has not confirmed it, returns the time of the
+/// last one that was kept.
+pub fn unconfirmed_since(view: &dyn StateView, tenant: &Kid) -> Result<Option<TimeMs>, Fault> {
+    let Some(row) = rights(view, tenant)? else {
+        return Ok(None);
+    };
+    Ok((row.confirmed != incarnation(view)?).then_some(row.last_change))
+}
+
+/// Returns the number of tenants whose restore is unconfirmed.
+pub fn unconfirmed_tenants(view: &dyn StateView) -> Result<u64, Fault> {
+    let mut count = 0;
+    for (_, value) in prefixed(view, &[table::RIGHTS], TENANTS_MAX)? {
+        count += u64::from(RightsRow::decode(&value)?.confirmed != incarnation(view)?);
+    }
+    Ok(count)
+}
+
+/// Whether the cluster has backups and a binding write is not in them yet. Only a new epoch makes sure that no
+/// older backup of the key trees can be restored instead.
+pub fn has_unsaved_rights(view: &dyn StateView) -> Result<bool, Fault> {
+    let Some(written) = decoded(view, &[table::UNSAVED], index_of)? else {
+        return Ok(false);
+    };
+    Ok(last_export(view)?.is_some() && epoch(view)?.is_some_and(|row| row.epoch == written))
+}
+
+pub(super) fn incarnation(view: &dyn StateView) -> Result<Incarnation, Fault> {
+    let genesis = genesis(view)?.ok_or_else(|| Fault::broken("a tenant exists before genesis"))?;
+    Ok(genesis.incarnation)
+}

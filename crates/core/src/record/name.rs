@@ -1,0 +1,150 @@
+//! The names of records.
+
+use eunoe_types::{DecodeError, Decoder, Encoder, Kid, VirtualShard, limits};
+
+use crate::table;
+
+/// The kind of a record. The numbers are part of the on-disk format and never change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[repr(u8)]
+pub enum Collection {
+    /// A tenant's current policy and reference rule.
+    Settings = 1,
+    /// A version of a tenant's policy.
+    Policy = 2,
+    /// A subject's decisions, restriction and links.
+    Status = 3,
+    /// A tenant's unfinished work, by the key that it concerns.
+    Job = 4,
+    /// A tenant's case, without names or texts.
+    Case = 5,
+    /// A tenant's open case, by deadline and case id. It has no content.
+    Deadline = 6,
+    /// The reference and texts of a subject's case.
+    CaseText = 7,
+    /// The reference and note of a legal hold, owned by its target.
+    HoldText = 8,
+    /// What a tenant's erasure reports in addition to its keys.
+    ErasureNote = 9,
+    /// A subject's past or current decision about a purpose.
+    Decision = 32,
+    /// A notice that a subject was shown.
+    NoticeShown = 33,
+    /// An attribute of a subject.
+    Attribute = 34,
+    /// An automated decision about a subject.
+    AutomatedDecision = 35,
+    /// A subject's lifted restriction.
+    Restriction = 36,
+    /// The conversation that a line of a tenant's import file became.
+    ImportedLine = 37,
+}
+
+impl Collection {
+    /// All collections.
+    pub const ALL: &[Self] = &[
+        Self::Settings,
+        Self::Policy,
+        Self::Status,
+        Self::Job,
+        Self::Case,
+        Self::Deadline,
+        Self::CaseText,
+        Self::HoldText,
+        Self::ErasureNote,
+        Self::Decision,
+        Self::NoticeShown,
+        Self::Attribute,
+        Self::AutomatedDecision,
+        Self::Restriction,
+        Self::ImportedLine,
+    ];
+
+    /// Whether the control group stores the collection. Data groups store the others.
+    pub fn is_control(self) -> bool {
+        (self as u8) < Self::Decision as u8
+    }
+
+    /// Whether the policy check reads the collection, so that nodes cache it.
+    pub(crate) fn is_cached(self) -> bool {
+        matches!(self, Self::Settings | Self::Status)
+    }
+
+    fn from_tag(tag: u8) -> Result<Self, DecodeError> {
+        let known = Self::ALL.iter().find(|known| **known as u8 == tag);
+        known.copied().ok_or(DecodeError::UnknownTag(tag))
+    }
+}
+
+/// Identifies a record. It is stored in plaintext, so the id must not name or describe a person.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RecordName {
+    /// The kind of record.
+    pub collection: Collection,
+    /// The key of the tenant, subject or conversation that the record belongs to.
+    pub owner: Kid,
+    /// Distinguishes the owner's records in the collection.
+    pub id: Vec<u8>,
+}
+
+impl RecordName {
+    /// Creates a name.
+    pub fn new(collection: Collection, owner: Kid, id: impl Into<Vec<u8>>) -> Self {
+        Self {
+            collection,
+            owner,
+            id: id.into(),
+        }
+    }
+
+    /// The shard of a record that a data group stores. Imported lines all belong to the tenant, so their random
+    /// ids spread them.
+    pub fn shard(&self) -> VirtualShard {
+        match self.id.first() {
+            Some(first) if self.collection == Collection::ImportedLine => VirtualShard(*first),
+            Some(_) | None => self.owner.shard(),
+        }
+    }
+
+    /// The row key, to which the record's ciphertext is bound.
+    pub fn key(&self) -> Vec<u8> {
+        let collection = [self.collection as u8];
+        table::key(table::RECORD, &[&collection, self.owner.as_bytes(), &self.id])
+    }
+
+    /// Parses a row key.
+    pub fn from_key(key: &[u8]) -> Result<Self, DecodeError> {
+        let mut d = Decoder::new(key);
+        if d.u8()? != table::RECORD {
+            return Err(DecodeError::Range);
+        }
+        let (collection, owner) = (Collection::from_tag(d.u8()?)?, Kid(d.array()?));
+        match d.rest() {
+            id if id.len() <= limits::RECORD_ID_BYTES_MAX => Ok(Self::new(collection, owner, id)),
+            _ => Err(DecodeError::Range),
+        }
+    }
+
+    /// The key of the row that leads from `kid` to this record.
+    pub(super) fn index_key(&self, kid: &Kid) -> Vec<u8> {
+        [index_prefix(kid), self.key()].concat()
+    }
+
+    /// Parses the key of an index row.
+    pub(super) fn from_index_key(key: &[u8]) -> Result<Self, DecodeError> {
+        Self::from_key(key.get(1 + size_of::<Kid>()..).ok_or(DecodeError::Truncated)?)
+    }
+
+    pub(super) fn encode(&self, e: &mut Encoder) {
+        e.bytes(&self.key());
+    }
+
+    pub(super) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
+        Self::from_key(d.bytes()?)
+    }
+}
+
+/// The prefix of the rows that lead from a key to its records.
+pub(super) fn index_prefix(kid: &Kid) -> Vec<u8> {
+    table::key(table::RECORD_OF_KEY, &[kid.as_bytes()])
+}
