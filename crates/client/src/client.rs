@@ -16,7 +16,7 @@ use crate::retry::{Attempts, Repeat};
 use crate::{Audit, ClientError, Cluster, Context, Erasures, Policies, Timeouts, certificate};
 
 /// A page holds at most 4 MiB of encrypted content, plus names, timestamps and framing.
-const RESPONSE_BYTES_MAX: usize = 16 * 1024 * 1024;
+pub(crate) const RESPONSE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// A client for one cluster, acting in one role. It is cheap to clone, and clones share their connections.
 #[derive(Clone)]

@@ -48,6 +48,7 @@ mod policy;
 mod request_id;
 mod resumable_stream;
 mod retry;
+mod rights;
 mod stream;
 mod tail;
 mod tls;
@@ -64,10 +65,12 @@ pub use error::ClientError;
 pub use eunoe_types::{ErrorCode, Outcome, Retry};
 pub use pages::{ConversationPages, MessagePages, MessageQuery, MessageStart};
 pub use policy::Policies;
+pub use rights::{CasePages, ConsentPages, ExportStream};
 pub use stream::{PendingAck, StreamAppender, StreamOptions};
 pub use tail::{Tail, TailEvent, TailStart};
 
-/// The generated `eunoe.chat.v1` types that the API uses.
+/// The generated `eunoe.chat.v1` and `eunoe.rights.v1` types that the API uses, and those of the processing
+/// policy.
 pub mod types {
     pub use eunoe_proto::chat::{
         Ack, Attachment, AttachmentHeader, ContentState, Conversation, ConversationName, ConversationState,
@@ -75,6 +78,29 @@ pub mod types {
         Message, MessageInput, Order, Part, Participant, ParticipantKind, Profile, RedactMessageRequest,
         RedactMessageResponse, Redaction, RedactionReason, TypingNotice, conversation_name,
         edit_message_request, part, redact_message_request,
+    };
+    pub use eunoe_proto::policy::{
+        ConfirmRestoreRequest, ConfirmRestoreResponse, Controller, GetProcessingPolicyRequest,
+        GetProcessingPolicyResponse, LegalBasis, Notice, ProcessingPolicy, Purpose,
+        PutProcessingPolicyRequest, PutProcessingPolicyResponse, PutReferenceRuleRequest,
+        PutReferenceRuleResponse, Recipient, ReferenceRule, Retention,
+    };
+    pub use eunoe_proto::rights::{
+        AttachmentPiece, Attribute, AutomatedDecision, Case, CaseKind, CaseOutcome, Cleanup,
+        CloseCaseRequest, CloseCaseResponse, CompletePurposeRequest, CompletePurposeResponse, ConsentMethod,
+        ExportHeader, ExportSubjectRequest, ExportSubjectResponse, ExportSummary, ExtendCaseRequest,
+        ExtendCaseResponse, GetAttributesRequest, GetAttributesResponse, GetNoticeRequest, GetNoticeResponse,
+        GetSubjectRequest, GetSubjectResponse, Hold, HoldGround, LiftRestrictionRequest,
+        LiftRestrictionResponse, LinkSubjectRequest, LinkSubjectResponse, ListCasesRequest,
+        ListCasesResponse, ListConsentsRequest, ListConsentsResponse, ListHoldsRequest, ListHoldsResponse,
+        NoticeShown, ObjectToPurposeRequest, ObjectToPurposeResponse, OpenCaseRequest, OpenCaseResponse,
+        PlaceHoldRequest, PlaceHoldResponse, ProcessingFacts, PurposeDecision, PurposeState,
+        RecordConsentRequest, RecordConsentResponse, RecordDecisionRequest, RecordDecisionResponse,
+        RecordNoticeShownRequest, RecordNoticeShownResponse, RectifyMessageRequest, RectifyMessageResponse,
+        ReleaseHoldRequest, ReleaseHoldResponse, RequestReviewRequest, RequestReviewResponse,
+        RestrictSubjectRequest, RestrictSubjectResponse, Restriction, RestrictionGround,
+        SetAttributesRequest, SetAttributesResponse, SubjectStatus, WithdrawConsentRequest,
+        WithdrawConsentResponse, export_subject_response, place_hold_request, rectify_message_request,
     };
     pub use prost_types::Timestamp;
 }

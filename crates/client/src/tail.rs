@@ -11,7 +11,7 @@ use prost_types::Timestamp;
 
 use crate::client::chat;
 use crate::resumable_stream::ResumableStream;
-use crate::{Client, ClientError};
+use crate::{Client, ClientError, Retry};
 
 /// Where a tail starts.
 #[derive(Clone)]
@@ -41,6 +41,9 @@ pub enum TailEvent {
     /// Part of the conversation was erased. The caller must delete its own copies of that content too. The
     /// event may be repeated after a reconnection, if the new node cannot know that it was already delivered.
     Erased,
+    /// Part of the conversation is now withheld, because a person is restricted or a purpose has ended. The
+    /// caller must stop using its own copies and read again. The event may be repeated like [`Self::Erased`].
+    Withheld,
 }
 
 /// A live stream of a conversation's events. See [`Client::tail`].
@@ -99,7 +102,11 @@ impl Tail {
                     return Some(Ok(event));
                 }
                 Ok(None) => {}
-                Err(error) => {
+                Err(mut error) => {
+                    // The resumed tail is checked against the new policy, and is rejected if that forbids it.
+                    if error.reason == "POLICY_CHANGED" && !error.is_retryable() {
+                        error.retry = Retry::SameRequestId;
+                    }
                     if let Err(error) = self.stream.recover(error).await {
                         self.ended = true;
                         return Some(Err(error));
@@ -150,6 +157,7 @@ impl Tail {
             Some(Event::Closed(closed)) => Some(TailEvent::Closed(closed.time)),
             Some(Event::Typing(notice)) => Some(TailEvent::Typing(notice)),
             Some(Event::Erased(_)) => Some(TailEvent::Erased),
+            Some(Event::Withheld(_)) => Some(TailEvent::Withheld),
             Some(Event::Heartbeat(_)) | None => None,
         };
         if !response.position.is_empty() {

@@ -3,6 +3,7 @@
 
 mod credentials;
 mod erasures;
+mod export;
 mod streams;
 mod support;
 mod unary;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::support::{Cluster, Fault, message, status};
+use crate::support::{Cluster, Fault, WITHHELD, message, status};
 use eunoe_client::types::Ack;
 use eunoe_client::{ClientError, Outcome, StreamOptions, TailEvent, TailStart, input};
 use tonic::Code;
@@ -221,12 +221,20 @@ async fn follow(cluster: &Cluster, start: TailStart) -> Vec<u64> {
             TailEvent::Message(message) => seqs.push(message.seq),
             TailEvent::Closed(_) => assert_eq!(tail.position(), Some("end")),
             TailEvent::Erased => seqs.push(0),
+            TailEvent::Withheld => seqs.push(WITHHELD),
             TailEvent::Typing(_) | TailEvent::Edited(_) | TailEvent::Redacted(_) => {
                 panic!("unexpected event")
             }
         }
     }
     seqs
+}
+
+#[tokio::test]
+async fn a_tail_resumes_after_a_policy_change_and_reports_withheld_content() {
+    let cluster = Cluster::start(2).await;
+    *cluster.state.tails.lock().unwrap() = [vec![1, WITHHELD], vec![2]].into_iter().collect();
+    assert_eq!(follow(&cluster, TailStart::AfterSeq(0)).await, [1, WITHHELD, 2]);
 }
 
 #[tokio::test]

@@ -44,7 +44,11 @@ async fn next_message(tail: &mut Tail) -> Message {
             {
                 TailEvent::Message(message) => return *message,
                 TailEvent::Typing(_) => {}
-                TailEvent::Closed(_) | TailEvent::Erased | TailEvent::Edited(_) | TailEvent::Redacted(_) => {
+                TailEvent::Closed(_)
+                | TailEvent::Erased
+                | TailEvent::Withheld
+                | TailEvent::Edited(_)
+                | TailEvent::Redacted(_) => {
                     panic!("unexpected close, erasure or change event")
                 }
             }

@@ -87,7 +87,10 @@ pub(crate) async fn read_conversation(client: &Client, id: &str) -> (Vec<String>
                         Some(_) | None => None,
                     }))
                 }
-                ContentState::Unspecified | ContentState::PartlyErased | ContentState::Redacted => {
+                ContentState::Unspecified
+                | ContentState::PartlyErased
+                | ContentState::Redacted
+                | ContentState::Withheld => {
                     panic!("a message with one owner is either readable or erased")
                 }
             }

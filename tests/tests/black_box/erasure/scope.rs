@@ -75,6 +75,7 @@ async fn tail_is_reset_by_the_fence_of_a_person_that_a_part_is_about() {
         match first.unwrap().unwrap() {
             TailEvent::Message(message) => assert!(message.state() == ContentState::Erased),
             TailEvent::Erased
+            | TailEvent::Withheld
             | TailEvent::Edited(_)
             | TailEvent::Redacted(_)
             | TailEvent::Closed(_)

@@ -336,7 +336,11 @@ async fn subscribe(
                 Some(Ok(TailEvent::Message(message))) => messages.push(*message),
                 Some(Ok(TailEvent::Typing(_))) => {}
                 Some(Ok(
-                    TailEvent::Closed(_) | TailEvent::Erased | TailEvent::Edited(_) | TailEvent::Redacted(_),
+                    TailEvent::Closed(_)
+                    | TailEvent::Erased
+                    | TailEvent::Withheld
+                    | TailEvent::Edited(_)
+                    | TailEvent::Redacted(_),
                 )) => break Some("the tail reported a close, an erasure or a change that did not happen".to_owned()),
                 Some(Err(error)) => break Some(format!("the tail failed: {error}")),
                 None => break Some("the tail ended".to_owned()),

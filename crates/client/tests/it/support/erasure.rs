@@ -143,6 +143,7 @@ pub(crate) fn erasure_in_state(id: &str, state: ErasureState, kind: ErasureKind)
         awaits_export: false,
         purge_time: None,
         unpurged_nodes: Vec::new(),
+        redacted_messages: 0,
     }
 }
 

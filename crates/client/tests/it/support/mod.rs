@@ -20,6 +20,9 @@ use tonic_types::{ErrorDetails, StatusExt as _};
 
 pub(crate) use tls::Authority;
 
+/// Represents a withheld event in [`State::tails`]. A tail whose last event it is ends with POLICY_CHANGED.
+pub(crate) const WITHHELD: u64 = u64::MAX;
+
 /// The fault to inject for the next message.
 #[derive(Clone)]
 pub(crate) enum Fault {

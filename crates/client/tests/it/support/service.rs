@@ -10,7 +10,7 @@ use eunoe_proto::chat::*;
 use futures::stream::{self, BoxStream, StreamExt as _};
 use tonic::{Code, Request, Response, Status, Streaming};
 
-use super::{Fault, State, message_with_seq, status};
+use super::{Fault, State, WITHHELD, message_with_seq, status};
 
 #[derive(Clone)]
 pub(crate) struct Chat {
@@ -187,9 +187,14 @@ impl ChatService for Chat {
             };
             return Ok(Response::new(stream::iter([Ok(last)]).boxed()));
         };
+        let end = match seqs.last() {
+            Some(&WITHHELD) => status(Code::Aborted, "POLICY_CHANGED", "no_effect", None),
+            Some(_) | None => Status::unavailable("broken"),
+        };
         let events = seqs.into_iter().map(|seq| {
             let event = Some(match seq {
                 0 => Event::Erased(ContentErased::default()),
+                WITHHELD => Event::Withheld(ContentWithheld::default()),
                 seq => Event::Message(message_with_seq(seq)),
             });
             Ok(TailConversationResponse {
@@ -197,7 +202,7 @@ impl ChatService for Chat {
                 position: format!("position:{seq}"),
             })
         });
-        let broken = stream::iter([Err(Status::unavailable("broken"))]);
+        let broken = stream::iter([Err(end)]);
         Ok(Response::new(
             stream::iter(events.collect::<Vec<_>>()).chain(broken).boxed(),
         ))
@@ -250,6 +255,7 @@ impl ChatService for Chat {
         Ok(Response::new(CreateConversationResponse {
             conversation,
             created: true,
+            origin_stored: false,
         }))
     }
 
