@@ -13,8 +13,15 @@ use crate::commands::erasure::args::{ErasureCommand, SubjectCommand, TenantComma
 use crate::commands::import::ImportArgs;
 use crate::commands::residency::ResidencyCommand;
 use crate::commands::retention::RetentionCommand;
+use crate::commands::rights::case::CaseCommand;
+use crate::commands::rights::consent::ConsentCommand;
+use crate::commands::rights::hold::HoldCommand;
+use crate::commands::rights::notice::NoticeCommand;
+use crate::commands::rights::policy::PolicyCommand;
+use crate::commands::rights::subject::args::RightsCommand;
 use crate::commands::verify::VerifyCommand;
 use crate::commands::witness::WitnessArgs;
+use crate::common::failure::Failure;
 use crate::common::options::Global;
 
 /// Command-line client for Eunoe, the chat store that can prove it forgot.
@@ -28,6 +35,34 @@ pub(crate) struct Arguments {
     pub(crate) global: Global,
     #[command(subcommand)]
     pub(crate) command: Command,
+}
+
+impl Arguments {
+    /// Sets the command's purpose from `--purpose`, which only `conversation create` may repeat.
+    pub(crate) fn select_purpose(&mut self) -> Result<(), Failure> {
+        let is_create = matches!(
+            self.command,
+            Command::Conversation(ConversationCommand::Create(_))
+        );
+        if self.global.purposes.len() > 1 && !is_create {
+            return Err(Failure::usage(
+                "--purpose may be repeated only on `conversation create`",
+            ));
+        }
+        if let Some(first) = self.global.purposes.first() {
+            self.global.purpose.clone_from(first);
+        }
+        Ok(())
+    }
+}
+
+/// `eunoe subject …`
+#[derive(Subcommand)]
+pub(crate) enum SubjectGroup {
+    #[command(flatten)]
+    Rights(RightsCommand),
+    #[command(flatten)]
+    Erasure(SubjectCommand),
 }
 
 /// The commands.
@@ -54,9 +89,24 @@ pub(crate) enum Command {
     Tail(TailArgs),
     /// Import conversations from a file. Importing the same file again adds nothing
     Import(ImportArgs),
-    /// Erase data subjects
+    /// Apply and show the processing policy: purposes, legal bases, notices and recipients
     #[command(subcommand)]
-    Subject(SubjectCommand),
+    Policy(PolicyCommand),
+    /// Print privacy notices and record that they were shown
+    #[command(subcommand)]
+    Notice(NoticeCommand),
+    /// Record, withdraw and list consents
+    #[command(subcommand)]
+    Consent(ConsentCommand),
+    /// Serve the rights of data subjects, including erasure, and store their attributes
+    #[command(subcommand)]
+    Subject(SubjectGroup),
+    /// Place, release and list legal holds (role dpo)
+    #[command(subcommand)]
+    Hold(HoldCommand),
+    /// Track the requests of data subjects and their deadlines
+    #[command(subcommand)]
+    Case(CaseCommand),
     /// Erase whole tenants
     #[command(subcommand)]
     Tenant(TenantCommand),
@@ -122,6 +172,24 @@ mod tests {
         assert!(parse(&["--id", "00"]));
         assert!(!parse(&[]));
         assert!(!parse(&["--ref", "t-1", "--id", "00"]));
+    }
+
+    #[test]
+    fn only_conversation_create_takes_several_purposes() {
+        let select = |line: &str| {
+            let mut arguments = Arguments::try_parse_from(line.split(' ')).unwrap();
+            arguments.select_purpose().map(|()| arguments.global)
+        };
+        let default = select("eunoe read --ref t").unwrap();
+        assert_eq!(default.purpose, "support");
+        assert_eq!(default.explicit_purpose().unwrap_err().exit_code(), 2);
+        let given = select("eunoe --purpose sales read --ref t").unwrap();
+        assert_eq!(given.purpose, "sales");
+        assert_eq!(given.explicit_purpose().unwrap(), "sales");
+        let create = select("eunoe conversation create --visitor v --purpose a --purpose b").unwrap();
+        assert_eq!(create.purposes, ["a", "b"]);
+        let repeated = select("eunoe read --ref t --purpose a --purpose b");
+        assert_eq!(repeated.err().unwrap().exit_code(), 2);
     }
 
     #[test]

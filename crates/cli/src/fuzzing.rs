@@ -4,6 +4,7 @@ use eunoe_types::fuzzing::{Reader, text};
 
 use crate::commands::dev;
 use crate::commands::import::fuzzing;
+use crate::commands::rights::policy;
 use crate::common::context::ContextFile;
 
 /// Parsers for the program's inputs.
@@ -11,6 +12,9 @@ pub const READERS: &[Reader] = &[
     ("import", |file| fuzzing::is_good(file)),
     ("context", |bytes| {
         text(bytes).is_ok_and(|text| toml::from_str::<ContextFile>(text).is_ok())
+    }),
+    ("policy", |bytes| {
+        eunoe_types::text_file::decode(bytes).is_ok_and(|text| policy::file::parse(&text).is_ok())
     }),
     ("cluster", |bytes| text(bytes).is_ok_and(dev::fuzzing::is_cluster)),
     ("processes", dev::fuzzing::is_processes),

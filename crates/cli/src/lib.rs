@@ -1,5 +1,5 @@
-//! The `eunoe` command-line client: conversations, imports, erasures, cluster administration, evidence
-//! verification, a witness and a local development cluster.
+//! The `eunoe` command-line client: conversations, imports, consent and data subject rights, erasures,
+//! cluster administration, evidence verification, a witness and a local development cluster.
 //!
 //! This library contains the whole program, so that fuzzers can reach its file parsers.
 #![forbid(unsafe_code)]
@@ -14,7 +14,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser as _};
 
-use args::{Arguments, Command};
+use args::{Arguments, Command, SubjectGroup};
 use common::failure::Failure;
 
 /// Runs the command given by the process arguments.
@@ -30,7 +30,8 @@ pub fn main() -> ExitCode {
     }
 }
 
-fn run(arguments: Arguments) -> Result<(), Failure> {
+fn run(mut arguments: Arguments) -> Result<(), Failure> {
+    arguments.select_purpose()?;
     if let Command::Completions { shell } = arguments.command {
         let mut script = Vec::new();
         clap_complete::generate(shell, &mut Arguments::command(), "eunoe", &mut script);
@@ -54,7 +55,17 @@ async fn dispatch(arguments: Arguments) -> Result<(), Failure> {
         Command::Attach(command) => Box::pin(commands::chat::attach::run(global, command)).await,
         Command::Tail(command) => Box::pin(commands::chat::tail::run(global, command)).await,
         Command::Import(command) => Box::pin(commands::import::run(global, command)).await,
-        Command::Subject(command) => Box::pin(commands::erasure::subject(global, command)).await,
+        Command::Policy(command) => Box::pin(commands::rights::policy::run(global, command)).await,
+        Command::Notice(command) => Box::pin(commands::rights::notice::run(global, command)).await,
+        Command::Consent(command) => Box::pin(commands::rights::consent::run(global, command)).await,
+        Command::Hold(command) => Box::pin(commands::rights::hold::run(global, command)).await,
+        Command::Case(command) => Box::pin(commands::rights::case::run(global, command)).await,
+        Command::Subject(SubjectGroup::Rights(command)) => {
+            Box::pin(commands::rights::subject::run(global, command)).await
+        }
+        Command::Subject(SubjectGroup::Erasure(command)) => {
+            Box::pin(commands::erasure::subject(global, command)).await
+        }
         Command::Tenant(command) => Box::pin(commands::erasure::tenant(global, command)).await,
         Command::Erasure(command) => Box::pin(commands::erasure::run(global, command)).await,
         Command::Retention(command) => Box::pin(commands::retention::run(global, command)).await,

@@ -8,5 +8,6 @@ pub(crate) mod erasure;
 pub(crate) mod import;
 pub(crate) mod residency;
 pub(crate) mod retention;
+pub(crate) mod rights;
 pub(crate) mod verify;
 pub(crate) mod witness;

@@ -65,7 +65,8 @@ fn print(global: &Global, rule: &Retention) -> Result<(), Failure> {
     output::result(global.output, &json(rule).into(), || text(rule))
 }
 
-fn json(rule: &Retention) -> Map<String, Value> {
+/// Formats a rule as JSON.
+pub(crate) fn json(rule: &Retention) -> Map<String, Value> {
     let mut object = Map::new();
     object.insert("class".to_owned(), rule.retention_class.clone().into());
     object.insert("version".to_owned(), rule.version.into());
@@ -78,7 +79,8 @@ fn json(rule: &Retention) -> Map<String, Value> {
     object
 }
 
-fn text(rule: &Retention) -> String {
+/// Formats a rule as one line of text.
+pub(crate) fn text(rule: &Retention) -> String {
     let closed = match rule.closed_days {
         Some(days) => format!(", closed conversations {days} days"),
         None => String::new(),

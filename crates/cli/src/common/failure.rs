@@ -29,6 +29,18 @@ pub(crate) enum Failure {
         /// What is wrong with the field.
         problem: String,
     },
+    /// A key of a policy file was rejected.
+    #[error("{file}: line {line}: {key}: {problem}")]
+    Key {
+        /// The file's path.
+        file: String,
+        /// The line number, starting at 1.
+        line: usize,
+        /// The key, preceded by the name of its table.
+        key: String,
+        /// What is wrong with the key or its value.
+        problem: String,
+    },
     /// Verification failed.
     #[error("not valid: {clause}: {problem}")]
     Unproved {
@@ -89,7 +101,7 @@ impl Failure {
             Self::OnEvidence => 4,
             // What a shell reports for a process that SIGPIPE ended. The command may be incomplete.
             Self::OutputClosed => 141,
-            Self::Local(_) | Self::Line { .. } | Self::Client { .. } => 1,
+            Self::Local(_) | Self::Line { .. } | Self::Key { .. } | Self::Client { .. } => 1,
         }
     }
 
@@ -120,6 +132,14 @@ impl Failure {
             Self::Line { line, field, problem } => {
                 json!({"code": "MALFORMED_LINE", "line": line, "field": field, "message": problem})
             }
+            Self::Key {
+                file,
+                line,
+                key,
+                problem,
+            } => {
+                json!({"code": "INVALID_FILE", "file": file, "line": line, "key": key, "message": problem})
+            }
             Self::Unproved { clause, problem } => {
                 json!({"code": "NOT_VALID", "clause": clause, "message": problem})
             }
@@ -129,7 +149,7 @@ impl Failure {
                 "code": code_name(error.code),
                 "reason": error.reason,
                 "field": error.field,
-                "message": format!("{prefix}{}", error.message()),
+                "message": format!("{prefix}{}{}", error.message(), hint(&error.reason)),
                 "outcome": outcome_name(error.outcome),
             }),
         };
@@ -149,9 +169,24 @@ fn describe(error: &ClientError) -> String {
         Outcome::Unknown => "; it may or may not have taken effect",
     };
     let (code, message) = (code_name(error.code), error.message());
+    let hint = hint(&error.reason);
     match error.reason == code {
         true => format!("{code}{field}: {message}{outcome}"),
-        false => format!("{code} {}{field}: {message}{outcome}", error.reason),
+        false => format!("{code} {}{field}: {message}{outcome}{hint}", error.reason),
+    }
+}
+
+/// Returns a suffix that names the command that resolves a rejection, or nothing.
+fn hint(reason: &str) -> &'static str {
+    match reason {
+        "LEGAL_HOLD" => {
+            "; see `eunoe hold list` and `eunoe hold release` (role dpo). A deferred erasure starts by itself \
+             when its last hold is released"
+        }
+        "RESTORE_UNCONFIRMED" => "; see `eunoe policy show` and `eunoe policy confirm-restore` (role dpo)",
+        "NOTICE_NOT_SHOWN" => "; after showing the notice, record that with `eunoe notice shown`",
+        "PURPOSE_UNDECLARED" => "; `eunoe policy show` lists the purposes that --purpose accepts",
+        _ => "",
     }
 }
 
@@ -200,6 +235,19 @@ mod tests {
         assert_eq!(
             failure.to_json().to_string(),
             r#"{"error":{"code":"MALFORMED_LINE","field":"turns[3].from","line":7,"message":"is neither visitor nor agent"}}"#
+        );
+    }
+
+    #[test]
+    fn a_legal_hold_is_reported_with_the_commands_that_release_it() {
+        use tonic_types::{ErrorDetails, StatusExt as _};
+
+        let details = ErrorDetails::with_error_info("LEGAL_HOLD", "eunoe", std::collections::HashMap::new());
+        let status = tonic::Status::with_error_details(tonic::Code::FailedPrecondition, "held", details);
+        let line = Failure::from(ClientError::from(status)).to_string();
+        assert!(
+            line.starts_with("FAILED_PRECONDITION LEGAL_HOLD: held; see `eunoe hold list`"),
+            "{line}"
         );
     }
 

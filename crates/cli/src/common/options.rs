@@ -7,6 +7,7 @@ use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use eunoe_types::Role;
 
+use super::failure::Failure;
 use super::output::Output;
 
 /// Options that all commands share.
@@ -41,9 +42,20 @@ pub(crate) struct Global {
     /// Role whose certificate to use
     #[arg(long, global = true, value_parser = role_parser())]
     pub(crate) role: Option<Role>,
-    /// Purpose for which messages are stored or read
-    #[arg(long, global = true, default_value = "support")]
+    /// Purpose for which data is stored or read; may be repeated on `conversation create` [default: support]
+    #[arg(long = "purpose", global = true, value_name = "PURPOSE")]
+    pub(crate) purposes: Vec<String>,
+    // The first of `purposes`, or the default. `Arguments::select_purpose` sets it.
+    #[arg(skip = "support")]
     pub(crate) purpose: String,
+}
+
+impl Global {
+    /// Returns the purpose for a command that records a person's decision, which must not use the default.
+    pub(crate) fn explicit_purpose(&self) -> Result<String, Failure> {
+        let purpose = self.purposes.first().cloned();
+        purpose.ok_or_else(|| Failure::usage("--purpose is missing: this command has no default purpose"))
+    }
 }
 
 /// Parses a role. Help and shell completions list the possible values.

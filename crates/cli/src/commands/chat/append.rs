@@ -1,6 +1,6 @@
 //! `eunoe append`
 
-use eunoe_client::types::{Conversation, Participant, ParticipantKind};
+use eunoe_client::types::{ContentState, Conversation, Participant, ParticipantKind};
 use eunoe_client::{Client, input};
 use serde_json::json;
 
@@ -33,7 +33,9 @@ pub(crate) async fn run(global: &Global, arguments: AppendArgs) -> Result<(), Fa
     });
     output::result(global.output, &json, || {
         let replayed = if ack.replayed { "  (already appended)" } else { "" };
-        format!("{}  {}{replayed}", ack.seq, ack.message_id)
+        let is_withheld = ack.state() == ContentState::Withheld;
+        let withheld = if is_withheld { "  [WITHHELD]" } else { "" };
+        format!("{}  {}{replayed}{withheld}", ack.seq, ack.message_id)
     })
 }
 

@@ -98,7 +98,10 @@ fn request(global: &Global, arguments: CreateArgs) -> CreateConversationRequest 
         external_ref: arguments.r#ref.unwrap_or_default(),
         title: arguments.title,
         participants,
-        purposes: vec![global.purpose.clone()],
+        purposes: match global.purposes.is_empty() {
+            true => vec![global.purpose.clone()],
+            false => global.purposes.clone(),
+        },
         retention_class: arguments.retention_class,
         ..Default::default()
     }

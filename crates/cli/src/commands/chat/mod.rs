@@ -16,7 +16,7 @@ use crate::common::options::ConversationSelector;
 use args::AuthorRole;
 
 /// Converts the command line's selector to the API's conversation name.
-fn name_of(which: ConversationSelector) -> ConversationName {
+pub(crate) fn name_of(which: ConversationSelector) -> ConversationName {
     match (which.id, which.r#ref) {
         (Some(id), _) => input::by_id(id),
         (None, reference) => input::by_ref(reference.unwrap_or_default()),

@@ -127,5 +127,7 @@ pub(super) async fn find(
 
 fn author(message: &Message) -> Result<Participant, Failure> {
     let author = message.author.clone().filter(|author| !author.subject.is_empty());
-    author.ok_or_else(|| Failure::usage("the message cannot be edited because its author was erased"))
+    author.ok_or_else(|| {
+        Failure::usage("the message cannot be edited because its author was erased or is withheld")
+    })
 }

@@ -12,7 +12,7 @@ use crate::common::encoding::hex;
 use crate::common::json::{insert_text, insert_time, short};
 use crate::common::output::printable;
 
-/// `OK`, `ERASED`, `PARTLY_ERASED` or `REDACTED`.
+/// `OK`, `ERASED`, `PARTLY_ERASED`, `REDACTED` or `WITHHELD`.
 pub(super) fn content_state(state: ContentState) -> &'static str {
     short(state.as_str_name(), "CONTENT_STATE_")
 }
@@ -144,13 +144,24 @@ pub(super) fn message_json(message: &Message) -> Map<String, Value> {
 fn readable_parts(message: &Message) -> &[Part] {
     match message.state() {
         ContentState::Ok | ContentState::PartlyErased => &message.parts,
-        ContentState::Unspecified | ContentState::Erased | ContentState::Redacted => &[],
+        ContentState::Unspecified
+        | ContentState::Erased
+        | ContentState::Redacted
+        | ContentState::Withheld => &[],
+    }
+}
+
+/// Returns why a part has no content.
+fn missing_state(part: &Part) -> &'static str {
+    match part.state() == ContentState::Withheld {
+        true => "WITHHELD",
+        false => "ERASED",
     }
 }
 
 fn part_json(part: &Part) -> Value {
     match &part.content {
-        None => json!({"state": "ERASED"}),
+        None => json!({"state": missing_state(part)}),
         Some(Content::Text(text)) => json!({"state": "OK", "text": text}),
         Some(Content::Data(data)) => {
             let mut fields = json!({"content_type": data.content_type, "bytes": data.value.len()});
@@ -167,7 +178,7 @@ fn part_json(part: &Part) -> Value {
 
 fn part_text(part: &Part) -> String {
     match &part.content {
-        None => "[ERASED]".to_owned(),
+        None => format!("[{}]", missing_state(part)),
         Some(Content::Text(text)) => text.clone(),
         Some(Content::Data(data)) => {
             let text = std::str::from_utf8(&data.value).ok();
@@ -321,6 +332,22 @@ mod tests {
             json!([{"state": "OK", "text": "Where is my parcel?"}, {"state": "ERASED"}])
         );
         assert!(message_text(&message).ends_with(": [PARTLY_ERASED] Where is my parcel? [ERASED]"));
+    }
+
+    #[test]
+    fn withheld_content_has_no_text_and_is_not_shown_as_erased() {
+        let mut message = message();
+        message.parts.push(Part {
+            state: ContentState::Withheld.into(),
+            ..Default::default()
+        });
+        message.set_state(ContentState::PartlyErased);
+        assert_eq!(message_json(&message)["parts"][1], json!({"state": "WITHHELD"}));
+        message.set_state(ContentState::Withheld);
+        let json = message_json(&message);
+        assert_eq!(json["state"], "WITHHELD");
+        assert!(!json.contains_key("text") && !json.contains_key("parts"));
+        assert!(message_text(&message).ends_with("(visitor): [WITHHELD]"));
     }
 
     #[test]

@@ -64,6 +64,7 @@ fn event_json(event: &TailEvent) -> Map<String, Value> {
             ("typing", fields.into_iter().collect())
         }
         TailEvent::Erased => ("erased", Map::new()),
+        TailEvent::Withheld => ("withheld", Map::new()),
     };
     object.insert("event".to_owned(), name.into());
     object
@@ -88,6 +89,7 @@ fn event_text(event: &TailEvent) -> String {
             format!("[{} {what}]", printable(&who))
         }
         TailEvent::Erased => "[part of this conversation was erased]".to_owned(),
+        TailEvent::Withheld => "[part of this conversation is now withheld]".to_owned(),
     }
 }
 
@@ -119,6 +121,7 @@ mod tests {
         );
         assert_eq!(event_text(&typing), "[agent/desk is typing]");
         assert_eq!(json_of(&TailEvent::Erased), r#"{"event":"erased"}"#);
+        assert_eq!(json_of(&TailEvent::Withheld), r#"{"event":"withheld"}"#);
         assert_eq!(
             event_text(&TailEvent::Erased),
             "[part of this conversation was erased]"

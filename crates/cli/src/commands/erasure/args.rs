@@ -92,7 +92,7 @@ pub(crate) enum Wait {
 
 impl Wait {
     /// Converts to the API's state.
-    pub(super) fn state(self) -> ErasureState {
+    pub(crate) fn state(self) -> ErasureState {
         match self {
             Self::Fenced => ErasureState::Fenced,
             Self::Destroyed => ErasureState::Destroyed,
@@ -174,7 +174,7 @@ mod tests {
     use clap::Parser as _;
 
     use super::*;
-    use crate::args::{Arguments, Command};
+    use crate::args::{Arguments, Command, SubjectGroup};
     use crate::commands::chat::args::ConversationCommand;
 
     fn parse(line: &str) -> Result<Command, clap::Error> {
@@ -184,7 +184,9 @@ mod tests {
     #[test]
     fn subject_erase_parses_all_options() {
         let line = "eunoe subject erase --tenant acme visitor/1 --wait destroyed --urgent --hold 2592000 --reason purpose-ended --timeout 5 --request-id r";
-        let Ok(Command::Subject(SubjectCommand::Erase { subject, options })) = parse(line) else {
+        let Ok(Command::Subject(SubjectGroup::Erasure(SubjectCommand::Erase { subject, options }))) =
+            parse(line)
+        else {
             panic!("the command line must parse")
         };
         assert_eq!(

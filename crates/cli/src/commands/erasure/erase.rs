@@ -2,6 +2,7 @@
 //! the result.
 
 use std::path::Path;
+use std::time::Duration;
 
 use clap::ValueEnum as _;
 use eunoe_client::erasure_types::{Erasure, ErasureReason, ErasureState, RequestErasureRequest, Target};
@@ -11,7 +12,7 @@ use eunoe_types::Role;
 use serde_json::{Map, Value};
 
 use super::args::{EraseConversation, EraseOptions, Reason, Wait};
-use super::show::{erasure_text, status};
+use super::show::{erasure_text, insert_redacted, status};
 use crate::common::encoding::{hex, random};
 use crate::common::evidence::unproved;
 use crate::common::failure::Failure;
@@ -111,7 +112,7 @@ async fn run(
     let done = match saved {
         Ok(()) if result.erasure.state() < target_state => {
             result.announce(global.output, target_state);
-            wait(&erasures, &mut result.erasure, target_state, options).await
+            wait(&erasures, &mut result.erasure, target_state, options.timeout).await
         }
         // Do not wait if the ticket is missing or wrong.
         saved => saved,
@@ -181,16 +182,13 @@ fn check_ticket(ticket: &str, (tenant, target, erasure): (&str, &Target, &str)) 
 }
 
 /// Waits for `target_state`, and updates `erasure`.
-async fn wait(
+pub(crate) async fn wait(
     erasures: &Erasures<'_>,
     erasure: &mut Erasure,
     target_state: ErasureState,
-    options: &EraseOptions,
+    timeout: Duration,
 ) -> Result<(), Failure> {
-    match erasures
-        .wait_for(&erasure.id, target_state, options.timeout)
-        .await?
-    {
+    match erasures.wait_for(&erasure.id, target_state, timeout).await? {
         Waited::Reached(reached) => {
             *erasure = reached;
             Ok(())
@@ -277,6 +275,7 @@ impl EraseResult {
         object.insert("request".to_owned(), self.erasure.id.clone().into());
         object.insert("status".to_owned(), status(self.erasure.state()).into());
         insert_time(&mut object, "fenced_at_ms", self.erasure.fence_time.as_ref());
+        insert_redacted(&mut object, &self.erasure);
         if self.waits_for_second() {
             object.insert("request_id".to_owned(), self.request_id.clone().into());
         }

@@ -14,7 +14,7 @@ use crate::common::options::Global;
 use crate::common::{output, reference};
 use args::{ErasureCommand, ErasureSelector, SubjectCommand, TenantCommand};
 
-pub(crate) use erase::conversation;
+pub(crate) use erase::{conversation, wait};
 
 /// `eunoe subject …`
 pub(crate) async fn subject(global: &Global, command: SubjectCommand) -> Result<(), Failure> {

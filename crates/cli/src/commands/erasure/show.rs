@@ -85,7 +85,15 @@ pub(super) fn erasure_json(erasure: &Erasure) -> Map<String, Value> {
     insert_time(&mut object, "rekeyed_at_ms", erasure.rekey_time.as_ref());
     insert_time(&mut object, "destroyed_at_ms", erasure.destroy_time.as_ref());
     insert_time(&mut object, "purged_at_ms", erasure.purge_time.as_ref());
+    insert_redacted(&mut object, erasure);
     object
+}
+
+/// Inserts the number of messages that destroying the keys does not cover, unless it is 0.
+pub(super) fn insert_redacted(object: &mut Map<String, Value>, erasure: &Erasure) {
+    if erasure.redacted_messages > 0 {
+        object.insert("redacted_messages".to_owned(), erasure.redacted_messages.into());
+    }
 }
 
 /// Formats an erasure as one line of text.
@@ -113,8 +121,15 @@ pub(super) fn erasure_text(erasure: &Erasure) -> String {
         Some(time) => format!(", PURGED from all files {time}"),
         None => String::new(),
     };
+    let redacted = match erasure.redacted_messages {
+        0 => String::new(),
+        count => format!(
+            ". Messages redacted instead of destroyed: {count}. An earlier release stored them without the \
+             person's key, so older backups keep them until their conversation is erased or they expire"
+        ),
+    };
     format!(
-        "{}  {}  {}{grade}  {since}  {} of {} keys left{held}{missing}{purged}",
+        "{}  {}  {}{grade}  {since}  {} of {} keys left{held}{missing}{purged}{redacted}",
         erasure.id,
         kind(erasure),
         status(erasure.state()),
@@ -211,6 +226,14 @@ mod tests {
         );
         let stages = json["legs"].as_array().unwrap();
         assert!(stages.iter().all(|stage| stage["state"] == "CANCELLED"));
+    }
+
+    #[test]
+    fn messages_that_no_key_covers_are_counted_and_explained() {
+        let mut shown = erasure(ErasureState::Destroyed);
+        shown.redacted_messages = 3;
+        assert_eq!(erasure_json(&shown)["redacted_messages"], 3);
+        assert!(erasure_text(&shown).contains("Messages redacted instead of destroyed: 3."));
     }
 
     #[test]

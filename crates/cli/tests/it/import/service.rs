@@ -146,6 +146,7 @@ impl ChatService for Chat {
         Ok(Response::new(CreateConversationResponse {
             conversation,
             created,
+            origin_stored: false,
         }))
     }
 

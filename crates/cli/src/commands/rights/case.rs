@@ -1,0 +1,171 @@
+//! `eunoe case …`: tracks the requests of data subjects and their deadlines.
+
+use clap::{Args, Subcommand, ValueEnum};
+use eunoe_client::types::{
+    Case, CaseKind, CaseOutcome, CloseCaseRequest, ExtendCaseRequest, OpenCaseRequest, Timestamp,
+};
+use eunoe_types::Role;
+
+use super::show::{case_json, case_text};
+use super::{client_for, date_or_time};
+use crate::common::context::{tenant_client, tenant_client_as};
+use crate::common::failure::Failure;
+use crate::common::options::Global;
+use crate::common::output;
+
+/// `eunoe case …`
+#[derive(Subcommand)]
+pub(crate) enum CaseCommand {
+    /// Open a case that is due one calendar month after the request was received
+    Open(OpenArgs),
+    /// Extend the deadline by two months (role dpo). This is possible once, before the deadline
+    Extend {
+        /// The case's id, 32 hex digits
+        case: String,
+        /// Reason for the delay
+        #[arg(long, value_name = "TEXT")]
+        reason: String,
+    },
+    /// Close a case (role dpo). Closing a review needs a token that names the reviewer
+    Close {
+        /// The case's id, 32 hex digits
+        case: String,
+        /// How the case ended
+        #[arg(long, value_enum)]
+        outcome: Outcome,
+        /// Ground of a refusal, which requires one, or a note on another outcome
+        #[arg(long, value_name = "TEXT")]
+        ground: Option<String>,
+    },
+    /// List the open cases, earliest deadline first
+    List {
+        /// List the closed cases instead
+        #[arg(long)]
+        closed: bool,
+        /// Maximum number of cases to list
+        #[arg(long, value_name = "N")]
+        limit: Option<usize>,
+    },
+}
+
+/// `eunoe case open`
+#[derive(Args)]
+pub(crate) struct OpenArgs {
+    /// The tenant's reference for the person
+    subject: String,
+    /// The right that the request exercises. `eunoe subject object` and `review` open their own cases
+    #[arg(long, value_enum)]
+    kind: Kind,
+    /// When the request was received: a date (UTC) or an RFC 3339 time. Defaults to now
+    #[arg(long, value_name = "DATE", value_parser = date_or_time)]
+    received: Option<Timestamp>,
+    /// Description of the request. It is erased with the person
+    #[arg(long, value_name = "TEXT")]
+    note: Option<String>,
+    /// Idempotency key: the same id never opens a second case. Defaults to a random id
+    #[arg(long, value_name = "ID")]
+    request_id: Option<String>,
+}
+
+/// The right that a request exercises.
+#[derive(Clone, Copy, ValueEnum)]
+enum Kind {
+    /// GDPR Art. 15
+    Access,
+    /// GDPR Art. 16
+    Rectification,
+    /// GDPR Art. 17
+    Erasure,
+    /// GDPR Art. 18
+    Restriction,
+    /// GDPR Art. 20
+    Portability,
+}
+
+/// How a case ended.
+#[derive(Clone, Copy, ValueEnum)]
+pub(crate) enum Outcome {
+    /// The controller did what the person requested. This upholds an objection
+    Fulfilled,
+    /// The controller refused. This overrules an objection
+    Refused,
+    /// The person withdrew the request
+    Withdrawn,
+}
+
+/// Runs the subcommand.
+pub(crate) async fn run(global: &Global, command: CaseCommand) -> Result<(), Failure> {
+    let case = match command {
+        CaseCommand::Open(arguments) => {
+            let client = client_for(global, &arguments.subject).await?;
+            client.open_case(open_request(arguments)).await?.case
+        }
+        CaseCommand::Extend { case, reason } => {
+            let request = ExtendCaseRequest {
+                case_id: case,
+                reason,
+                ..Default::default()
+            };
+            let client = tenant_client_as(global, Role::Dpo).await?;
+            client.extend_case(request).await?.case
+        }
+        CaseCommand::Close {
+            case,
+            outcome,
+            ground,
+        } => {
+            let outcome = match outcome {
+                Outcome::Fulfilled => CaseOutcome::Fulfilled,
+                Outcome::Refused => CaseOutcome::Refused,
+                Outcome::Withdrawn => CaseOutcome::Withdrawn,
+            };
+            let request = CloseCaseRequest {
+                case_id: case,
+                outcome: outcome.into(),
+                ground: ground.unwrap_or_default(),
+                ..Default::default()
+            };
+            let client = tenant_client_as(global, Role::Dpo).await?;
+            client.close_case(request).await?.case
+        }
+        CaseCommand::List { closed, limit } => return list(global, closed, limit).await,
+    };
+    print(global, &case.unwrap_or_default())
+}
+
+fn open_request(arguments: OpenArgs) -> OpenCaseRequest {
+    let kind = match arguments.kind {
+        Kind::Access => CaseKind::Access,
+        Kind::Rectification => CaseKind::Rectification,
+        Kind::Erasure => CaseKind::Erasure,
+        Kind::Restriction => CaseKind::Restriction,
+        Kind::Portability => CaseKind::Portability,
+    };
+    OpenCaseRequest {
+        subject: arguments.subject,
+        kind: kind.into(),
+        receive_time: arguments.received,
+        note: arguments.note.unwrap_or_default(),
+        request_id: arguments.request_id.unwrap_or_default(),
+        ..Default::default()
+    }
+}
+
+async fn list(global: &Global, closed: bool, limit: Option<usize>) -> Result<(), Failure> {
+    let mut left = limit.unwrap_or(usize::MAX);
+    let mut pages = tenant_client(global).await?.case_pages(closed, 0);
+    while left > 0
+        && let Some(cases) = pages.next_page().await?
+    {
+        for case in cases.iter().take(left) {
+            print(global, case)?;
+        }
+        left = left.saturating_sub(cases.len());
+    }
+    Ok(())
+}
+
+/// Prints a case on one line.
+pub(super) fn print(global: &Global, case: &Case) -> Result<(), Failure> {
+    output::result(global.output, &case_json(case).into(), || case_text(case))
+}

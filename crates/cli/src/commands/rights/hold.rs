@@ -1,0 +1,198 @@
+//! `eunoe hold …`: manages legal holds, which outlast retention and defer erasures.
+
+use clap::{Args, Subcommand, ValueEnum};
+use eunoe_client::input;
+use eunoe_client::types::place_hold_request::Target;
+use eunoe_client::types::{
+    Hold, HoldGround, ListHoldsRequest, PlaceHoldRequest, ReleaseHoldRequest, Timestamp,
+};
+use eunoe_types::Role;
+use serde_json::{Map, Value, json};
+
+use super::date_or_time;
+use super::show::{object, spelling, time_text};
+use crate::common::context::tenant_client_as;
+use crate::common::failure::Failure;
+use crate::common::json::{insert_text, insert_time, short};
+use crate::common::options::Global;
+use crate::common::output::{self, printable};
+use crate::common::reference;
+
+/// `eunoe hold …`
+#[derive(Subcommand)]
+pub(crate) enum HoldCommand {
+    /// Keep a person's conversations, or one conversation, until the hold is released
+    Place(PlaceArgs),
+    /// Release a hold. A deferred erasure starts when its last hold is released
+    Release {
+        /// The hold's id, 32 hex digits
+        hold: String,
+    },
+    /// List the holds, earliest review date first
+    List,
+}
+
+/// `eunoe hold place`
+#[derive(Args)]
+pub(crate) struct PlaceArgs {
+    #[command(flatten)]
+    target: HoldTarget,
+    /// The exception of GDPR Art. 17(3) that applies
+    #[arg(long, value_enum)]
+    ground: Ground,
+    /// When the hold must be reviewed: a date (UTC) or an RFC 3339 time. The hold does not end by itself
+    #[arg(long, value_name = "DATE", value_parser = date_or_time)]
+    review: Timestamp,
+    /// Note on the hold, such as a file number
+    #[arg(long, value_name = "TEXT")]
+    note: Option<String>,
+    /// Idempotency key: the same id never places a second hold. Defaults to a random id
+    #[arg(long, value_name = "ID")]
+    request_id: Option<String>,
+}
+
+/// Identifies what to hold in exactly one way.
+#[derive(Args)]
+#[group(required = true, multiple = false)]
+struct HoldTarget {
+    /// Hold every conversation of this person, including later ones
+    #[arg(long)]
+    subject: Option<String>,
+    /// Hold the conversation with this reference
+    #[arg(long, value_name = "REF")]
+    r#ref: Option<String>,
+    /// Hold the conversation with this server-assigned id
+    #[arg(long, value_name = "ID")]
+    conversation: Option<String>,
+}
+
+/// An exception of GDPR Art. 17(3).
+#[derive(Clone, Copy, ValueEnum)]
+enum Ground {
+    /// Point (a): freedom of expression and information
+    Expression,
+    /// Point (b): a legal obligation or a public task
+    LegalObligation,
+    /// Point (c): public health
+    PublicHealth,
+    /// Point (d): archiving, research or statistics
+    Archiving,
+    /// Point (e): legal claims
+    LegalClaims,
+}
+
+/// Runs the subcommand.
+pub(crate) async fn run(global: &Global, command: HoldCommand) -> Result<(), Failure> {
+    let client = tenant_client_as(global, Role::Dpo).await?;
+    match command {
+        HoldCommand::Place(arguments) => {
+            let subjects = arguments.target.subject.iter();
+            reference::warn(global.output, subjects.map(|subject| ("--subject", subject)));
+            let placed = client.place_hold(request(arguments)).await?;
+            print(global, &placed.hold.unwrap_or_default())
+        }
+        HoldCommand::Release { hold } => {
+            let request = ReleaseHoldRequest {
+                hold_id: hold.clone(),
+                ..Default::default()
+            };
+            client.release_hold(request).await?;
+            let json = json!({"hold": hold, "released": true});
+            output::result(global.output, &json, || format!("{hold}  released"))
+        }
+        HoldCommand::List => {
+            let holds = client.list_holds(ListHoldsRequest::default()).await?.holds;
+            holds.iter().try_for_each(|hold| print(global, hold))
+        }
+    }
+}
+
+fn request(arguments: PlaceArgs) -> PlaceHoldRequest {
+    let HoldTarget {
+        subject,
+        r#ref,
+        conversation,
+    } = arguments.target;
+    let conversation = conversation.map(input::by_id).or(r#ref.map(input::by_ref));
+    let ground = match arguments.ground {
+        Ground::Expression => HoldGround::Expression,
+        Ground::LegalObligation => HoldGround::LegalObligation,
+        Ground::PublicHealth => HoldGround::PublicHealth,
+        Ground::Archiving => HoldGround::Archiving,
+        Ground::LegalClaims => HoldGround::LegalClaims,
+    };
+    PlaceHoldRequest {
+        target: subject
+            .map(Target::Subject)
+            .or(conversation.map(Target::Conversation)),
+        ground: ground.into(),
+        review_time: Some(arguments.review),
+        note: arguments.note.unwrap_or_default(),
+        request_id: arguments.request_id.unwrap_or_default(),
+        ..Default::default()
+    }
+}
+
+fn print(global: &Global, hold: &Hold) -> Result<(), Failure> {
+    output::result(global.output, &hold_json(hold).into(), || hold_text(hold))
+}
+
+fn ground(hold: &Hold) -> &'static str {
+    short(hold.ground().as_str_name(), "HOLD_GROUND_")
+}
+
+fn hold_json(hold: &Hold) -> Map<String, Value> {
+    let mut json = object([
+        ("hold", hold.id.clone().into()),
+        ("ground", ground(hold).into()),
+        ("review_due", hold.review_due.into()),
+    ]);
+    insert_text(&mut json, "subject", &hold.subject);
+    insert_text(&mut json, "conversation", &hold.conversation_id);
+    insert_text(&mut json, "note", &hold.note);
+    insert_time(&mut json, "placed_at_ms", hold.place_time.as_ref());
+    insert_time(&mut json, "review_at_ms", hold.review_time.as_ref());
+    json
+}
+
+fn hold_text(hold: &Hold) -> String {
+    let target = match hold.conversation_id.as_str() {
+        "" => format!("subject {}", hold.subject),
+        id => format!("conversation {id}"),
+    };
+    let (ground, review) = (spelling(ground(hold)), time_text(hold.review_time.as_ref()));
+    let due = if hold.review_due { " (DUE)" } else { "" };
+    let line = format!(
+        "{}  {target}  {ground}  review {review}{due}  {}",
+        hold.id, hold.note
+    );
+    printable(line.trim_end())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_hold_prints_its_id_target_and_review_date() {
+        let hold = Hold {
+            id: "0d".to_owned(),
+            subject: "visitor/7".to_owned(),
+            ground: HoldGround::LegalClaims.into(),
+            review_time: Some(Timestamp { seconds: 2, nanos: 0 }),
+            review_due: true,
+            ..Default::default()
+        };
+        assert_eq!(
+            Value::from(hold_json(&hold)),
+            json!({
+                "hold": "0d", "subject": "visitor/7", "ground": "LEGAL_CLAIMS", "review_at_ms": 2000,
+                "review_due": true,
+            })
+        );
+        assert_eq!(
+            hold_text(&hold),
+            "0d  subject visitor/7  legal-claims  review 1970-01-01T00:00:02Z (DUE)"
+        );
+    }
+}

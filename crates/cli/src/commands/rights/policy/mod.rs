@@ -1,0 +1,196 @@
+//! `eunoe policy …`: manages the processing policy.
+
+pub(crate) mod file;
+pub(super) mod show;
+mod table;
+
+use std::fs::File;
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+
+use clap::{Subcommand, ValueEnum};
+use eunoe_client::types::{
+    ConfirmRestoreRequest, GetProcessingPolicyRequest, GetProcessingPolicyResponse,
+    PutProcessingPolicyRequest, PutReferenceRuleRequest, ReferenceRule,
+};
+use eunoe_client::{Client, ClientError};
+use eunoe_types::{Role, text_file};
+use serde_json::json;
+
+use super::show::spelling;
+use crate::common::context::{tenant_client, tenant_client_as};
+use crate::common::failure::Failure;
+use crate::common::options::Global;
+use crate::common::output;
+
+/// A policy has at most 256 KiB. Comments, escapes and UTF-16 make its file larger.
+const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
+
+/// `eunoe policy …`
+#[derive(Subcommand)]
+pub(crate) enum PolicyCommand {
+    /// Replace the whole policy with a TOML file (role dpo). From the first policy on, the cluster rejects
+    /// undeclared purposes
+    Apply {
+        /// TOML file with the tables controller, purpose, notice and recipient
+        file: PathBuf,
+        /// Apply only if this is the latest version of the policy; 0 if there is no policy yet
+        #[arg(long, value_name = "VERSION")]
+        after: Option<u32>,
+    },
+    /// Print the policy as a file that can be applied again
+    Show {
+        /// The version to print. Defaults to the current one
+        #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+        version: Option<u32>,
+    },
+    /// List all versions of the policy, oldest first
+    History,
+    /// Treat several spellings of a subject reference as one person (role dpo). This cannot be undone
+    References {
+        /// Which spellings are the same person
+        #[arg(value_enum)]
+        rule: Rule,
+    },
+    /// Unblock the tenant after a restore, once the lost withdrawals, restrictions and holds are repeated
+    /// (role dpo)
+    ConfirmRestore {
+        /// Treat every consent as withdrawn. Use this if the lost withdrawals cannot be repeated
+        #[arg(long)]
+        void_consents: bool,
+    },
+}
+
+/// Which spellings of a subject reference are the same person.
+#[derive(Clone, Copy, ValueEnum)]
+pub(crate) enum Rule {
+    /// Ignore Unicode normalization, invisible characters and white space at either end
+    Canonical,
+    /// Like canonical, and also ignore case
+    CaseFolded,
+}
+
+/// Runs the subcommand.
+pub(crate) async fn run(global: &Global, command: PolicyCommand) -> Result<(), Failure> {
+    match command {
+        PolicyCommand::Apply { file, after } => apply(global, &file, after).await,
+        PolicyCommand::Show { version } => {
+            let stored = get(&tenant_client(global).await?, version.unwrap_or_default()).await?;
+            output::result(global.output, &show::stored_json(&stored).into(), || {
+                show::stored_toml(&stored)
+            })
+        }
+        PolicyCommand::History => history(global).await,
+        PolicyCommand::References { rule } => references(global, rule).await,
+        PolicyCommand::ConfirmRestore { void_consents } => confirm_restore(global, void_consents).await,
+    }
+}
+
+async fn apply(global: &Global, path: &Path, after: Option<u32>) -> Result<(), Failure> {
+    let text = read(path)?;
+    let policy = file::parse(&text).map_err(|problem| Failure::Key {
+        file: path.display().to_string(),
+        line: file::line_at(&text, problem.offset),
+        key: problem.key,
+        problem: problem.message,
+    })?;
+    let request = PutProcessingPolicyRequest {
+        policy: Some(policy),
+        after_version: after,
+        ..Default::default()
+    };
+    let client = tenant_client_as(global, Role::Dpo).await?;
+    let put = client.put_processing_policy(request).await;
+    let put = put.map_err(|error| rejection(path, &text, error))?;
+    let policy = put.policy.unwrap_or_default();
+    let mut json = show::summary_json(&policy);
+    json.insert("changed".to_owned(), put.changed.into());
+    output::result(global.output, &json.into(), || {
+        let unchanged = if put.changed { "" } else { "  (unchanged)" };
+        format!("{}{unchanged}", show::summary_text(&policy))
+    })
+}
+
+fn read(path: &Path) -> Result<String, Failure> {
+    let mut bytes = Vec::new();
+    let read = File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
+    if read.map_err(|error| Failure::file("read", path, &error))? as u64 > FILE_BYTES_MAX {
+        return Err(Failure::file(
+            "read",
+            path,
+            &"a policy file must not exceed 4 MiB",
+        ));
+    }
+    text_file::decode(&bytes).map_err(|error| Failure::file("read", path, &error))
+}
+
+/// Reports a rejected field of the policy at its line and key.
+fn rejection(path: &Path, text: &str, error: ClientError) -> Failure {
+    let place = error.field.as_deref().and_then(|field| file::locate(text, field));
+    match place {
+        Some((line, key)) => Failure::Key {
+            file: path.display().to_string(),
+            line,
+            key,
+            problem: format!("{} ({})", error.message(), error.reason),
+        },
+        None => Failure::Client {
+            prefix: format!("{}: ", path.display()),
+            error,
+        },
+    }
+}
+
+async fn get(client: &Client, version: u32) -> Result<GetProcessingPolicyResponse, Failure> {
+    let request = GetProcessingPolicyRequest {
+        version,
+        ..Default::default()
+    };
+    Ok(client.get_processing_policy(request).await?)
+}
+
+async fn history(global: &Global) -> Result<(), Failure> {
+    let client = tenant_client(global).await?;
+    let latest = get(&client, 0).await?.policy.unwrap_or_default().version;
+    for version in 1..=latest {
+        let policy = get(&client, version).await?.policy.unwrap_or_default();
+        output::result(global.output, &show::summary_json(&policy).into(), || {
+            show::summary_text(&policy)
+        })?;
+    }
+    Ok(())
+}
+
+async fn references(global: &Global, rule: Rule) -> Result<(), Failure> {
+    let rule = match rule {
+        Rule::Canonical => ReferenceRule::Canonical,
+        Rule::CaseFolded => ReferenceRule::CaseFolded,
+    };
+    let request = PutReferenceRuleRequest {
+        rule: rule.into(),
+        ..Default::default()
+    };
+    let client = tenant_client_as(global, Role::Dpo).await?;
+    let rule = show::reference_rule(client.put_reference_rule(request).await?.rule());
+    output::result(global.output, &json!({"references": rule}), || {
+        format!("references: {}", spelling(rule))
+    })
+}
+
+async fn confirm_restore(global: &Global, void_consents: bool) -> Result<(), Failure> {
+    let request = ConfirmRestoreRequest {
+        void_consents,
+        ..Default::default()
+    };
+    let client = tenant_client_as(global, Role::Dpo).await?;
+    let done = client.confirm_restore(request).await?;
+    let json = json!({"confirmed": done.confirmed, "voided_consents": done.voided_consents});
+    output::result(global.output, &json, || match (done.confirmed, void_consents) {
+        (false, _) => "no restore was waiting for confirmation, so nothing changed".to_owned(),
+        (true, false) => "the restore is confirmed".to_owned(),
+        (true, true) => format!(
+            "the restore is confirmed; consents voided: {}",
+            done.voided_consents
+        ),
+    })
+}

@@ -1,0 +1,47 @@
+//! `eunoe subject rectify`
+
+use eunoe_client::input;
+use eunoe_client::types::RectifyMessageRequest;
+use eunoe_client::types::rectify_message_request::Message;
+
+use super::args::RectifyArgs;
+use crate::commands::chat::name_of;
+use crate::commands::rights::show::object;
+use crate::common::context::tenant_client;
+use crate::common::failure::Failure;
+use crate::common::json::{insert_time, short};
+use crate::common::options::Global;
+use crate::common::output;
+
+/// Replaces the content of a message on behalf of the controller. The output is the same as for `eunoe edit`.
+pub(super) async fn run(global: &Global, arguments: RectifyArgs) -> Result<(), Failure> {
+    let message = match (arguments.message.message_id, arguments.message.seq) {
+        (Some(id), _) => Message::MessageId(id),
+        (None, seq) => Message::Seq(seq.unwrap_or_default()),
+    };
+    let request = RectifyMessageRequest {
+        conversation: Some(name_of(arguments.which)),
+        message: Some(message),
+        parts: vec![input::text(arguments.text)],
+        purpose: global.purpose.clone(),
+        request_id: arguments.request_id.unwrap_or_default(),
+        case_id: arguments.case.unwrap_or_default(),
+        ..Default::default()
+    };
+    let client = tenant_client(global).await?;
+    let edited = client.rectify_message(request).await?.edit.unwrap_or_default();
+    let mut json = object([
+        ("seq", edited.seq.into()),
+        ("message_id", edited.message_id.clone().into()),
+        ("replayed", edited.replayed.into()),
+        ("edit", edited.edit.into()),
+        (
+            "state",
+            short(edited.state().as_str_name(), "CONTENT_STATE_").into(),
+        ),
+    ]);
+    insert_time(&mut json, "time_ms", edited.time.as_ref());
+    output::result(global.output, &json.into(), || {
+        format!("{}  {}  edit {}", edited.seq, edited.message_id, edited.edit)
+    })
+}

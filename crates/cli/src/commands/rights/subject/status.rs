@@ -1,0 +1,154 @@
+//! `eunoe subject show|restrict|lift|link`, which all print the person's status.
+
+use eunoe_client::types::{
+    GetSubjectRequest, LiftRestrictionRequest, LinkSubjectRequest, RestrictSubjectRequest, Restriction,
+    RestrictionGround, SubjectStatus,
+};
+use serde_json::{Map, Value};
+
+use super::args::{Ground, RestrictArgs};
+use crate::commands::rights::client_for;
+use crate::commands::rights::show::{decision_json, decision_text, object, spelling, time_text};
+use crate::common::context::tenant_client;
+use crate::common::failure::Failure;
+use crate::common::json::{insert_text, insert_time, short};
+use crate::common::options::Global;
+use crate::common::{output, reference};
+
+/// Prints the status.
+pub(super) async fn show(global: &Global, subject: String) -> Result<(), Failure> {
+    let client = client_for(global, &subject).await?;
+    let request = GetSubjectRequest {
+        subject,
+        ..Default::default()
+    };
+    print(global, client.get_subject(request).await?.status)
+}
+
+/// Restricts processing.
+pub(super) async fn restrict(global: &Global, arguments: RestrictArgs) -> Result<(), Failure> {
+    let client = client_for(global, &arguments.subject).await?;
+    let ground = match arguments.ground {
+        None => RestrictionGround::Unspecified,
+        Some(Ground::Accuracy) => RestrictionGround::Accuracy,
+        Some(Ground::Unlawful) => RestrictionGround::Unlawful,
+        Some(Ground::LegalClaims) => RestrictionGround::LegalClaims,
+        Some(Ground::Objection) => RestrictionGround::Objection,
+    };
+    let request = RestrictSubjectRequest {
+        subject: arguments.subject,
+        ground: ground.into(),
+        case_id: arguments.case.unwrap_or_default(),
+        ..Default::default()
+    };
+    print(global, client.restrict_subject(request).await?.status)
+}
+
+/// Lifts a restriction.
+pub(super) async fn lift(global: &Global, subject: String, informed: bool) -> Result<(), Failure> {
+    if !informed {
+        return Err(Failure::usage(
+            "--informed is missing: inform the person before lifting a restriction (GDPR Art. 18(3))",
+        ));
+    }
+    let client = client_for(global, &subject).await?;
+    let request = LiftRestrictionRequest {
+        subject,
+        informed,
+        ..Default::default()
+    };
+    print(global, client.lift_restriction(request).await?.status)
+}
+
+/// Links a visitor to a person.
+pub(super) async fn link(global: &Global, visitor: String, person: String) -> Result<(), Failure> {
+    reference::warn(global.output, [("visitor", &visitor), ("person", &person)]);
+    let client = tenant_client(global).await?;
+    let request = LinkSubjectRequest {
+        visitor,
+        person,
+        ..Default::default()
+    };
+    print(global, client.link_subject(request).await?.status)
+}
+
+fn print(global: &Global, status: Option<SubjectStatus>) -> Result<(), Failure> {
+    let status = status.unwrap_or_default();
+    output::result(global.output, &status_json(&status).into(), || {
+        status_text(&status)
+    })
+}
+
+fn ground(restriction: &Restriction) -> Option<&'static str> {
+    let ground = restriction.ground();
+    (ground != RestrictionGround::Unspecified).then(|| short(ground.as_str_name(), "RESTRICTION_GROUND_"))
+}
+
+fn status_json(status: &SubjectStatus) -> Map<String, Value> {
+    // A deferred erasure restricts processing too.
+    let is_restricted = status.restriction.is_some() || status.erasure_deferred;
+    let mut json = object([
+        (
+            "decisions",
+            Value::from_iter(status.decisions.iter().map(decision_json)),
+        ),
+        ("restricted", is_restricted.into()),
+        ("erasure_deferred", status.erasure_deferred.into()),
+        ("linked", status.linked.into()),
+        ("linked_visitors", status.linked_visitors.into()),
+        ("backed_up", status.backed_up.into()),
+    ]);
+    if let Some(restriction) = &status.restriction {
+        insert_text(
+            &mut json,
+            "restriction_ground",
+            ground(restriction).unwrap_or_default(),
+        );
+        insert_time(&mut json, "restricted_at_ms", restriction.time.as_ref());
+    }
+    insert_text(&mut json, "review_case", &status.review_case_id);
+    json
+}
+
+fn status_text(status: &SubjectStatus) -> String {
+    let mut lines = Vec::new();
+    if let Some(restriction) = &status.restriction {
+        let ground = ground(restriction).map(|ground| format!(" ({})", spelling(ground)));
+        let since = time_text(restriction.time.as_ref());
+        lines.push(format!("restricted since {since}{}", ground.unwrap_or_default()));
+    }
+    if status.erasure_deferred {
+        lines.push("restricted until the legal holds are released, and then erased".to_owned());
+    }
+    if lines.is_empty() {
+        lines.push("not restricted".to_owned());
+    }
+    lines.extend(status.decisions.iter().map(decision_text));
+    if !status.review_case_id.is_empty() {
+        lines.push(format!("open review: case {}", status.review_case_id));
+    }
+    if status.linked {
+        lines.push("linked to a known person".to_owned());
+    }
+    if status.linked_visitors > 0 {
+        lines.push(format!("linked visitors: {}", status.linked_visitors));
+    }
+    let backed_up = if status.backed_up { "yes" } else { "not yet" };
+    lines.push(format!("in a backup: {backed_up}"));
+    lines.join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_deferred_erasure_is_shown_as_a_restriction() {
+        let mut status = SubjectStatus::default();
+        assert_eq!(status_text(&status), "not restricted\nin a backup: not yet");
+        assert_eq!(status_json(&status)["restricted"], false);
+        status.erasure_deferred = true;
+        assert!(status_text(&status).starts_with("restricted until the legal holds are released"));
+        assert_eq!(status_json(&status)["restricted"], true);
+    }
+}
