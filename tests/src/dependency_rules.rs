@@ -132,7 +132,8 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     ("object_store", &["eunoe-backup"]),
     ("crc32c", &["eunoe-store"]),
     ("aws-lc-rs", &["eunoe-crypto"]),
-    ("chacha20", &["eunoe-crypto"]),
+    // The CLI encrypts the temporary copy of an import that it reads from a pipe.
+    ("chacha20", &["eunoe-crypto", "eunoe-cli"]),
     ("chacha20poly1305", &["eunoe-crypto"]),
     ("subtle", &["eunoe-crypto"]),
     // Checksums of stored files, and key derivation.

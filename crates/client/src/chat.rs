@@ -26,8 +26,16 @@ impl Client {
     /// Creates a conversation for the client's tenant. Generates a random request id if it is empty.
     pub async fn create_conversation(
         &self,
-        mut request: CreateConversationRequest,
+        request: CreateConversationRequest,
     ) -> Result<Created, ClientError> {
+        Ok(self.import_conversation(request).await?.0)
+    }
+
+    /// Like [`Self::create_conversation`], and also returns whether the cluster stored the request's `origin`.
+    pub async fn import_conversation(
+        &self,
+        mut request: CreateConversationRequest,
+    ) -> Result<(Created, bool), ClientError> {
         request.tenant = self.tenant().to_owned();
         request_id::ensure(&mut request.request_id);
         let reply = self
@@ -35,10 +43,11 @@ impl Client {
                 chat(channel).create_conversation(request).await
             })
             .await?;
-        Ok(Created {
+        let created = Created {
             conversation: present(reply.conversation)?,
             created: reply.created,
-        })
+        };
+        Ok((created, reply.origin_stored))
     }
 
     /// Returns one conversation.

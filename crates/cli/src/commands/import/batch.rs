@@ -19,12 +19,15 @@ const LAST_CONVERSATION_MESSAGES: usize = 50;
 /// Approximate size of a message excluding its text. The SDK splits by the exact size.
 const MESSAGE_OVERHEAD_BYTES: usize = 160;
 /// Reasons that concern one conversation, so that other lines can still succeed.
-const LINE_REASONS: [&str; 6] = [
+const LINE_REASONS: [&str; 9] = [
+    "CONSENT_REQUIRED",
     "CONVERSATION_CLOSED",
     "CONVERSATION_DIFFERS",
     "ERASED",
+    "PURPOSE_ENDED",
     "PURPOSE_NOT_ALLOWED",
     "REQUEST_ID_REUSED",
+    "RESTRICTED",
     "TOO_MANY_PARTICIPANTS",
 ];
 

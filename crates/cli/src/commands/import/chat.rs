@@ -30,6 +30,8 @@ pub(super) struct Chat {
     pub(super) agent: String,
     /// The keys whose values are not stored.
     pub(super) unknown_keys: keys::Unknown,
+    /// Identifies the file and the record. The reader of the file sets it.
+    pub(super) origin: [u8; 32],
     turns: Vec<Turn>,
 }
 
@@ -75,14 +77,21 @@ impl Chat {
             visitor,
             agent,
             unknown_keys,
+            origin: [0; 32],
             turns,
         })
+    }
+
+    /// Attributes the agent's turns to the default agent.
+    pub(super) fn replace_agent(&mut self) {
+        DEFAULT_AGENT.clone_into(&mut self.agent);
     }
 
     /// Builds the request that creates the conversation. The external reference makes it idempotent.
     pub(super) fn create_request(&self, purpose: &str) -> CreateConversationRequest {
         let visitor = self.participant(ParticipantKind::Visitor);
         let mut request = input::support(&self.external_ref, visitor, purpose);
+        request.origin = self.origin.to_vec().into();
         request
             .participants
             .push(self.participant(ParticipantKind::Agent));

@@ -3,6 +3,7 @@
 use eunoe_types::fuzzing::Bytes;
 use indicatif::ProgressBar;
 
+use super::origin::FileDigest;
 use super::source::Chats;
 use super::tally::Tally;
 use crate::common::failure::Failure;
@@ -10,7 +11,8 @@ use crate::common::output::Output;
 
 /// Reads the whole file like an import that skips malformed lines. Returns whether every line was valid.
 pub(crate) fn is_good(file: &Bytes) -> bool {
-    let Ok(mut chats) = Chats::new(Box::new(std::io::Cursor::new(file.clone()))) else {
+    let pass = || Box::new(std::io::Cursor::new(file.clone()));
+    let Ok(mut chats) = FileDigest::of(pass()).and_then(|digest| Chats::new(pass(), digest)) else {
         return false;
     };
     let tally = Tally::new(true, Output::Text, ProgressBar::hidden());

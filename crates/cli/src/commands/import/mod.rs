@@ -4,9 +4,13 @@
 mod batch;
 mod chat;
 mod decode;
+mod erased;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
+mod history;
+mod input;
 mod keys;
+mod origin;
 mod pipeline;
 mod place;
 mod records;
@@ -26,6 +30,7 @@ use crate::common::failure::Failure;
 use crate::common::options::{Global, seconds};
 use crate::common::output::Output;
 use crate::common::{context, output};
+use erased::Erased;
 use pipeline::Pipeline;
 use source::Source;
 use tally::Tally;
@@ -40,8 +45,13 @@ pub(crate) async fn run(global: &Global, arguments: ImportArgs) -> Result<(), Fa
     context.timeouts.call = arguments.patience;
     let source = Source::open(&arguments.file)?;
     let client = Client::connect(context).await?;
-    let bar = output::progress_bar(source.size_bytes());
+    let erased = Erased::read(&arguments.erased, client.tenant())?;
+    let bar = output::progress_bar(0);
     let tally = Arc::new(Tally::new(arguments.skip_bad, global.output, bar.clone()));
+    if erased.has_columns() {
+        let problem = "has a line with a comma, a semicolon or a tab, which is read as one reference";
+        tally.warnings().add_for_option("--erased", problem);
+    }
 
     let (sender, lines) = tokio::sync::mpsc::channel(LINES_AHEAD);
     let (done, reading) = tokio::sync::oneshot::channel();
@@ -50,14 +60,14 @@ pub(crate) async fn run(global: &Global, arguments: ImportArgs) -> Result<(), Fa
         let limit = arguments.conversations.unwrap_or(u64::MAX);
         move || {
             // The receiver is closed if the pipeline has failed.
-            let _ = done.send(source.feed(&sender, limit, &tally, &bar));
+            let _ = done.send(source.feed(&sender, limit, &erased, &tally, &bar));
         }
     };
     // The runtime would wait for a blocking task, and a read from an idle pipe never returns.
     std::thread::Builder::new()
         .spawn(reader)
         .map_err(|error| Failure::io("start reading the file", &error))?;
-    let pipeline = Pipeline::new(client, global.purpose.clone(), Arc::clone(&tally));
+    let pipeline = Pipeline::new(client.clone(), global.purpose.clone(), Arc::clone(&tally));
     // All lines before a malformed one are fully imported before its error is returned.
     let imported = match pipeline.run(lines).await {
         Ok(()) => reading
@@ -66,6 +76,12 @@ pub(crate) async fn run(global: &Global, arguments: ImportArgs) -> Result<(), Fa
         Err(failure) => Err(failure),
     };
     bar.finish_and_clear();
+    if arguments.erased.is_empty()
+        && tally.counts().conversations > 0
+        && let Some(problem) = history::warning(&client).await
+    {
+        tally.warnings().add_for_option("--erased", problem);
+    }
     let imported = imported.and_then(|()| tally.require_a_good_line());
     let printed = print(global, &tally, started.elapsed().as_secs_f64());
     imported.and(printed)
@@ -83,6 +99,7 @@ fn print(global: &Global, tally: &Tally, seconds: f64) -> Result<(), Failure> {
         "conversations": counts.conversations,
         "messages": counts.messages,
         "skipped": counts.skipped,
+        "erased": counts.erased,
         "already_stored": counts.already_stored,
         "unknown_keys": warnings.unknown_keys().counts(),
         "warnings": warnings.to_json(),
@@ -92,8 +109,8 @@ fn print(global: &Global, tally: &Tally, seconds: f64) -> Result<(), Failure> {
     output::result(global.output, &json, || {
         format!(
             "added {} conversations and {} messages in {seconds:.1} s; {} messages were already stored, {} \
-             lines skipped",
-            counts.conversations, counts.messages, counts.already_stored, counts.skipped
+             lines skipped, {} lines left out as erased",
+            counts.conversations, counts.messages, counts.already_stored, counts.skipped, counts.erased
         )
     })
 }
@@ -107,6 +124,10 @@ pub(crate) struct ImportArgs {
     /// Skip and name lines that are malformed or that the cluster rejects, instead of stopping
     #[arg(long)]
     pub(crate) skip_bad: bool,
+    /// Leave out erased people and conversations: a file with one reference per line, an erasure ticket, or a
+    /// directory of such files; may be repeated
+    #[arg(long, value_name = "PATH")]
+    pub(crate) erased: Vec<PathBuf>,
     /// Import only the first N conversations of the file
     #[arg(long, value_name = "N")]
     pub(crate) conversations: Option<u64>,

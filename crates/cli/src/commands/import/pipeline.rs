@@ -18,13 +18,17 @@ use crate::common::failure::Failure;
 const OPENING_MAX: usize = 64;
 /// Maximum number of batches in flight.
 const BATCHES_MAX: usize = 8;
+/// The warning for a line whose origin is not stored.
+const NOT_REMEMBERED: &str = "is not remembered until the cluster is fully upgraded; after an erasure, \
+                              importing it without --erased would store it again";
 
 /// An import in progress.
 pub(super) struct Pipeline {
     client: Client,
     purpose: Arc<str>,
     tally: Arc<Tally>,
-    opening: JoinSet<Result<CreatedChat, Failure>>,
+    /// A task returns `None` for a line that was erased.
+    opening: JoinSet<Result<Option<CreatedChat>, Failure>>,
     sending: JoinSet<Result<(), Failure>>,
     filling: Batch,
     result: Result<(), Failure>,
@@ -55,7 +59,8 @@ impl Pipeline {
                 },
                 Some(opened) = self.opening.join_next() => {
                     match joined(opened) {
-                        Ok(chat) => self.filling.add(chat),
+                        Ok(Some(chat)) => self.filling.add(chat),
+                        Ok(None) => self.tally.line_erased(),
                         Err(failure) => self.record(skip_or_fail(failure, &self.tally)),
                     }
                     if self.filling.is_full() {
@@ -87,16 +92,29 @@ impl Pipeline {
         );
         self.opening.spawn(async move {
             let place = chat.place;
-            let created = client.create_conversation(chat.create_request(&purpose)).await;
-            let created = created.map_err(|error| Failure::Client {
+            let created = client.import_conversation(chat.create_request(&purpose)).await;
+            if created
+                .as_ref()
+                .is_err_and(|error| error.reason == "ORIGIN_ERASED")
+            {
+                return Ok(None);
+            }
+            let (created, origin_stored) = created.map_err(|error| Failure::Client {
                 prefix: format!("{place}: "),
                 error,
             })?;
             if created.created {
                 tally.conversation_created();
             }
+            if !origin_stored {
+                tally.warnings().add(place, "line", NOT_REMEMBERED);
+            }
             let messages = chat.into_messages(&created.conversation.id, &purpose);
-            Ok(CreatedChat::new(place, messages, created.conversation.head_seq))
+            Ok(Some(CreatedChat::new(
+                place,
+                messages,
+                created.conversation.head_seq,
+            )))
         });
     }
 

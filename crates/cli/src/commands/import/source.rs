@@ -11,6 +11,9 @@ use tokio::sync::mpsc::Sender;
 
 use super::chat::Chat;
 use super::decode::{self, Decoded, Encoding};
+use super::erased::Erased;
+use super::input::{self, Input, SPOOL_BYTES_MAX};
+use super::origin::FileDigest;
 use super::place::{Malformed, Place, malformed};
 use super::records::Records;
 use super::tally::Tally;
@@ -20,8 +23,8 @@ use crate::common::failure::Failure;
 /// A file to import.
 pub(super) struct Source {
     path: PathBuf,
-    content: Box<dyn Read + Send>,
-    size_bytes: u64,
+    /// `None` for standard input.
+    file: Option<File>,
 }
 
 impl Source {
@@ -30,47 +33,65 @@ impl Source {
         if path == Path::new("-") {
             return Ok(Self {
                 path: "standard input".into(),
-                content: Box::new(io::stdin()),
-                size_bytes: 0,
+                file: None,
             });
         }
-        let opened = File::open(path).and_then(|file| Ok((file.metadata()?.len(), file)));
-        let (size_bytes, file) = opened.map_err(|error| Failure::file("open", path, &error))?;
         Ok(Self {
             path: path.to_owned(),
-            content: Box::new(file),
-            size_bytes,
+            file: Some(File::open(path).map_err(|error| Failure::file("open", path, &error))?),
         })
     }
 
-    /// Returns the size of the file on disk, before decompression, or 0 if it is unknown.
-    pub(super) fn size_bytes(&self) -> u64 {
-        self.size_bytes
-    }
-
-    /// Sends up to `limit` conversations to `sender`, in order. Stops at the first malformed line unless
-    /// those are skipped. If the receiver closes, returns `Ok`, because the receiver has the cause.
+    /// Reads the whole input for its digest, and then sends the first `limit` conversations to `sender`, in
+    /// order and without the erased ones. Stops at the first malformed line unless those are skipped. If the
+    /// receiver closes, returns `Ok`, because the receiver has the cause.
     pub(super) fn feed(
         self,
         sender: &Sender<Chat>,
         limit: u64,
+        erased: &Erased,
         tally: &Tally,
         bar: &ProgressBar,
     ) -> Result<(), Failure> {
-        let unreadable = |error: io::Error| Failure::file("read", &self.path, &error);
-        let mut chats = Chats::new(Box::new(bar.wrap_read(self.content))).map_err(unreadable)?;
+        let Self { path, file } = self;
+        let unreadable = |error: io::Error| Failure::file("read", &path, &error);
+        let input = match file {
+            Some(file) if file.metadata().map_err(unreadable)?.is_file() => {
+                Input::in_place(file).map_err(unreadable)?
+            }
+            Some(file) => Input::spool(file, &path, SPOOL_BYTES_MAX)?,
+            None => Input::spool(io::stdin(), &path, SPOOL_BYTES_MAX)?,
+        };
+        bar.set_length(input.size_bytes());
+        let pass = || -> io::Result<Box<dyn Read>> {
+            bar.reset();
+            Ok(Box::new(bar.wrap_read(input.read()?)))
+        };
+        let digest = pass().and_then(FileDigest::of).map_err(unreadable)?;
+        let mut chats = pass()
+            .and_then(|raw| Chats::new(raw, digest))
+            .map_err(unreadable)?;
         let mut taken = 0;
         while taken < limit
             && let Some(next) = chats.next(tally).map_err(unreadable)?
         {
-            match next {
-                Ok(chat) => {
-                    taken += 1;
-                    if sender.blocking_send(chat).is_err() {
-                        return Ok(());
-                    }
+            let mut chat = match next {
+                Ok(chat) => chat,
+                Err(failure) => {
+                    tally.skip_or_fail(failure)?;
+                    continue;
                 }
-                Err(failure) => tally.skip_or_fail(failure)?,
+            };
+            taken += 1;
+            if erased.has_subject(&chat.visitor) || erased.has_conversation(&chat.external_ref) {
+                tally.line_erased();
+                continue;
+            }
+            if erased.has_subject(&chat.agent) {
+                chat.replace_agent();
+            }
+            if sender.blocking_send(chat).is_err() {
+                return Ok(());
             }
         }
         Ok(())
@@ -84,27 +105,39 @@ pub(super) struct Chats {
     /// Maps the digest of each reference to its place. Two conversations with the same reference would be
     /// merged.
     first_places: HashMap<[u8; 16], Place>,
+    /// The digest of the whole file, from the first pass.
+    file_digest: [u8; 32],
+    /// The digest of the records that this pass has read.
+    read: FileDigest,
 }
 
 impl Chats {
     /// Detects the compression and the encoding.
-    pub(super) fn new(raw: Box<dyn Read>) -> io::Result<Self> {
+    pub(super) fn new(raw: Box<dyn Read>, file_digest: [u8; 32]) -> io::Result<Self> {
         let (reader, encoding) = decode::open(raw)?;
         Ok(Self {
             records: Records::new(reader),
             encoding,
             first_places: HashMap::new(),
+            file_digest,
+            read: FileDigest::default(),
         })
     }
 
     /// Returns the next conversation, or the reason why its line is rejected. Adds its warnings to `tally`.
     pub(super) fn next(&mut self, tally: &Tally) -> io::Result<Option<Result<Chat, Failure>>> {
         let Some((place, record)) = self.records.next()? else {
+            if self.read.finish() != self.file_digest {
+                return Err(input::changed());
+            }
             return Ok(None);
         };
-        let chat = record.and_then(|bytes| {
-            let decoded = decode::record(&bytes, self.encoding);
-            let chat = self.parse(place, &decoded)?;
+        let decoded = record.map(|bytes| decode::record(&bytes, self.encoding));
+        self.read
+            .add(decoded.as_ref().map_or("", |decoded| decoded.text.as_str()));
+        let chat = decoded.and_then(|decoded| {
+            let mut chat = self.parse(place, &decoded)?;
+            chat.origin = self.read.origin(&self.file_digest);
             tally.warnings().inspect(&chat, &decoded);
             Ok(chat)
         });
@@ -155,7 +188,7 @@ mod tests {
         let (sender, mut receiver) = tokio::sync::mpsc::channel(100);
         let tally = Tally::new(skip_bad, Output::Text, ProgressBar::hidden());
         let source = Source::open(&path).unwrap();
-        let fed = source.feed(&sender, limit, &tally, &ProgressBar::hidden());
+        let fed = source.feed(&sender, limit, &Erased::default(), &tally, &ProgressBar::hidden());
         let mut references = Vec::new();
         while let Ok(chat) = receiver.try_recv() {
             references.push(format!("{}:{}", chat.place.line, chat.external_ref));
@@ -265,6 +298,16 @@ mod tests {
         let text = format!("{}{}not json", line("a"), line("b"));
         let (references, fed, _) = feed(text.as_bytes(), false, 2);
         assert_eq!((references.len(), fed), (2, Ok(())));
+    }
+
+    #[test]
+    fn a_second_pass_with_other_records_is_an_error() {
+        let digest = FileDigest::of(Box::new(io::Cursor::new(line("a")))).unwrap();
+        let mut chats = Chats::new(Box::new(io::Cursor::new(line("b"))), digest).unwrap();
+        let tally = Tally::new(false, Output::Text, ProgressBar::hidden());
+        assert!(chats.next(&tally).unwrap().is_some());
+        let error = chats.next(&tally).err().unwrap();
+        assert_eq!(error.to_string(), "the file changed during the import");
     }
 
     #[test]

@@ -16,6 +16,7 @@ pub(super) struct Tally {
     messages: AtomicU64,
     already_stored: AtomicU64,
     skipped: AtomicU64,
+    erased: AtomicU64,
     imported_lines: AtomicU64,
     warnings: Mutex<Warnings>,
     skip_bad: bool,
@@ -34,6 +35,8 @@ pub(super) struct Counts {
     pub(super) already_stored: u64,
     /// Lines that were malformed or that the cluster rejected.
     pub(super) skipped: u64,
+    /// Lines that were left out because their person or conversation was erased.
+    pub(super) erased: u64,
 }
 
 impl Tally {
@@ -44,6 +47,7 @@ impl Tally {
             messages: AtomicU64::new(0),
             already_stored: AtomicU64::new(0),
             skipped: AtomicU64::new(0),
+            erased: AtomicU64::new(0),
             imported_lines: AtomicU64::new(0),
             warnings: Mutex::default(),
             skip_bad,
@@ -59,6 +63,11 @@ impl Tally {
     /// Counts a line whose turns are all stored.
     pub(super) fn line_imported(&self) {
         self.imported_lines.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Counts a line that is left out because of an erasure.
+    pub(super) fn line_erased(&self) {
+        self.erased.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Counts a bad line and names it on standard error, or returns its failure without `--skip-bad`.
@@ -77,7 +86,8 @@ impl Tally {
 
     /// Fails if there were lines and all of them were skipped.
     pub(super) fn require_a_good_line(&self) -> Result<(), Failure> {
-        if self.counts().skipped > 0 && self.imported_lines.load(Ordering::Relaxed) == 0 {
+        let counts = self.counts();
+        if counts.skipped > 0 && counts.erased == 0 && self.imported_lines.load(Ordering::Relaxed) == 0 {
             return Err(Failure::local("every line was skipped"));
         }
         Ok(())
@@ -103,6 +113,7 @@ impl Tally {
             messages: self.messages.load(Ordering::Relaxed),
             already_stored: self.already_stored.load(Ordering::Relaxed),
             skipped: self.skipped.load(Ordering::Relaxed),
+            erased: self.erased.load(Ordering::Relaxed),
         }
     }
 }

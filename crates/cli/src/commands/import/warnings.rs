@@ -69,6 +69,9 @@ impl Warnings {
         let keys = self.unknown_keys.counts().iter();
         let keys = keys.map(|(name, count)| format!("unknown key {name} is not stored (count: {count})"));
         let found = self.found.iter().map(|((field, problem), found)| {
+            if found.first.is_empty() {
+                return format!("{field}: {problem}");
+            }
             let places: Vec<_> = found.first.iter().map(Place::to_string).collect();
             format!(
                 "{field}: {problem} (count: {}; first in {})",
@@ -88,7 +91,13 @@ impl Warnings {
         found.collect()
     }
 
-    fn add(&mut self, place: Place, field: &'static str, problem: &'static str) {
+    /// Records a warning about an option, which concerns no particular line.
+    pub(super) fn add_for_option(&mut self, option: &'static str, problem: &'static str) {
+        self.found.entry((option, problem)).or_default().count += 1;
+    }
+
+    /// Records a warning about one line.
+    pub(super) fn add(&mut self, place: Place, field: &'static str, problem: &'static str) {
         let found = self.found.entry((field, problem)).or_default();
         found.count += 1;
         if found.first.len() < PLACES_MAX {

@@ -23,6 +23,7 @@ struct StoreData {
     /// Message positions by conversation and request id.
     positions: HashMap<(String, String), u64>,
     calls: u64,
+    forgets_origins: bool,
     drop_every: Option<u64>,
     refused_text: Option<String>,
 }
@@ -31,6 +32,11 @@ impl Store {
     /// Drops the response to every n-th batch after storing the batch.
     pub(crate) fn drop_responses(&self, every: u64) {
         self.0.lock().unwrap().drop_every = Some(every);
+    }
+
+    /// Behaves like a cluster that does not store origins yet.
+    pub(crate) fn forget_origins(&self) {
+        self.0.lock().unwrap().forgets_origins = true;
     }
 
     /// Rejects messages with this text.
@@ -146,7 +152,7 @@ impl ChatService for Chat {
         Ok(Response::new(CreateConversationResponse {
             conversation,
             created,
-            origin_stored: false,
+            origin_stored: !content.forgets_origins,
         }))
     }
 
