@@ -2,6 +2,7 @@
 
 mod data;
 mod interface;
+mod owners;
 
 use std::path::{Path, PathBuf};
 use std::{env, fs};

@@ -3,12 +3,16 @@
 mod bulk;
 mod cancel;
 mod fences;
+mod imports;
 mod isolated_copy;
 mod members;
+mod owners;
 mod races;
+mod references;
 mod replay;
 mod scope;
 mod shares;
+mod shell;
 mod states;
 
 use eunoe_client::erasure_types::{
