@@ -5,6 +5,7 @@ pub(crate) mod chat;
 pub(crate) mod cluster;
 pub(crate) mod dev;
 pub(crate) mod erasure;
+pub(crate) mod export;
 pub(crate) mod import;
 pub(crate) mod residency;
 pub(crate) mod retention;

@@ -19,6 +19,8 @@ pub(crate) enum SubjectCommand {
         #[command(flatten)]
         options: EraseOptions,
     },
+    /// Save everything about a person as JSON Lines, with their attachments and a page that they can read
+    Export(crate::commands::export::ExportArgs),
 }
 
 /// `eunoe conversation erase`

@@ -18,7 +18,10 @@ pub(crate) use erase::{conversation, wait};
 
 /// `eunoe subject …`
 pub(crate) async fn subject(global: &Global, command: SubjectCommand) -> Result<(), Failure> {
-    let SubjectCommand::Erase { subject, options } = command;
+    let (subject, options) = match command {
+        SubjectCommand::Erase { subject, options } => (subject, options),
+        SubjectCommand::Export(arguments) => return Box::pin(super::export::run(global, arguments)).await,
+    };
     reference::warn(global.output, [("subject", &subject)]);
     let client = tenant_client(global).await?;
     erase::subject(global, &client, subject, options).await

@@ -1,0 +1,90 @@
+//! `eunoe subject export`: saves everything about a person as JSON Lines, files and a page for the person.
+
+mod attachments;
+mod directory;
+mod facts;
+mod html;
+mod lines;
+mod page;
+mod records;
+#[cfg(test)]
+mod tests;
+mod writer;
+
+use std::path::PathBuf;
+
+use clap::Args;
+use eunoe_client::types::ExportSubjectRequest;
+use serde_json::json;
+use tokio::signal::unix::{SignalKind, signal};
+
+use crate::common::context::tenant_client;
+use crate::common::failure::Failure;
+use crate::common::options::Global;
+use crate::common::{output, reference};
+use writer::Writer;
+
+/// `eunoe subject export`
+#[derive(Args)]
+pub(crate) struct ExportArgs {
+    /// The tenant's reference for the person
+    subject: String,
+    /// Directory for index.html, data.jsonl and attachments. It must be empty or missing
+    #[arg(short = 'o', long = "out", value_name = "DIR")]
+    directory: PathBuf,
+    /// Export only what the person provided under consent or contract (GDPR Art. 20)
+    #[arg(long)]
+    portable: bool,
+    /// An open case of this person, which records the export
+    #[arg(long, value_name = "ID")]
+    case: Option<String>,
+}
+
+/// Writes the export and prints its counts. After a failure or a signal, no part of it remains.
+pub(crate) async fn run(global: &Global, arguments: ExportArgs) -> Result<(), Failure> {
+    reference::warn(global.output, [("subject", &arguments.subject)]);
+    let listen = |kind| signal(kind).map_err(|error| Failure::io("wait for a signal", &error));
+    let mut interrupt = listen(SignalKind::interrupt())?;
+    let mut terminate = listen(SignalKind::terminate())?;
+    let mut writer = Writer::create(&arguments.directory)?;
+    let request = ExportSubjectRequest {
+        tenant: String::new(),
+        subject: arguments.subject,
+        portable: arguments.portable,
+        case_id: arguments.case.unwrap_or_default(),
+    };
+    let interrupted = || Failure::local("the export was interrupted, and its files were removed");
+    tokio::select! {
+        received = Box::pin(receive(global, request, &mut writer)) => received?,
+        _ = interrupt.recv() => return Err(interrupted()),
+        _ = terminate.recv() => return Err(interrupted()),
+    }
+    let counts = writer.finish()?;
+    let directory = arguments.directory.display();
+    let json = json!({
+        "directory": directory.to_string(),
+        "conversations": counts.conversations,
+        "messages": counts.messages,
+        "attachments": counts.attachments,
+        "omitted_parts": counts.omitted_parts,
+    });
+    output::result(global.output, &json, || {
+        format!(
+            "exported {} conversations, {} messages and {} attachments to {directory}; {} parts were omitted \
+             because they are also another person's data",
+            counts.conversations, counts.messages, counts.attachments, counts.omitted_parts
+        )
+    })
+}
+
+async fn receive(global: &Global, request: ExportSubjectRequest, writer: &mut Writer) -> Result<(), Failure> {
+    let client = tenant_client(global).await?;
+    let mut stream = client.export_subject(request).await?;
+    while let Some(response) = stream.next().await? {
+        // Dropping an item of a newer cluster would make the export incomplete.
+        let unknown =
+            || Failure::local("the export has an item that this version cannot read: upgrade eunoe");
+        writer.add(&response.item.ok_or_else(unknown)?)?;
+    }
+    Ok(())
+}
