@@ -65,11 +65,12 @@ fn add_command(evidence: &mut Evidence, group: u32, command: &[u8]) -> Option<()
         match operation {
             Operation::Create(create) => evidence.contents.add_create(&create),
             Operation::Append(append) => evidence.contents.add_append(&append),
-            Operation::Edit(edit) => evidence.contents.add_edit(&edit),
+            Operation::Edit(edit) | Operation::Rectify(edit) => evidence.contents.add_edit(&edit),
             Operation::StoreChunk(chunk) => evidence.contents.add_chunk(&chunk),
             Operation::Close { .. }
             | Operation::Redact(_)
             | Operation::DropUpload(_)
+            | Operation::WriteRecords(_)
             | Operation::Purge(_) => {}
         }
     }

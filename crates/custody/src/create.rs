@@ -116,6 +116,30 @@ impl Unsealed {
         self.prepare(view, Some(slots), spec, now, entropy)
     }
 
+    /// Prepares a key for one purpose of a subject. It has the kind of a subject's key, which all verifiers know,
+    /// and is erased with that subject's key.
+    pub fn new_purpose(
+        &self,
+        view: &dyn StateView,
+        tenant: &Tenant,
+        (subject, grant): (Kid, &[u8]),
+        now: TimeMs,
+        entropy: &mut dyn Entropy,
+    ) -> Result<Result<PreparedKey, Kid>, KeyringError> {
+        // No caller's reference starts with this byte, which is invalid in UTF-8.
+        let name = [&[0xff], &subject.0[..], grant].concat();
+        let spec = KeySpec {
+            kind: KeyKind::Subject,
+            parent: Some(subject),
+            shard_of: None,
+            tenant: tenant.id().as_str(),
+            reference: &name,
+            bucket: None,
+        };
+        let slots = tenant.name_slots(IndexKind::Subject, &name);
+        self.prepare(view, Some(slots), spec, now, entropy)
+    }
+
     /// Prepares the key of a day's retention bucket.
     ///
     /// # Errors

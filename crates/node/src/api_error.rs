@@ -72,6 +72,15 @@ impl ApiError {
         Self::precondition("ERASED", "a required key was erased")
     }
 
+    /// A request id was used for a different request.
+    pub fn request_id_reused() -> Self {
+        let message = "this request id was used for another request";
+        Self {
+            field: Some("request_id".into()),
+            ..Self::new(ErrorCode::AlreadyExists, "REQUEST_ID_REUSED", message)
+        }
+    }
+
     /// This node's clock is behind, so data that it accepted now would expire immediately.
     pub fn clock_behind() -> Self {
         let message = "this node's clock is behind the cluster's time, so data accepted now would expire too \

@@ -25,6 +25,7 @@ use crate::observer::Custodian;
 use crate::peer::calls::Peers;
 use crate::readiness::Quorums;
 use crate::residency::transfers::TransferPolicy;
+use crate::rights::cache::RuleCache;
 
 /// Maximum keys in memory: caches, key tree pages and keys in use.
 const KEYS_MAX: usize = 1 << 20;
@@ -50,6 +51,7 @@ pub struct NodeContext {
     /// The keys that this process holds.
     pub keyring: Arc<Keyring>,
     pub(crate) hub: Arc<Hub>,
+    pub(crate) rules: Arc<RuleCache>,
     pub(crate) custodian: Arc<Custodian>,
     /// Whether the node serves.
     pub health: Health,
@@ -105,6 +107,7 @@ impl NodeContext {
             blocking,
             keyring: Arc::new(Keyring::new(arena, cached, Arc::new(BootClock))),
             hub: Arc::new(Hub::default()),
+            rules: Arc::new(RuleCache::new(config.limits.cached_conversations)),
             custodian: Arc::new(Custodian::default()),
             health: Health::default(),
             faults: Faults::default(),

@@ -1,7 +1,6 @@
 //! A node without its listeners: groups, keys and their background tasks, over any storage engines,
 //! transports and clocks. `eunoed` adds the listeners; the simulator runs it directly.
 
-use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::backup::report;
-use crate::chat::{Edge, Quota};
+use crate::chat::Edge;
 use crate::clock::keeper;
 use crate::config::Config;
 use crate::context::NodeContext;
@@ -33,6 +32,7 @@ use crate::peer::handler::PeerHandler;
 use crate::peer_handler::Handler;
 use crate::residency::{latency, placement};
 use crate::retention::{compaction, expiry, purge, upload_gc};
+use crate::rights::jobs;
 use crate::scrub;
 
 /// A Raft log write that takes longer means that the disk is hung. The node then shuts down so that other
@@ -236,17 +236,16 @@ impl Node {
     pub fn edge(&self, stopping: CancellationToken) -> Result<Edge, NodeError> {
         let (shared, groups) = (&self.shared, self.shared.groups()?);
         let keys = Keys::new(Arc::clone(&shared.keyring), Arc::clone(&groups), &self.tasks);
-        let quota = Quota::new(NonZeroU32::new(shared.config.limits.tenant_messages_per_second));
-        let (peers, hub) = (shared.peers.clone(), Arc::clone(&shared.hub));
-        Ok(Edge::new(
-            groups,
-            keys,
-            peers,
-            hub,
-            quota,
-            &shared.config.limits,
-            stopping,
-        ))
+        let (peers, hub, rules) = (
+            shared.peers.clone(),
+            Arc::clone(&shared.hub),
+            Arc::clone(&shared.rules),
+        );
+        let edge = Edge::new(groups, keys, peers, hub, rules, &shared.config.limits, stopping);
+        if !shared.config.recovery {
+            shared.spawn(jobs::run(&edge));
+        }
+        Ok(edge)
     }
 
     /// Waits for a fault that requires the node to shut down.

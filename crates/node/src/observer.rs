@@ -41,7 +41,9 @@ impl Custodian {
     fn reconcile(&self, shared: &NodeContext) {
         if let Some(control) = shared.group(GroupId::CONTROL) {
             let _guard = shared.keyring.update_lock();
+            let mut rules_changed = false;
             let reconciled = control.with_view(|view| {
+                rules_changed = shared.rules.reconcile(view)?;
                 if shared.keyring.holds_any_root()
                     && control::suspension(view, shared.config.node_id)?.is_some()
                 {
@@ -51,6 +53,7 @@ impl Custodian {
                 shared.keyring.reconcile(view)
             });
             match reconciled {
+                Ok(Ok(Reconciled::Unchanged)) if rules_changed => shared.hub.keys_changed(),
                 Ok(Ok(Reconciled::Unchanged)) => {}
                 // Each open stream checks for itself before it reports a position after a fence.
                 Ok(Ok(Reconciled::NoKeys)) => shared.hub.keys_changed(),

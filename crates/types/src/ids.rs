@@ -131,6 +131,12 @@ id16!(
     HoldId
 );
 
+id16!(
+    /// A case: a MAC of the request id under the tenant's lookup key, or random without one.
+    CaseId
+);
+
+printed_as_hex!(CaseId);
 printed_as_hex!(HoldId);
 printed_as_hex!(AttachmentId);
 printed_as_hex!(ErasureId);

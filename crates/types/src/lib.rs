@@ -23,8 +23,8 @@ mod vault_class;
 pub use codec::{DecodeError, Decoder, Encoder};
 pub use error::{ErrorCode, Fault, Outcome, Retry};
 pub use ids::{
-    AttachmentId, BootId, ConversationId, ErasureId, GroupId, HoldId, Incarnation, Kid, MessageId, NodeId, Realm,
-    RequesterMac, Seq, TenantId, TenantIdError, VirtualShard,
+    AttachmentId, BootId, CaseId, ConversationId, ErasureId, GroupId, HoldId, Incarnation, Kid, MessageId,
+    NodeId, Realm, RequesterMac, Seq, TenantId, TenantIdError, VirtualShard,
 };
 pub use key_ref::{KeyKind, KeyRef, KeyRefs, KeyRefsError};
 pub use log_position::LogPosition;

@@ -31,7 +31,12 @@ mod tests {
 
     #[test]
     fn only_folding_merges_upper_and_lower_case() {
-        for spelling in ["Ren\u{e9}", "Rene\u{301}", "\u{200e}Ren\u{e9}\u{a0}", " Ren\u{e9}\0"] {
+        for spelling in [
+            "Ren\u{e9}",
+            "Rene\u{301}",
+            "\u{200e}Ren\u{e9}\u{a0}",
+            " Ren\u{e9}\0",
+        ] {
             assert_eq!(canonical(spelling), "Ren\u{e9}");
             assert_eq!(folded(spelling), "ren\u{e9}");
         }

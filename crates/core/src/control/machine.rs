@@ -14,9 +14,9 @@ use super::membership::apply::lifecycle::{mark_leaving, remove};
 use super::membership::apply::{addresses, approval, recovery};
 use super::reply::Reply;
 use super::residency::apply::{distance_limit, documents, egress, entries, latency, suspension};
-use super::{retention, rights};
 use super::transparency::apply::log_key;
 use super::version::raise;
+use super::{retention, rights};
 use crate::{Applied, Effect, Machine, Txn};
 
 /// The control group's state machine.

@@ -73,7 +73,8 @@ pub use reply::{KeyOutcome, Rejection, Reply};
 pub use residency::distance_limit::{LimitDistance, distance_limit};
 pub use residency::documents::{DocumentKind, RecordDocument};
 pub use residency::egress::{
-    CountReads, EgressCommand, Instrument, RecordSink, RecordTransfer, SinkKind, is_sink_recorded, storage_sites, transfers,
+    CountReads, EgressCommand, Instrument, RecordSink, RecordTransfer, SinkKind, is_sink_recorded,
+    storage_sites, transfers,
 };
 pub use residency::entries::{
     Declare, RESIDENCY_REPORT_ENTRIES_MAX, ResidencyEntries, residency_entry_count, summarised_residency,

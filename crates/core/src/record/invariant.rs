@@ -28,6 +28,9 @@ pub(crate) fn record(
 pub(crate) fn index(pass: &mut Pass, view: &dyn StateView, key: &[u8]) -> Result<(), Unchecked> {
     let (kid, name) = (Kid(part(key, 0)?), RecordName::from_index_key(key)?);
     let row = related_row(view, &name.key(), StoredRecord::decode)?;
-    pass.expect(row.is_some_and(|row| row.sealed.refs.contains(kid)), Rule::RecordsIndexed);
+    pass.expect(
+        row.is_some_and(|row| row.sealed.refs.contains(kid)),
+        Rule::RecordsIndexed,
+    );
     Ok(())
 }

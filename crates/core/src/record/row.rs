@@ -38,7 +38,9 @@ impl Sealed {
     /// erasure includes the others.
     pub(super) fn indexed_keys(&self) -> impl Iterator<Item = Kid> {
         let refs = self.refs.as_slice();
-        let indexed = refs.iter().filter(|key| key.kind != KeyKind::Tenant || refs.len() == 1);
+        let indexed = refs
+            .iter()
+            .filter(|key| key.kind != KeyKind::Tenant || refs.len() == 1);
         indexed.map(|key| key.kid)
     }
 

@@ -15,9 +15,10 @@ use super::content::PartInput;
 use super::conversations::reply_error;
 use super::encrypt::EncryptedSection;
 use super::idempotency::request_id;
+use super::ownership::Writer;
 use super::rejection::rejection_error;
 use super::{Edge, Person, Position};
-use crate::api_error::ApiResult;
+use crate::api_error::{ApiError, ApiResult};
 use crate::failpoint::{self, Failpoint};
 use crate::groups::{SubmitError, Submitted};
 use crate::telemetry::metrics;
@@ -53,6 +54,8 @@ pub struct Ack {
     pub replayed: bool,
     /// Whether one of its keys is already erased. The message keeps its position but is unreadable.
     pub erased: bool,
+    /// Whether a restriction or the end of its purpose has overtaken it, so that it is stored but not served.
+    pub withheld: bool,
     /// Whether it has been redacted since an earlier call appended it.
     pub redacted: bool,
 }
@@ -111,22 +114,28 @@ impl Edge {
             // rejects messages (docs/design/erasure.md, rule R6).
             self.newest_of_principal(cached.principal).await?;
         }
-        let author_kid = self.inner.keys.subject(tenant, &message.author.subject).await?;
+        let rules = self.rules(cached.tenant())?;
+        self.respell(tenant, &rules, "author.subject", &mut message.author.subject)?;
+        self.respell_about(tenant, &rules, &mut message.parts)?;
+        let id = request_id(&keys, message.request_id.as_deref())?;
         let time = self.inner.groups.clock().date()?;
+        let (writer, about) = (
+            Writer::Named(&message.author, Some(id)),
+            PartInput::all_about(&message.parts),
+        );
+        let ownership = self
+            .authorise(tenant, &cached, &message.purpose, writer, &about)
+            .await?;
+        let author_kid = ownership.author.ok_or_else(ApiError::erased)?;
         let bucket = Bucket {
             class: cached.retention,
             day: time.day(),
         };
         let bucket = self.inner.keys.bucket(tenant, bucket).await?;
-        let id = request_id(&keys, message.request_id.as_deref())?;
-        let owner = match cached.profile {
-            Profile::Support => cached.principal,
-            Profile::Peer => author_kid,
-        };
         let attachments = self
-            .claim_attachments(tenant, &cached, owner, None, &mut message.parts)
+            .claim_attachments(tenant, &cached, &ownership, None, &mut message.parts)
             .await?;
-        let sections = self.sections(tenant, owner, &message.parts).await?;
+        let sections = self.sections(tenant, &ownership, &message.parts).await?;
         let realm = self.inner.keys.unsealed()?.realm();
         let aad = |envelope| MessageAad {
             realm,
@@ -199,6 +208,11 @@ impl Edge {
         Ok(Ack {
             conversation: encrypted.cached.id,
             erased: self.is_erased_meanwhile(&encrypted.sections).await?,
+            withheld: self.is_withheld_meanwhile(
+                &encrypted.cached,
+                (encrypted.author.kid, encrypted.purpose),
+                &encrypted.sections,
+            )?,
             redacted: false,
             id: encrypted.id,
             seq: appended.seq,

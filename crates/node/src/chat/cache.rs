@@ -77,6 +77,11 @@ impl CachedConversation {
         })
     }
 
+    /// Returns the name of the purpose with this index.
+    pub(crate) fn purpose_name(&self, number: u8) -> &str {
+        self.purposes.get(usize::from(number)).map_or("", String::as_str)
+    }
+
     pub(crate) fn numbers(&self) -> MutexGuard<'_, Numbers> {
         // Numbers are inserted one at a time, so they remain valid after a panic between two inserts.
         self.numbers.lock().unwrap_or_else(PoisonError::into_inner)
@@ -128,17 +133,18 @@ impl Edge {
         id: &ConversationId,
         field: &'static str,
     ) -> ApiResult<Arc<CachedConversation>> {
-        let cached = match self.inner.cache.entries.get(id) {
-            Some(cached) => Some(cached),
-            None => self.load(id).await?,
-        };
+        let cached = self.cached(id).await?;
         // Report another tenant's conversation as not found, so that its existence is not revealed.
         cached
             .filter(|cached| cached.tenant == tenant.key().kid())
             .ok_or_else(|| conversation_not_found(field))
     }
 
-    async fn load(&self, id: &ConversationId) -> ApiResult<Option<Arc<CachedConversation>>> {
+    /// Returns a conversation of any tenant.
+    pub(crate) async fn cached(&self, id: &ConversationId) -> ApiResult<Option<Arc<CachedConversation>>> {
+        if let Some(cached) = self.inner.cache.entries.get(id) {
+            return Ok(Some(cached));
+        }
         let group = self.inner.groups.of(id);
         let mut row = group.with_view(|view| load(view, id))??;
         if row.is_none() {

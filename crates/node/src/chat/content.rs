@@ -75,6 +75,15 @@ pub struct PartInput {
 }
 
 impl PartInput {
+    /// Returns the people whom any of the parts is about.
+    pub(crate) fn all_about(parts: &[Self]) -> Vec<&str> {
+        parts
+            .iter()
+            .flat_map(|part| &part.about)
+            .map(String::as_str)
+            .collect()
+    }
+
     /// Upper bound on the encoded size in bytes, including the index prefix.
     fn max_encoded_len(&self) -> usize {
         let content = match &self.content {

@@ -4,7 +4,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use eunoe_core::data::{KeySetRow, MessageRow, ParticipantKind, ParticipantRow, RevisionState};
+use eunoe_core::data::{
+    KeySetRow, MessageRow, ParticipantKind, ParticipantRow, RevisionState, StoredSection,
+};
 use eunoe_crypto::{ContentKey, EditAad, MessageAad, SecretBytes, open};
 use eunoe_types::{ConversationId, Day, Fault, MessageId, Realm, Seq, TimeMs};
 
@@ -45,6 +47,16 @@ pub struct ParticipantView {
     pub subject: MaybeErased<String>,
     /// The role.
     pub kind: ParticipantKind,
+    /// Whether the reference is missing because it is withheld, and not because it is erased.
+    pub withheld: bool,
+}
+
+impl ParticipantView {
+    /// Removes the reference of a restricted person.
+    pub(crate) fn conceal(&mut self) {
+        self.withheld = matches!(self.subject, MaybeErased::Ok(_));
+        self.subject = MaybeErased::Erased;
+    }
 }
 
 /// A part of a message.
@@ -53,6 +65,19 @@ pub struct PartView {
     pub content: MaybeErased<PartContent>,
     /// Additional subjects that the part is about.
     pub about: Vec<String>,
+    /// Whether the content is missing because it is withheld, and not because it is erased.
+    pub withheld: bool,
+}
+
+impl PartView {
+    /// A part without content.
+    pub(crate) fn missing(withheld: bool) -> Self {
+        Self {
+            content: MaybeErased::Erased,
+            about: Vec::new(),
+            withheld,
+        }
+    }
 }
 
 /// A message.
@@ -69,6 +94,18 @@ pub struct MessageView {
     pub parts: Vec<PartView>,
     /// Its revision state: original, edited or redacted.
     pub revision_state: RevisionState,
+    /// Whether any of its content is withheld.
+    pub withheld: bool,
+}
+
+/// What the policy check distinguishes sections by: the numbers of their key set, author and purpose.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct SectionKind(u32, u32, u8);
+
+impl SectionKind {
+    pub(crate) fn of(message: &MessageRow, section: &StoredSection) -> Self {
+        Self(section.key_set, message.participant, message.purpose)
+    }
 }
 
 /// Rows read from a group's state, still encrypted. A page has few authors and key sets and looks them up for
@@ -78,6 +115,10 @@ pub(crate) struct EncryptedPage {
     pub(crate) messages: Vec<(Seq, MessageRow)>,
     pub(crate) participants: BTreeMap<u32, ParticipantRow>,
     pub(crate) key_sets: BTreeMap<u32, KeySetRow>,
+    /// The sections that must not be decrypted.
+    pub(crate) withheld: Vec<SectionKind>,
+    /// The participants whose references must not be served.
+    pub(crate) concealed: Vec<u32>,
 }
 
 /// Decrypts the sections of one key set. A page looks it up once per key set.
@@ -96,7 +137,11 @@ impl Edge {
     ) -> ApiResult<Vec<MessageView>> {
         let mut authors = BTreeMap::new();
         for (number, row) in &page.participants {
-            authors.insert(*number, self.decrypt_participant(id, row)?);
+            let mut author = self.decrypt_participant(id, row)?;
+            if page.concealed.contains(number) {
+                author.conceal();
+            }
+            authors.insert(*number, author);
         }
         let realm = self.inner.keys.unsealed()?.realm();
         let decryptor = |(number, set): (&u32, &KeySetRow)| {
@@ -108,7 +153,14 @@ impl Edge {
         let decrypt_message = |(seq, row): &(Seq, MessageRow)| -> ApiResult<MessageView> {
             let author = authors.get(&row.participant).cloned();
             let author = author.ok_or_else(|| Fault::broken("a message's author is missing"))?;
-            let parts = decrypt_parts(realm, id, row, &decryptors)?;
+            // An earlier release did not encrypt a second visitor's messages under that visitor's key.
+            let is_erased_visitor = author.kind == ParticipantKind::Visitor
+                && author.subject == MaybeErased::Erased
+                && !author.withheld;
+            let (parts, withheld) = match is_erased_visitor {
+                true => (Vec::new(), false),
+                false => decrypt_parts(realm, id, row, &decryptors, &page.withheld)?,
+            };
             Ok(MessageView {
                 id: row.id,
                 seq: *seq,
@@ -116,6 +168,7 @@ impl Edge {
                 author,
                 parts,
                 revision_state: row.revision_state,
+                withheld,
             })
         };
         let mut messages = Vec::with_capacity(page.messages.len());
@@ -137,6 +190,7 @@ impl Edge {
         Ok(ParticipantView {
             subject,
             kind: row.kind,
+            withheld: false,
         })
     }
 
@@ -161,16 +215,21 @@ impl Edge {
     }
 }
 
-/// Decrypts the parts of a message, with placeholders for erased parts.
+/// Decrypts the parts of a message, with placeholders for missing parts. Also returns whether any is withheld.
 fn decrypt_parts(
     realm: Realm,
     id: &ConversationId,
     row: &MessageRow,
     decryptors: &BTreeMap<u32, SectionDecryptor>,
-) -> ApiResult<Vec<PartView>> {
+    withheld: &[SectionKind],
+) -> ApiResult<(Vec<PartView>, bool)> {
     let mut parts: Vec<Option<PartView>> = Vec::with_capacity(row.sections.len());
-    let mut some_erased = false;
+    let (mut some_erased, mut some_withheld) = (false, false);
     for (number, section) in (0u8..).zip(&row.sections) {
+        if withheld.contains(&SectionKind::of(row, section)) {
+            some_withheld = true;
+            continue;
+        }
         if section.envelope.is_empty() {
             // The section was purged because one of its keys is erased. This node may apply the purge before
             // the erasure.
@@ -204,23 +263,22 @@ fn decrypt_parts(
             parts[at] = Some(PartView {
                 content: MaybeErased::Ok(part.content),
                 about: part.about,
+                withheld: false,
             });
         }
     }
-    let erased = || PartView {
-        content: MaybeErased::Erased,
-        about: Vec::new(),
-    };
+    // Which part is in which section is encrypted too. Withheld content must never be reported as erased.
+    let erased = || PartView::missing(some_withheld);
     let all_decrypted = parts.iter().all(Option::is_some);
     let mut parts: Vec<PartView> = parts
         .into_iter()
         .map(|part| part.unwrap_or_else(erased))
         .collect();
-    if some_erased && all_decrypted && !parts.is_empty() {
+    if (some_erased || some_withheld) && all_decrypted && !parts.is_empty() {
         // The message's last parts are erased, and so is their count.
         parts.push(erased());
     }
-    Ok(parts)
+    Ok((parts, some_withheld))
 }
 
 /// The fault for ciphertext that fails to decrypt although its key is present. The stored bytes are corrupt,

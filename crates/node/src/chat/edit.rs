@@ -1,9 +1,7 @@
-//! In-place edits and redactions. An edit's AAD includes its number among the message's edits. A redaction
-//! needs no key.
+//! In-place edits and rectifications. An edit's AAD includes its number among the message's edits.
 
 use eunoe_core::data::{
-    self, AttachmentLink, Edit, KeySetRow, MessageRow, Operation, Profile, Redact, RedactionReason, Reply,
-    RevisionState,
+    self, AttachmentLink, Edit, KeySetRow, MessageRow, Operation, ParticipantKind, Reply, RevisionState,
 };
 use eunoe_crypto::{EditAad, KeyKind, KeyRefs, MessageAad};
 use eunoe_custody::{Conversation, Tenant};
@@ -14,10 +12,13 @@ use super::content::PartInput;
 use super::conversations::reply_error;
 use super::encrypt::EncryptedSection;
 use super::idempotency::request_id;
+use super::ownership::Writer;
 use super::read::page_of;
 use super::rejection::{no_such_message, rejection_error};
 use super::{ConversationName, Edge, MessageRef, Person, Reader};
 use crate::api_error::{ApiError, ApiResult};
+use crate::rights::holds::held;
+use crate::rights::permit::{self, Refusal};
 
 /// Maximum attempts of an edit that races with other edits of the same message.
 const ATTEMPTS: usize = 8;
@@ -30,6 +31,14 @@ pub struct EditInput {
     pub author: Person,
     /// The complete new content.
     pub parts: Vec<PartInput>,
+}
+
+/// An edit or a rectification.
+pub(crate) struct Revision {
+    pub(crate) request_id: Option<String>,
+    /// The author of an edit. `None` for a rectification by the controller.
+    pub(crate) author: Option<Person>,
+    pub(crate) parts: Vec<PartInput>,
 }
 
 /// Acknowledges that an edit is durable and in effect.
@@ -47,21 +56,8 @@ pub struct EditAck {
     pub replayed: bool,
     /// Whether one of its keys is already erased.
     pub erased: bool,
-}
-
-/// Acknowledges that a message's content was removed.
-#[derive(Clone, Copy, Debug)]
-pub struct RedactionAck {
-    /// The message's id.
-    pub id: MessageId,
-    /// Its sequence number.
-    pub seq: Seq,
-    /// The reason for the first redaction.
-    pub reason: RedactionReason,
-    /// The time of the redaction.
-    pub time: TimeMs,
-    /// Whether the message was already redacted.
-    pub replayed: bool,
+    /// Whether the content is stored but not served.
+    pub withheld: bool,
 }
 
 /// A message's state before an edit.
@@ -69,6 +65,7 @@ pub(crate) struct EditTarget {
     seq: Seq,
     row: MessageRow,
     author: Kid,
+    is_by_visitor: bool,
     /// The day and the keys of its sections.
     keys: Vec<(Day, KeyRefs)>,
 }
@@ -93,7 +90,7 @@ impl EditTarget {
 }
 
 impl Edge {
-    /// Replaces a message's content.
+    /// Replaces a message's content on behalf of its author.
     pub async fn edit(
         &self,
         tenant: &TenantId,
@@ -102,38 +99,48 @@ impl Edge {
         purpose: &str,
         input: &EditInput,
     ) -> ApiResult<EditAck> {
+        let revision = Revision {
+            request_id: input.request_id.clone(),
+            author: Some(input.author.clone()),
+            parts: input.parts.clone(),
+        };
+        self.revise(tenant, name, message, purpose, revision).await
+    }
+
+    /// Applies an edit or a rectification.
+    pub(crate) async fn revise(
+        &self,
+        tenant: &TenantId,
+        name: &ConversationName,
+        message: &MessageRef,
+        purpose: &str,
+        mut input: Revision,
+    ) -> ApiResult<EditAck> {
         self.inner.quota.take(tenant, 1)?;
         for _ in 0..ATTEMPTS {
-            let cached = self.readable(tenant, &Reader::Tenant, name, purpose).await?;
-            let edit_target = self.edit_target(&cached.id, message)?;
+            let cached = self.accessible(tenant, &Reader::Tenant, name, purpose).await?;
+            if input.author.is_some() {
+                self.permit_read(&cached, purpose)?;
+            }
+            let target = self.edit_target(&cached.id, message)?;
             let tenant = self.known_tenant(tenant).await?;
             let keys = self.keys_of_conversation(&cached.id).await?;
             let id = request_id(&keys, input.request_id.as_deref())?;
-            if let Some(applied_edit) = self.applied_edit(&cached.id, &edit_target, &id, input)? {
+            let rules = self.rules(cached.tenant())?;
+            self.respell_about(&tenant, &rules, &mut input.parts)?;
+            if let Some(author) = &mut input.author {
+                self.respell(&tenant, &rules, "author.subject", &mut author.subject)?;
+            }
+            if let Some(applied_edit) = self.applied_edit(&cached.id, &target, &id, &input)? {
                 return Ok(applied_edit);
             }
-            self.may_edit(&tenant, &edit_target, &input.author)?;
+            self.may_edit(&tenant, &cached, &target, input.author.as_ref())?;
             let (sections, attachments) = self
-                .encrypt_edit(&tenant, &cached, &keys, &edit_target, &input.parts)
+                .encrypt_edit(&tenant, &cached, &keys, &target, &input)
                 .await?;
             // Release the keys first: waiting for a quorum may take a long time.
             drop((tenant, keys));
-            let number = edit_target.row.revision_state.edits() + 1;
-            let operation = {
-                let numbers = cached.numbers();
-                data::encode_operation(&Operation::Edit(Edit {
-                    conversation: cached.id,
-                    message: edit_target.row.id,
-                    id,
-                    time: self.inner.groups.clock().date()?,
-                    number,
-                    sections: sections
-                        .iter()
-                        .map(|section| section.to_section(&numbers))
-                        .collect(),
-                    attachments,
-                }))
-            };
+            let operation = self.edit_operation(&cached, &target, (id, &input), &sections, attachments)?;
             let reply = self.execute(&cached.id, operation).await?;
             if reply == Reply::Rejected(data::Rejection::EditConflict) {
                 continue;
@@ -146,55 +153,60 @@ impl Edge {
             };
             if edited.replayed {
                 let applied_edit = self
-                    .concurrently_applied_edit(&cached.id, message, &id, input)
+                    .concurrently_applied_edit(&cached.id, message, &id, &input)
                     .await;
                 return applied_edit.map_err(ApiError::after_the_effect);
             }
             return Ok(EditAck {
-                id: edit_target.row.id,
-                seq: edit_target.seq,
+                id: target.row.id,
+                seq: target.seq,
                 number: edited.number,
                 time: edited.time,
                 replayed: false,
                 erased: self.is_erased_meanwhile(&sections).await?,
+                withheld: self.is_withheld_meanwhile(
+                    &cached,
+                    (target.author, target.row.purpose),
+                    &sections,
+                )?,
             });
         }
         Err(rejection_error(&data::Rejection::EditConflict))
     }
 
-    /// Removes a message's content.
-    pub async fn redact(
+    fn edit_operation(
         &self,
-        tenant: &TenantId,
-        name: &ConversationName,
-        message: &MessageRef,
-        purpose: &str,
-        reason: RedactionReason,
-    ) -> ApiResult<RedactionAck> {
-        self.inner.quota.take(tenant, 1)?;
-        let cached = self.readable(tenant, &Reader::Tenant, name, purpose).await?;
-        let (seq, row) = self.find_message(&cached.id, message)?;
-        let operation = data::encode_operation(&Operation::Redact(Redact {
+        cached: &CachedConversation,
+        target: &EditTarget,
+        (id, input): (MessageId, &Revision),
+        sections: &[EncryptedSection],
+        attachments: Vec<AttachmentLink>,
+    ) -> ApiResult<Vec<u8>> {
+        let numbers = cached.numbers();
+        let edit = Edit {
             conversation: cached.id,
-            seq,
-            time: self.inner.groups.clock().date_or_own(),
-            reason,
-        }));
-        let reply = self.execute(&cached.id, operation).await?;
-        let Reply::Redacted(redacted) = reply else {
-            return Err(reply_error(&reply));
+            message: target.row.id,
+            id,
+            time: self.inner.groups.clock().date()?,
+            number: target.row.revision_state.edits() + 1,
+            sections: sections
+                .iter()
+                .map(|section| section.to_section(&numbers))
+                .collect(),
+            attachments,
         };
-        Ok(RedactionAck {
-            id: row.id,
-            seq,
-            reason: redacted.reason,
-            time: redacted.time,
-            replayed: redacted.replayed,
-        })
+        Ok(data::encode_operation(&match input.author {
+            Some(_) => Operation::Edit(edit),
+            None => Operation::Rectify(edit),
+        }))
     }
 
     /// Reads a message from this node's state. Pass the barriers first.
-    fn find_message(&self, id: &ConversationId, message: &MessageRef) -> ApiResult<(Seq, MessageRow)> {
+    pub(super) fn find_message(
+        &self,
+        id: &ConversationId,
+        message: &MessageRef,
+    ) -> ApiResult<(Seq, MessageRow)> {
         let entry = self.inner.groups.of(id).with_view(|view| {
             let seq = match message {
                 MessageRef::Seq(seq) => Some(*seq),
@@ -221,6 +233,9 @@ impl Edge {
             seq,
             row,
             author: author.kid,
+            // A participant's role is that of their first appearance, but a later message may have named another.
+            is_by_visitor: author.kind == ParticipantKind::Visitor
+                || sets.iter().all(|set| set.refs.contains(author.kid)),
             keys: sets.into_iter().map(|set| (set.day, set.refs)).collect(),
         })
     }
@@ -232,7 +247,7 @@ impl Edge {
         conversation: &ConversationId,
         edit_target: &EditTarget,
         id: &MessageId,
-        input: &EditInput,
+        input: &Revision,
     ) -> ApiResult<Option<EditAck>> {
         let group = self.inner.groups.of(conversation);
         let entry = group.with_view(|view| {
@@ -253,7 +268,7 @@ impl Edge {
         let now = self.original_result(conversation, page)?;
         let is_last = now.view.revision_state.edits() == applied_edit.number;
         let is_same = applied_edit.seq == edit_target.seq
-            && now.is_by(&input.author)
+            && input.author.iter().all(|author| now.is_by(author))
             && (!is_last || now.has_parts(&input.parts));
         if !is_same {
             return Err(rejection_error(&data::Rejection::RequestIdReused));
@@ -265,6 +280,7 @@ impl Edge {
             time: applied_edit.time,
             replayed: true,
             erased: now.erased,
+            withheld: false,
         }))
     }
 
@@ -275,7 +291,7 @@ impl Edge {
         conversation: &ConversationId,
         message: &MessageRef,
         id: &MessageId,
-        input: &EditInput,
+        input: &Revision,
     ) -> ApiResult<EditAck> {
         self.barriers(conversation).await?;
         let edit_target = self.edit_target(conversation, message)?;
@@ -293,16 +309,38 @@ impl Edge {
         Ok(true)
     }
 
-    fn may_edit(&self, tenant: &Tenant, edit_target: &EditTarget, author: &Person) -> ApiResult<()> {
+    fn may_edit(
+        &self,
+        tenant: &Tenant,
+        cached: &CachedConversation,
+        edit_target: &EditTarget,
+        author: Option<&Person>,
+    ) -> ApiResult<()> {
         if let RevisionState::Redacted { .. } = edit_target.row.revision_state {
             return Err(rejection_error(&data::Rejection::MessageRedacted));
         }
         if !self.is_fully_readable(edit_target)? {
             return Err(ApiError::erased());
         }
+        held::require_not_held(&self.inner.groups, cached.tenant(), &cached.id)?;
+        let (rules, purpose) = (
+            self.rules(cached.tenant())?,
+            cached.purpose_name(edit_target.row.purpose),
+        );
+        for (_, refs) in &edit_target.keys {
+            // New content would be encrypted under the current purpose key, and so be served again.
+            for owner in refs.owners() {
+                let status = self.status(&rules, owner.kid)?;
+                if permit::is_obsolete(status.as_ref().map(|cached| &cached.status), purpose, refs) {
+                    return Err(Refusal::PurposeEnded.into());
+                }
+            }
+        }
         // There are several if an erasure was cancelled after the name was reused.
-        let authors = self.inner.keys.subjects_in_use(tenant, &author.subject)?;
-        if !authors.contains(&edit_target.author) {
+        let authors = author
+            .map(|author| self.all_keys_of(tenant, &author.subject))
+            .transpose()?;
+        if authors.is_some_and(|authors| !authors.contains(&edit_target.author)) {
             return Err(ApiError {
                 field: Some("author.subject".into()),
                 ..ApiError::new(
@@ -332,19 +370,24 @@ impl Edge {
         cached: &CachedConversation,
         keys: &Conversation,
         edit_target: &EditTarget,
-        parts: &[PartInput],
+        input: &Revision,
     ) -> ApiResult<(Vec<EncryptedSection>, Vec<AttachmentLink>)> {
         let (day, bucket) = edit_target.bucket().ok_or_else(|| edit_target.without_bucket())?;
-        let owner = match cached.profile {
-            Profile::Support => cached.principal,
-            Profile::Peer => edit_target.author,
+        let writer = match input.author {
+            Some(_) => Writer::Stored(edit_target.author, edit_target.is_by_visitor),
+            None => Writer::Rectified(edit_target.author, edit_target.is_by_visitor),
         };
-        let mut parts = parts.to_vec();
+        let (purpose, about) = (
+            cached.purpose_name(edit_target.row.purpose),
+            PartInput::all_about(&input.parts),
+        );
+        let ownership = self.authorise(tenant, cached, purpose, writer, &about).await?;
+        let mut parts = input.parts.clone();
         let edited = Some((edit_target.seq, bucket));
         let attachments = self
-            .claim_attachments(tenant, cached, owner, edited, &mut parts)
+            .claim_attachments(tenant, cached, &ownership, edited, &mut parts)
             .await?;
-        let sections = self.sections(tenant, owner, &parts).await?;
+        let sections = self.sections(tenant, &ownership, &parts).await?;
         let realm = self.inner.keys.unsealed()?.realm();
         let common = [keys.key.newest(), self.newest(bucket)?, tenant.key().newest()];
         let aad = |envelope| EditAad {

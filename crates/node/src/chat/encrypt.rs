@@ -10,6 +10,7 @@ use eunoe_types::{ConversationId, Day, Fault, Kid};
 
 use super::cache::Numbers;
 use super::content::{self, PartInput, ROW_PARTICIPANT};
+use super::ownership::Ownership;
 use super::{Edge, MaybeErased, Person, with_nonces};
 use crate::api_error::{ApiError, ApiResult};
 
@@ -78,19 +79,6 @@ impl Edge {
         self.newest(kid)
     }
 
-    /// Returns the subjects whose keys a part needs, sorted.
-    pub(crate) async fn owners(&self, tenant: &Tenant, owner: Kid, about: &[String]) -> ApiResult<Vec<Kid>> {
-        let mut owners = vec![owner];
-        for subject in about {
-            let kid = self.inner.keys.subject(tenant, subject).await?;
-            if !owners.contains(&kid) {
-                owners.push(kid);
-            }
-        }
-        owners.sort_unstable();
-        Ok(owners)
-    }
-
     /// Combines the keys common to all of a conversation's content with the newest references of the owners'
     /// keys.
     pub(crate) fn refs(&self, common: &[KeyRef], owners: &[Kid]) -> ApiResult<KeyRefs> {
@@ -106,12 +94,12 @@ impl Edge {
     pub(crate) async fn sections<'a>(
         &self,
         tenant: &Tenant,
-        owner: Kid,
+        ownership: &Ownership<'_>,
         parts: &'a [PartInput],
     ) -> ApiResult<Vec<PlaintextSection<'a>>> {
         let mut sections: Vec<PlaintextSection<'a>> = Vec::with_capacity(1);
         for (index, part) in (0u8..).zip(parts) {
-            let owners = self.owners(tenant, owner, &part.about).await?;
+            let owners = self.owners(tenant, ownership, &part.about).await?.keys;
             match sections.iter_mut().find(|section| section.owners == owners) {
                 Some(section) => section.parts.push((index, part)),
                 None => sections.push(PlaintextSection {

@@ -15,6 +15,7 @@ use super::rejection::rejection_error;
 use super::{Ack, Edge, MaybeErased, MessageInput, Person};
 use crate::api_error::{ApiError, ApiResult};
 use crate::env::SystemEntropy;
+use crate::rights::permit::Refusal;
 
 /// Returns the id by which a retry of the request is recognised.
 pub(super) fn request_id(keys: &Conversation, given: Option<&str>) -> ApiResult<MessageId> {
@@ -34,7 +35,7 @@ pub(crate) fn random_id() -> ApiResult<[u8; 16]> {
 }
 
 impl Edge {
-    /// Handles a message that cannot be encrypted because one of its keys is erased. Returns its ack if an
+    /// Handles a message that cannot be encrypted because one of its keys is erased, or that the policy refuses. Returns its ack if an
     /// earlier call with the same request id stored it. Otherwise returns `error`, because only then did the
     /// request have no effect.
     pub(crate) async fn ack_if_already_stored(
@@ -42,7 +43,8 @@ impl Edge {
         message: &MessageInput,
         error: ApiError,
     ) -> ApiResult<Ack> {
-        let (Some(given), "ERASED") = (&message.request_id, error.reason) else {
+        let may_be_stored = error.reason == "ERASED" || Refusal::caused(&error);
+        let (Some(given), true) = (&message.request_id, may_be_stored) else {
             return Err(error);
         };
         // Without the conversation's key, a request id cannot be mapped to its message.
@@ -74,9 +76,12 @@ impl Edge {
             let purpose = purposes.and_then(|all| all.get(usize::from(row.purpose)).cloned());
             Ok::<_, Fault>(Some((page_of(view, &conversation, vec![(seq, row)])?, purpose)))
         })??;
-        let Some((page, purpose)) = found else {
+        let Some((mut page, purpose)) = found else {
             return Ok(None);
         };
+        // Withheld content is not compared either, because the result would reveal it.
+        let cached = self.cached(&conversation).await?.ok_or_else(missing)?;
+        self.withhold(&cached, &message.purpose, &mut page)?;
         let first = self.original_result(&conversation, page)?;
         let is_same = purpose.as_ref() == Some(&message.purpose)
             && first.is_by(&message.author)
@@ -84,6 +89,7 @@ impl Edge {
         if !is_same {
             return Err(rejection_error(&data::Rejection::RequestIdReused));
         }
+        let withheld = first.view.withheld || first.view.parts.iter().any(|part| part.withheld);
         Ok(Some(Ack {
             conversation,
             id: *id,
@@ -93,7 +99,8 @@ impl Edge {
             // again.
             position: self.position(first.view.seq, 0)?,
             replayed: true,
-            erased: first.erased,
+            erased: first.erased && !withheld,
+            withheld,
             redacted: matches!(first.view.revision_state, RevisionState::Redacted { .. }),
         }))
     }

@@ -1,28 +1,36 @@
 //! The edge implements the chat service's calls, from validated input to response. It encrypts content before
 //! anything is proposed and decrypts it after the control barrier. No layer below sees plaintext.
 
+mod access;
 mod append;
-mod attachment;
+pub(crate) mod attachment;
 mod cache;
 mod content;
 pub(crate) mod conversations;
-mod decrypt;
-mod edit;
+mod create;
+pub(crate) mod decrypt;
+pub(crate) mod edit;
 mod encrypt;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 pub(crate) mod idempotency;
 mod leader_hint;
+mod origin;
+mod ownership;
 mod page_size;
-mod permits;
+pub(crate) mod permits;
 mod quota;
 mod read;
+mod redact;
+mod references;
 mod rejection;
+pub(crate) mod scan;
 mod sequence;
 mod tail;
 pub(crate) mod tokens;
 
 use std::cell::RefCell;
+use std::num::NonZeroU32;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -44,6 +52,8 @@ use crate::custody::keys::{self, Keys};
 use crate::env::SystemEntropy;
 use crate::groups::{Groups, Submitted};
 use crate::peer::calls::Peers;
+use crate::records::Records;
+use crate::rights::cache::RuleCache;
 use crate::telemetry::metrics;
 use crate::telemetry::trace::{self, Stage};
 use permits::{CallLimiter, Kind};
@@ -52,11 +62,13 @@ pub use append::{Ack, MessageInput};
 pub use attachment::download::Piece;
 pub use attachment::upload::{Upload, UploadInput};
 pub use content::{PartContent, PartInput};
-pub use conversations::{ConversationView, NewConversation};
+pub use conversations::ConversationView;
+pub use create::NewConversation;
 pub use decrypt::{MaybeErased, MessageView, PartView, ParticipantView};
-pub use edit::{EditAck, EditInput, RedactionAck};
+pub use edit::{EditAck, EditInput};
 pub use quota::Quota;
 pub use read::{MessagePage, MessageRef, PageRequest, PageStart};
+pub use redact::RedactionAck;
 pub use sequence::Sequencer;
 pub use tail::hub::{Hub, TypingNotice};
 pub use tail::subscription::{TailEvent, TailStart};
@@ -118,9 +130,10 @@ pub(crate) struct Inner {
     pub(crate) keys: Keys,
     pub(crate) peers: Peers,
     hub: Arc<Hub>,
+    pub(crate) rules: Arc<RuleCache>,
     pub(crate) quota: Quota,
     tails: Arc<CallLimiter>,
-    transfers: Arc<CallLimiter>,
+    pub(crate) transfers: Arc<CallLimiter>,
     cache: cache::Cache,
     incarnation: OnceLock<Incarnation>,
     /// Whether every node can decode page tokens that include the control index.
@@ -137,7 +150,7 @@ impl Edge {
         keys: Keys,
         peers: Peers,
         hub: Arc<Hub>,
-        quota: Quota,
+        rules: Arc<RuleCache>,
         limits: &Limits,
         stopping: CancellationToken,
     ) -> Self {
@@ -146,7 +159,8 @@ impl Edge {
             keys,
             peers,
             hub,
-            quota,
+            rules,
+            quota: Quota::new(NonZeroU32::new(limits.tenant_messages_per_second)),
             tails: Arc::new(CallLimiter::new(Kind::Tails, limits.tails)),
             transfers: Arc::new(CallLimiter::new(Kind::Transfers, TRANSFERS)),
             cache: cache::Cache::new(limits.cached_conversations),
@@ -157,6 +171,14 @@ impl Edge {
         };
         Self {
             inner: Arc::new(inner),
+        }
+    }
+
+    /// The records of all groups.
+    pub(crate) fn records(&self) -> Records<'_> {
+        Records {
+            keys: &self.inner.keys,
+            groups: &self.inner.groups,
         }
     }
 
@@ -187,7 +209,7 @@ impl Edge {
 
     /// Passes the barriers of a conversation's group and of the control group in parallel. Nothing is
     /// decrypted until both have passed (docs/design/erasure.md, rule R2).
-    async fn barriers(&self, conversation: &ConversationId) -> ApiResult<()> {
+    pub(crate) async fn barriers(&self, conversation: &ConversationId) -> ApiResult<()> {
         let data = self.barrier_of(self.inner.groups.of(conversation));
         let started = Instant::now();
         let both = async { tokio::join!(self.inner.keys.barrier(), data) };

@@ -18,7 +18,7 @@ type Caller = (TenantId, Option<String>);
 
 /// A kind of call, which selects the errors for exceeded limits.
 #[derive(Clone, Copy)]
-pub(super) enum Kind {
+pub(crate) enum Kind {
     Tails,
     Transfers,
 }
@@ -48,7 +48,7 @@ impl Kind {
 }
 
 /// Tracks a node's calls of one kind.
-pub(super) struct CallLimiter {
+pub(crate) struct CallLimiter {
     kind: Kind,
     limits: CallLimits,
     counts: Mutex<CallCounts>,
@@ -61,7 +61,7 @@ struct CallCounts {
 }
 
 /// A call's permit, released on drop.
-pub(super) struct CallPermit {
+pub(crate) struct CallPermit {
     limiter: Arc<CallLimiter>,
     caller: Caller,
 }

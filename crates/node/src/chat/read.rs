@@ -70,7 +70,7 @@ impl Edge {
     ) -> ApiResult<MessageView> {
         let cached = self.readable(tenant, reader, name, purpose).await?;
         let id = cached.id;
-        let page = self.inner.groups.of(&id).with_view(|view| {
+        let mut page = self.inner.groups.of(&id).with_view(|view| {
             let seq = match message {
                 MessageRef::Seq(seq) => Some(*seq),
                 MessageRef::Id(message) => data::message_seq(view, &id, message)?,
@@ -79,6 +79,7 @@ impl Edge {
                 read_page(view, &id, (seq, seq), false, ReadLimit::page(1))
             })
         })??;
+        self.withhold(&cached, purpose, &mut page)?;
         let message = self.decrypt_page(&id, page)?.pop();
         message.ok_or_else(no_such_message)
     }
@@ -109,7 +110,7 @@ impl Edge {
         }
         let control_index = token.and_then(|token| token.control_index);
         let control_index = control_index.unwrap_or_else(|| self.control_index());
-        let (end, encrypted) = self.inner.groups.of(&id).with_view(|view| {
+        let (end, mut encrypted) = self.inner.groups.of(&id).with_view(|view| {
             let head = data::head(view, &id)?;
             let revisions = head.as_ref().map_or(0, |head| head.revisions);
             let head = head.map_or(Seq(0), |head| head.last_seq);
@@ -137,6 +138,7 @@ impl Edge {
             };
             Ok::<_, Fault>((end, page))
         })??;
+        self.withhold(&cached, purpose, &mut encrypted)?;
         self.page(&id, end, encrypted, request.backward)
     }
 
@@ -212,6 +214,19 @@ impl Edge {
         name: &ConversationName,
         purpose: &str,
     ) -> ApiResult<Arc<CachedConversation>> {
+        let cached = self.accessible(tenant, reader, name, purpose).await?;
+        self.permit_read(&cached, purpose)?;
+        Ok(cached)
+    }
+
+    /// Like [`readable`](Self::readable) without the policy check, for calls that neither serve nor add content.
+    pub(crate) async fn accessible(
+        &self,
+        tenant: &TenantId,
+        reader: &Reader,
+        name: &ConversationName,
+        purpose: &str,
+    ) -> ApiResult<Arc<CachedConversation>> {
         let tenant = self.known_tenant(tenant).await?;
         let id = self.resolve(&tenant, name).await.map_err(|error| match reader {
             Reader::Tenant => error,
@@ -239,7 +254,7 @@ impl Edge {
             Reader::Participant(subject) => (subject, false),
             Reader::Visitor(subject) => (subject, true),
         };
-        let Some(kid) = self.inner.keys.present_subject(tenant, subject)? else {
+        let Some(kid) = self.find_subject(tenant, subject)? else {
             return Ok(false);
         };
         let row = self.inner.groups.of(id).with_view(|view| {

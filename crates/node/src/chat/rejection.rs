@@ -65,6 +65,7 @@ pub(super) fn rejection_error(rejection: &data::Rejection) -> ApiError {
                 "the conversation changed; try again",
             )
         },
+        data::Rejection::RecordConflict => crate::records::conflict(),
         data::Rejection::KeyErased => ApiError::erased(),
         data::Rejection::TooManyParticipants => ApiError::new(
             ErrorCode::ResourceExhausted,

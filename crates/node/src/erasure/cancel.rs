@@ -91,6 +91,20 @@ impl Edge {
             // This applies to the requester too, whose identity can no longer be verified.
             return Err(erasure_rejection(Rejection::TooLate));
         }
+        let parent = |kid| {
+            let key = self
+                .inner
+                .groups
+                .control()
+                .with_view(|view| control::key_state(view, &kid))??;
+            ApiResult::Ok(key.and_then(|key| key.parent))
+        };
+        if erasure.kind == KeyKind::Subject.tag()
+            && parent(erasure.target)?.is_some_and(|kid| kid != erasure.tenant)
+        {
+            let message = "the key belongs to a purpose that has ended, and its erasure cannot be cancelled";
+            return Err(ApiError::precondition("TOO_LATE", message));
+        }
         let requester = self.requester(erasure.target, id, &by.person)?;
         let own = requester == Some(erasure.requester) && erasure.kind != KeyKind::Tenant.tag();
         if !by.is_dpo && !own {

@@ -3,6 +3,7 @@
 mod attempt;
 mod backlog;
 pub mod cancel;
+mod progress;
 pub(crate) mod recipients;
 pub(crate) mod rekey;
 mod rekey_error;
@@ -11,5 +12,7 @@ mod requesters;
 mod reshare;
 mod retry;
 mod schedule;
+pub(crate) mod scope;
 mod tickets;
+mod unsaved;
 pub(crate) mod verify;

@@ -16,6 +16,7 @@ use super::rekey_error::RekeyError;
 use super::reshare;
 use super::retry::RekeyRetries;
 use super::schedule::due;
+use super::unsaved::UnsavedTimer;
 use crate::backup::key_export::ExportWait;
 use crate::context::NodeContext;
 use crate::custody::attester::KeyRegistration;
@@ -40,10 +41,20 @@ pub(crate) async fn drive(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let period = Duration::from_secs(shared.config.erasure.epoch_period_s.into());
     let (mut waiting, mut retries) = (FenceTimers::new(period), RekeyRetries::new(period));
     let (mut refresh, mut exports) = (reshare::ReshareState::default(), ExportWait::default());
+    let mut unsaved = UnsavedTimer::new(period);
     loop {
         changed.mark_unchanged();
         if control.leadership().is_leader && control.with_view(control::epoch)??.is_some() {
-            match step(&shared, &mut waiting, &mut refresh, &mut exports, &mut retries).await {
+            match step(
+                &shared,
+                &mut waiting,
+                &mut refresh,
+                &mut exports,
+                &mut retries,
+                &mut unsaved,
+            )
+            .await
+            {
                 Ok(true) => continue,
                 Ok(false) => {}
                 Err(RekeyError::Fatal(error)) => return Err(error),
@@ -65,6 +76,7 @@ async fn step(
     refresh: &mut reshare::ReshareState,
     exports: &mut ExportWait,
     retries: &mut RekeyRetries,
+    unsaved: &mut UnsavedTimer,
 ) -> Result<bool, RekeyError> {
     let control = shared.groups()?.control().clone();
     if let Some(id) = control.with_view(control::expanding)?? {
@@ -105,8 +117,10 @@ async fn step(
     if waits {
         return Ok(sweeps > 0);
     }
-    let is_rotation_due = control.with_view(control::rotation_is_due)?? && shared.keyring.unsealed().is_ok();
-    if (is_rotation_due || reshare::is_due(shared, refresh).await?) && retries.is_due(shared).await? {
+    let is_export_due = control.with_view(|view| unsaved.is_due(view))?? && !exports.should_wait(shared)?;
+    let is_rotation_due = control.with_view(control::rotation_is_due)??;
+    let is_due = (is_export_due || is_rotation_due) && shared.keyring.unsealed().is_ok();
+    if (is_due || reshare::is_due(shared, refresh).await?) && retries.is_due(shared).await? {
         return rekey_or_abort(shared, Vec::new(), retries).await.map(|()| true);
     }
     Ok(sweeps > 0)

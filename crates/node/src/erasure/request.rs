@@ -1,32 +1,19 @@
-//! Erasure requests and their progress. A request commits a fence, which every later read on every node
+//! Erasure requests. A request commits a fence, which every later read on every node
 //! enforces.
 
-use std::time::Duration;
-
-use eunoe_core::StateView;
-use eunoe_core::control::{
-    self, Command, ErasureRow, ErasureState, KeyState, Rejection, Reply, RequestErasure,
-};
+use eunoe_core::control::{self, ErasureRow, Rejection, Reply, RequestErasure};
 use eunoe_custody::Tenant;
 use eunoe_evidence::{Ticket, nonce_commitment};
-use eunoe_types::{ErasureId, ErrorCode, Fault, Kid, NodeId, TenantId};
+use eunoe_types::{ErasureId, ErrorCode, Fault, Kid, NodeId, Outcome, TenantId};
 use futures::future::join_all;
-use tokio::sync::mpsc;
 use tokio::time::Instant;
-use tokio_stream::wrappers::ReceiverStream;
 
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::tokens::{decode_number, encode_number};
 use crate::chat::{ConversationName, Edge};
 use crate::custody::keys::FENCE_SPREAD;
-use crate::groups::wait_changed;
 use crate::identity::requester::RequesterIdentity;
+use crate::rights::holds::held::legal_hold;
 use crate::telemetry::metrics;
-
-/// Number of updates buffered for a slow watcher.
-const WATCH_BUFFER: usize = 4;
-/// How often an erasure is polled when there is no change notification.
-const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What to erase.
 pub enum ErasureTarget {
@@ -85,6 +72,8 @@ pub struct ErasureView {
     pub unexported: bool,
     /// Nodes whose files may still contain unpurged ciphertext.
     pub unpurged: Vec<NodeId>,
+    /// The number of the person's messages that are not encrypted under the erased key and are redacted instead.
+    pub redacted_messages: u64,
 }
 
 /// The result of an erasure request.
@@ -101,12 +90,13 @@ pub struct ErasureResponse {
 impl Edge {
     /// Requests an erasure and reports whether this call started it. `FENCED` is in effect on every node when
     /// this returns.
-    pub async fn erase(&self, tenant: &TenantId, request: ErasureRequest) -> ApiResult<ErasureResponse> {
+    pub async fn erase(&self, tenant: &TenantId, mut request: ErasureRequest) -> ApiResult<ErasureResponse> {
         let started = Instant::now();
         self.inner.quota.take(tenant, 1)?;
         let tenant = self.known_tenant(tenant).await?;
         // Resolve the name against current state: another node may have assigned it a new key.
         self.inner.keys.barrier().await?;
+        let other_spellings = self.respell_target(&tenant, &mut request.target)?;
         let id = self.erasure_id(&tenant, &request)?;
         let target = match self.erasure_row(&id)? {
             Some(existing) if !self.has_target(&tenant, &existing, &request.target)? => {
@@ -122,15 +112,9 @@ impl Edge {
         };
         // Once the key is erased, there is nothing left for a second person to confirm.
         let requester = self.requester(target, &id, &request.person)?.unwrap_or_default();
-        let mut same_name_keys = match &request.target {
-            // Include fenced keys, so that the erasure that fenced one cannot be cancelled while this one is
-            // in effect.
-            ErasureTarget::Subject(subject) => self.inner.keys.subjects(&tenant, subject)?,
-            ErasureTarget::Tenant => self.inner.keys.tenants_in_use(tenant.id())?,
-            ErasureTarget::Conversation(_) => Vec::new(),
-        };
+        let mut same_name_keys = self.keys_of_name(&tenant, &request.target)?;
         same_name_keys.retain(|kid| *kid != target);
-        let command = Command::RequestErasure(RequestErasure {
+        let command = RequestErasure {
             id,
             target,
             tenant: tenant.key().kid(),
@@ -142,12 +126,14 @@ impl Edge {
             same_name_keys,
             nonce: request.nonce.map(|nonce| nonce_commitment(&id.0, &nonce)),
             time: self.inner.groups.clock().start_of_wait(),
-        });
+        };
         let opening = self.commitment_opening(&tenant, &request.target, target)?;
         // Release the keys first: waiting for a quorum may take a long time.
         drop(tenant);
-        let reply = self.inner.groups.propose_control(command.encode().into()).await?;
-        match Reply::decode(&reply).map_err(Fault::from)? {
+        match Box::pin(self.start_erasure(command.clone(), &other_spellings)).await? {
+            Reply::Rejected(Rejection::Held) if !command.two_people => {
+                Err(Box::pin(self.defer(&command)).await)
+            }
             Reply::Erasure { id, created } => {
                 self.propagate_fences()
                     .await
@@ -170,6 +156,41 @@ impl Edge {
             Reply::Rejected(rejection) => Err(erasure_rejection(rejection)),
             Reply::Done | Reply::Keys(_) => Err(ApiError::internal("unexpected reply to an erasure command")),
         }
+    }
+
+    /// Defers an erasure that a legal hold prevents, and returns the error for the caller: OK would mean FENCED.
+    async fn defer(&self, request: &RequestErasure) -> ApiError {
+        let message =
+            "a legal hold keeps this data; the erasure is recorded and starts when the last hold is released";
+        let deferred = ApiError {
+            outcome: Outcome::Partial,
+            ..legal_hold(message)
+        };
+        self.defer_erasure(request).await.err().unwrap_or(deferred)
+    }
+
+    /// Returns all keys with the name of an erasure's target.
+    fn keys_of_name(&self, tenant: &Tenant, target: &ErasureTarget) -> ApiResult<Vec<Kid>> {
+        match target {
+            // Include fenced keys, so that the erasure that fenced one cannot be cancelled while this one is
+            // in effect.
+            ErasureTarget::Subject(subject) => self.inner.keys.subjects(tenant, subject),
+            ErasureTarget::Tenant => self.inner.keys.tenants_in_use(tenant.id()),
+            ErasureTarget::Conversation(_) => Ok(Vec::new()),
+        }
+    }
+
+    /// Replaces a person's reference with its stored spelling, and returns their keys under all spellings.
+    fn respell_target(&self, tenant: &Tenant, target: &mut ErasureTarget) -> ApiResult<Vec<Kid>> {
+        let ErasureTarget::Subject(subject) = target else {
+            return Ok(Vec::new());
+        };
+        let in_use = self.all_keys_of(tenant, subject)?;
+        // A repeated request must find the fenced key of a spelling from before the reference rule.
+        if !in_use.is_empty() || self.inner.keys.known_subject(tenant, subject)?.is_none() {
+            self.respell(tenant, &*self.rules(tenant.key().kid())?, "subject", subject)?;
+        }
+        Ok(in_use)
     }
 
     /// Returns the key of the erasure's target.
@@ -229,167 +250,6 @@ impl Edge {
         join_all(confirmed).await;
         Ok(())
     }
-
-    /// Returns one erasure. Without a tenant, it may belong to any tenant.
-    pub async fn erasure(
-        &self,
-        tenant: Option<&TenantId>,
-        id: &ErasureId,
-        viewer: &ErasureViewer,
-    ) -> ApiResult<ErasureView> {
-        self.inner.keys.barrier().await?;
-        self.readable_erasure(tenant, id, viewer)
-    }
-
-    /// Returns an erasure of this tenant if the viewer may see it. Once the tenant itself is erased, its name
-    /// no longer resolves to its key. Its erasures are then visible to callers that act for all tenants, and
-    /// to callers whose tenant has no keys either.
-    fn readable_erasure(
-        &self,
-        tenant: Option<&TenantId>,
-        id: &ErasureId,
-        viewer: &ErasureViewer,
-    ) -> ApiResult<ErasureView> {
-        let view = self.existing_erasure(id)?;
-        if let (None, ErasureViewer::AnyTenant) = (tenant, viewer) {
-            return Ok(view);
-        }
-        let name = tenant;
-        let tenant = tenant
-            .map(|tenant| self.inner.keys.known_tenant(tenant))
-            .transpose()?;
-        let named = tenant.flatten();
-        let own = named
-            .as_ref()
-            .filter(|tenant| tenant.key().kid() == view.row.tenant);
-        let is_visible = match (viewer, own) {
-            (ErasureViewer::Requester(person, ticket), _) => {
-                let is_own =
-                    own.is_some() && self.requester(view.row.target, id, person)? == Some(view.row.requester);
-                is_own || self.is_proven_by(ticket.as_ref(), name, id, &view.row)?
-            }
-            (ErasureViewer::Any | ErasureViewer::AnyTenant, Some(_)) => true,
-            (ErasureViewer::AnyTenant, None) => self.is_erased(&view.row.tenant)?,
-            (ErasureViewer::Any, None) => named.is_none() && self.is_erased(&view.row.tenant)?,
-        };
-        if is_visible {
-            Ok(view)
-        } else {
-            Err(erasure_not_found())
-        }
-    }
-
-    fn existing_erasure(&self, id: &ErasureId) -> ApiResult<ErasureView> {
-        self.erasure_view(id)?.ok_or_else(erasure_not_found)
-    }
-
-    fn is_erased(&self, kid: &Kid) -> ApiResult<bool> {
-        let control = self.inner.groups.control();
-        let row = control.with_view(|view| control::key_state(view, kid))??;
-        Ok(row.is_some_and(|row| matches!(row.state, KeyState::Erased { .. })))
-    }
-
-    /// Lists a tenant's erasures, newest first, starting after a token. Also returns the next page's token.
-    pub async fn erasures(
-        &self,
-        tenant: &TenantId,
-        size: usize,
-        token: Option<&str>,
-    ) -> ApiResult<(Vec<ErasureView>, Option<String>)> {
-        let before = token.map(decode_number).transpose()?;
-        let tenant = self.known_tenant(tenant).await?;
-        self.inner.keys.barrier().await?;
-        let kid = tenant.key().kid();
-        let control = self.inner.groups.control();
-        let page = control.with_view(|view| {
-            let rows = control::erasures_of(view, &kid, before, size + 1)?;
-            rows.into_iter()
-                .map(|(id, row)| load_erasure_view(view, id, row))
-                .collect::<Result<Vec<_>, Fault>>()
-        })??;
-        let is_last = page.len() <= size;
-        let mut page = page;
-        page.truncate(size);
-        let next = page
-            .last()
-            .filter(|_| !is_last)
-            .map(|view| encode_number(view.row.number));
-        Ok((page, next))
-    }
-
-    /// Streams an erasure's current state and every later change. The stream ends after the first state that
-    /// satisfies `is_final`.
-    pub async fn watch_erasure(
-        &self,
-        tenant: Option<TenantId>,
-        id: ErasureId,
-        viewer: ErasureViewer,
-        is_final: fn(&ErasureView) -> bool,
-    ) -> ApiResult<ReceiverStream<ApiResult<ErasureView>>> {
-        let first = self.erasure(tenant.as_ref(), &id, &viewer).await?;
-        let (out, steps) = mpsc::channel(WATCH_BUFFER);
-        let edge = self.clone();
-        tokio::spawn(async move {
-            let mut applied = edge.inner.groups.control().watch_applied();
-            let mut next = Ok(first);
-            let mut last: Option<(ErasureRow, Vec<NodeId>, bool)> = None;
-            loop {
-                applied.mark_unchanged();
-                match next {
-                    Ok(view) => {
-                        let now = Some((view.row.clone(), view.missing.clone(), view.unexported));
-                        let ends = is_final(&view);
-                        let is_step = now != last && !is_grade_pending(view.row.state, &view.missing);
-                        if is_step && out.send(Ok(view)).await.is_err() || ends {
-                            return;
-                        }
-                        last = now;
-                    }
-                    Err(error) => {
-                        // If the caller has disconnected, the error is not needed.
-                        let _gone = out.send(Err(error)).await;
-                        return;
-                    }
-                }
-                tokio::select! {
-                    biased;
-                    () = edge.inner.stopping.cancelled() => {
-                        next = Err(ApiError::stopping());
-                        continue;
-                    }
-                    () = out.closed() => return,
-                    () = wait_changed(&mut applied, WATCH_INTERVAL) => {}
-                }
-                // Access was checked at the start, so the watcher sees the end even once the requester can no
-                // longer be identified.
-                next = edge.existing_erasure(&id);
-            }
-        });
-        Ok(ReceiverStream::new(steps))
-    }
-
-    pub(crate) fn erasure_row(&self, id: &ErasureId) -> ApiResult<Option<ErasureRow>> {
-        Ok(self
-            .inner
-            .groups
-            .control()
-            .with_view(|view| control::erasure(view, id))??)
-    }
-
-    pub(crate) fn erasure_view(&self, id: &ErasureId) -> ApiResult<Option<ErasureView>> {
-        let control = self.inner.groups.control();
-        Ok(control.with_view(|view| match control::erasure(view, id)? {
-            Some(row) => load_erasure_view(view, *id, row).map(Some),
-            None => Ok(None),
-        })??)
-    }
-}
-
-/// Returns whether no holder is missing but the erasure's final grade is not yet recorded. One attestation
-/// advances a limited number of erasures, and the next advances the rest. A watcher that saw this state would
-/// mistake its grade for the final one.
-fn is_grade_pending(state: ErasureState, missing: &[NodeId]) -> bool {
-    matches!(state, ErasureState::Destroyed { full: None, .. }) && missing.is_empty()
 }
 
 /// The error for an erasure that does not exist or that the caller may not see.
@@ -397,29 +257,14 @@ pub(super) fn erasure_not_found() -> ApiError {
     ApiError::not_found("erasure_id", "no such erasure")
 }
 
-fn load_erasure_view(view: &dyn StateView, id: ErasureId, row: ErasureRow) -> Result<ErasureView, Fault> {
-    let missing = control::missing_holders(view, &row)?;
-    let unexported = control::awaits_export(view, false)?;
-    let unpurged = control::unpurged_nodes(view, &row)?;
-    Ok(ErasureView {
-        id,
-        row,
-        missing,
-        unexported,
-        unpurged,
-    })
-}
-
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "the other rejections belong to other commands"
+)]
 pub(super) fn erasure_rejection(rejection: Rejection) -> ApiError {
     match rejection {
-        Rejection::RequestIdReused => ApiError {
-            field: Some("request_id".into()),
-            ..ApiError::new(
-                ErrorCode::AlreadyExists,
-                "REQUEST_ID_REUSED",
-                "this request id was used for another request",
-            )
-        },
+        Rejection::RequestIdReused => ApiError::request_id_reused(),
+        Rejection::Held => legal_hold("a legal hold keeps data of the tenant; release all holds first"),
         // The name's last erasure is complete, and the name has not been reused.
         Rejection::NoSuchKey | Rejection::KeyErased => {
             ApiError::not_found("target", "nothing with this name exists")
@@ -434,63 +279,6 @@ pub(super) fn erasure_rejection(rejection: Rejection) -> ApiError {
             "a later erasure of the same name supersedes this one, and its requester was notified that the \
              data is unreadable",
         ),
-        Rejection::GenesisDone
-        | Rejection::KeyNotErased
-        | Rejection::TooFewClocks
-        | Rejection::RuleVersionMismatch
-        | Rejection::TooManyRules
-        | Rejection::NoGenesis
-        | Rejection::PagesMissing
-        | Rejection::NodeIdUsed
-        | Rejection::AddressInUse
-        | Rejection::NoSuchNode
-        | Rejection::WrongEpoch
-        | Rejection::WrongVersion
-        | Rejection::NothingToExpand
-        | Rejection::WrongAttempt
-        | Rejection::WrongChunk
-        | Rejection::WrongDigest
-        | Rejection::KeyNotFenced
-        | Rejection::TooFewHolders
-        | Rejection::BadSharing
-        | Rejection::NotVerified
-        | Rejection::NodeAdmitted
-        | Rejection::DestinationConfigured
-        | Rejection::Sealed
-        | Rejection::SiteMalformed
-        | Rejection::SiteNotAllowed
-        | Rejection::KeyMismatch
-        | Rejection::NotSigned
-        | Rejection::BadLease
-        | Rejection::LeaseNotExpired
-        | Rejection::NodeTooFar
-        | Rejection::NotApproved
-        | Rejection::TenantCreated
-        | Rejection::AnotherLeaving => ApiError::internal("the control group rejected an erasure command"),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use eunoe_evidence::Grade;
-    use eunoe_types::TimeMs;
-
-    use super::*;
-
-    #[test]
-    fn erasure_awaiting_its_final_grade_is_not_reported() {
-        let state = |full, grade| ErasureState::Destroyed {
-            epoch: 1,
-            rekeyed: TimeMs(1),
-            time: TimeMs(2),
-            full,
-            grade,
-        };
-        let open = state(None, Grade::Threshold);
-        assert!(is_grade_pending(open, &[]));
-        assert!(!is_grade_pending(open, &[NodeId(3)]));
-        assert!(!is_grade_pending(state(Some(TimeMs(3)), Grade::Full), &[]));
-        let (epoch, time) = (1, TimeMs(1));
-        assert!(!is_grade_pending(ErasureState::Rekeyed { epoch, time }, &[]));
+        _ => ApiError::internal("the control group rejected an erasure command"),
     }
 }

@@ -20,6 +20,7 @@ use crate::clock::keeper;
 use crate::context::NodeContext;
 use crate::env::SystemEntropy;
 use crate::error::NodeError;
+use crate::rights::holds::pins;
 
 /// Interval between rounds. Expiry has a granularity of one day.
 const ROUND_INTERVAL: Duration = Duration::from_secs(10);
@@ -127,6 +128,21 @@ impl Round {
         Ok(())
     }
 
+    /// Pins what the tenant's legal holds cover, and returns whether the other expired keys may be proposed.
+    async fn protect_held(&self, shared: &Arc<NodeContext>, tenant: Kid) -> Result<bool, NodeError> {
+        if self.clocks.is_empty() {
+            return Ok(false);
+        }
+        let Err(error) = pins::extend(&*shared.groups()?, tenant).await else {
+            return Ok(true);
+        };
+        tracing::warn!(
+            reason = error.reason,
+            "failed to pin the keys of legal holds; retrying"
+        );
+        error.fault.map_or(Ok(false), |fault| Err(fault.into()))
+    }
+
     /// Erases the expired items of one class, oldest first.
     async fn expire_class(
         &mut self,
@@ -139,7 +155,7 @@ impl Round {
         loop {
             let page = source.page(class, after.as_ref())?;
             let expired_keys = control.with_view(|view| self.expired_keys(view, class, &page))??;
-            if expired_keys.iter().any(Option::is_some) {
+            if expired_keys.iter().any(Option::is_some) && self.protect_held(shared, class.0).await? {
                 let expired = expired_keys.iter().flatten().map(|(target, closed)| {
                     Ok(KeyToExpire {
                         id: ErasureId(random_id()?),
@@ -179,7 +195,10 @@ impl Round {
                 break;
             };
             let key = control::key_state(view, &target)?;
-            let is_in_use = key.is_some_and(|key| key.state == KeyState::Active);
+            let is_in_use = key.is_some_and(|key| key.state == KeyState::Active)
+                // What a legal hold keeps, or may have kept before a restore, is not overdue.
+                && !control::is_pinned(view, &target)?
+                && control::unconfirmed_since(view, &tenant)?.is_none();
             if is_in_use {
                 self.overdue_ms = self.overdue_ms.max(self.now.0 - end.0);
             }

@@ -2,15 +2,18 @@
 //! numerical order, from the position recorded in the group's state. This only reclaims space: the data was
 //! already unreadable.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_core::control;
 use eunoe_core::data::{self, Operation, Purge};
 use eunoe_raft::GroupHandle;
+use eunoe_types::KeyKind;
 use tokio::time::{Instant, sleep};
 
 use crate::context::NodeContext;
+use crate::erasure::scope;
 use crate::error::NodeError;
 use crate::groups::wait_changed;
 
@@ -26,12 +29,15 @@ const DELAY_MIN: Duration = Duration::from_millis(20);
 /// Purges for as long as the node runs.
 pub(crate) async fn purge(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let mut changed = shared.custodian.watch();
+    let mut redacted = BTreeMap::new();
     loop {
         changed.mark_unchanged();
         let mut has_more = false;
         for group in shared.groups()?.data() {
             let started = Instant::now();
-            if group.leadership().is_leader && step(&shared, group).await? {
+            if group.leadership().is_leader
+                && step(&shared, group, redacted.entry(group.id()).or_default()).await?
+            {
                 has_more = true;
                 sleep(started.elapsed().max(DELAY_MIN)).await;
             }
@@ -43,8 +49,9 @@ pub(crate) async fn purge(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     }
 }
 
-/// Runs one purge step in a group and returns whether there was anything to purge.
-async fn step(shared: &Arc<NodeContext>, group: &GroupHandle) -> Result<bool, NodeError> {
+/// Runs one purge step in a group and returns whether there was anything to purge. `redacted` is the number
+/// of the last key whose owner's other messages are known to be redacted.
+async fn step(shared: &Arc<NodeContext>, group: &GroupHandle, redacted: &mut u64) -> Result<bool, NodeError> {
     let groups = shared.groups()?;
     let done = group.with_view(data::purged)??;
     let control = groups.control();
@@ -53,6 +60,18 @@ async fn step(shared: &Arc<NodeContext>, group: &GroupHandle) -> Result<bool, No
         return Ok(false);
     }
     let first = done + 1;
+    // The purge deletes the rows that lead from a key to its conversations, so this must come first.
+    for (number, kid) in (first..).zip(&keys) {
+        let key = control.with_view(|view| control::key_state(view, kid))??;
+        if number > *redacted
+            && key.is_some_and(|key| key.kind == KeyKind::Subject.tag())
+            && let Err(error) = scope::redact_unkeyed(&groups, group, *kid).await
+        {
+            tracing::debug!(group = %group.id(), reason = error.reason, "a redaction got no reply; retrying");
+            return error.fault.map_or(Ok(true), |fault| Err(fault.into()));
+        }
+        *redacted = number.max(*redacted);
+    }
     let operation = data::encode_operation(&Operation::Purge(Purge { first, keys }));
     let command = data::encode_command([&operation[..]].into_iter());
     if let Err(error) = groups.propose_data(group, command.into()).await {

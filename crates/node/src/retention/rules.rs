@@ -3,11 +3,13 @@
 use eunoe_core::VERSION_7;
 use eunoe_core::control::{self, Command, PutRetention, Rejection, Reply, RetentionRow};
 use eunoe_custody::Tenant;
+use eunoe_proto::policy::Retention;
 use eunoe_types::{ErrorCode, Fault, Kid, RetentionClass, RetentionPeriods, TenantId};
 
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Edge;
 use crate::clock::readings::Clocks;
+use crate::wire::timestamp;
 
 /// A rule to set, already validated against the limits.
 pub struct NewRetention {
@@ -25,6 +27,20 @@ pub struct RetentionView {
     pub version: u32,
     /// The rule.
     pub rule: RetentionRow,
+}
+
+impl From<RetentionView> for Retention {
+    fn from(view: RetentionView) -> Self {
+        let time = |time| (view.version > 0).then(|| timestamp(time));
+        Self {
+            version: view.version,
+            message_days: view.rule.periods.message_days,
+            closed_days: view.rule.periods.closed_days,
+            put_time: time(view.rule.time),
+            in_force_time: time(view.rule.in_force_from()),
+            retention_class: view.rule.name,
+        }
+    }
 }
 
 impl Edge {
@@ -55,7 +71,10 @@ impl Edge {
                 return Err(ApiError::internal("unexpected reply to a retention command"));
             }
         }
-        let rules = self.rules(&tenant).await.map_err(ApiError::after_the_effect)?;
+        let rules = self
+            .retention_rules(&tenant)
+            .await
+            .map_err(ApiError::after_the_effect)?;
         let own = rules.into_iter().find(|view| view.rule.name == new.name);
         own.ok_or_else(|| ApiError::internal("a retention rule is missing from the state"))
     }
@@ -63,10 +82,10 @@ impl Edge {
     /// Returns the rules of all of a tenant's classes, the default class first.
     pub async fn retentions(&self, tenant: &TenantId) -> ApiResult<Vec<RetentionView>> {
         let tenant = self.known_tenant(tenant).await?.key().kid();
-        self.rules(&tenant).await
+        self.retention_rules(&tenant).await
     }
 
-    async fn rules(&self, tenant: &Kid) -> ApiResult<Vec<RetentionView>> {
+    async fn retention_rules(&self, tenant: &Kid) -> ApiResult<Vec<RetentionView>> {
         self.inner.keys.barrier().await?;
         let control = self.inner.groups.control();
         let rules = control.with_view(|view| control::retentions(view, tenant))??;

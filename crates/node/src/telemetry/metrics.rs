@@ -128,6 +128,9 @@ metrics! {
         LEASE_LEFT = ("eunoe_key_lease_left_seconds", Kind::Gauge, "s", [], "Time for which the node may still use its keys without renewing its lease");
         OLDEST_FENCE = ("eunoe_oldest_fence_age_seconds", Kind::Gauge, "s", [], "Age of the oldest fenced erasure that is not yet re-keyed, \
              excluding those on hold; 0 if there is none");
+        CASES_OVERDUE = ("eunoe_cases_overdue", Kind::Gauge, "1", [], "Open cases of data subjects whose deadline has passed, over all tenants");
+        HOLDS_DUE = ("eunoe_holds_review_due", Kind::Gauge, "1", [], "Legal holds whose review date has passed, over all tenants");
+        RESTORES_UNCONFIRMED = ("eunoe_restores_unconfirmed", Kind::Gauge, "1", [], "Tenants that are refused until their DPO confirms a restore");
         RETENTION_OVERDUE = ("eunoe_retention_overdue_seconds", Kind::Gauge, "s", [], "How long data whose retention period has expired has remained unfenced; 0 if there is none");
         CLOCK_OFFSET = ("eunoe_clock_offset_seconds", Kind::Gauge, "s", [], "How far the node's wall clock is ahead of the cluster's time; negative if it is behind");
         CLOCK_UNCONFIRMED = ("eunoe_clock_unconfirmed_seconds", Kind::Gauge, "s", [], "How far most wall clocks are ahead of the confirmed time; negative if they are behind, and 0 within 15 minutes");

@@ -21,11 +21,21 @@ const WRITERS: &[Role] = &[Role::Platform];
 /// Roles that read content: a platform for its purposes, and people in the conversations that they
 /// participate in.
 const READERS: &[Role] = &[Role::Platform, Role::Agent, Role::Subject];
-/// Roles that may request and follow an erasure. The service decides which role may erase which target.
+/// Roles that may request and follow an erasure, or another limit on processing. The service decides which role may erase which target.
 const ERASERS: &[Role] = &[Role::Dpo, Role::Platform, Role::Subject];
-/// Roles that see erasures requested by others.
+/// Roles that give consent and obtain a person's data: the person, or a platform on their behalf.
+const SELF_SERVICE: &[Role] = &[Role::Platform, Role::Subject];
+/// Roles that read notices: all that belong to a tenant.
+const NOTICE_READERS: &[Role] = &[
+    Role::Platform,
+    Role::Agent,
+    Role::Subject,
+    Role::Dpo,
+    Role::Auditor,
+];
+/// Roles that see erasures and other requests made by others.
 const CASE_WORKERS: &[Role] = &[Role::Dpo, Role::Platform];
-/// Roles that set retention rules for the controller. A short retention period erases a lot of data, so a
+/// Roles that set rules and take decisions for the controller. A short retention period erases a lot of data, so a
 /// role that only writes must not be able to set one.
 const RULE_WRITERS: &[Role] = &[Role::Dpo];
 /// Roles that read retention rules.
@@ -75,7 +85,58 @@ const METHODS: &[(&str, &[Row])] = &[
     ),
     (
         "eunoe.policy.v1.PolicyService",
-        &[("PutRetention", RULE_WRITERS), ("ListRetentions", RULE_READERS)],
+        &[
+            ("PutRetention", RULE_WRITERS),
+            ("ListRetentions", RULE_READERS),
+            ("PutProcessingPolicy", RULE_WRITERS),
+            ("GetProcessingPolicy", RULE_READERS),
+            ("PutReferenceRule", RULE_WRITERS),
+            ("ConfirmRestore", RULE_WRITERS),
+        ],
+    ),
+    (
+        "eunoe.rights.v1.ConsentService",
+        &[
+            ("GetNotice", NOTICE_READERS),
+            ("RecordNoticeShown", SELF_SERVICE),
+            ("RecordConsent", SELF_SERVICE),
+            ("WithdrawConsent", ERASERS),
+            ("ListConsents", ERASERS),
+        ],
+    ),
+    (
+        "eunoe.rights.v1.SubjectService",
+        &[
+            ("GetSubject", ERASERS),
+            ("ExportSubject", SELF_SERVICE),
+            ("RectifyMessage", WRITERS),
+            ("RestrictSubject", ERASERS),
+            ("LiftRestriction", CASE_WORKERS),
+            ("ObjectToPurpose", ERASERS),
+            ("CompletePurpose", CASE_WORKERS),
+            ("RecordDecision", WRITERS),
+            ("RequestReview", ERASERS),
+            ("SetAttributes", WRITERS),
+            ("GetAttributes", SELF_SERVICE),
+            ("LinkSubject", WRITERS),
+        ],
+    ),
+    (
+        "eunoe.rights.v1.CaseService",
+        &[
+            ("OpenCase", CASE_WORKERS),
+            ("ExtendCase", RULE_WRITERS),
+            ("CloseCase", RULE_WRITERS),
+            ("ListCases", CASE_WORKERS),
+        ],
+    ),
+    (
+        "eunoe.rights.v1.HoldService",
+        &[
+            ("PlaceHold", RULE_WRITERS),
+            ("ReleaseHold", RULE_WRITERS),
+            ("ListHolds", RULE_WRITERS),
+        ],
     ),
     (
         "eunoe.audit.v1.AuditService",
@@ -151,6 +212,15 @@ const CONTENT: [&str; 6] = [
     "TailConversation",
 ];
 
+/// Methods of the rights services that return personal data.
+const PERSONAL: [&str; 5] = [
+    "SubjectService/ExportSubject",
+    "SubjectService/GetAttributes",
+    "ConsentService/ListConsents",
+    "CaseService/ListCases",
+    "HoldService/ListHolds",
+];
+
 /// Returns the name of the chat method with this path. Every chat method needs a quorum of a data group.
 fn chat_method(path: &str) -> Option<&str> {
     path.strip_prefix("/eunoe.chat.v1.ChatService/")
@@ -164,6 +234,9 @@ pub(super) fn is_chat(path: &str) -> bool {
 /// Returns whether the method with this path reads content.
 pub(super) fn reads_content(path: &str) -> bool {
     chat_method(path).is_some_and(|method| CONTENT.contains(&method))
+        || path
+            .strip_prefix("/eunoe.rights.v1.")
+            .is_some_and(|method| PERSONAL.contains(&method))
 }
 
 /// Returns whether a node without the root serves the method with this path.

@@ -43,13 +43,14 @@ impl Chat {
         let caller = auth::caller(&request)?;
         let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
-        let (view, created) = self
-            .edge
-            .create_conversation(&tenant, input::new_conversation(request)?)
-            .await?;
+        let new = input::new_conversation(request)?;
+        // The cluster version only increases, so an origin that can be stored now is stored by the call.
+        let origin_stored = !new.origin.is_empty() && self.edge.stores_origins().await?;
+        let (view, created) = self.edge.create_conversation(&tenant, new).await?;
         Ok(proto::CreateConversationResponse {
             conversation: Some(convert::conversation(view)),
             created,
+            origin_stored,
         })
     }
 
@@ -347,6 +348,7 @@ fn tail_event((event, position): (TailEvent, Position)) -> proto::TailConversati
             active,
         }),
         TailEvent::Erased => Event::Erased(proto::ContentErased {}),
+        TailEvent::Withheld => Event::Withheld(proto::ContentWithheld {}),
         TailEvent::Heartbeat => Event::Heartbeat(proto::Heartbeat {}),
     };
     proto::TailConversationResponse {

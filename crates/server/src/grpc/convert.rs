@@ -5,17 +5,9 @@ use eunoe_node::chat::{
     Ack, ConversationView, EditAck, MaybeErased, MessageView, PartContent, PartView, ParticipantView, Piece,
     RedactionAck,
 };
+pub(super) use eunoe_node::wire::timestamp;
 use eunoe_proto::chat as proto;
 use eunoe_types::TimeMs;
-use prost_types::Timestamp;
-
-/// A timestamp.
-pub(super) fn timestamp(at: TimeMs) -> Timestamp {
-    Timestamp {
-        seconds: i64::try_from(at.0 / 1_000).unwrap_or(i64::MAX),
-        nanos: i32::try_from(at.0 % 1_000).unwrap_or_default() * 1_000_000,
-    }
-}
 
 fn kind(kind: ParticipantKind) -> proto::ParticipantKind {
     match kind {
@@ -25,11 +17,19 @@ fn kind(kind: ParticipantKind) -> proto::ParticipantKind {
     }
 }
 
+/// The state of an item that has no content.
+fn unavailable(is_withheld: bool) -> proto::ContentState {
+    match is_withheld {
+        true => proto::ContentState::Withheld,
+        false => proto::ContentState::Erased,
+    }
+}
+
 /// A participant.
 pub(super) fn participant(view: ParticipantView) -> proto::Participant {
     let (subject, state) = match view.subject {
         MaybeErased::Ok(subject) => (subject, proto::ContentState::Ok),
-        MaybeErased::Erased => (String::new(), proto::ContentState::Erased),
+        MaybeErased::Erased => (String::new(), unavailable(view.withheld)),
     };
     proto::Participant {
         subject,
@@ -59,7 +59,7 @@ fn part(view: PartView) -> proto::Part {
     });
     let state = match content {
         Some(_) => proto::ContentState::Ok,
-        None => proto::ContentState::Erased,
+        None => unavailable(view.withheld),
     };
     proto::Part {
         content,
@@ -78,7 +78,7 @@ pub(super) fn message(view: MessageView) -> proto::Message {
     let state = match erased {
         _ if matches!(view.revision_state, RevisionState::Redacted { .. }) => proto::ContentState::Redacted,
         // A message has at least one part, so one without any has had them all erased.
-        _ if erased == view.parts.len() => proto::ContentState::Erased,
+        _ if erased == view.parts.len() => unavailable(view.withheld),
         0 => proto::ContentState::Ok,
         _ => proto::ContentState::PartlyErased,
     };
@@ -131,8 +131,8 @@ pub(super) fn edited(edited: &EditAck) -> proto::EditMessageResponse {
         edit: edited.number,
         time: Some(timestamp(edited.time)),
         replayed: edited.replayed,
-        state: if edited.erased {
-            proto::ContentState::Erased
+        state: if edited.erased || edited.withheld {
+            unavailable(edited.withheld)
         } else {
             proto::ContentState::Ok
         }
@@ -162,7 +162,7 @@ pub(super) fn conversation(view: ConversationView) -> proto::Conversation {
     };
     let content_state = match &view.naming {
         MaybeErased::Ok(_) => proto::ContentState::Ok,
-        MaybeErased::Erased => proto::ContentState::Erased,
+        MaybeErased::Erased => unavailable(view.withheld),
     };
     let naming = view.naming.ok().unwrap_or_default();
     proto::Conversation {
@@ -189,9 +189,9 @@ pub(super) fn ack(ack: &Ack) -> proto::Ack {
         time: Some(timestamp(ack.time)),
         position: ack.position.encode(),
         replayed: ack.replayed,
-        state: match (ack.redacted, ack.erased) {
+        state: match (ack.redacted, ack.erased || ack.withheld) {
             (true, _) => proto::ContentState::Redacted,
-            (false, true) => proto::ContentState::Erased,
+            (false, true) => unavailable(ack.withheld),
             (false, false) => proto::ContentState::Ok,
         }
         .into(),

@@ -317,6 +317,7 @@ fn erasure(view: ErasureView) -> proto::Erasure {
         epoch,
         missing_nodes: view.missing.iter().map(|node| node.0).collect(),
         keys: row.keys,
+        redacted_messages: view.redacted_messages,
         keys_left: row.left,
         commitment: bytes::Bytes::copy_from_slice(&row.commit),
         hold_end_time: timestamp(hold_end),

@@ -7,22 +7,10 @@ use eunoe_node::chat::{
     ConversationName, EditInput, MessageInput, MessageRef, NewConversation, PartContent, PartInput, Person,
     UploadInput,
 };
-use eunoe_node::hex;
+pub(super) use eunoe_node::wire::{bounded, id16, page_size, time};
 use eunoe_proto::chat as proto;
 use eunoe_proto::chat::{conversation_name, part};
-use eunoe_types::{AttachmentId, ConversationId, MessageId, Seq, TimeMs, limits};
-use prost_types::Timestamp;
-
-/// Checks that a string has `min` to `max` bytes.
-pub(super) fn bounded(field: &str, value: &str, min: usize, max: usize) -> ApiResult<()> {
-    if (min..=max).contains(&value.len()) {
-        return Ok(());
-    }
-    Err(ApiError::invalid(
-        field,
-        format!("must have {min} to {max} bytes"),
-    ))
-}
+use eunoe_types::{AttachmentId, ConversationId, MessageId, Seq, limits};
 
 /// A reference to a person.
 pub(super) fn subject(field: &str, value: String) -> ApiResult<String> {
@@ -34,12 +22,6 @@ pub(super) fn subject(field: &str, value: String) -> ApiResult<String> {
 pub(super) fn purpose(field: &str, value: String) -> ApiResult<String> {
     bounded(field, &value, 1, limits::PURPOSE_BYTES_MAX)?;
     Ok(value)
-}
-
-/// 32 lower-case hex digits.
-pub(super) fn id16(field: &str, value: &str) -> ApiResult<[u8; 16]> {
-    let id = hex::bytes(value).filter(|_| !value.bytes().any(|digit| digit.is_ascii_uppercase()));
-    id.ok_or_else(|| ApiError::invalid(field, "must be 32 hex digits"))
 }
 
 /// A conversation's id.
@@ -112,30 +94,6 @@ pub(super) fn person(field: &str, participant: Option<proto::Participant>) -> Ap
 /// A page token; `None` for the first page.
 pub(super) fn page_token(token: &str) -> Option<&str> {
     Some(token).filter(|token| !token.is_empty())
-}
-
-/// The number of messages on a page.
-pub(super) fn page_size(requested: i32) -> ApiResult<usize> {
-    match usize::try_from(requested) {
-        Ok(0) => Ok(limits::PAGE_DEFAULT),
-        Ok(size) => Ok(size.min(limits::PAGE_MAX)),
-        Err(_) => Err(ApiError::invalid("page_size", "must not be negative")),
-    }
-}
-
-/// A timestamp.
-pub(super) fn time(field: &str, at: Timestamp) -> ApiResult<TimeMs> {
-    let invalid = || ApiError::invalid(field, "must be a time after 1970");
-    let seconds = u64::try_from(at.seconds).map_err(|_| invalid())?;
-    let nanos = u64::try_from(at.nanos)
-        .ok()
-        .filter(|nanos| *nanos < 1_000_000_000)
-        .ok_or_else(invalid)?;
-    seconds
-        .checked_mul(1_000)
-        .and_then(|ms| ms.checked_add(nanos / 1_000_000))
-        .map(TimeMs)
-        .ok_or_else(invalid)
 }
 
 /// A message to append.
@@ -214,7 +172,7 @@ pub(super) fn redaction(request_id: &str, reason: i32) -> ApiResult<RedactionRea
 }
 
 /// All parts of a message.
-fn parts(given: Vec<proto::Part>) -> ApiResult<Vec<PartInput>> {
+pub(super) fn parts(given: Vec<proto::Part>) -> ApiResult<Vec<PartInput>> {
     if !(1..=limits::PARTS_MAX).contains(&given.len()) {
         return Err(ApiError::invalid(
             "parts",
@@ -315,6 +273,15 @@ pub(super) fn new_conversation(request: proto::CreateConversationRequest) -> Api
         participants: participants(request.participants)?,
         purposes: purposes(request.purposes)?,
         retention_class: retention_class(request.retention_class)?,
+        origin: match request.origin.len() {
+            0 | 16..=64 => request.origin.to_vec(),
+            _ => {
+                return Err(ApiError::invalid(
+                    "origin",
+                    "must have 16 to 64 bytes, or be empty",
+                ));
+            }
+        },
     })
 }
 

@@ -3,13 +3,14 @@
 use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_node::chat::Edge;
 use eunoe_node::health::Faults;
-use eunoe_node::retention::rules::{NewRetention, RetentionView};
+use eunoe_node::retention::rules::NewRetention;
 use eunoe_proto::policy as proto;
 use eunoe_proto::policy::policy_service_server::PolicyService;
 use eunoe_types::{RetentionPeriods, limits};
 use tonic::{Request, Response, Status};
 
-use super::{auth, convert, input};
+use super::delegate::{delegate, tenant_for};
+use super::{auth, input};
 use crate::grpc::status::Respond as _;
 
 /// The policy service of one node.
@@ -34,7 +35,7 @@ impl Policies {
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let view = self.edge.put_retention(&tenant, new_retention(request)?).await?;
         Ok(proto::PutRetentionResponse {
-            retention: Some(retention(view)),
+            retention: Some(view.into()),
         })
     }
 
@@ -46,7 +47,7 @@ impl Policies {
         let tenant = auth::tenant(&caller, &request.into_inner().tenant)?;
         let rules = self.edge.retentions(&tenant).await?;
         Ok(proto::ListRetentionsResponse {
-            retentions: rules.into_iter().map(retention).collect(),
+            retentions: rules.into_iter().map(Into::into).collect(),
         })
     }
 }
@@ -76,21 +77,14 @@ pub(super) fn new_retention(request: proto::PutRetentionRequest) -> ApiResult<Ne
     })
 }
 
-fn retention(view: RetentionView) -> proto::Retention {
-    let is_set = view.version > 0;
-    let timestamp = |time| is_set.then(|| convert::timestamp(time));
-    proto::Retention {
-        version: view.version,
-        message_days: view.rule.periods.message_days,
-        closed_days: view.rule.periods.closed_days,
-        put_time: timestamp(view.rule.time),
-        in_force_time: timestamp(view.rule.in_force_from()),
-        retention_class: view.rule.name,
+delegate! {
+    PolicyService for Policies {
+        put_processing_policy(PutProcessingPolicyRequest) -> PutProcessingPolicyResponse;
+        get_processing_policy(GetProcessingPolicyRequest) -> GetProcessingPolicyResponse;
+        put_reference_rule(PutReferenceRuleRequest) -> PutReferenceRuleResponse;
+        confirm_restore(ConfirmRestoreRequest) -> ConfirmRestoreResponse;
     }
-}
 
-#[tonic::async_trait]
-impl PolicyService for Policies {
     async fn put_retention(
         &self,
         request: Request<proto::PutRetentionRequest>,

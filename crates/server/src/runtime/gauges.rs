@@ -10,6 +10,7 @@ use eunoe_node::context::NodeContext;
 use eunoe_node::env;
 use eunoe_node::health::HealthState;
 use eunoe_node::residency::policy::seconds_left;
+use eunoe_node::rights::cases::deadline::overdue_cases;
 use eunoe_node::telemetry::attribute::Attribute;
 use eunoe_node::telemetry::metrics::{self, Definition, Observed, observe};
 use eunoe_raft::GroupStatus;
@@ -22,6 +23,7 @@ pub(super) fn observe_all(shared: &Arc<NodeContext>, log: &SegmentLog, states: A
     if !shared.config.recovery {
         observe_seal(shared);
         observe_clock(shared);
+        observe_rights(shared);
     }
     of_node(shared, &metrics::EPOCH, |shared, observed| {
         if let Ok(keys) = shared.keyring.unsealed() {
@@ -261,4 +263,23 @@ fn statuses(shared: &NodeContext) -> Vec<GroupStatus> {
         .iter()
         .flat_map(|groups| groups.all().map(|group| group.status()))
         .collect()
+}
+
+fn observe_rights(shared: &Arc<NodeContext>) {
+    of_control(shared, &metrics::CASES_OVERDUE, |view, observed| {
+        observed.set(overdue_cases(view, env::now())? as f64, &[]);
+        Ok(())
+    });
+    of_control(shared, &metrics::HOLDS_DUE, |view, observed| {
+        let (holds, now) = (control::holds(view, None)?, env::now());
+        let due = holds
+            .iter()
+            .filter(|(_, _, hold)| !hold.is_released && hold.review <= now);
+        observed.set(due.count() as f64, &[]);
+        Ok(())
+    });
+    of_control(shared, &metrics::RESTORES_UNCONFIRMED, |view, observed| {
+        observed.set(control::unconfirmed_tenants(view)? as f64, &[]);
+        Ok(())
+    });
 }

@@ -18,6 +18,10 @@ use eunoe_proto::chat::chat_service_server::ChatServiceServer;
 use eunoe_proto::cluster::cluster_service_server::ClusterServiceServer;
 use eunoe_proto::erasure::erasure_service_server::ErasureServiceServer;
 use eunoe_proto::policy::policy_service_server::PolicyServiceServer;
+use eunoe_proto::rights::case_service_server::CaseServiceServer;
+use eunoe_proto::rights::consent_service_server::ConsentServiceServer;
+use eunoe_proto::rights::hold_service_server::HoldServiceServer;
+use eunoe_proto::rights::subject_service_server::SubjectServiceServer;
 use eunoe_store::SegmentLog;
 use futures::future::{BoxFuture, FutureExt};
 use tokio::net::TcpListener;
@@ -28,7 +32,7 @@ use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
 
 use super::network::NetworkStack;
-use crate::grpc::{self, Audits, Chat, Cluster, Erasures, Gate, Policies};
+use crate::grpc::{self, Audits, Chat, Cluster, Erasures, Gate, Policies, Rights};
 use crate::peer::PeerServer;
 use crate::serve::{GRACE, REQUEST_BYTES_MAX, client_server, peer_server, serve};
 use crate::tls::{Acceptor, HandshakeLimits};
@@ -147,6 +151,15 @@ fn reflection() -> tonic_reflection::server::Builder<'static> {
         .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
 }
 
+/// Adds the services for consent and the rights of data subjects.
+fn with_rights(routes: Routes, rights: Rights) -> Routes {
+    routes
+        .add_service(ConsentServiceServer::new(rights.clone()).max_decoding_message_size(REQUEST_BYTES_MAX))
+        .add_service(SubjectServiceServer::new(rights.clone()).max_decoding_message_size(REQUEST_BYTES_MAX))
+        .add_service(CaseServiceServer::new(rights.clone()).max_decoding_message_size(REQUEST_BYTES_MAX))
+        .add_service(HoldServiceServer::new(rights).max_decoding_message_size(REQUEST_BYTES_MAX))
+}
+
 /// Opens the client listener and builds its services.
 async fn client_service(
     core: &Node,
@@ -161,6 +174,7 @@ async fn client_service(
     let erasures = ErasureServiceServer::new(erasures).max_decoding_message_size(REQUEST_BYTES_MAX);
     let policies = PolicyServiceServer::new(Policies::new(edge.clone(), shared.faults.clone()))
         .max_decoding_message_size(REQUEST_BYTES_MAX);
+    let rights = Rights::new(edge.clone(), shared.faults.clone());
     let chat = ChatServiceServer::new(Chat::new(edge, shared.faults.clone()))
         .max_decoding_message_size(REQUEST_BYTES_MAX)
         .max_encoding_message_size(2 * REQUEST_BYTES_MAX);
@@ -187,7 +201,7 @@ async fn client_service(
         shared.health.clone(),
         shared.readers.clone(),
     );
-    let services = Routes::new(health)
+    let services = with_rights(Routes::new(health), rights)
         .add_service(reflection_v1)
         .add_service(reflection_v1alpha)
         .add_service(chat)
@@ -209,13 +223,17 @@ async fn client_service(
 /// Reports each service's health for as long as the node runs. Draining is reported before calls are
 /// rejected, so that clients can move to another node in time.
 async fn report_health(shared: Arc<NodeContext>, reporter: HealthReporter) -> Result<(), NodeError> {
-    const CONTENT: [&str; 5] = [
+    const CONTENT: [&str; 9] = [
         // The node as a whole.
         "",
         ChatServiceServer::<Chat>::NAME,
         ErasureServiceServer::<Erasures>::NAME,
         AuditServiceServer::<Audits>::NAME,
         PolicyServiceServer::<Policies>::NAME,
+        ConsentServiceServer::<Rights>::NAME,
+        SubjectServiceServer::<Rights>::NAME,
+        CaseServiceServer::<Rights>::NAME,
+        HoldServiceServer::<Rights>::NAME,
     ];
     reporter.set_serving::<ClusterServiceServer<Cluster>>().await;
     let mut health = shared.health.watch();

@@ -4,9 +4,9 @@ use eunoe_types::{ErasureId, Fault, Kid};
 
 use super::query::erasure;
 use super::row::ErasureRow;
-use crate::{StateView, Txn};
 use crate::control::query::key_state;
 use crate::control::row::{KeyState, KeyStateRow};
+use crate::{StateView, Txn};
 
 /// Depth of the key hierarchy: tenant, subject, conversation.
 pub(crate) const DEPTH: usize = 3;

@@ -244,5 +244,6 @@ pub fn leaf_rows(
 
 /// Whether rows of replaced pages are waiting to be deleted.
 pub fn sweep_is_due(view: &dyn StateView) -> Result<bool, Fault> {
-    Ok(!prefixed(view, &[table::SWEEP], 1)?.is_empty() || !prefixed(view, &[table::RECORD_SWEEP], 1)?.is_empty())
+    Ok(!prefixed(view, &[table::SWEEP], 1)?.is_empty()
+        || !prefixed(view, &[table::RECORD_SWEEP], 1)?.is_empty())
 }

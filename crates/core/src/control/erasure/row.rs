@@ -390,7 +390,7 @@ pub(crate) fn child_key(parent: &Kid, child: &Kid) -> Vec<u8> {
 }
 
 /// Row key prefix of a key's children.
-pub(super) fn children_prefix(parent: &Kid) -> Vec<u8> {
+pub(crate) fn children_prefix(parent: &Kid) -> Vec<u8> {
     table::key(table::KEY_CHILD, &[parent.as_bytes()])
 }
 

@@ -78,7 +78,12 @@ fn has_valid_parent(view: &dyn StateView, key: &KeyStateRow, parent: &Kid) -> Re
     })
 }
 
-pub(super) fn child(pass: &mut Pass, view: &dyn StateView, key: &[u8], value: &[u8]) -> Result<(), Unchecked> {
+pub(super) fn child(
+    pass: &mut Pass,
+    view: &dyn StateView,
+    key: &[u8],
+    value: &[u8],
+) -> Result<(), Unchecked> {
     let (parent, child) = (Kid(part(key, 0)?), Kid(part(key, 16)?));
     let known = match value == ADOPTED {
         true => row_exists(view, &adopter_key(&child, &parent))?,

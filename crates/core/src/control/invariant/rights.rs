@@ -27,7 +27,10 @@ pub(super) fn check_row(
         table::RECORD_OF_KEY => record::invariant::index(pass, view, key)?,
         table::RULE_CHANGE if part(key, 0)? == [0; 8] => drop(index_of(value)?),
         table::RULE_CHANGE if value.len() == size_of::<Kid>() => {}
-        table::RECORD_SWEEP => pass.expect(matches!(state(0)?, Some(KeyState::Erased { .. })), Rule::KeyStates),
+        table::RECORD_SWEEP => pass.expect(
+            matches!(state(0)?, Some(KeyState::Erased { .. })),
+            Rule::KeyStates,
+        ),
         table::RIGHTS => drop(RightsRow::decode(value)?),
         table::UNSAVED => drop(index_of(value)?),
         table::ADOPTER => {
@@ -36,7 +39,10 @@ pub(super) fn check_row(
         }
         table::HOLD => {
             let (id, row) = (HoldId(part(key, 16)?), HoldRow::decode(value)?);
-            pass.expect(row.is_released || row_exists(view, &pin_key(&row.target, &id))?, Rule::PinsKept);
+            pass.expect(
+                row.is_released || row_exists(view, &pin_key(&row.target, &id))?,
+                Rule::PinsKept,
+            );
         }
         table::PIN => {
             let (kid, id) = (Kid(part(key, 0)?), HoldId(part(key, 16)?));

@@ -184,7 +184,10 @@ pub fn is_sink_recorded(view: &dyn StateView, kind: SinkKind, site: &str) -> Res
 /// were ever used.
 pub fn storage_sites(view: &dyn StateView) -> Result<Vec<String>, Fault> {
     let nodes = crate::control::query::nodes(view)?.into_iter();
-    let mut sites: Vec<String> = nodes.filter(|node| node.state.is_admitted()).map(|node| node.site).collect();
+    let mut sites: Vec<String> = nodes
+        .filter(|node| node.state.is_admitted())
+        .map(|node| node.site)
+        .collect();
     let prefix = sink_key("backup", "");
     for (key, _) in prefixed(view, &prefix, COUNTRIES_MAX)? {
         sites.push(String::from_utf8_lossy(&key[prefix.len()..]).into_owned());

@@ -45,6 +45,12 @@ pub fn dependents(view: &dyn StateView, adopter: &Kid) -> Result<Vec<Kid>, Fault
 }
 
 /// Whether an adopter lists a dependent.
-pub(in crate::control) fn is_listed(view: &dyn StateView, adopter: &Kid, dependent: &Kid) -> Result<bool, Fault> {
-    Ok(view.get(&child_key(adopter, dependent))?.is_some_and(|value| value == ADOPTED))
+pub(in crate::control) fn is_listed(
+    view: &dyn StateView,
+    adopter: &Kid,
+    dependent: &Kid,
+) -> Result<bool, Fault> {
+    Ok(view
+        .get(&child_key(adopter, dependent))?
+        .is_some_and(|value| value == ADOPTED))
 }

@@ -15,7 +15,9 @@ fn key(number: u64) -> Vec<u8> {
 
 /// Returns the number of the latest change, or 0. Row 0 holds it, so that no scan is needed.
 pub fn last_rule_change(view: &dyn StateView) -> Result<u64, Fault> {
-    let last = view.get(&key(0))?.map(|value| crate::control::query::index_of(&value));
+    let last = view
+        .get(&key(0))?
+        .map(|value| crate::control::query::index_of(&value));
     Ok(last.transpose()?.unwrap_or(0))
 }
 
@@ -31,7 +33,9 @@ pub fn rule_changes(view: &dyn StateView, after: u64) -> Result<Option<Vec<Kid>>
     }
     let owners = rows.iter().map(|(_, owner)| Kid::try_from(&owner[..]));
     let owners = owners.collect::<Result<_, _>>();
-    Ok(Some(owners.map_err(|_| Fault::broken("a listed change is malformed"))?))
+    Ok(Some(
+        owners.map_err(|_| Fault::broken("a listed change is malformed"))?,
+    ))
 }
 
 /// Lists a change.

@@ -82,8 +82,17 @@ pub fn hold(view: &dyn StateView, tenant: &Kid, id: &HoldId) -> Result<Option<Ho
 /// Returns the holds of one tenant, or of all, including those that are being released.
 pub fn holds(view: &dyn StateView, tenant: Option<&Kid>) -> Result<Vec<ListedHold>, Fault> {
     let prefix = table::key(table::HOLD, &[tenant.map_or(&[], |kid| kid.as_bytes())]);
-    let listed = |(key, value): &Row| Ok((Kid(part(key, 0)?), HoldId(part(key, 16)?), HoldRow::decode(value)?));
-    prefixed(view, &prefix, ALL_HOLDS_MAX)?.iter().map(listed).collect()
+    let listed = |(key, value): &Row| {
+        Ok((
+            Kid(part(key, 0)?),
+            HoldId(part(key, 16)?),
+            HoldRow::decode(value)?,
+        ))
+    };
+    prefixed(view, &prefix, ALL_HOLDS_MAX)?
+        .iter()
+        .map(listed)
+        .collect()
 }
 
 /// Whether any hold pins a key.
@@ -99,7 +108,9 @@ pub fn is_pinned_by(view: &dyn StateView, kid: &Kid, id: &HoldId) -> Result<bool
 /// Returns the holds that cover all conversations of a person.
 pub fn holds_of_person(view: &dyn StateView, kid: &Kid) -> Result<Vec<HoldId>, Fault> {
     let pins = pins(view, kid, limits::HOLDS_MAX)?.into_iter();
-    Ok(pins.filter_map(|(id, is_person)| is_person.then_some(id)).collect())
+    Ok(pins
+        .filter_map(|(id, is_person)| is_person.then_some(id))
+        .collect())
 }
 
 /// Returns the holds that pin a key, and whether each holds it as a person.

@@ -1,10 +1,15 @@
 //! Attachment downloads. Each chunk is decrypted when the caller polls for it.
 
-use eunoe_types::{AttachmentId, ConversationId, TenantId};
+use std::sync::Arc;
+
+use eunoe_core::data::{self, ParticipantKind};
+use eunoe_types::{AttachmentId, ConversationId, Fault, TenantId};
 use futures::stream::{self, BoxStream};
 
 use super::send::{CHUNK_BYTES, StoredAttachment, attachment_gone, stored};
 use crate::api_error::{ApiError, ApiResult};
+use crate::chat::access::Content;
+use crate::chat::cache::CachedConversation;
 use crate::chat::tail::guard::ErasureGuard;
 use crate::chat::{ConversationName, Edge, Reader};
 
@@ -43,7 +48,7 @@ impl Edge {
         let cached = self.readable(tenant, reader, name, purpose).await?;
         let conversation = cached.id;
         // Create the guard before decrypting anything.
-        let guard = ErasureGuard::new(self.clone(), cached)?;
+        let guard = ErasureGuard::new(self.clone(), Arc::clone(&cached), purpose)?;
         let group = self.inner.groups.of(&conversation);
         let stored = group.with_view(|view| stored(view, &conversation, &id))??;
         let stored = stored.filter(|stored| stored.row.message.is_some());
@@ -53,6 +58,7 @@ impl Edge {
                 "no message in this conversation has this attachment",
             )
         })?;
+        self.permit_attachment(&cached, &stored, purpose)?;
         let size = self.size(&conversation, &id, &stored)?;
         if offset > size {
             return Err(ApiError::invalid("offset", "must not be beyond the end"));
@@ -74,6 +80,39 @@ impl Edge {
             }
         });
         Ok(guard.guard_stream(pieces))
+    }
+
+    /// Fails if an attachment's message is withheld, or is that of an erased visitor.
+    fn permit_attachment(
+        &self,
+        cached: &CachedConversation,
+        stored: &StoredAttachment,
+        purpose: &str,
+    ) -> ApiResult<()> {
+        let id = &cached.id;
+        let rows = self.inner.groups.of(id).with_view(|view| {
+            let message = stored
+                .row
+                .message
+                .map_or(Ok(None), |seq| data::message(view, id, seq))?;
+            let author = message
+                .as_ref()
+                .map_or(Ok(None), |row| data::participant(view, id, row.participant))?;
+            Ok::<_, Fault>(message.zip(author))
+        })??;
+        let (message, author) = rows.ok_or_else(attachment_gone)?;
+        if author.kind == ParticipantKind::Visitor
+            && self.decrypt_participant(id, &author)?.subject.ok().is_none()
+        {
+            return Err(ApiError::erased());
+        }
+        let content = Content {
+            refs: &stored.keys.refs,
+            author: author.kid,
+            purpose: message.purpose,
+        };
+        let refusal = self.refusal(&*self.rules(cached.tenant())?, cached, &content, purpose)?;
+        refusal.map_or(Ok(()), |refusal| Err(refusal.into()))
     }
 }
 

@@ -1,5 +1,5 @@
 //! Attachments: uploads, downloads and the messages that carry them.
 
 pub(crate) mod download;
-mod send;
+pub(crate) mod send;
 pub(crate) mod upload;

@@ -11,9 +11,10 @@ use crate::chat::Edge;
 use crate::chat::cache::CachedConversation;
 use crate::chat::content::{PartContent, PartInput};
 use crate::chat::decrypt::decryption_fault;
+use crate::chat::ownership::Ownership;
 
 /// Size in bytes of every chunk except the last.
-pub(super) const CHUNK_BYTES: u64 = limits::CHUNK_BYTES_MAX as u64;
+pub(crate) const CHUNK_BYTES: u64 = limits::CHUNK_BYTES_MAX as u64;
 
 /// References to the keys that encrypt all chunks of an attachment.
 pub(crate) struct ChunkKeys {
@@ -45,7 +46,7 @@ impl ChunkKeys {
 }
 
 /// Loads an attachment, complete or not.
-pub(super) fn stored(
+pub(crate) fn stored(
     view: &dyn StateView,
     conversation: &ConversationId,
     id: &AttachmentId,
@@ -71,7 +72,7 @@ impl Edge {
         &self,
         tenant: &Tenant,
         cached: &CachedConversation,
-        owner: Kid,
+        ownership: &Ownership<'_>,
         edited: Option<(Seq, Kid)>,
         parts: &mut [PartInput],
     ) -> ApiResult<Vec<AttachmentLink>> {
@@ -88,8 +89,10 @@ impl Edge {
             };
             // Decrypt first: the owners of an erased attachment cannot be determined.
             *size = self.size(&cached.id, id, &stored)?;
-            if stored.keys.owners() != self.owners(tenant, owner, &part.about).await? {
-                let rule = "must be the same as when the attachment was uploaded, and so must the author";
+            let owners = self.owners(tenant, ownership, &part.about).await?;
+            if !owners.admit(ownership, &stored.keys.owners(), stored.row.message.is_some()) {
+                let rule = "must be the same as when the attachment was uploaded, and so must the author and any \
+                            consent";
                 return Err(ApiError::invalid(format!("parts[{at}].about"), rule));
             }
             if let Some((seq, bucket)) = edited

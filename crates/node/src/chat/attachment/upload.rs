@@ -1,6 +1,8 @@
 //! Attachment uploads. Content is encrypted and stored chunk by chunk, and a node holds one chunk at a time
 //! in memory.
 
+use std::sync::Arc;
+
 use eunoe_core::data::{self, KeySetRef, Operation, Profile, Reply, Section, StoreChunk};
 use eunoe_crypto::{ChunkAad, seal};
 use eunoe_custody::Tenant;
@@ -15,6 +17,7 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::chat::cache::CachedConversation;
 use crate::chat::conversations::reply_error;
 use crate::chat::idempotency::request_id;
+use crate::chat::ownership::Writer;
 use crate::chat::permits::CallPermit;
 use crate::chat::rejection::rejection_error;
 use crate::chat::{CAPACITY_TIMEOUT, Edge, MessageRef, Person, Reader, with_nonces};
@@ -43,6 +46,8 @@ pub struct Upload {
     edge: Edge,
     tenant: TenantId,
     conversation: ConversationId,
+    /// The conversation and the purpose, which are checked again for each chunk.
+    purpose: (Arc<CachedConversation>, String),
     id: AttachmentId,
     keys: ChunkKeys,
     /// Number of chunks already stored when this upload started.
@@ -57,7 +62,7 @@ pub struct Upload {
 
 impl Edge {
     /// Starts an upload, or resumes it if the request is a retry.
-    pub async fn upload(&self, tenant: &TenantId, input: UploadInput) -> ApiResult<Upload> {
+    pub async fn upload(&self, tenant: &TenantId, mut input: UploadInput) -> ApiResult<Upload> {
         let permit = self.inner.transfers.acquire(tenant, &Reader::Tenant)?;
         let name = tenant;
         let tenant = self.known_tenant(name).await?;
@@ -69,8 +74,7 @@ impl Edge {
         self.barriers(&cached.id).await?;
         let conversation = self.keys_of_conversation(&cached.id).await?;
         let id = AttachmentId(request_id(&conversation, input.request_id.as_deref())?.0);
-        let owner = self.owner(&tenant, &cached, &input.author).await?;
-        let owners = self.owners(&tenant, owner, &input.about).await?;
+        let owners = self.upload_owners(&tenant, &cached, &mut input).await?;
         let edited = match input.edited {
             Some(message) => Some(self.bucket_of_edited(&cached.id, message)?),
             None => None,
@@ -110,6 +114,7 @@ impl Edge {
             edge: self.clone(),
             tenant: name.clone(),
             conversation: cached.id,
+            purpose: (cached, input.purpose),
             id,
             keys,
             stored_chunks,
@@ -122,6 +127,30 @@ impl Edge {
         })
     }
 
+    /// Checks an upload against the policy, and returns its subject keys.
+    async fn upload_owners(
+        &self,
+        tenant: &Tenant,
+        cached: &CachedConversation,
+        input: &mut UploadInput,
+    ) -> ApiResult<Vec<Kid>> {
+        if cached.profile == Profile::Support {
+            // Once a principal is erased, no more content is accepted (docs/design/erasure.md, rule R6).
+            self.newest_of_principal(cached.principal).await?;
+        }
+        let rules = self.rules(cached.tenant())?;
+        self.respell(tenant, &rules, "author.subject", &mut input.author.subject)?;
+        for subject in &mut input.about {
+            self.respell(tenant, &rules, "about", subject)?;
+        }
+        let about: Vec<&str> = input.about.iter().map(String::as_str).collect();
+        let writer = Writer::Named(&input.author, None);
+        let ownership = self
+            .authorise(tenant, cached, &input.purpose, writer, &about)
+            .await?;
+        Ok(self.owners(tenant, &ownership, &input.about).await?.keys)
+    }
+
     /// Returns the day and retention bucket of a message to be edited. Content added by an edit expires with
     /// them.
     fn bucket_of_edited(&self, conversation: &ConversationId, message: MessageId) -> ApiResult<(Day, Kid)> {
@@ -131,15 +160,6 @@ impl Edge {
             ..error
         })?;
         target.bucket().ok_or_else(|| target.without_bucket())
-    }
-
-    /// Returns the subject whose key all of the author's content needs. Once a principal is erased, no more
-    /// content is accepted (docs/design/erasure.md, rule R6).
-    async fn owner(&self, tenant: &Tenant, cached: &CachedConversation, author: &Person) -> ApiResult<Kid> {
-        match cached.profile {
-            Profile::Support => Ok(self.newest_of_principal(cached.principal).await?.kid),
-            Profile::Peer => self.inner.keys.subject(tenant, &author.subject).await,
-        }
     }
 }
 
@@ -210,6 +230,7 @@ impl Upload {
     async fn propose(&mut self) -> ApiResult<bool> {
         let deadline = Instant::now() + CAPACITY_TIMEOUT;
         self.edge.inner.quota.wait(&self.tenant, deadline).await?;
+        self.edge.permit_read(&self.purpose.0, &self.purpose.1)?;
         let operation = self.operation()?;
         let groups = &self.edge.inner.groups;
         let submitted = groups

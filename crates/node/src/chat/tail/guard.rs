@@ -1,6 +1,6 @@
 //! Ends a stream of a conversation's content as soon as this node fences a key that encrypts any of that
 //! conversation. Content that was decrypted but not yet delivered is dropped (docs/design/erasure.md, rule
-//! R5). The caller resumes after the fence.
+//! R5). The caller resumes after the fence. A restriction or the end of a purpose ends the stream in the same way.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,6 +14,8 @@ use futures::stream::{BoxStream, Stream, StreamExt as _};
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Edge;
 use crate::chat::cache::CachedConversation;
+use crate::chat::decrypt::{EncryptedPage, MessageView};
+use crate::rights::permit;
 
 /// Delay after which the caller should resume an ended stream.
 const RESUME_AFTER_MS: u64 = 10;
@@ -31,19 +33,26 @@ pub(crate) struct ErasureGuard {
     fence: FencedKey,
     /// The epoch at the last check. Fence rows are removed when the epoch changes.
     epoch: u64,
+    /// The purpose of the read.
+    purpose: Arc<str>,
+    /// The last change of rules that was checked.
+    rule_change: u64,
     keys: watch::Receiver<u64>,
 }
 
 impl ErasureGuard {
     /// Starts watching from now. Call this before decrypting anything for the stream.
-    pub(crate) fn new(edge: Edge, conversation: Arc<CachedConversation>) -> ApiResult<Self> {
+    pub(crate) fn new(edge: Edge, conversation: Arc<CachedConversation>, purpose: &str) -> ApiResult<Self> {
         let mut keys = edge.inner.hub.watch_keys();
         keys.mark_unchanged();
         // Read after subscribing: a fence in between is checked when the next one arrives.
         let control = edge.inner.groups.control();
         let index = control.applied().map_or(0, |at| at.index);
         let epoch = control.with_view(epoch_of)??;
+        let rule_change = *edge.inner.rules.last_change();
         Ok(Self {
+            purpose: purpose.into(),
+            rule_change,
             conversation,
             fence: FencedKey {
                 index,
@@ -53,6 +62,93 @@ impl ErasureGuard {
             keys,
             edge,
         })
+    }
+
+    /// Fails if the stream must end because of what has changed since the last call.
+    fn check(&mut self) -> ApiResult<()> {
+        self.check_rules()?;
+        match self.is_affected()? {
+            true => Err(reset(
+                "ERASED_MEANWHILE",
+                "part of the conversation was erased; resume from the last position",
+            )),
+            false => Ok(()),
+        }
+    }
+
+    fn check_rules(&mut self) -> ApiResult<()> {
+        // Read this first. The cache reflects all changes up to it, but the list may already have later ones.
+        let (before, last) = (self.rule_change, *self.edge.inner.rules.last_change());
+        if last == before {
+            return Ok(());
+        }
+        self.rule_change = last;
+        self.edge.permit_read(&self.conversation, &self.purpose)?;
+        let (id, groups) = (self.conversation.id, &self.edge.inner.groups);
+        let is_affected = match groups
+            .control()
+            .with_view(|view| control::rule_changes(view, before))??
+        {
+            Some(owners) => {
+                let involved = |view: &dyn StateView| {
+                    let involves = |kid: Kid| data::involves(view, &id, &kid).map(|it| it.then_some(kid));
+                    owners
+                        .into_iter()
+                        .filter_map(|kid| involves(kid).transpose())
+                        .collect::<Result<Vec<_>, _>>()
+                };
+                self.any_withholds(groups.of(&id).with_view(involved)??, 0)?
+            }
+            None => self.withheld_after(0)?,
+        };
+        match is_affected {
+            true => Err(reset(
+                "POLICY_CHANGED",
+                "part of the conversation is withheld now; resume from the last position",
+            )),
+            false => Ok(()),
+        }
+    }
+
+    /// Returns whether the status of any of these people withholds data and was written after a control group index.
+    fn any_withholds(&self, kids: impl IntoIterator<Item = Kid>, control_index: u64) -> ApiResult<bool> {
+        let rules = self.edge.rules(self.conversation.tenant())?;
+        for kid in kids {
+            let status = self.edge.status(&rules, kid)?;
+            if status.is_some_and(|it| it.written.index > control_index && permit::withholds_any(&it.status))
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Returns whether any of the conversation was, or may have been, withheld after a control group index.
+    pub(crate) fn withheld_after(&self, control_index: u64) -> ApiResult<bool> {
+        if !self.edge.rules(self.conversation.tenant())?.is_active {
+            return Ok(false);
+        }
+        let id = self.conversation.id;
+        let kids = self
+            .edge
+            .inner
+            .groups
+            .of(&id)
+            .with_view(|view| conversation_keys(view, &id))??;
+        kids.map_or(Ok(true), |kids| self.any_withholds(kids, control_index))
+    }
+
+    /// Decrypts what the policy permits of a page. Pass the control barrier first.
+    pub(crate) fn decrypt(&self, mut page: EncryptedPage) -> ApiResult<Vec<MessageView>> {
+        self.edge.permit_read(&self.conversation, &self.purpose)?;
+        self.edge.withhold(&self.conversation, &self.purpose, &mut page)?;
+        self.edge.decrypt_page(&self.conversation.id, page)
+    }
+
+    /// Returns whether a participant's reference must not be served.
+    pub(crate) fn conceals(&self, kid: Kid) -> ApiResult<bool> {
+        let rules = self.edge.rules(self.conversation.tenant())?;
+        self.edge.is_concealed(&rules, kid, Some(&self.purpose))
     }
 
     /// Returns whether a key that encrypts any of the conversation was fenced since the last call.
@@ -139,32 +235,23 @@ impl ErasureGuard {
             if self.keys.changed().await.is_err() {
                 return ApiError::stopping();
             }
-            match self.is_affected() {
-                Ok(true) => return reset(),
-                Ok(false) => {}
-                Err(error) => return error,
+            if let Err(error) = self.check() {
+                return error;
             }
         }
     }
 
     /// Returns an error if content that was already decrypted must not be delivered.
-    fn withheld(&mut self) -> Option<ApiError> {
+    fn obstacle(&mut self) -> Option<ApiError> {
         let Ok(changed) = self.keys.has_changed() else {
             return Some(ApiError::stopping());
         };
-        let affected = if changed {
-            // Mark only an observed change, and before the check, so that a fence in between counts as a new
-            // change.
-            self.keys.mark_unchanged();
-            self.is_affected()
-        } else {
-            Ok(false)
-        };
-        match affected {
-            Ok(true) => Some(reset()),
-            Ok(false) => None,
-            Err(error) => Some(error),
+        if !changed {
+            return None;
         }
+        // Mark only an observed change, and before the check, so that a fence in between counts as a new change.
+        self.keys.mark_unchanged();
+        self.check().err()
     }
 
     /// Wraps a stream so that it drops content decrypted before a fence.
@@ -176,9 +263,9 @@ impl ErasureGuard {
             if *ended {
                 return std::future::ready(None);
             }
-            let withheld = guard.withheld();
-            *ended = withheld.is_some();
-            std::future::ready(Some(withheld.map_or(event, Err)))
+            let obstacle = guard.obstacle();
+            *ended = obstacle.is_some();
+            std::future::ready(Some(obstacle.map_or(event, Err)))
         });
         guarded.boxed()
     }
@@ -205,13 +292,9 @@ fn conversation_keys(view: &dyn StateView, id: &ConversationId) -> Result<Option
     Ok(Some(kids))
 }
 
-fn reset() -> ApiError {
+fn reset(reason: &'static str, message: &'static str) -> ApiError {
     ApiError {
         retry: Retry::AfterMs(RESUME_AFTER_MS),
-        ..ApiError::new(
-            ErrorCode::Aborted,
-            "ERASED_MEANWHILE",
-            "part of the conversation was erased; resume from the last position",
-        )
+        ..ApiError::new(ErrorCode::Aborted, reason, message)
     }
 }

@@ -53,6 +53,8 @@ pub enum TailEvent {
     Closed(TimeMs),
     /// Part of the conversation was erased after the tail's start position.
     Erased,
+    /// Part of the conversation was withheld after the tail's start position.
+    Withheld,
     /// A participant is typing or has stopped.
     Typing(ParticipantView, bool),
     /// Nothing has happened yet, or for a while.
@@ -73,6 +75,8 @@ struct Tail {
     revision: u64,
     /// Whether something was erased between the start position and the creation of the tail.
     missed_erasure: bool,
+    /// Whether something was withheld in that time.
+    missed_withholding: bool,
     guard: ErasureGuard,
     out: Arc<Outbox<TailItem>>,
     /// Also held by the stream, whose buffered events may outlive the tail.
@@ -128,10 +132,13 @@ impl Edge {
             }
         };
         let (out, events) = outbox();
-        let guard = ErasureGuard::new(self.clone(), cached)?;
-        let missed = match position {
-            Some(at) => guard.erased_after(at.control_index)?,
-            None => false,
+        let guard = ErasureGuard::new(self.clone(), cached, purpose)?;
+        let (missed_erasure, missed_withholding) = match position {
+            Some(at) => (
+                guard.erased_after(at.control_index)?,
+                guard.withheld_after(at.control_index)?,
+            ),
+            None => (false, false),
         };
         let tail = Tail {
             edge: self.clone(),
@@ -139,7 +146,8 @@ impl Edge {
             listener,
             last,
             revision: position.map_or(revisions, |at| at.revision),
-            missed_erasure: missed,
+            missed_erasure,
+            missed_withholding,
             guard: guard.clone(),
             out: Arc::new(out),
             _permit: Arc::clone(&permit),
@@ -186,6 +194,11 @@ impl Tail {
         if let Some(Ended) = self.send(first).await? {
             return Ok(());
         }
+        if self.missed_withholding
+            && let Some(Ended) = self.send(TailEvent::Withheld).await?
+        {
+            return Ok(());
+        }
         loop {
             self.listener.changed.mark_unchanged();
             if let Some(Ended) = self.send_new().await? {
@@ -210,7 +223,7 @@ impl Tail {
             self.edge.inner.keys.barrier().await?;
         }
         let sizes: Vec<usize> = revised.page.messages.iter().map(|(_, row)| size(row)).collect();
-        let decrypted = self.edge.decrypt_page(&id, revised.page)?.into_iter();
+        let decrypted = self.guard.decrypt(revised.page)?.into_iter();
         for ((message, revision), bytes) in decrypted.zip(revised.revisions).zip(sizes) {
             self.revision = revision;
             let event = match message.revision_state {
@@ -263,7 +276,7 @@ impl Tail {
             // Pass the barrier before decrypting, so that all current fences apply.
             self.edge.inner.keys.barrier().await?;
             let sizes: Vec<usize> = page.messages.iter().map(|(_, row)| size(row)).collect();
-            for (message, bytes) in self.edge.decrypt_page(&id, page)?.into_iter().zip(sizes) {
+            for (message, bytes) in self.guard.decrypt(page)?.into_iter().zip(sizes) {
                 self.last = message.seq;
                 let event = TailEvent::Message(Box::new(message));
                 if let Some(ended) = self.send_sized(event, bytes).await? {
@@ -301,6 +314,9 @@ impl Tail {
         // This node does not know the participant yet. Drop the notice: delivery is best effort.
         let Some(row) = row else { return Ok(None) };
         self.edge.inner.keys.barrier().await?;
+        if self.guard.conceals(row.kid)? {
+            return Ok(None);
+        }
         Ok(Some(TailEvent::Typing(
             self.edge.decrypt_participant(&self.id, &row)?,
             notice.active,

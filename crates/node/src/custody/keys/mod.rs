@@ -59,6 +59,8 @@ pub struct Keys {
 enum Name<'a> {
     Tenant(&'a TenantId),
     Subject(&'a Tenant, &'a str),
+    /// A purpose key of a subject, by a name that is unique to one grant.
+    Purpose(&'a Tenant, Kid, &'a [u8]),
     Bucket(&'a Tenant, Bucket),
     Conversation(&'a Tenant, Option<Kid>, &'a [u8]),
 }
@@ -213,6 +215,17 @@ impl Keys {
         }
     }
 
+    /// Returns the kid of the purpose key that `grant` names, creating the key on first use. It is erased with the
+    /// subject's key.
+    pub(crate) async fn purpose_key(&self, tenant: &Tenant, subject: Kid, grant: &[u8]) -> ApiResult<Kid> {
+        self.ensure(&Name::Purpose(tenant, subject, grant)).await
+    }
+
+    /// Returns whether a key is fenced. A sealed node knows of no fence, but decrypts nothing either.
+    pub(crate) fn is_fenced(&self, kid: &Kid) -> bool {
+        self.keyring.unsealed().is_ok_and(|keys| keys.is_fenced(kid))
+    }
+
     /// Returns the kid of a day's retention bucket, creating the key on first use.
     pub async fn bucket(&self, tenant: &Tenant, bucket: Bucket) -> ApiResult<Kid> {
         let existing = self.held_or(
@@ -327,6 +340,7 @@ impl Name<'_> {
         match self {
             Self::Tenant(id) => id.hash(&mut hasher),
             Self::Subject(tenant, subject) => (tenant.id(), subject).hash(&mut hasher),
+            Self::Purpose(_, subject, grant) => (subject, grant).hash(&mut hasher),
             Self::Bucket(tenant, name) => (tenant.id(), name).hash(&mut hasher),
             Self::Conversation(tenant, _, reference) => (tenant.id(), reference).hash(&mut hasher),
         }
@@ -343,6 +357,9 @@ impl Name<'_> {
         match self {
             Self::Tenant(id) => keys.new_tenant(view, id, now, entropy),
             Self::Subject(tenant, subject) => keys.new_subject(view, tenant, subject, now, entropy),
+            Self::Purpose(tenant, subject, grant) => {
+                keys.new_purpose(view, tenant, (*subject, grant), now, entropy)
+            }
             Self::Bucket(tenant, bucket) => keys.new_bucket(view, tenant, *bucket, now, entropy),
             Self::Conversation(tenant, principal, reference) => {
                 keys.new_conversation(view, tenant, *principal, Some(reference), now, entropy)

@@ -307,6 +307,10 @@ impl Cluster {
     }
 }
 
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "most rejections belong to commands that no operator sends"
+)]
 fn cluster_rejection(rejection: Rejection) -> ApiError {
     match rejection {
         Rejection::NodeIdUsed => addresses::id_used(),
@@ -340,35 +344,7 @@ fn cluster_rejection(rejection: Rejection) -> ApiError {
         Rejection::WrongEpoch => ApiError::invalid("epoch", "must not be later than the current one"),
         Rejection::Sealed => ApiError::precondition("SEALED", "the cluster is sealed; unseal it first"),
         Rejection::SiteMalformed => ApiError::invalid("site", SiteError::Shape.rule()),
-        Rejection::GenesisDone
-        | Rejection::KeyNotErased
-        | Rejection::TooFewClocks
-        | Rejection::RuleVersionMismatch
-        | Rejection::TooManyRules
-        | Rejection::KeyMismatch
-        | Rejection::NotSigned
-        | Rejection::BadLease
-        | Rejection::LeaseNotExpired
-        | Rejection::NoGenesis
-        | Rejection::PagesMissing
-        | Rejection::RequestIdReused
-        | Rejection::NoSuchKey
-        | Rejection::KeyErased
-        | Rejection::NothingToExpand
-        | Rejection::WrongAttempt
-        | Rejection::WrongChunk
-        | Rejection::WrongDigest
-        | Rejection::KeyNotFenced
-        | Rejection::TooFewHolders
-        | Rejection::BadSharing
-        | Rejection::NotVerified
-        | Rejection::DestinationConfigured
-        | Rejection::NoSuchErasure
-        | Rejection::TenantCreated
-        | Rejection::Superseded
-        | Rejection::TooLate => {
-            ApiError::precondition("REFUSED", "the cluster's current state does not allow this")
-        }
+        _ => ApiError::precondition("REFUSED", "the cluster's current state does not allow this"),
     }
 }
 

@@ -7,7 +7,9 @@ use eunoe_types::{ErasureId, Fault, Kid, TimeMs, limits};
 use super::cancel;
 use crate::control::erasure::lookup::named_erasure;
 use crate::control::erasure::purge;
-use crate::control::erasure::row::{ErasureRow, ErasureState, child_key, fenced_key, key_of_erasure, rekeyed_key};
+use crate::control::erasure::row::{
+    ErasureRow, ErasureState, child_key, fenced_key, key_of_erasure, rekeyed_key,
+};
 use crate::control::query::{cluster_version, key_state};
 use crate::control::reply::{Answer, Reply};
 use crate::control::retention::bucket_key;

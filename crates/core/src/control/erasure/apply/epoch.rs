@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 
 use eunoe_types::sabotage::{self, Sabotage};
-use eunoe_types::{ErasureId, Fault, Kid, TimeMs, limits};
+use eunoe_types::{ErasureId, Fault, Kid};
 
 use super::drop_keys::drop_keys;
 use super::full_rekey;
@@ -17,15 +17,13 @@ use crate::control::custody::attestation::VerifyEpoch;
 use crate::control::custody::row::{RootRow, Sharing};
 use crate::control::erasure::epoch_command::{EpochChunk, ShareEpoch, StartEpoch, SwitchEpoch, chunk_digest};
 use crate::control::erasure::lookup::named_erasure;
-use crate::control::erasure::row::{
-    EpochRow, ErasureState, PendingEpoch, PendingRow, frozen_key, sweep_key
-};
 use crate::control::erasure::purge;
+use crate::control::erasure::row::{EpochRow, ErasureState, PendingEpoch, PendingRow, frozen_key, sweep_key};
 use crate::control::keys::apply::pages;
 use crate::control::membership::recovery;
-use crate::control::query::{cluster_version, epoch, key_state, page_generation};
+use crate::control::query::{epoch, key_state, page_generation};
 use crate::control::reply::{Answer, Rejection, Reply};
-use crate::control::row::{KeyState, KeyStateRow, PageName, epoch_event_key, page_generation_key, page_key};
+use crate::control::row::{KeyState, PageName, epoch_event_key, page_generation_key, page_key};
 use crate::control::transparency::apply::log_key;
 use crate::control::transparency::event::Event;
 use crate::{Txn, table};

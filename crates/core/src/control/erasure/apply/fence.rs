@@ -6,9 +6,6 @@ use eunoe_types::{ErasureId, Fault, Kid, LogPosition, TimeMs, limits};
 use super::cancel;
 use crate::control::erasure::command::{REASON_RETENTION, RequestErasure, are_two_people};
 use crate::control::erasure::lookup::named_erasure;
-use crate::control::rights::adoption::adopters;
-use crate::control::rights::hold::{is_pinned, unpin_all};
-use crate::control::rights::tenant::unconfirmed_since;
 use crate::control::erasure::query::erasure;
 use crate::control::erasure::row::{
     ErasureRow, ErasureState, child_key, children_prefix, erasure_of_key, expand_key, fenced_key,
@@ -16,6 +13,9 @@ use crate::control::erasure::row::{
 };
 use crate::control::query::key_state;
 use crate::control::reply::{Answer, Rejection, Reply};
+use crate::control::rights::adoption::adopters;
+use crate::control::rights::hold::{is_pinned, unpin_all};
+use crate::control::rights::tenant::unconfirmed_since;
 use crate::control::row::{KeyState, KeyStateRow, fence_event_key};
 use crate::control::transparency::event::Event;
 use crate::{Txn, table};
@@ -254,7 +254,9 @@ fn fence_more(txn: &mut Txn<'_>, at: LogPosition, id: &ErasureId, row: &mut Eras
     let found = txn.scan_prefix(&children, after.as_deref(), limits::EXPAND_KEYS_MAX)?;
     for (key, _) in &found {
         let child = kid_of(key)?;
-        let Some(key) = key_state(txn, &child)? else { continue };
+        let Some(key) = key_state(txn, &child)? else {
+            continue;
+        };
         // A child that has its own erasure is destroyed by that erasure.
         if may_be_fenced(txn, &key)? {
             // A hold that is being released may still pin it.

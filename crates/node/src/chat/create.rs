@@ -1,0 +1,273 @@
+//! Creates a conversation, once per name. A creation that is refused leaves no key of a person behind.
+
+use eunoe_core::control;
+use eunoe_core::data::{
+    self, ConversationState, CreateConversation, NewParticipant, Operation, ParticipantKind, Profile, Reply,
+};
+use eunoe_custody::Tenant;
+use eunoe_types::{ConversationId, Kid, RetentionClass, Seq, TenantId, TimeMs};
+
+use super::content::{Naming, ROW_CONVERSATION};
+use super::conversations::{ConversationView, by_external_ref, reply_error};
+use super::rejection::rejection_error;
+use super::{Edge, ParticipantView, Person};
+use crate::api_error::{ApiError, ApiResult};
+use crate::rights::permit::{Involvement, Refusal};
+
+/// A conversation to create, already validated against the limits.
+pub struct NewConversation {
+    /// Determines whose keys encrypt its parts.
+    pub profile: Profile,
+    /// May be empty.
+    pub external_ref: String,
+    /// Identifies the conversation if there is no external reference.
+    pub request_id: String,
+    /// May be empty.
+    pub title: String,
+    /// The participants, without duplicates. The first visitor is the principal of a SUPPORT conversation.
+    pub participants: Vec<Person>,
+    /// The purposes for which messages may be stored and read.
+    pub purposes: Vec<String>,
+    /// The name of its retention class.
+    pub retention_class: String,
+    /// Identifies the record of an import file that it comes from. May be empty.
+    pub origin: Vec<u8>,
+}
+
+fn by_request_id(request_id: &str) -> Vec<u8> {
+    [&[1], request_id.as_bytes()].concat()
+}
+
+/// The creation time and encrypted fields of a new conversation, as stored in the state.
+struct EncryptedConversation {
+    time: TimeMs,
+    /// Title and external reference.
+    naming: Vec<u8>,
+    /// The participants' references, in order.
+    references: Vec<Vec<u8>>,
+}
+
+/// What this node's state has of a conversation to create.
+struct Found {
+    /// The conversation, if its key exists.
+    id: Option<ConversationId>,
+    /// The index of the participant who is stored first: the principal of a SUPPORT conversation.
+    first: usize,
+    /// Whether every participant has a key.
+    all_have_keys: bool,
+}
+
+impl Edge {
+    /// Creates a conversation or finds the existing one. Also returns whether it was created.
+    pub async fn create_conversation(
+        &self,
+        tenant: &TenantId,
+        mut new: NewConversation,
+    ) -> ApiResult<(ConversationView, bool)> {
+        self.inner.quota.take(tenant, 1)?;
+        let tenant = self.inner.keys.tenant(tenant).await?;
+        let retention = self.retention_class(&tenant, &new.retention_class).await?;
+        let origin = Box::pin(self.new_origin(&tenant, &new.origin)).await?;
+        let name = match new.external_ref.as_str() {
+            "" => by_request_id(&new.request_id),
+            reference => by_external_ref(reference),
+        };
+        let found = match self.find(&tenant, &mut new, &name) {
+            Ok(found) if found.all_have_keys => found,
+            Err(error) if !Refusal::caused(&error) => return Err(error),
+            // Another node may have just recorded a consent, or created the conversation.
+            Ok(_) | Err(_) => {
+                self.inner.keys.barrier().await?;
+                self.find(&tenant, &mut new, &name)?
+            }
+        };
+        let tenant_kid = tenant.key().kid();
+        if let Some(id) = found.id
+            && self.cached(&id).await?.is_some()
+        {
+            drop(tenant);
+            self.store_origin(tenant_kid, origin, &id).await?;
+            return Ok((self.view(&id).await.map_err(ApiError::after_the_effect)?, false));
+        }
+        new.participants[..=found.first].rotate_right(1);
+        let subjects = new
+            .participants
+            .iter()
+            .map(|person| self.inner.keys.subject(&tenant, &person.subject));
+        let kids = futures::future::try_join_all(subjects).await?;
+        let principal = kids.first().copied().filter(|_| new.profile == Profile::Support);
+        let id = self.inner.keys.conversation(&tenant, principal, &name).await?;
+        if principal.is_some_and(|kid| kid.shard() != id.shard()) {
+            return Err(rejection_error(&data::Rejection::ConversationDiffers));
+        }
+        let (operation, encrypted) = self
+            .encode_creation(&tenant, &id, (&new, retention), &kids)
+            .await?;
+        // Release the keys first: waiting for a quorum may take a long time.
+        drop(tenant);
+        // Run the fence barrier in parallel, as for a message's ack.
+        let execution = self.inner.keys.with_fence_barrier(self.execute(&id, operation));
+        let (reply, origin_stored) =
+            tokio::join!(execution, Box::pin(self.store_origin(tenant_kid, origin, &id)));
+        let reply = reply?;
+        let Reply::Created { new: is_new } = reply else {
+            return Err(reply_error(&reply));
+        };
+        origin_stored.map_err(ApiError::after_the_effect)?;
+        let view = match is_new {
+            true => self.view_of_new(id, new, &encrypted).await,
+            false => self.view(&id).await,
+        };
+        Ok((view.map_err(ApiError::after_the_effect)?, is_new))
+    }
+
+    /// Checks a creation against the policy and against a conversation with the same name.
+    fn find(&self, tenant: &Tenant, new: &mut NewConversation, name: &[u8]) -> ApiResult<Found> {
+        let (keys, rules) = (&self.inner.keys, self.rules(tenant.key().kid())?);
+        let mut kids = Vec::with_capacity(new.participants.len());
+        for at in 0..new.participants.len() {
+            let (earlier, rest) = new.participants.split_at_mut(at);
+            let subject = &mut rest[0].subject;
+            self.respell(tenant, &rules, "participants.subject", subject)?;
+            if earlier.iter().any(|other| other.subject == *subject) {
+                return Err(ApiError::invalid(
+                    format!("participants[{at}].subject"),
+                    "must not be named twice",
+                ));
+            }
+            kids.push(keys.present_subject(tenant, subject)?);
+        }
+        let is_support = new.profile == Profile::Support;
+        let visitor = new
+            .participants
+            .iter()
+            .position(|person| person.kind == ParticipantKind::Visitor);
+        let mut first = visitor.filter(|_| is_support).unwrap_or(0);
+        let id = keys
+            .known_conversation(tenant, name)?
+            .filter(|id| !keys.is_fenced(&id.kid()));
+        let key = id.map(|id| {
+            self.inner
+                .groups
+                .control()
+                .with_view(|view| control::key_state(view, &id.kid()))
+        });
+        let parent = key.transpose()?.transpose()?.flatten().and_then(|key| key.parent);
+        match parent {
+            None => {}
+            Some(_) if is_support && parent == kids[first] => {}
+            // An earlier release made the first participant the principal, whatever their role.
+            Some(_) if is_support && parent == kids[0] => first = 0,
+            Some(parent) if !is_support && parent == tenant.key().kid() => {}
+            Some(_) => return Err(rejection_error(&data::Rejection::ConversationDiffers)),
+        }
+        let mut permitted = Vec::with_capacity(new.purposes.len());
+        for (at, purpose) in new.purposes.iter().enumerate().filter(|_| rules.is_active) {
+            let field = |error: ApiError| ApiError {
+                field: error.field.as_ref().map(|_| format!("purposes[{at}]")),
+                ..error
+            };
+            rules
+                .permit_tenant(purpose)
+                .map_err(|refusal| field(refusal.into()))?;
+            if is_support {
+                permitted.push(self.permit(&rules, kids[first], purpose, Involvement::Owner));
+            }
+        }
+        // One permitted purpose is enough: the person may consent to another during the chat.
+        permitted
+            .into_iter()
+            .reduce(|first, next| first.or_else(|error| next.map_err(|_| error)))
+            .transpose()?;
+        let all_have_keys = kids.iter().all(Option::is_some);
+        Ok(Found {
+            id,
+            first,
+            all_have_keys,
+        })
+    }
+
+    async fn encode_creation(
+        &self,
+        tenant: &Tenant,
+        id: &ConversationId,
+        (new, retention): (&NewConversation, RetentionClass),
+        kids: &[Kid],
+    ) -> ApiResult<(Vec<u8>, EncryptedConversation)> {
+        let key = self.keys_of_conversation(id).await?.key.newest();
+        let mut refs = vec![key, tenant.key().newest()];
+        let principal = match (new.profile, kids.first()) {
+            (Profile::Support, Some(principal)) => {
+                refs.push(self.newest(*principal)?);
+                *principal
+            }
+            (Profile::Support | Profile::Peer, _) => id.kid(),
+        };
+        let naming = Naming {
+            title: new.title.clone(),
+            external_ref: new.external_ref.clone(),
+        };
+        let people = new.participants.iter().zip(kids);
+        let references = people.map(|(person, kid)| self.encrypt_participant(tenant, id, key, *kid, person));
+        let encrypted = EncryptedConversation {
+            time: self.inner.groups.clock().date()?,
+            naming: self.encrypt_row(refs, id, ROW_CONVERSATION, &naming.encode())?,
+            references: references.collect::<ApiResult<_>>()?,
+        };
+        let people = new.participants.iter().zip(kids).zip(&encrypted.references);
+        let participants = people
+            .map(|((person, kid), encrypted)| NewParticipant {
+                kid: *kid,
+                kind: person.kind,
+                sealed: encrypted,
+            })
+            .collect();
+        let operation = data::encode_operation(&Operation::Create(CreateConversation {
+            id: *id,
+            profile: new.profile,
+            principal,
+            tenant: tenant.key().kid(),
+            time: encrypted.time,
+            retention,
+            purposes: new.purposes.iter().map(String::as_str).collect(),
+            sealed: &encrypted.naming,
+            participants,
+        }));
+        Ok((operation, encrypted))
+    }
+
+    /// Builds the view of a newly created conversation from the request, as [`Self::view`] would return it.
+    /// Fields encrypted under a key that has since been fenced are reported as erased.
+    async fn view_of_new(
+        &self,
+        id: ConversationId,
+        new: NewConversation,
+        encrypted: &EncryptedConversation,
+    ) -> ApiResult<ConversationView> {
+        self.inner.keys.sync_acknowledged_fences().await?;
+        let naming = Naming {
+            title: new.title,
+            external_ref: new.external_ref,
+        };
+        let people = new.participants.into_iter().zip(&encrypted.references);
+        let participants = people.map(|(person, reference)| {
+            Ok(ParticipantView {
+                subject: self.unless_erased(reference, person.subject)?,
+                kind: person.kind,
+                withheld: false,
+            })
+        });
+        Ok(ConversationView {
+            id,
+            profile: new.profile,
+            naming: self.unless_erased(&encrypted.naming, naming)?,
+            participants: participants.collect::<ApiResult<_>>()?,
+            state: ConversationState::Open,
+            purposes: new.purposes,
+            retention_class: new.retention_class,
+            created: encrypted.time,
+            head: Seq(0),
+            withheld: false,
+        })
+    }
+}

@@ -1,0 +1,237 @@
+//! Decides whose keys encrypt new content (docs/design/erasure.md, rule R7), and whether it may be stored. No key is
+//! created for a write that is refused.
+
+use std::sync::Arc;
+
+use eunoe_core::data::{self, ConversationState, ParticipantKind, Profile};
+use eunoe_custody::Tenant;
+use eunoe_types::{Fault, KeyRefs, Kid, MessageId, limits};
+
+use super::access::Content;
+use super::cache::CachedConversation;
+use super::encrypt::EncryptedSection;
+use super::rejection::rejection_error;
+use super::{Edge, Person};
+use crate::api_error::{ApiError, ApiResult};
+use crate::rights::permit::{self, Involvement, Refusal, Rules};
+
+/// The author of new content.
+#[derive(Clone, Copy)]
+pub(crate) enum Writer<'a> {
+    /// A person who may have no key yet, and the id of the message, unless the content is an upload.
+    Named(&'a Person, Option<MessageId>),
+    /// The author of a stored message, and whether they are a visitor.
+    Stored(Kid, bool),
+    /// Like `Stored`, for a rectification by the controller, which a restriction does not prevent.
+    Rectified(Kid, bool),
+}
+
+/// The owners of every part of a write.
+pub(crate) struct Ownership<'a> {
+    rules: Arc<Rules>,
+    purpose: &'a str,
+    /// The principal of a SUPPORT conversation, or the author in a PEER conversation.
+    first: Kid,
+    /// The author in a SUPPORT conversation, if that is a visitor other than the principal.
+    second: Option<Kid>,
+    /// The author's key, if there is one.
+    pub(crate) author: Option<Kid>,
+}
+
+/// The subject keys of a part, sorted.
+#[derive(PartialEq, Eq)]
+pub(crate) struct PartOwners {
+    /// The people's own keys and their purpose keys.
+    pub(crate) keys: Vec<Kid>,
+    /// The purpose keys alone.
+    purpose_keys: Vec<Kid>,
+}
+
+impl PartOwners {
+    /// Whether the part may refer to an attachment that is encrypted under `stored`. An earlier release did not
+    /// add a second visitor's key, and an attachment that the message already has may be older than a purpose key.
+    pub(crate) fn admit(&self, ownership: &Ownership<'_>, stored: &[Kid], is_linked: bool) -> bool {
+        let may_lack =
+            |kid: &Kid| ownership.second == Some(*kid) || (is_linked && self.purpose_keys.contains(kid));
+        stored.iter().all(|kid| self.keys.contains(kid))
+            && self.keys.iter().all(|kid| stored.contains(kid) || may_lack(kid))
+    }
+}
+
+impl Edge {
+    /// Checks a write against the policy, and returns its owners. `about` are the other people whom it concerns.
+    pub(crate) async fn authorise<'a>(
+        &self,
+        tenant: &Tenant,
+        cached: &CachedConversation,
+        purpose: &'a str,
+        writer: Writer<'_>,
+        about: &[&str],
+    ) -> ApiResult<Ownership<'a>> {
+        let is_visitor = match writer {
+            Writer::Named(person, _) => person.kind == ParticipantKind::Visitor,
+            Writer::Stored(_, is_visitor) | Writer::Rectified(_, is_visitor) => is_visitor,
+        };
+        let author_owns = is_visitor || cached.profile == Profile::Peer;
+        let check = || self.check_write(tenant, cached, purpose, (writer, author_owns), about);
+        let (rules, mut author, all_have_keys) = match check() {
+            Ok(checked @ (_, _, true)) => checked,
+            Err(error) if !Refusal::caused(&error) => return Err(error),
+            // Another node may have just recorded a consent, created the keys or stored the message.
+            Ok(_) | Err(_) => {
+                Box::pin(self.barriers(&cached.id)).await?;
+                check()?
+            }
+        };
+        if let (Writer::Named(person, message), false) = (writer, all_have_keys) {
+            let joins = message.is_some() && author.is_none();
+            self.check_before_new_keys(cached, message, joins)?;
+            if author.is_none() && (author_owns || joins) {
+                author = Some(self.inner.keys.subject(tenant, &person.subject).await?);
+            }
+        }
+        let owning_author = author.filter(|_| author_owns);
+        let (first, second) = match (cached.profile, owning_author) {
+            (Profile::Peer, Some(author)) => (author, None),
+            (Profile::Support | Profile::Peer, _) => (
+                cached.principal,
+                owning_author.filter(|kid| *kid != cached.principal),
+            ),
+        };
+        Ok(Ownership {
+            rules,
+            purpose,
+            first,
+            second,
+            author,
+        })
+    }
+
+    /// Returns the rules, the author's key, and whether all of the people have keys.
+    fn check_write(
+        &self,
+        tenant: &Tenant,
+        cached: &CachedConversation,
+        purpose: &str,
+        (writer, author_owns): (Writer<'_>, bool),
+        about: &[&str],
+    ) -> ApiResult<(Arc<Rules>, Option<Kid>, bool)> {
+        let (rules, keys) = (self.rules(cached.tenant())?, &self.inner.keys);
+        let author = match writer {
+            Writer::Named(person, _) => keys.present_subject(tenant, &person.subject)?,
+            Writer::Stored(kid, _) | Writer::Rectified(kid, _) => Some(kid),
+        };
+        let permit = |kid, involvement| match writer {
+            _ if !rules.is_active => Ok(()),
+            Writer::Rectified(..) => Ok(rules.permit_tenant(purpose)?),
+            Writer::Named(..) | Writer::Stored(..) => self.permit(&rules, kid, purpose, involvement),
+        };
+        let principal = (cached.profile == Profile::Support).then_some(cached.principal);
+        if principal.is_some() {
+            permit(principal, Involvement::Owner)?;
+        }
+        if author_owns && (author.is_none() || author != principal) {
+            permit(author, Involvement::Owner)?;
+        }
+        let mut all_have_keys = author.is_some();
+        for subject in about {
+            let kid = keys.present_subject(tenant, subject)?;
+            all_have_keys &= kid.is_some();
+            permit(kid, Involvement::Mentioned)?;
+        }
+        Ok((rules, author, all_have_keys))
+    }
+
+    /// Fails for a write that the data group would not store, so that it leaves no key of a new person behind.
+    fn check_before_new_keys(
+        &self,
+        cached: &CachedConversation,
+        message: Option<MessageId>,
+        joins: bool,
+    ) -> ApiResult<()> {
+        let (id, group) = (&cached.id, self.inner.groups.of(&cached.id));
+        let (head, stored) = group.with_view(|view| {
+            let stored = message
+                .map(|message| data::message_seq(view, id, &message))
+                .transpose()?;
+            Ok::<_, Fault>((data::head(view, id)?, stored.flatten()))
+        })??;
+        match head {
+            // The caller handles this error by returning the ack of the stored message.
+            _ if stored.is_some() => Err(ApiError::erased()),
+            Some(head) if head.state != ConversationState::Open => {
+                Err(rejection_error(&data::Rejection::ConversationClosed))
+            }
+            Some(head) if joins && head.participants as usize >= limits::PARTICIPANTS_MAX => {
+                Err(rejection_error(&data::Rejection::TooManyParticipants))
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// Returns the subject keys of a part, and creates those of the people whom it is about.
+    pub(crate) async fn owners(
+        &self,
+        tenant: &Tenant,
+        ownership: &Ownership<'_>,
+        about: &[String],
+    ) -> ApiResult<PartOwners> {
+        let mut keys = vec![ownership.first];
+        for subject in about {
+            let kid = self.inner.keys.subject(tenant, subject).await?;
+            if !keys.contains(&kid) {
+                keys.push(kid);
+            }
+        }
+        if let Some(second) = ownership.second.filter(|kid| !keys.contains(kid))
+            // Without the key, the visitor's erasure redacts the message.
+            && (keys.len() < KeyRefs::OWNERS_MAX_BEFORE_V7 || Box::pin(self.records().are_supported()).await?)
+        {
+            keys.push(second);
+        }
+        let mut purpose_keys = Vec::new();
+        for person in &keys {
+            let status = self.status(&ownership.rules, *person)?;
+            let entry = permit::entry(status.as_ref().map(|cached| &cached.status), ownership.purpose);
+            purpose_keys.extend(entry.and_then(permit::current_key));
+        }
+        keys.extend(&purpose_keys);
+        keys.sort_unstable();
+        purpose_keys.sort_unstable();
+        Ok(PartOwners { keys, purpose_keys })
+    }
+
+    /// Returns whether a change that overtook stored sections withholds them. Call this after
+    /// [`is_erased_meanwhile`](Self::is_erased_meanwhile), which waits for all acknowledged changes.
+    pub(crate) fn is_withheld_meanwhile(
+        &self,
+        cached: &CachedConversation,
+        (author, purpose): (Kid, u8),
+        sections: &[EncryptedSection],
+    ) -> ApiResult<bool> {
+        let check = || {
+            let rules = self.rules(cached.tenant())?;
+            let name = cached.purpose_name(purpose);
+            for section in sections.iter().filter(|_| rules.is_active) {
+                let refs = &section.refs;
+                if self
+                    .refusal(
+                        &rules,
+                        cached,
+                        &Content {
+                            refs,
+                            author,
+                            purpose,
+                        },
+                        name,
+                    )?
+                    .is_some()
+                {
+                    return Ok(true);
+                }
+            }
+            Ok(false)
+        };
+        check().map_err(ApiError::after_the_effect)
+    }
+}

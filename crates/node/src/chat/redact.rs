@@ -1,0 +1,58 @@
+//! Redactions, which remove a message's content and need no key.
+
+use eunoe_core::data::{self, Operation, Redact, RedactionReason, Reply};
+use eunoe_types::{MessageId, Seq, TenantId, TimeMs};
+
+use super::conversations::reply_error;
+use super::{ConversationName, Edge, MessageRef, Reader};
+use crate::api_error::ApiResult;
+use crate::rights::holds::held;
+
+/// Acknowledges that a message's content was removed.
+#[derive(Clone, Copy, Debug)]
+pub struct RedactionAck {
+    /// The message's id.
+    pub id: MessageId,
+    /// Its sequence number.
+    pub seq: Seq,
+    /// The reason for the first redaction.
+    pub reason: RedactionReason,
+    /// The time of the redaction.
+    pub time: TimeMs,
+    /// Whether the message was already redacted.
+    pub replayed: bool,
+}
+
+impl Edge {
+    /// Removes a message's content.
+    pub async fn redact(
+        &self,
+        tenant: &TenantId,
+        name: &ConversationName,
+        message: &MessageRef,
+        purpose: &str,
+        reason: RedactionReason,
+    ) -> ApiResult<RedactionAck> {
+        self.inner.quota.take(tenant, 1)?;
+        let cached = self.accessible(tenant, &Reader::Tenant, name, purpose).await?;
+        let (seq, row) = self.find_message(&cached.id, message)?;
+        held::require_not_held(&self.inner.groups, cached.tenant(), &cached.id)?;
+        let operation = data::encode_operation(&Operation::Redact(Redact {
+            conversation: cached.id,
+            seq,
+            time: self.inner.groups.clock().date_or_own(),
+            reason,
+        }));
+        let reply = self.execute(&cached.id, operation).await?;
+        let Reply::Redacted(redacted) = reply else {
+            return Err(reply_error(&reply));
+        };
+        Ok(RedactionAck {
+            id: row.id,
+            seq,
+            reason: redacted.reason,
+            time: redacted.time,
+            replayed: redacted.replayed,
+        })
+    }
+}

@@ -1,0 +1,153 @@
+//! Scans a key's conversations and their messages in batches, without decrypting anything. A scan sees this node's
+//! applied state.
+
+use eunoe_core::data::{
+    self, ConversationRow, MessageRow, Operation, ParticipantRow, Redact, RedactionReason,
+};
+use eunoe_raft::GroupHandle;
+use eunoe_types::{ConversationId, Fault, KeyRefs, Kid, Seq};
+
+use super::decrypt::EncryptedPage;
+use super::read::{ReadLimit, read_page};
+use crate::api_error::ApiResult;
+use crate::groups::Groups;
+
+/// Number of conversations read per batch.
+const CONVERSATIONS: usize = 256;
+/// Limits of a batch of messages.
+const MESSAGES: ReadLimit = ReadLimit {
+    rows: 256,
+    bytes: 256 * 1024,
+};
+
+/// The conversations that a subject, purpose or bucket key takes part in.
+pub(crate) struct Conversations<'a> {
+    /// The groups that are left.
+    groups: &'a [GroupHandle],
+    kid: Kid,
+    after: Option<ConversationId>,
+    /// The rest of the current batch, the next one last.
+    batch: Vec<ConversationId>,
+}
+
+impl<'a> Conversations<'a> {
+    pub(crate) fn of(groups: &'a [GroupHandle], kid: Kid) -> Self {
+        Self {
+            groups,
+            kid,
+            after: None,
+            batch: Vec::new(),
+        }
+    }
+
+    /// Returns the next conversation and its row.
+    pub(crate) async fn next(&mut self) -> Result<Option<(ConversationId, ConversationRow)>, Fault> {
+        while let Some((group, later)) = self.groups.split_first() {
+            if let Some(id) = self.batch.pop() {
+                self.after = Some(id);
+                let row = group.with_view(|view| data::conversation(view, &id))??;
+                return Ok(Some((
+                    id,
+                    row.ok_or_else(|| Fault::broken("a key refers to a missing conversation"))?,
+                )));
+            }
+            if self.after.is_some() {
+                tokio::task::yield_now().await;
+            }
+            let (kid, after) = (&self.kid, self.after.as_ref());
+            self.batch =
+                group.with_view(|view| data::conversations_of(view, kid, after, CONVERSATIONS))??;
+            self.batch.reverse();
+            if self.batch.is_empty() {
+                (self.groups, self.after) = (later, None);
+            }
+        }
+        Ok(None)
+    }
+}
+
+/// Returns the batch of a conversation's messages after `after`. It is empty after the last one.
+pub(crate) fn messages_after(
+    groups: &Groups,
+    id: &ConversationId,
+    after: Seq,
+) -> Result<EncryptedPage, Fault> {
+    let range = (Seq(after.0 + 1), Seq(u64::MAX - 1));
+    groups
+        .of(id)
+        .with_view(|view| read_page(view, id, range, false, MESSAGES))?
+}
+
+/// A message that still has content.
+pub(crate) struct SealedMessage<'a> {
+    pub(crate) row: &'a MessageRow,
+    pub(crate) author: &'a ParticipantRow,
+    /// The keys of each of its sections and attachments.
+    pub(crate) keys: Vec<KeyRefs>,
+}
+
+/// Selects messages.
+pub(crate) type Filter<'a> = &'a (dyn Fn(&SealedMessage<'_>) -> Result<bool, Fault> + Sync);
+
+/// Returns the selected messages of the batch after `after`, and the batch's last message.
+fn select(
+    groups: &Groups,
+    id: &ConversationId,
+    after: Seq,
+    filter: Filter<'_>,
+) -> Result<Option<(Vec<Seq>, Seq)>, Fault> {
+    let page = messages_after(groups, id, after)?;
+    let missing = || Fault::broken("a message's author, key set or attachment is missing");
+    let mut selected = Vec::new();
+    for (seq, row) in &page.messages {
+        let sections = row.sections.iter().filter(|section| !section.envelope.is_empty());
+        let sets = sections.map(|section| page.key_sets.get(&section.key_set).map(|set| set.refs.clone()));
+        let mut keys = sets.collect::<Option<Vec<_>>>().ok_or_else(missing)?;
+        for attachment in &row.attachments {
+            let set = groups.of(id).with_view(|view| {
+                let row = data::attachment(view, id, attachment)?;
+                row.map_or(Ok(None), |row| data::key_set(view, id, row.key_set))
+            })??;
+            keys.extend(set.filter(|set| !set.erased).map(|set| set.refs));
+        }
+        let author = page.participants.get(&row.participant).ok_or_else(missing)?;
+        if !keys.is_empty() && filter(&SealedMessage { row, author, keys })? {
+            selected.push(*seq);
+        }
+    }
+    Ok(page.messages.last().map(|(last, _)| (selected, *last)))
+}
+
+/// Counts the selected messages of a conversation.
+pub(crate) async fn count(groups: &Groups, id: &ConversationId, filter: Filter<'_>) -> Result<u64, Fault> {
+    let (mut after, mut count) = (Seq(0), 0);
+    while let Some((selected, last)) = select(groups, id, after, filter)? {
+        (after, count) = (last, count + selected.len() as u64);
+        tokio::task::yield_now().await;
+    }
+    Ok(count)
+}
+
+/// Redacts the selected messages of a conversation, and returns their number.
+pub(crate) async fn redact(groups: &Groups, id: &ConversationId, filter: Filter<'_>) -> ApiResult<u64> {
+    let (mut after, mut count) = (Seq(0), 0);
+    while let Some((selected, last)) = select(groups, id, after, filter)? {
+        (after, count) = (last, count + selected.len() as u64);
+        let redaction = |seq| {
+            data::encode_operation(&Operation::Redact(Redact {
+                conversation: *id,
+                seq,
+                time: groups.clock().date_or_own(),
+                reason: RedactionReason::Other,
+            }))
+        };
+        let operations: Vec<Vec<u8>> = selected.into_iter().map(redaction).collect();
+        if operations.is_empty() {
+            tokio::task::yield_now().await;
+            continue;
+        }
+        let command = data::encode_command(operations.iter().map(Vec::as_slice));
+        groups.propose_data(groups.of(id), command.into()).await?;
+    }
+    Ok(count)
+}

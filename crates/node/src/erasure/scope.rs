@@ -1,0 +1,186 @@
+//! What a person's erasure covers in addition to their key and its descendants.
+//!
+//! * Their linked visitors, and their keys under other spellings.
+//! * SUPPORT conversations whose principal is staff and in which they are the first visitor.
+//! * Their messages as a second visitor that an earlier release stored without their key. Reads return none of
+//!   these once the key is fenced, and the purge redacts them.
+
+use std::time::Duration;
+
+use eunoe_core::control::{self, Command, Reply, RequestErasure, RightsAction, WriteRecords};
+use eunoe_core::data::{self, ConversationRow, ParticipantKind, Profile};
+use eunoe_core::record::{Collection, Expected, RecordName};
+use eunoe_proto::record::ErasureNote;
+use eunoe_raft::GroupHandle;
+use eunoe_types::{ConversationId, ErasureId, Fault, Kid, limits};
+
+use crate::api_error::{ApiError, ApiResult};
+use crate::chat::Edge;
+use crate::chat::scan::{self, Conversations, SealedMessage};
+use crate::groups::Groups;
+use crate::records;
+use crate::rights::holds::pins;
+
+/// How long an erasure waits for the data groups. A fence needs only the control group, so it then continues with
+/// this node's state.
+const DATA_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// A visitor's place in a SUPPORT conversation of which they are not the principal.
+#[derive(PartialEq, Eq)]
+enum Place {
+    /// The principal is staff, so the conversation is about this visitor.
+    First,
+    /// It is about another visitor.
+    Second,
+}
+
+/// Returns a person's place in a conversation that is in use, if they are such a visitor.
+fn place(
+    groups: &Groups,
+    person: Kid,
+    id: &ConversationId,
+    row: &ConversationRow,
+) -> Result<Option<Place>, Fault> {
+    if row.profile != Profile::Support || row.principal == person {
+        return Ok(None);
+    }
+    let place = groups.of(id).with_view(|view| {
+        let number = data::participant_number(view, id, &person)?;
+        let own = number.map_or(Ok(None), |number| data::participant(view, id, number))?;
+        if own.is_none_or(|own| own.kind != ParticipantKind::Visitor) {
+            return Ok(None);
+        }
+        let first = data::participants(view, id)?
+            .into_iter()
+            .find(|it| it.kind == ParticipantKind::Visitor);
+        Ok::<_, Fault>(first.map(|first| {
+            if first.kid == person {
+                Place::First
+            } else {
+                Place::Second
+            }
+        }))
+    })??;
+    if place.is_some()
+        && !groups
+            .control()
+            .with_view(|view| control::is_in_use(view, id.kid()))??
+    {
+        return Ok(None);
+    }
+    Ok(place)
+}
+
+/// Whether a person wrote a message and their key does not encrypt all of it.
+fn lacks_key(person: Kid, message: &SealedMessage<'_>) -> Result<bool, Fault> {
+    Ok(message.author.kid == person && message.keys.iter().any(|refs| !refs.contains(person)))
+}
+
+/// Redacts the messages in one group that an erased visitor wrote and their key did not encrypt.
+pub(crate) async fn redact_unkeyed(groups: &Groups, group: &GroupHandle, person: Kid) -> ApiResult<()> {
+    let mut conversations = Conversations::of(std::slice::from_ref(group), person);
+    while let Some((id, row)) = conversations.next().await? {
+        if place(groups, person, &id, &row)?.is_some() {
+            scan::redact(groups, &id, &|message| lacks_key(person, message)).await?;
+        }
+    }
+    Ok(())
+}
+
+impl Edge {
+    /// Proposes an erasure with its whole scope. `others` are keys of the same person under other spellings. If the
+    /// reply names an erasure, everything that it covers is unreadable once the fences have propagated.
+    pub(crate) async fn start_erasure(&self, request: RequestErasure, others: &[Kid]) -> ApiResult<Reply> {
+        let groups = &self.inner.groups;
+        pins::extend(groups, request.tenant).await?;
+        let has_dependents = self.widen(&request, others).await?;
+        let reply = groups
+            .propose_control(Command::RequestErasure(request).encode().into())
+            .await?;
+        let reply = Reply::decode(&reply).map_err(Fault::from)?;
+        if let (true, Reply::Erasure { id, .. }) = (has_dependents, &reply) {
+            self.fence_all(id).await.map_err(ApiError::after_the_effect)?;
+        }
+        Ok(reply)
+    }
+
+    /// Makes the target adopt what its erasure must cover, and records the messages that it will redact. Returns
+    /// whether it covers any key other than its descendants.
+    async fn widen(&self, request: &RequestErasure, others: &[Kid]) -> ApiResult<bool> {
+        let (groups, target) = (&*self.inner.groups, request.target);
+        let (people, mut has_dependents) = groups.control().with_view(|view| {
+            let (mut people, mut has_dependents) = (Vec::new(), false);
+            for kid in [target].iter().chain(&request.same_name_keys).chain(others) {
+                for person in pins::people(view, *kid)? {
+                    has_dependents |= !control::dependents(view, &person)?.is_empty();
+                    if control::is_in_use(view, person)? && !people.contains(&person) {
+                        people.push(person);
+                    }
+                }
+            }
+            Ok::<_, Fault>((people, has_dependents))
+        })??;
+        if !people.contains(&target) {
+            return Ok(has_dependents);
+        }
+        let _current_or_not =
+            futures::future::join_all(groups.data().iter().map(|it| it.read_barrier(DATA_TIMEOUT))).await;
+        let is_other_name = |kid: &&Kid| **kid != target && !request.same_name_keys.contains(kid);
+        let mut adoptions: Vec<(Kid, Kid)> = others
+            .iter()
+            .filter(is_other_name)
+            .map(|kid| (target, *kid))
+            .collect();
+        let mut note = ErasureNote::default();
+        for person in people {
+            let mut conversations = Conversations::of(groups.data(), person);
+            while let Some((id, row)) = conversations.next().await? {
+                match place(groups, person, &id, &row)? {
+                    Some(Place::First) => adoptions.push((person, id.kid())),
+                    Some(Place::Second) => {
+                        note.redacted_messages +=
+                            scan::count(groups, &id, &|message| lacks_key(person, message)).await?;
+                    }
+                    None => {}
+                }
+            }
+        }
+        // During an upgrade, the visitor's own messages still become unreadable on upgraded nodes.
+        if (adoptions.is_empty() && note.redacted_messages == 0) || !self.records().are_supported().await? {
+            return Ok(has_dependents);
+        }
+        for adoptions in adoptions.chunks(limits::PIN_KEYS_MAX) {
+            let batch = WriteRecords {
+                adoptions: adoptions.to_vec(),
+                ..WriteRecords::default()
+            };
+            records::propose(groups, request.tenant, RightsAction::Write(batch)).await?;
+            has_dependents = true;
+        }
+        if note.redacted_messages > 0 {
+            let name = RecordName::new(Collection::ErasureNote, request.tenant, request.id.0);
+            let write = self
+                .records()
+                .put(name, &[request.tenant], Expected::Any, &note)?;
+            self.records().write_control(request.tenant, vec![write]).await?;
+        }
+        Ok(has_dependents)
+    }
+
+    /// Fences all keys of an erasure now. The leader would do so shortly, but a dependent is readable until then.
+    async fn fence_all(&self, id: &ErasureId) -> ApiResult<()> {
+        loop {
+            self.inner.keys.barrier().await?;
+            if self
+                .erasure_row(id)?
+                .is_none_or(|row| row.expanding == 0 || row.state.cancelled().is_some())
+            {
+                return Ok(());
+            }
+            self.inner
+                .groups
+                .propose_control(Command::ExpandErasure(*id).encode().into())
+                .await?;
+        }
+    }
+}

@@ -1,0 +1,316 @@
+//! Reads and writes encrypted records (docs/design/rights.md#records). The content of each is a protocol message.
+//!
+//! Reads use this node's applied state. Pass the barriers before returning anything to a caller.
+
+use std::time::Duration;
+
+use eunoe_core::VERSION_7;
+use eunoe_core::control::{self, Command, RightsAction, RightsCommand, WriteRecords};
+use eunoe_core::data::{self, Operation};
+use eunoe_core::record::{
+    self, Collection, Expected, RecordName, RecordWrite, Sealed, StoredRecord, Written,
+};
+use eunoe_crypto::{Entropy as _, KeyRefs, RecordAad, open, seal};
+use eunoe_raft::GroupHandle;
+use eunoe_types::{ConversationId, ErrorCode, Fault, Kid, Retry, limits};
+use prost::Message;
+use tokio::time::Instant;
+use zeroize::Zeroizing;
+
+use crate::api_error::{ApiError, ApiResult};
+use crate::custody::keys::{BARRIER_TIMEOUT, Keys};
+use crate::env::SystemEntropy;
+use crate::groups::{Groups, SubmitError, wait_changed};
+
+/// The reason of the error for a write that another one overtook.
+const CONFLICT: &str = "RECORD_CHANGED";
+/// Maximum attempts of a call whose writes conflict with others.
+const ATTEMPTS: usize = 16;
+/// How long a call waits for a new cluster to raise its version, and a write for queue capacity.
+const WAIT_MAX: Duration = Duration::from_secs(6);
+
+/// A decrypted record.
+pub(crate) struct Opened<T> {
+    pub(crate) name: RecordName,
+    pub(crate) value: T,
+    pub(crate) version: u64,
+    pub(crate) refs: KeyRefs,
+    pub(crate) written: Written,
+}
+
+/// The readable records of a page, and the name after which the next page starts. `None` after the last page.
+pub(crate) type Page<T> = (Vec<Opened<T>>, Option<RecordName>);
+
+/// Access to the records of all groups.
+#[derive(Clone, Copy)]
+pub(crate) struct Records<'a> {
+    pub(crate) keys: &'a Keys,
+    pub(crate) groups: &'a Groups,
+}
+
+impl<'a> Records<'a> {
+    /// Returns whether every node supports records. A new cluster starts at version 1, and this waits for it.
+    pub(crate) async fn are_supported(self) -> ApiResult<bool> {
+        let control = self.groups.control();
+        let (mut applied, deadline) = (control.watch_applied(), Instant::now() + WAIT_MAX);
+        loop {
+            applied.mark_unchanged();
+            let version = control.with_view(control::cluster_version)??;
+            if version > Some(1) || Instant::now() >= deadline {
+                return Ok(version >= Some(VERSION_7));
+            }
+            let changed = wait_changed(&mut applied, deadline - Instant::now());
+            self.keys.while_held(changed).await?;
+        }
+    }
+
+    /// Fails unless every node supports records.
+    pub(crate) async fn require_support(self) -> ApiResult<()> {
+        if self.are_supported().await? {
+            return Ok(());
+        }
+        let message = "this call is available once every node runs this release";
+        Err(ApiError::precondition("UPGRADE_UNDER_WAY", message))
+    }
+
+    /// The group that stores a record.
+    fn group(self, name: &RecordName) -> &'a GroupHandle {
+        match name.collection.is_control() {
+            true => self.groups.control(),
+            false => self.groups.of_shard(name.shard()),
+        }
+    }
+
+    /// Passes the barriers of a data group's record and of the control group.
+    pub(crate) async fn barriers(self, name: &RecordName) -> ApiResult<()> {
+        let data = Box::pin(
+            self.keys
+                .while_held(self.group(name).read_barrier(BARRIER_TIMEOUT)),
+        );
+        let (control, data) = tokio::join!(self.keys.barrier(), data);
+        control?;
+        data??;
+        Ok(())
+    }
+
+    /// Returns a record, unless it does not exist or one of its keys is fenced or erased.
+    pub(crate) fn get<T: Message + Default>(self, name: &RecordName) -> ApiResult<Option<Opened<T>>> {
+        let stored = self.group(name).with_view(|view| record::get(view, name))??;
+        stored.map_or(Ok(None), |stored| self.open(name.clone(), stored))
+    }
+
+    /// Returns a page of the records whose names start with `prefix`.
+    pub(crate) fn page<T: Message + Default>(
+        self,
+        prefix: &RecordName,
+        after: Option<&RecordName>,
+        size: usize,
+    ) -> ApiResult<Page<T>> {
+        self.open_all(self.rows(prefix, after, size)?)
+    }
+
+    /// Like [`page`](Self::page), without decrypting.
+    pub(crate) fn rows(
+        self,
+        prefix: &RecordName,
+        after: Option<&RecordName>,
+        size: usize,
+    ) -> ApiResult<Vec<(RecordName, StoredRecord)>> {
+        Ok(self
+            .group(prefix)
+            .with_view(|view| record::scan(view, prefix, after, size))??)
+    }
+
+    /// Like [`page`](Self::page), for all owners of a collection of the control group.
+    pub(crate) fn page_of_all<T: Message + Default>(
+        self,
+        collection: Collection,
+        after: Option<&RecordName>,
+        size: usize,
+    ) -> ApiResult<Page<T>> {
+        let control = self.groups.control();
+        self.open_all(control.with_view(|view| record::scan_all(view, collection, after, size))??)
+    }
+
+    fn open_all<T: Message + Default>(self, rows: Vec<(RecordName, StoredRecord)>) -> ApiResult<Page<T>> {
+        let last = rows.last().map(|(name, _)| name.clone());
+        let opened = rows
+            .into_iter()
+            .filter_map(|(name, row)| self.open(name, row).transpose());
+        Ok((opened.collect::<ApiResult<_>>()?, last))
+    }
+
+    /// Decrypts a record, unless one of its keys is fenced or erased.
+    pub(crate) fn open<T: Message + Default>(
+        self,
+        name: RecordName,
+        StoredRecord { sealed, written }: StoredRecord,
+    ) -> ApiResult<Option<Opened<T>>> {
+        let Some(key) = self.keys.content_key(&sealed.refs)? else {
+            return Ok(None);
+        };
+        let aad = RecordAad {
+            realm: self.keys.unsealed()?.realm(),
+            name: &name.key(),
+            version: sealed.version,
+        };
+        let content =
+            open(&key, &aad, &sealed.envelope).map_err(|_| Fault::broken("a record does not decrypt"))?;
+        let value = T::decode(content.expose()).map_err(|_| Fault::broken("a record does not decode"))?;
+        Ok(Some(Opened {
+            name,
+            value,
+            version: sealed.version,
+            refs: sealed.refs,
+            written,
+        }))
+    }
+
+    /// Encrypts a record under its owner's key and under `keys`, which must include the tenant's.
+    pub(crate) fn put(
+        self,
+        name: RecordName,
+        keys: &[Kid],
+        expected: Expected,
+        value: &impl Message,
+    ) -> ApiResult<RecordWrite> {
+        let mut refs = Vec::with_capacity(keys.len() + 1);
+        for kid in keys.iter().filter(|kid| **kid != name.owner).chain([&name.owner]) {
+            refs.push(self.keys.key(*kid)?.ok_or_else(ApiError::erased)?.newest());
+        }
+        let failed = || ApiError::internal("failed to encrypt a record");
+        let refs = KeyRefs::new(refs).map_err(|_| failed())?;
+        let key = self.keys.content_key(&refs)?.ok_or_else(ApiError::erased)?;
+        let mut version = [0; 8];
+        SystemEntropy.fill(&mut version).map_err(|_| failed())?;
+        let aad = RecordAad {
+            realm: self.keys.unsealed()?.realm(),
+            name: &name.key(),
+            version: u64::from_be_bytes(version),
+        };
+        let content = Zeroizing::new(value.encode_to_vec());
+        let envelope = seal(&key, &aad, &content, &mut SystemEntropy).map_err(|_| failed())?;
+        let sealed = Sealed {
+            version: aad.version,
+            refs,
+            envelope,
+        };
+        Ok(RecordWrite {
+            name,
+            expected,
+            sealed: Some(sealed),
+        })
+    }
+
+    /// Writes records of one data group, all or none.
+    pub(crate) async fn write_data(self, writes: Vec<RecordWrite>) -> ApiResult<()> {
+        let Some(first) = writes.first() else {
+            return Ok(());
+        };
+        // Operations are routed by conversation, of which only the first byte counts.
+        let route = ConversationId([first.name.shard().0; 16]);
+        let count = writes.len();
+        let operation = data::encode_operation(&Operation::WriteRecords(writes));
+        check_size(count, operation.len())?;
+        let submitted = self
+            .groups
+            .submit(&route, operation, Instant::now() + WAIT_MAX)
+            .await?;
+        let reply = submitted.await.unwrap_or(Err(SubmitError::Unknown))?;
+        if reply == data::Reply::Rejected(data::Rejection::RecordConflict) {
+            return Err(conflict());
+        }
+        (reply == data::Reply::RecordsWritten)
+            .then_some(())
+            .ok_or_else(ApiError::erased)
+    }
+
+    /// Writes a tenant's records to the control group, all or none. No processing depends on them.
+    pub(crate) async fn write_control(self, tenant: Kid, writes: Vec<RecordWrite>) -> ApiResult<()> {
+        let batch = WriteRecords {
+            writes,
+            ..WriteRecords::default()
+        };
+        propose(self.groups, tenant, RightsAction::Write(batch)).await
+    }
+}
+
+/// Proposes an action to the control group.
+pub(crate) async fn propose(groups: &Groups, tenant: Kid, action: RightsAction) -> ApiResult<()> {
+    let count = match &action {
+        RightsAction::Write(WriteRecords { writes, .. }) | RightsAction::PlaceHold { writes, .. } => {
+            writes.len()
+        }
+        RightsAction::Pin { .. } | RightsAction::ReleaseHold(_) | RightsAction::ConfirmRestore => 0,
+    };
+    let time = groups.clock().date_or_own();
+    let command = Command::Rights(RightsCommand { tenant, time, action }).encode();
+    check_size(count, command.len())?;
+    let reply = groups.propose_control(command.into()).await?;
+    match control::Reply::decode(&reply).map_err(Fault::from)? {
+        control::Reply::Rejected(rejection) => Err(rejection_error(rejection)),
+        control::Reply::Done | control::Reply::Keys(_) | control::Reply::Erasure { .. } => Ok(()),
+    }
+}
+
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "the other rejections belong to other commands"
+)]
+fn rejection_error(rejection: control::Rejection) -> ApiError {
+    match rejection {
+        control::Rejection::RecordConflict => conflict(),
+        control::Rejection::KeyErased => ApiError::erased(),
+        control::Rejection::NoSuchHold => ApiError::not_found("hold_id", "no such hold"),
+        control::Rejection::TooManyHolds => {
+            let message = "a tenant may have at most 1,000 legal holds";
+            ApiError::new(ErrorCode::ResourceExhausted, "TOO_MANY_HOLDS", message)
+        }
+        control::Rejection::RequestIdReused => ApiError::request_id_reused(),
+        _ => ApiError::internal("the control group rejected a write of records"),
+    }
+}
+
+/// A command that is too large would not decode, which stops every node.
+fn check_size(writes: usize, bytes: usize) -> ApiResult<()> {
+    if writes <= limits::RECORD_WRITES_MAX && bytes < limits::COMMAND_BYTES_MAX - 1_024 {
+        return Ok(());
+    }
+    let message = "the change affects too many records to be stored atomically";
+    Err(ApiError::new(
+        ErrorCode::ResourceExhausted,
+        "TOO_MANY_RECORDS",
+        message,
+    ))
+}
+
+/// The error for a write that another one overtook.
+pub(crate) fn conflict() -> ApiError {
+    ApiError {
+        retry: Retry::SameRequestId,
+        ..ApiError::new(
+            ErrorCode::Aborted,
+            CONFLICT,
+            "another call changed the same record; try again",
+        )
+    }
+}
+
+/// Returns the state that a write must expect to replace what was read.
+pub(crate) fn unchanged<T>(read: Option<&Opened<T>>) -> Expected {
+    read.map_or(Expected::Absent, |read| Expected::Version(read.version))
+}
+
+/// Runs `attempt`, which reads and then writes records, until no other write overtakes it.
+pub(crate) async fn retry_conflicts<T, F>(attempt: impl Fn() -> F) -> ApiResult<T>
+where
+    F: Future<Output = ApiResult<T>>,
+{
+    for _ in 1..ATTEMPTS {
+        match Box::pin(attempt()).await {
+            Err(error) if error.reason == CONFLICT => {}
+            result => return result,
+        }
+    }
+    Box::pin(attempt()).await
+}

@@ -1,0 +1,150 @@
+//! Stores and returns a visitor's attributes. Each is a record under the person's key, the purpose key if there is
+//! one, and the day key of the purpose's retention class.
+
+use eunoe_core::control;
+use eunoe_core::record::{Collection, Expected, RecordWrite};
+use eunoe_proto::policy::Purpose;
+use eunoe_proto::rights::{
+    Attribute, GetAttributesRequest, GetAttributesResponse, SetAttributesRequest, SetAttributesResponse,
+};
+use eunoe_types::{Bucket, Kid, TenantId, limits};
+
+use super::minimise::{is_form_text, minimise};
+use super::permit::{self, Involvement};
+use super::subject::{Subject, TEXT_BYTES_MAX};
+use crate::api_error::{ApiError, ApiResult};
+use crate::chat::Edge;
+use crate::wire::bounded;
+
+/// Maximum attributes per call.
+const ATTRIBUTES_MAX: usize = 32;
+
+/// Returns the id of an attribute's record. With an empty name, it is the prefix of all ids of the purpose.
+pub(super) fn attribute_id(purpose: &str, name: &str) -> Vec<u8> {
+    [purpose.as_bytes(), &[0], name.as_bytes()].concat()
+}
+
+/// Checks an attribute, and returns what is stored of it. An empty value deletes it.
+fn minimised(purpose: &Purpose, given: &Attribute) -> ApiResult<Attribute> {
+    if !purpose.attributes.contains(&given.name) {
+        return Err(ApiError {
+            reason: "ATTRIBUTE_UNDECLARED",
+            ..ApiError::invalid("name", "must be an attribute that the purpose declares")
+        });
+    }
+    bounded("value", &given.value, 0, TEXT_BYTES_MAX)?;
+    let mut attribute = Attribute {
+        name: given.name.clone(),
+        purpose: purpose.name.clone(),
+        ..Attribute::default()
+    };
+    if given.value.is_empty() {
+        return Ok(attribute);
+    }
+    if (given.form_text || is_form_text(&given.name)) && !given.submitted {
+        return Err(ApiError {
+            reason: "FORM_NOT_SUBMITTED",
+            ..ApiError::invalid(
+                "submitted",
+                "text from a form is stored only after the person has submitted it",
+            )
+        });
+    }
+    attribute.value = minimise(&given.name, &given.value).map_err(|rule| ApiError::invalid("value", rule))?;
+    Ok(attribute)
+}
+
+impl Edge {
+    /// Stores attributes, all or none.
+    pub async fn set_attributes(
+        &self,
+        tenant: &TenantId,
+        request: SetAttributesRequest,
+    ) -> ApiResult<SetAttributesResponse> {
+        if !(1..=ATTRIBUTES_MAX).contains(&request.attributes.len()) {
+            return Err(ApiError::invalid(
+                "attributes",
+                format!("must be 1 to {ATTRIBUTES_MAX}"),
+            ));
+        }
+        let mut subject = self.subject(tenant, "subject", &request.subject).await?;
+        let purpose = self.declared(subject.tenant, &request.purpose)?;
+        let rules = self.rules(subject.tenant)?;
+        self.permit(
+            &rules,
+            subject.kids.first().copied(),
+            &purpose.name,
+            Involvement::Owner,
+        )?;
+        let mut attributes: Vec<Attribute> = Vec::new();
+        for (at, given) in request.attributes.iter().enumerate() {
+            let attribute = match attributes.iter().any(|earlier| earlier.name == given.name) {
+                true => Err(ApiError::invalid("name", "must not be named twice")),
+                false => minimised(&purpose, given),
+            };
+            attributes.push(attribute.map_err(|error| error.within(&format!("attributes[{at}]")))?);
+        }
+        if attributes.iter().any(|attribute| !attribute.value.is_empty()) {
+            self.ensure_key(&mut subject).await?;
+        }
+        let keys = self.attribute_keys(&subject, &purpose).await?;
+        let mut writes = Vec::new();
+        for attribute in &mut attributes {
+            attribute.time = self.now();
+            let name = subject.record(
+                Collection::Attribute,
+                attribute_id(&purpose.name, &attribute.name),
+            )?;
+            writes.push(match attribute.value.is_empty() {
+                true => RecordWrite::delete(name, Expected::Any),
+                false => self.records().put(name, &keys, Expected::Any, attribute)?,
+            });
+        }
+        self.records().write_data(writes).await?;
+        attributes.retain(|attribute| !attribute.value.is_empty());
+        Ok(SetAttributesResponse { attributes })
+    }
+
+    /// Returns the keys of a new attribute, other than the person's own.
+    async fn attribute_keys(&self, subject: &Subject, purpose: &Purpose) -> ApiResult<Vec<Kid>> {
+        let tenant = self.known_tenant(&subject.tenant_id).await?;
+        let class = Some(purpose.retention_class.as_str()).filter(|name| !name.is_empty());
+        let bucket = Bucket {
+            class: self
+                .retention_class(&tenant, class.unwrap_or(control::DEFAULT_CLASS))
+                .await?,
+            day: self.inner.groups.clock().date()?.day(),
+        };
+        let mut keys = vec![subject.tenant, self.inner.keys.bucket(&tenant, bucket).await?];
+        let status = self.status(&*self.rules(subject.tenant)?, subject.kid()?)?;
+        let entry = permit::entry(status.as_ref().map(|cached| &cached.status), &purpose.name);
+        keys.extend(entry.and_then(permit::current_key));
+        Ok(keys)
+    }
+
+    /// Returns the attributes that are stored for a purpose and that it still declares.
+    pub async fn get_attributes(
+        &self,
+        tenant: &TenantId,
+        request: GetAttributesRequest,
+    ) -> ApiResult<GetAttributesResponse> {
+        let subject = self.known_subject(tenant, &request.subject).await?;
+        let purpose = self.declared(subject.tenant, &request.purpose)?;
+        let prefix = subject.record(Collection::Attribute, attribute_id(&purpose.name, ""))?;
+        self.records().barriers(&prefix).await?;
+        let rules = self.rules(subject.tenant)?;
+        self.permit(&rules, Some(prefix.owner), &purpose.name, Involvement::Owner)?;
+        let cached = self.status(&rules, prefix.owner)?;
+        let status = cached.as_ref().map(|cached| &cached.status);
+        let (mut page, _) = self
+            .records()
+            .page::<Attribute>(&prefix, None, limits::PAGE_MAX)?;
+        page.retain(|it| {
+            purpose.attributes.contains(&it.value.name)
+                && !permit::is_obsolete(status, &purpose.name, &it.refs)
+        });
+        Ok(GetAttributesResponse {
+            attributes: page.into_iter().map(|attribute| attribute.value).collect(),
+        })
+    }
+}

@@ -1,0 +1,240 @@
+//! Opens, extends, closes and lists cases.
+
+use eunoe_core::record::{Collection, RecordName};
+use eunoe_proto::rights::{
+    Case, CaseKind, CaseOutcome, CloseCaseRequest, CloseCaseResponse, ExtendCaseRequest, ExtendCaseResponse,
+    ListCasesRequest, ListCasesResponse, OpenCaseRequest, OpenCaseResponse,
+};
+use eunoe_types::{ErrorCode, Kid, TenantId};
+
+use super::deadline::{self, months_after};
+use super::store::{StoredCase, case_closed};
+use crate::api_error::{ApiError, ApiResult};
+use crate::chat::Edge;
+use crate::records::retry_conflicts;
+use crate::rights::objection::objection_binding;
+use crate::rights::permit::is_based_on_consent;
+use crate::rights::subject::{Subject, TEXT_BYTES_MAX, decode_token, encode_token};
+use crate::wire::{self, bounded, page_size, stored_time, timestamp};
+
+/// Maximum cases per page, which keeps a page of the longest texts below 3 MiB.
+const PAGE_MAX: usize = 200;
+/// How far a caller's clock may be ahead, in milliseconds.
+const CLOCK_SKEW_MS: u64 = 5 * 60_000;
+
+impl Edge {
+    /// Opens a case.
+    pub async fn open_case(
+        &self,
+        tenant: &TenantId,
+        request: OpenCaseRequest,
+    ) -> ApiResult<OpenCaseResponse> {
+        if matches!(
+            request.kind(),
+            CaseKind::Unspecified | CaseKind::Objection | CaseKind::Review
+        ) {
+            let rule = "must be a known kind; an objection or a review opens its own case";
+            return Err(ApiError::invalid("kind", rule));
+        }
+        bounded("note", &request.note, 0, TEXT_BYTES_MAX)?;
+        if let Some(received) = request.receive_time
+            && wire::time("receive_time", received)?.0 > stored_time(self.now()).0 + CLOCK_SKEW_MS
+        {
+            return Err(ApiError::invalid("receive_time", "must not be in the future"));
+        }
+        // A person about whom nothing is stored is owed an answer too.
+        self.inner.keys.tenant(tenant).await?;
+        let id = self.id_for(tenant, Collection::Case, &request.request_id).await?;
+        let case = retry_conflicts(|| self.try_open_case(tenant, id, &request)).await?;
+        Ok(OpenCaseResponse { case: Some(case) })
+    }
+
+    async fn try_open_case(
+        &self,
+        tenant: &TenantId,
+        id: [u8; 16],
+        request: &OpenCaseRequest,
+    ) -> ApiResult<Case> {
+        let mut subject = self.subject(tenant, "subject", &request.subject).await?;
+        if let Some(known) = self.read_case(subject.tenant, id)? {
+            let is_same_person = known.case.subject.is_empty() || subject.kids.contains(&known.subject);
+            let is_retry = is_same_person && known.case.kind == request.kind;
+            return is_retry
+                .then_some(known.case)
+                .ok_or_else(ApiError::request_id_reused);
+        }
+        self.ensure_key(&mut subject).await?;
+        let case = Case {
+            kind: request.kind,
+            receive_time: request.receive_time,
+            note: request.note.clone(),
+            ..Case::default()
+        };
+        let mut writes = Vec::new();
+        let case = self.new_case(&subject, id, case, &mut writes)?;
+        self.records().write_control(subject.tenant, writes).await?;
+        Ok(case)
+    }
+
+    /// Extends a case's deadline by two months, once.
+    pub async fn extend_case(
+        &self,
+        tenant: &TenantId,
+        request: ExtendCaseRequest,
+    ) -> ApiResult<ExtendCaseResponse> {
+        bounded("reason", request.reason.trim(), 1, TEXT_BYTES_MAX)?;
+        let case = retry_conflicts(|| self.try_extend_case(tenant, &request)).await?;
+        Ok(ExtendCaseResponse { case: Some(case) })
+    }
+
+    async fn try_extend_case(&self, tenant: &TenantId, request: &ExtendCaseRequest) -> ApiResult<Case> {
+        let tenant = self.start_call(tenant).await?;
+        let mut stored = self.named_case(tenant, &request.case_id)?;
+        let case = &mut stored.case;
+        if case.close_time.is_some() {
+            return Err(case_closed());
+        }
+        if case.extend_time.is_some() {
+            let refusal =
+                || ApiError::precondition("ALREADY_EXTENDED", "a deadline can be extended only once");
+            let is_retry = case.extension_reason == request.reason.trim();
+            return is_retry.then_some(stored.case).ok_or_else(refusal);
+        }
+        if case.overdue {
+            return Err(ApiError::precondition(
+                "CASE_OVERDUE",
+                "a deadline must be extended before it passes",
+            ));
+        }
+        (case.extend_time, case.extension_reason) = (self.now(), request.reason.trim().to_owned());
+        case.due_time = months_after(stored_time(case.receive_time), 3).map(timestamp);
+        self.records()
+            .write_control(tenant, self.case_writes(&stored)?)
+            .await?;
+        Ok(stored.case)
+    }
+
+    /// Closes a case. `person` is the caller, if a token names one.
+    pub async fn close_case(
+        &self,
+        tenant: &TenantId,
+        request: CloseCaseRequest,
+        person: Option<String>,
+    ) -> ApiResult<CloseCaseResponse> {
+        if request.outcome() == CaseOutcome::Unspecified {
+            return Err(ApiError::invalid("outcome", "must be a known outcome"));
+        }
+        let needs_ground = request.outcome() == CaseOutcome::Refused;
+        bounded(
+            "ground",
+            request.ground.trim(),
+            needs_ground.into(),
+            TEXT_BYTES_MAX,
+        )?;
+        let case = retry_conflicts(|| self.try_close_case(tenant, &request, person.as_deref())).await?;
+        Ok(CloseCaseResponse { case: Some(case) })
+    }
+
+    async fn try_close_case(
+        &self,
+        tenant_id: &TenantId,
+        request: &CloseCaseRequest,
+        person: Option<&str>,
+    ) -> ApiResult<Case> {
+        let tenant = self.start_call(tenant_id).await?;
+        let mut stored = self.named_case(tenant, &request.case_id)?;
+        let case = &mut stored.case;
+        if case.kind() == CaseKind::Review {
+            let message = "a review must be closed by a person: use a token that names the reviewer";
+            let refusal = || ApiError::new(ErrorCode::PermissionDenied, "PERSON_REQUIRED", message);
+            let reviewer = person.ok_or_else(refusal)?;
+            if case.close_time.is_none() {
+                reviewer.clone_into(&mut case.reviewer);
+            }
+        }
+        if case.close_time.is_some() {
+            return (case.outcome == request.outcome)
+                .then_some(stored.case)
+                .ok_or_else(case_closed);
+        }
+        let is_binding = self
+            .rules(tenant)?
+            .purpose(&case.purpose)
+            .is_some_and(is_based_on_consent);
+        if is_binding && request.outcome() == CaseOutcome::Refused {
+            return Err(objection_binding());
+        }
+        (case.close_time, case.outcome) = (self.now(), request.outcome);
+        request.ground.trim().clone_into(&mut case.ground);
+        if case.subject.is_empty() {
+            // Texts were erased with the person, and new ones are not stored.
+            (case.ground, case.reviewer) = Default::default();
+        }
+        self.store_closed(tenant_id, tenant, &stored).await?;
+        Ok(stored.case)
+    }
+
+    /// Stores a closed case together with its effect on the person's statuses.
+    async fn store_closed(&self, tenant_id: &TenantId, tenant: Kid, stored: &StoredCase) -> ApiResult<()> {
+        let (case, writes) = (&stored.case, self.case_writes(stored)?);
+        if case.subject.is_empty() || !matches!(case.kind(), CaseKind::Objection | CaseKind::Review) {
+            return self.records().write_control(tenant, writes).await;
+        }
+        let mut family = self.family(tenant, &[stored.subject])?;
+        family.batch.writes = writes;
+        let reviewed = family
+            .statuses()
+            .filter(|status| status.review_case_id == case.id);
+        reviewed.for_each(|status| status.review_case_id.clear());
+        let decision = self.settle_objection(&mut family, case)?;
+        self.commit(&family, false).await?;
+        if let Some(decision) = decision {
+            let subject = Subject {
+                tenant_id: tenant_id.clone(),
+                tenant,
+                reference: case.subject.clone(),
+                kids: vec![stored.subject],
+            };
+            self.store_evidence(&subject, &decision)
+                .await
+                .map_err(ApiError::after_the_effect)?;
+            self.clean_now(&family).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns a page of the open or the closed cases. A page of closed cases may be short or empty.
+    pub async fn list_cases(
+        &self,
+        tenant: &TenantId,
+        request: ListCasesRequest,
+    ) -> ApiResult<ListCasesResponse> {
+        let size = page_size(request.page_size)?.min(PAGE_MAX);
+        let tenant = self.start_call(tenant).await?;
+        let collection = if request.closed {
+            Collection::Case
+        } else {
+            Collection::Deadline
+        };
+        let prefix = RecordName::new(collection, tenant, []);
+        let after = decode_token(&prefix, &request.page_token)?;
+        let page = self.records().rows(&prefix, after.as_ref(), size)?;
+        let mut cases = Vec::new();
+        for (name, _) in &page {
+            let id = if request.closed {
+                &name.id
+            } else {
+                deadline::parse(name)?.1
+            };
+            cases.extend(
+                self.case_with_id(tenant, id)?
+                    .filter(|case| case.close_time.is_some() == request.closed),
+            );
+        }
+        let last = page.last().filter(|_| page.len() == size).map(|(name, _)| name);
+        Ok(ListCasesResponse {
+            cases,
+            next_page_token: encode_token(last),
+        })
+    }
+}

@@ -1,0 +1,345 @@
+//! Runs the job of one key: removes the data of purposes that have ended, and starts an erasure that a legal hold
+//! deferred. A job acts on the stored status, so it can be repeated after any failure.
+
+use std::time::Duration;
+
+use eunoe_core::control::{self, Command, KeyState, Rejection, Reply, RequestErasure};
+use eunoe_core::data::{ConversationRow, ParticipantKind, Profile};
+use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
+use eunoe_proto::erasure::ErasureReason;
+use eunoe_proto::record::{Job, PurposeStatus, Status};
+use eunoe_proto::rights::Cleanup;
+use eunoe_types::{ConversationId, ErasureId, Fault, KeyRefs, Kid, RequesterMac, limits};
+
+use super::attributes::attribute_id;
+use super::family::{Family, job_name, stored_kid};
+use super::holds::{held, pins};
+use super::permit;
+use crate::api_error::{ApiError, ApiResult};
+use crate::chat::Edge;
+use crate::chat::idempotency::random_id;
+use crate::chat::scan::{self, Conversations, SealedMessage};
+use crate::records::{conflict, retry_conflicts};
+use crate::wire::stored_time;
+
+/// How long a call waits for its cleanup. The control group's leader completes the rest.
+const WAIT_MAX: Duration = Duration::from_secs(5);
+
+/// The key whose job runs.
+#[derive(Clone, Copy)]
+struct Target<'a> {
+    tenant: Kid,
+    kid: Kid,
+    job: &'a Job,
+}
+
+impl Edge {
+    /// Runs the jobs of a person's keys for a caller. The decision is in effect whatever happens here, so a failure
+    /// is only reported as pending work.
+    pub(super) async fn clean_now(&self, family: &Family) -> ApiResult<Cleanup> {
+        let mut cleanup = Cleanup::default();
+        let work = async {
+            for member in &family.members {
+                Box::pin(self.run_job(family.tenant, member.kid, &mut cleanup)).await?;
+            }
+            ApiResult::Ok(())
+        };
+        match tokio::time::timeout(WAIT_MAX, work).await {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) if error.fault.is_some() => return Err(error),
+            Ok(Err(_)) | Err(_) => cleanup.pending = true,
+        }
+        // Another node may have started the erasures, so read them from the keys' states.
+        let entries = family.members.iter().flat_map(|member| &member.status.purposes);
+        for key in entries.flat_map(|entry| &entry.retired_keys) {
+            if let Some(KeyState::Fenced { erasure, .. }) = self.key_state(stored_kid(key)?)?
+                && !cleanup.key_erasure_ids.contains(&erasure.to_string())
+            {
+                cleanup.key_erasure_ids.push(erasure.to_string());
+            }
+        }
+        Ok(cleanup)
+    }
+
+    /// Runs the job of a key, if it has one, and deletes it unless a legal hold leaves work pending.
+    pub(super) async fn run_job(&self, tenant: Kid, kid: Kid, cleanup: &mut Cleanup) -> ApiResult<()> {
+        let name = job_name(tenant, kid);
+        let Some(job) = self.records().get::<Job>(&name)? else {
+            return Ok(());
+        };
+        self.barrier_of_all().await?;
+        let target = Target {
+            tenant,
+            kid,
+            job: &job.value,
+        };
+        let is_done = match self.key_state(kid)? {
+            Some(KeyState::Active) => {
+                pins::extend(&self.inner.groups, tenant).await?;
+                let is_clean = Box::pin(self.clean_person(target, cleanup)).await?;
+                Box::pin(self.start_deferred(&job.value)).await? && is_clean
+            }
+            // The erasure may still be cancelled.
+            Some(KeyState::Fenced { .. }) => return Ok(()),
+            Some(KeyState::Erased { .. }) | None => true,
+        };
+        if !is_done {
+            cleanup.pending = true;
+            return Ok(());
+        }
+        let deletion = RecordWrite::delete(name, Expected::Version(job.version));
+        match self.records().write_control(tenant, vec![deletion]).await {
+            // Another node has deleted the job, or it has new work and stays.
+            Err(error) if error.reason == conflict().reason => Ok(()),
+            deleted => deleted,
+        }
+    }
+
+    /// Returns whether no deferred erasure is left.
+    async fn start_deferred(&self, job: &Job) -> ApiResult<bool> {
+        if job.erasure.is_empty() {
+            return Ok(true);
+        }
+        let Ok(Command::RequestErasure(mut request)) = Command::decode(&job.erasure) else {
+            return Err(Fault::broken("a deferred erasure does not decode").into());
+        };
+        request.time = self.inner.groups.clock().start_of_wait();
+        Ok(self.start_erasure(request, &[]).await? != Reply::Rejected(Rejection::Held))
+    }
+
+    /// Removes what must go of a person's data, and returns whether a hold kept none of it.
+    async fn clean_person(&self, target: Target<'_>, cleanup: &mut Cleanup) -> ApiResult<bool> {
+        let Some(status) =
+            self.records()
+                .get::<Status>(&RecordName::new(Collection::Status, target.kid, []))?
+        else {
+            return Ok(true);
+        };
+        let (status, groups) = (status.value, &self.inner.groups);
+        let mut is_clean = self.erase_retired_keys(target, &status, cleanup).await?;
+        cleanup.deleted_attributes += self.delete_attributes(target, &status).await?;
+        let mut conversations = Conversations::of(groups.data(), target.kid);
+        while let Some((id, row)) = conversations.next().await? {
+            let has_ended =
+                |purpose: &String| permit::entry(Some(&status), purpose).is_some_and(|it| it.has_ended);
+            let is_own = row.profile == Profile::Support && row.principal == target.kid;
+            let must_go = is_own && (status.erasure_deferred || all_purposes_ended(&status, &row));
+            if !(must_go || row.purposes.iter().any(has_ended))
+                || self.key_state(id.kid())? != Some(KeyState::Active)
+            {
+                continue;
+            }
+            if held::is_held(groups, target.tenant, &id)? {
+                is_clean = false;
+            } else if must_go {
+                let erasure = self.erase_key(target, id.kid()).await?;
+                cleanup.erased_conversations += u64::from(erasure.is_some());
+                is_clean &= erasure.is_some();
+            } else {
+                let has_ended: Vec<bool> = row.purposes.iter().map(has_ended).collect();
+                cleanup.redacted_messages += self.redact_unkeyed(target.kid, &id, is_own, &has_ended).await?;
+            }
+        }
+        Ok(is_clean)
+    }
+
+    /// Fences a person's retired purpose keys, and returns whether a hold kept none of them.
+    async fn erase_retired_keys(
+        &self,
+        target: Target<'_>,
+        status: &Status,
+        cleanup: &mut Cleanup,
+    ) -> ApiResult<bool> {
+        let (mut fenced, mut is_clean) = (Vec::new(), true);
+        for key in status.purposes.iter().flat_map(|entry| &entry.retired_keys) {
+            let kid = stored_kid(key)?;
+            if !matches!(self.key_state(kid)?, Some(KeyState::Erased { .. })) {
+                let Some(erasure) = self.erase_key(target, kid).await? else {
+                    is_clean = false;
+                    continue;
+                };
+                cleanup.key_erasure_ids.push(erasure.to_string());
+            }
+            fenced.push(kid);
+        }
+        if !fenced.is_empty() {
+            retry_conflicts(|| self.forget_keys(target, &fenced)).await?;
+        }
+        Ok(is_clean)
+    }
+
+    /// Removes fenced purpose keys from a status. Their erasures cannot be cancelled.
+    async fn forget_keys(&self, target: Target<'_>, fenced: &[Kid]) -> ApiResult<()> {
+        self.inner.keys.barrier().await?;
+        let mut family = self.family(target.tenant, &[target.kid])?;
+        for entry in &mut family.members[0].status.purposes {
+            entry
+                .retired_keys
+                .retain(|key| fenced.iter().all(|kid| key[..] != kid.0));
+        }
+        family.batch.is_binding = false;
+        self.commit(&family, false).await
+    }
+
+    /// Fences a key whose purposes have ended, and returns the erasure. `None` if a hold pins the key.
+    async fn erase_key(&self, target: Target<'_>, kid: Kid) -> ApiResult<Option<ErasureId>> {
+        let command = Command::RequestErasure(RequestErasure {
+            id: ErasureId(random_id()?),
+            target: kid,
+            tenant: target.tenant,
+            requester: RequesterMac::default(),
+            two_people: false,
+            reason: ErasureReason::PurposeEnded as u8,
+            urgent: target.job.urgent,
+            hold_s: 0,
+            same_name_keys: Vec::new(),
+            nonce: None,
+            time: self.inner.groups.clock().start_of_wait(),
+        });
+        let reply = self.inner.groups.propose_control(command.encode().into()).await?;
+        match Reply::decode(&reply).map_err(Fault::from)? {
+            Reply::Erasure { id, .. } => Ok(Some(id)),
+            Reply::Rejected(Rejection::Held) => Ok(None),
+            // The key was erased meanwhile, which the next run sees.
+            Reply::Rejected(_) | Reply::Done | Reply::Keys(_) => Err(ApiError::erased()),
+        }
+    }
+
+    /// Redacts a person's messages of ended purposes that no purpose key encrypts.
+    async fn redact_unkeyed(
+        &self,
+        person: Kid,
+        id: &ConversationId,
+        is_principal: bool,
+        has_ended: &[bool],
+    ) -> ApiResult<u64> {
+        let groups = &self.inner.groups;
+        // A purpose key is either retired, and its erasure removes the content, or newer than the end.
+        let has_purpose_key = |refs: &KeyRefs| {
+            for key in refs.owners().filter(|key| key.kid != person) {
+                let row = groups
+                    .control()
+                    .with_view(|view| control::key_state(view, &key.kid))??;
+                // A key that this node does not know is newer, and an erased one leaves nothing to redact.
+                if row.is_none_or(|row| row.parent.is_none_or(|parent| parent == person)) {
+                    return Ok(true);
+                }
+            }
+            Ok::<_, Fault>(false)
+        };
+        let filter = |message: &SealedMessage<'_>| {
+            let is_author =
+                message.author.kid == person && message.keys.iter().any(|refs| refs.contains(person));
+            let is_visitor = message.author.kid == person && message.author.kind == ParticipantKind::Visitor;
+            if !(is_principal || is_author || is_visitor)
+                || has_ended.get(usize::from(message.row.purpose)) != Some(&true)
+            {
+                return Ok(false);
+            }
+            let keyed = message
+                .keys
+                .iter()
+                .map(has_purpose_key)
+                .collect::<Result<Vec<bool>, Fault>>()?;
+            Ok(keyed.contains(&false))
+        };
+        scan::redact(groups, id, &filter).await
+    }
+
+    /// Deletes a person's attributes of ended purposes, or all of them if their erasure is deferred.
+    async fn delete_attributes(&self, target: Target<'_>, status: &Status) -> ApiResult<u64> {
+        let (records, prefix) = (
+            self.records(),
+            RecordName::new(Collection::Attribute, target.kid, []),
+        );
+        let (mut after, mut count) = (None, 0);
+        loop {
+            let page = records.rows(&prefix, after.as_ref(), limits::RECORD_WRITES_MAX)?;
+            let Some((last, _)) = page.last() else {
+                return Ok(count);
+            };
+            after = Some(last.clone());
+            let is_obsolete = |name: &RecordName, refs: &KeyRefs| {
+                let has_ended = |entry: &&PurposeStatus| {
+                    entry.has_ended && name.id.starts_with(&attribute_id(permit::purpose_of(entry), ""))
+                };
+                let entry = status.purposes.iter().find(has_ended);
+                entry.is_some_and(|entry| permit::current_key(entry).is_none_or(|key| !refs.contains(key)))
+            };
+            let doomed = page
+                .into_iter()
+                .filter(|(name, row)| status.erasure_deferred || is_obsolete(name, &row.sealed.refs));
+            let writes: Vec<_> = doomed
+                .map(|(name, row)| RecordWrite::delete(name, Expected::Version(row.sealed.version)))
+                .collect();
+            count += writes.len() as u64;
+            records.write_data(writes).await?;
+        }
+    }
+
+    fn key_state(&self, kid: Kid) -> ApiResult<Option<KeyState>> {
+        let row = self
+            .inner
+            .groups
+            .control()
+            .with_view(|view| control::key_state(view, &kid))??;
+        Ok(row.map(|row| row.state))
+    }
+
+    /// Stores an erasure that a hold prevents as a job, and restricts the person meanwhile.
+    pub(crate) async fn defer_erasure(&self, request: &RequestErasure) -> ApiResult<()> {
+        let family = retry_conflicts(|| self.try_defer(request)).await?;
+        if let Some(family) = family {
+            self.clean_now(&family).await?;
+        }
+        Ok(())
+    }
+
+    async fn try_defer(&self, request: &RequestErasure) -> ApiResult<Option<Family>> {
+        self.inner.keys.barrier().await?;
+        let (tenant, target) = (request.tenant, request.target);
+        let people = self
+            .inner
+            .groups
+            .control()
+            .with_view(|view| pins::people(view, target))??;
+        let erasure = Command::RequestErasure(request.clone()).encode();
+        // A conversation has no status, so its family only carries the job.
+        let mut family = self.family(
+            tenant,
+            &[&[target][..], &people, &request.same_name_keys].concat(),
+        )?;
+        family.members.retain(|it| {
+            it.kid == target || people.contains(&it.kid) || request.same_name_keys.contains(&it.kid)
+        });
+        for member in &mut family.members {
+            member.status.erasure_deferred = !people.is_empty();
+            let job = self.job_write(tenant, member.kid, |job| {
+                if member.kid == target {
+                    job.erasure = erasure.clone().into();
+                }
+            });
+            family.batch.writes.push(job?);
+        }
+        self.commit(&family, false).await?;
+        Ok((!people.is_empty()).then_some(family))
+    }
+}
+
+/// Whether every purpose of a conversation ended for its principal after it was created.
+fn all_purposes_ended(status: &Status, row: &ConversationRow) -> bool {
+    let decisions = row
+        .purposes
+        .iter()
+        .map(|purpose| permit::entry(Some(status), purpose)?.decision.as_ref());
+    let ends = decisions.map(|decision| {
+        decision
+            .filter(|it| permit::ends(it.state()))
+            .map(|it| stored_time(it.time))
+    });
+    // A newer conversation belongs to a new start of the purpose, which happened after the status was read.
+    let last_end = ends
+        .collect::<Option<Vec<_>>>()
+        .and_then(|ends| ends.into_iter().max());
+    last_end.is_some_and(|end| row.created <= end)
+}

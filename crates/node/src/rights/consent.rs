@@ -1,0 +1,251 @@
+//! Gives and withdraws consent.
+//!
+//! A status is in the control group and its evidence in a data group. The evidence of a consent is written first
+//! and that of a withdrawal last, so a crash never leaves processing permitted without evidence.
+
+use eunoe_core::record::{Collection, Expected};
+use eunoe_proto::rights::{
+    Cleanup, ConsentMethod, ListConsentsRequest, ListConsentsResponse, PurposeDecision, PurposeState,
+    RecordConsentRequest, RecordConsentResponse, WithdrawConsentRequest, WithdrawConsentResponse,
+};
+use eunoe_types::{ErrorCode, TenantId, limits};
+
+use super::family::Family;
+use super::permit::{self, is_based_on_consent};
+use super::subject::{Subject, decode_token, encode_token};
+use crate::api_error::{ApiError, ApiResult};
+use crate::chat::Edge;
+use crate::records::retry_conflicts;
+use crate::wire::{bounded, page_size, stored_time};
+
+/// Maximum bytes of a front end's own evidence.
+const EVIDENCE_BYTES_MAX: usize = 1_024;
+/// Maximum purpose keys of one purpose that a legal hold keeps from being erased.
+const RETIRED_KEYS_MAX: usize = 32;
+
+fn not_based_on_consent() -> ApiError {
+    let rule = "must be based on consent; a person objects to any other purpose";
+    ApiError {
+        reason: "BASIS_NOT_CONSENT",
+        ..ApiError::invalid("purpose", rule)
+    }
+}
+
+/// Fails if a purpose may not start again, because too many of its earlier keys are held.
+pub(super) fn check_retired_keys(family: &Family, purpose: &str) -> ApiResult<()> {
+    let mut entries = family.members.iter().filter_map(|member| member.entry(purpose));
+    if entries.all(|entry| entry.retired_keys.len() < RETIRED_KEYS_MAX) {
+        return Ok(());
+    }
+    let message = "the purpose was ended too often while a legal hold keeps its keys";
+    Err(ApiError::new(
+        ErrorCode::ResourceExhausted,
+        "TOO_MANY_PURPOSE_KEYS",
+        message,
+    ))
+}
+
+impl Edge {
+    /// Records a consent.
+    pub async fn record_consent(
+        &self,
+        tenant: &TenantId,
+        request: RecordConsentRequest,
+    ) -> ApiResult<RecordConsentResponse> {
+        if request.method() == ConsentMethod::Unspecified {
+            return Err(ApiError::invalid("method", "must be a known method"));
+        }
+        if request.preselected {
+            return Err(ApiError {
+                reason: "CONSENT_NOT_AFFIRMATIVE",
+                ..ApiError::invalid(
+                    "preselected",
+                    "a pre-ticked box or a default setting is not consent",
+                )
+            });
+        }
+        bounded("evidence", &request.evidence, 0, EVIDENCE_BYTES_MAX)?;
+        bounded("notice", &request.notice, 1, limits::PURPOSE_BYTES_MAX)?;
+        let decision = retry_conflicts(|| self.try_record_consent(tenant, &request)).await?;
+        Ok(RecordConsentResponse {
+            decision: Some(decision),
+        })
+    }
+
+    async fn try_record_consent(
+        &self,
+        tenant: &TenantId,
+        request: &RecordConsentRequest,
+    ) -> ApiResult<PurposeDecision> {
+        let subject = self.subject(tenant, "subject", &request.subject).await?;
+        if !is_based_on_consent(&self.declared(subject.tenant, &request.purpose)?) {
+            return Err(not_based_on_consent());
+        }
+        let not_shown = || ApiError {
+            field: Some("notice".into()),
+            ..ApiError::precondition(
+                "NOTICE_NOT_SHOWN",
+                "the person was not shown a notice that covers the purpose",
+            )
+        };
+        subject.kid().map_err(|_| not_shown())?;
+        let mut family = self.family(subject.tenant, &subject.kids)?;
+        let shown = self
+            .shown(&family.kids(), &request.notice, request.notice_version)
+            .await?;
+        let shown = shown
+            .filter(|shown| shown.purposes.contains(&request.purpose))
+            .ok_or_else(not_shown)?;
+        let decision = PurposeDecision {
+            purpose: request.purpose.clone(),
+            state: PurposeState::Consented.into(),
+            time: self.now(),
+            notice: shown.notice,
+            notice_version: shown.version,
+            method: request.method,
+            evidence: request.evidence.clone(),
+            case_id: String::new(),
+        };
+        let is_retry = |known: &PurposeDecision| {
+            (known.state, &known.notice, known.notice_version, known.method)
+                == (
+                    decision.state,
+                    &decision.notice,
+                    decision.notice_version,
+                    decision.method,
+                )
+        };
+        if let Some(known) = family.decision(&request.purpose).filter(is_retry) {
+            return Ok(known);
+        }
+        check_retired_keys(&family, &request.purpose)?;
+        self.store_evidence(&subject, &decision).await?;
+        family.decide(&decision);
+        self.create_purpose_keys(tenant, &mut family).await?;
+        // A node that has not applied a consent passes a barrier before it refuses, and a restore may lose one.
+        family.batch.is_binding = false;
+        self.commit(&family, false).await?;
+        Ok(decision)
+    }
+
+    /// Withdraws a consent, and removes what was stored under it.
+    pub async fn withdraw_consent(
+        &self,
+        tenant: &TenantId,
+        request: WithdrawConsentRequest,
+    ) -> ApiResult<WithdrawConsentResponse> {
+        let (decision, cleanup) = retry_conflicts(|| self.try_withdraw(tenant, &request)).await?;
+        Ok(WithdrawConsentResponse {
+            decision: Some(decision),
+            cleanup: Some(cleanup),
+        })
+    }
+
+    async fn try_withdraw(
+        &self,
+        tenant: &TenantId,
+        request: &WithdrawConsentRequest,
+    ) -> ApiResult<(PurposeDecision, Cleanup)> {
+        let subject = self.known_subject(tenant, &request.subject).await?;
+        let family = self.family(subject.tenant, &subject.kids)?;
+        let rules = self.rules(subject.tenant)?;
+        // A consent can be withdrawn even if the policy no longer has its purpose.
+        let removed = rules
+            .settings
+            .removed_purposes
+            .iter()
+            .find(|it| it.name == request.purpose);
+        let purpose = removed
+            .cloned()
+            .map_or_else(|| self.declared(subject.tenant, &request.purpose), Ok)?;
+        if !is_based_on_consent(&purpose) {
+            return Err(not_based_on_consent());
+        }
+        let known = family
+            .decision(&purpose.name)
+            .filter(|known| permit::ends(known.state()));
+        let decision = known.unwrap_or_else(|| self.decision(&purpose.name, PurposeState::Withdrawn));
+        let cleanup = self
+            .decide_and_clean(&subject, family, &decision, request.urgent)
+            .await?;
+        Ok((decision, cleanup))
+    }
+
+    /// Returns a decision that is made now.
+    pub(super) fn decision(&self, purpose: &str, state: PurposeState) -> PurposeDecision {
+        PurposeDecision {
+            purpose: purpose.to_owned(),
+            state: state.into(),
+            time: self.now(),
+            ..PurposeDecision::default()
+        }
+    }
+
+    /// Stores a decision, then its evidence, and then removes the data of purposes that have ended.
+    pub(super) async fn decide_and_clean(
+        &self,
+        subject: &Subject,
+        mut family: Family,
+        decision: &PurposeDecision,
+        urgent: bool,
+    ) -> ApiResult<Cleanup> {
+        family.decide(decision);
+        self.commit(&family, urgent).await?;
+        self.store_evidence(subject, decision)
+            .await
+            .map_err(ApiError::after_the_effect)?;
+        self.clean_now(&family).await
+    }
+
+    /// Adds a decision to a person's history. Adding it again has no effect.
+    pub(super) async fn store_evidence(
+        &self,
+        subject: &Subject,
+        decision: &PurposeDecision,
+    ) -> ApiResult<()> {
+        let (time, state) = (
+            stored_time(decision.time).0.to_be_bytes(),
+            decision.state.to_be_bytes(),
+        );
+        // The id must not reveal the decision, which the plaintext of a row key would.
+        let unique = [
+            b"\xffdecision",
+            &subject.kid()?.0[..],
+            &time,
+            &state,
+            decision.purpose.as_bytes(),
+        ]
+        .concat();
+        let unique = self
+            .known_tenant(&subject.tenant_id)
+            .await?
+            .lookup()
+            .message_id(&unique);
+        let name = subject.record(Collection::Decision, [&time[..], &unique.0[..4]].concat())?;
+        let write = self
+            .records()
+            .put(name, &[subject.tenant], Expected::Any, decision)?;
+        self.records().write_data(vec![write]).await
+    }
+
+    /// Returns a person's decisions and a page of their history.
+    pub async fn list_consents(
+        &self,
+        tenant: &TenantId,
+        request: ListConsentsRequest,
+    ) -> ApiResult<ListConsentsResponse> {
+        let size = page_size(request.page_size)?;
+        let subject = self.known_subject(tenant, &request.subject).await?;
+        let prefix = subject.record(Collection::Decision, [])?;
+        let after = decode_token(&prefix, &request.page_token)?;
+        self.records().barriers(&prefix).await?;
+        let (page, last) = self
+            .records()
+            .page::<PurposeDecision>(&prefix, after.as_ref(), size)?;
+        Ok(ListConsentsResponse {
+            decisions: self.subject_status(subject.tenant, subject.kid()?)?.decisions,
+            next_page_token: encode_token(last.as_ref().filter(|_| page.len() == size)),
+            history: page.into_iter().map(|decision| decision.value).collect(),
+        })
+    }
+}

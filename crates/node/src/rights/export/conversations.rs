@@ -1,0 +1,269 @@
+//! Exports a person's conversations, messages and attachments.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use eunoe_core::control;
+use eunoe_core::data::{self, ConversationRow, ParticipantKind, ParticipantRow};
+use eunoe_proto::chat::Attachment;
+use eunoe_proto::rights::AttachmentPiece;
+use eunoe_proto::rights::export_subject_response::Item;
+use eunoe_types::{AttachmentId, ConversationId, Fault, Kid, Seq};
+
+use super::scope::{Scope, Share};
+use super::stream::{Export, ExportItem};
+use crate::api_error::{ApiError, ApiResult};
+use crate::chat::attachment::send::{self, CHUNK_BYTES};
+use crate::chat::{MaybeErased, MessageView, PartContent, PartView, ParticipantView, scan};
+
+/// Number of uploads read per batch.
+const UPLOADS: usize = 64;
+
+/// Replaces the reference of a participant other than the person with their role and number.
+fn anonymise(view: &mut ParticipantView, own: &[Kid], (number, kid): (usize, Kid)) {
+    let role = match view.kind {
+        ParticipantKind::Visitor => "visitor",
+        ParticipantKind::Agent => "agent",
+        ParticipantKind::Bot => "bot",
+    };
+    if !own.contains(&kid) {
+        view.subject = MaybeErased::Ok(format!("{role} {}", number + 1));
+    }
+}
+
+impl Export {
+    pub(super) async fn send_conversations(&mut self) -> ApiResult<()> {
+        let mut after = None;
+        loop {
+            let next = self
+                .own
+                .iter()
+                .map(|kid| self.edge.next_conversation(kid, after.as_ref()));
+            let next = next.collect::<ApiResult<Vec<_>>>()?.into_iter().flatten().min();
+            let Some(id) = next else { return Ok(()) };
+            self.edge.inner.keys.barrier().await?;
+            if self.edge.inner.keys.key(id.kid())?.is_some() {
+                self.send_conversation(&id).await?;
+            }
+            after = next;
+        }
+    }
+
+    async fn send_conversation(&mut self, id: &ConversationId) -> ApiResult<()> {
+        let (rows, own) = (self.edge.rows(id)?, Arc::clone(&self.own));
+        let (row, people) = (
+            rows.0.clone(),
+            rows.2.iter().map(|row| row.kid).collect::<Vec<_>>(),
+        );
+        let scope = Scope {
+            own: &own,
+            profile: row.profile,
+            is_whole: Scope::is_about(&own, row.profile, &rows.2),
+            is_portable: self.is_portable,
+        };
+        let mut view = self.edge.decrypt_conversation(id, rows)?;
+        for (person, known) in view.participants.iter_mut().zip(people.into_iter().enumerate()) {
+            anonymise(person, &own, known);
+        }
+        if !scope.is_whole {
+            (view.naming, view.withheld) = (MaybeErased::Erased, true);
+        }
+        self.summary.conversations += 1;
+        self.send(ExportItem::Conversation(Box::new(view)), &[id.kid()].into())
+            .await?;
+        let mut after = Seq(0);
+        while let Some(last) = self.send_batch(id, &row, &scope, after).await? {
+            after = last;
+        }
+        match self.is_portable {
+            true => Ok(()),
+            false => self.send_uploads(id).await,
+        }
+    }
+
+    /// Sends the batch of messages after `after`, and returns the last one that it read.
+    async fn send_batch(
+        &mut self,
+        id: &ConversationId,
+        row: &ConversationRow,
+        scope: &Scope<'_>,
+        after: Seq,
+    ) -> ApiResult<Option<Seq>> {
+        let edge = self.edge.clone();
+        let page = scan::messages_after(&edge.inner.groups, id, after)?;
+        let Some((last, _)) = page.messages.last() else {
+            return Ok(None);
+        };
+        let (last, authors) = (*last, page.participants.clone());
+        let numbers: Vec<(u32, u8)> = page
+            .messages
+            .iter()
+            .map(|(_, row)| (row.participant, row.purpose))
+            .collect();
+        edge.inner.keys.barrier().await?;
+        let mut keys = BTreeSet::from([id.kid()]);
+        for set in page.key_sets.values() {
+            if edge.inner.keys.content_key(&set.refs)?.is_some() {
+                keys.extend(set.refs.as_slice().iter().map(|key| key.kid));
+            }
+        }
+        let (keys, sent): (Arc<[Kid]>, u64) = (keys.into_iter().collect(), self.summary.messages);
+        for (mut message, (number, purpose)) in edge.decrypt_page(id, page)?.into_iter().zip(numbers) {
+            let author = authors
+                .get(&number)
+                .ok_or_else(|| Fault::broken("a message's author is missing"))?;
+            let is_covered = row
+                .purposes
+                .get(usize::from(purpose))
+                .is_some_and(|name| self.covers(name));
+            if !is_covered || !self.select_parts(scope, author, &mut message).await? {
+                continue;
+            }
+            anonymise(&mut message.author, scope.own, (number as usize, author.kid));
+            let attachments = attachments_of(&message);
+            self.summary.messages += 1;
+            self.send(ExportItem::Message(Box::new(message)), &keys).await?;
+            for (attachment, described) in attachments {
+                self.send_attachment(id, attachment, described).await?;
+            }
+        }
+        if self.summary.messages == sent {
+            self.send(ExportItem::Heartbeat, &Arc::default()).await?;
+        }
+        Ok(Some(last))
+    }
+
+    /// Removes the parts that are not the person's data, and returns whether the message is exported.
+    async fn select_parts(
+        &mut self,
+        scope: &Scope<'_>,
+        author: &ParticipantRow,
+        message: &mut MessageView,
+    ) -> ApiResult<bool> {
+        let mut is_exported = message.parts.is_empty() && scope.share(author, &[]) != Share::Unrelated;
+        for part in &mut message.parts {
+            let mut about = Vec::new();
+            for reference in &part.about {
+                let tenant = self.edge.known_tenant(&self.subject.tenant_id).await?;
+                about.push(
+                    self.edge
+                        .all_keys_of(&tenant, reference)?
+                        .iter()
+                        .any(|kid| scope.own.contains(kid)),
+                );
+            }
+            let share = scope.share(author, &about);
+            is_exported |= share != Share::Unrelated;
+            if share != Share::Content && matches!(part.content, MaybeErased::Ok(_)) {
+                self.summary.omitted_parts += u64::from(share == Share::Omitted);
+                (*part, message.withheld) = (PartView::missing(true), true);
+            }
+        }
+        Ok(is_exported)
+    }
+
+    /// Sends the uploads that no message refers to and that only the person's keys encrypt.
+    async fn send_uploads(&mut self, id: &ConversationId) -> ApiResult<()> {
+        let edge = self.edge.clone();
+        let (groups, mut after) = (&edge.inner.groups, (*id, AttachmentId::default()));
+        loop {
+            let page = groups
+                .of(id)
+                .with_view(|view| data::uploads(view, Some(&after), UPLOADS))??;
+            for (name, _) in page
+                .iter()
+                .take_while(|((conversation, _), _)| conversation == id)
+            {
+                let stored = groups
+                    .of(id)
+                    .with_view(|view| send::stored(view, id, &name.1))??;
+                let Some(stored) = stored.filter(|stored| stored.row.complete) else {
+                    continue;
+                };
+                let mut own = Vec::new();
+                for kid in stored.keys.owners() {
+                    let key = groups
+                        .control()
+                        .with_view(|view| control::key_state(view, &kid))??;
+                    own.push(
+                        self.own
+                            .iter()
+                            .any(|own| *own == kid || key.is_some_and(|key| key.parent == Some(*own))),
+                    );
+                }
+                if own.contains(&false) {
+                    self.summary.omitted_parts += u64::from(own.contains(&true));
+                } else if edge.inner.keys.content_key(&stored.keys.refs)?.is_some() {
+                    self.send_attachment(id, name.1, Attachment::default()).await?;
+                }
+            }
+            match page.last() {
+                Some((last, _)) if last.0 == *id => after = *last,
+                Some(_) | None => return Ok(()),
+            }
+        }
+    }
+
+    async fn send_attachment(
+        &mut self,
+        conversation: &ConversationId,
+        id: AttachmentId,
+        described: Attachment,
+    ) -> ApiResult<()> {
+        let edge = self.edge.clone();
+        let stored = edge
+            .inner
+            .groups
+            .of(conversation)
+            .with_view(|view| send::stored(view, conversation, &id))??;
+        let stored = stored.ok_or_else(ApiError::erased)?;
+        let keys = stored.keys.refs.as_slice().iter().map(|key| key.kid).collect();
+        edge.inner.keys.barrier().await?;
+        let attachment = Attachment {
+            id: id.to_string(),
+            size: edge.size(conversation, &id, &stored)?,
+            ..described
+        };
+        for number in 0..stored.row.chunks {
+            if number > 0 {
+                edge.inner.keys.barrier().await?;
+            }
+            let piece = AttachmentPiece {
+                attachment: Some(attachment.clone()),
+                offset: u64::from(number) * CHUNK_BYTES,
+                chunk: edge
+                    .decrypt_chunk(conversation, &id, number, &stored)?
+                    .expose()
+                    .to_vec()
+                    .into(),
+            };
+            self.send(ExportItem::Record(Box::new(Item::Attachment(piece))), &keys)
+                .await?;
+        }
+        self.summary.attachments += 1;
+        Ok(())
+    }
+}
+
+/// Returns the attachments of a message's readable parts, each once.
+fn attachments_of(message: &MessageView) -> Vec<(AttachmentId, Attachment)> {
+    let mut found: Vec<(AttachmentId, Attachment)> = Vec::new();
+    for part in &message.parts {
+        if let MaybeErased::Ok(PartContent::Attachment {
+            id,
+            name,
+            content_type,
+            ..
+        }) = &part.content
+            && found.iter().all(|(earlier, _)| earlier != id)
+        {
+            let described = Attachment {
+                name: name.clone(),
+                content_type: content_type.clone(),
+                ..Attachment::default()
+            };
+            found.push((*id, described));
+        }
+    }
+    found
+}

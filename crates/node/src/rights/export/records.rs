@@ -1,0 +1,71 @@
+//! Exports a person's records.
+
+use eunoe_core::record::{Collection, RecordName};
+use eunoe_proto::rights::export_subject_response::Item;
+use eunoe_proto::rights::{Attribute, Case};
+use prost::Message;
+
+use super::stream::{Export, ExportItem};
+use crate::api_error::ApiResult;
+use crate::records::Opened;
+
+/// Number of records read per batch.
+const PAGE: usize = 64;
+
+impl Export {
+    pub(super) async fn send_records(&self) -> ApiResult<()> {
+        self.send_all(Collection::Decision, |it| Ok(Some(Item::Decision(it.value))))
+            .await?;
+        let attribute = |it: Opened<Attribute>| {
+            Ok(self
+                .covers(&it.value.purpose)
+                .then_some(Item::Attribute(it.value)))
+        };
+        self.send_all(Collection::Attribute, attribute).await?;
+        if self.is_portable {
+            return Ok(());
+        }
+        self.send_all(Collection::NoticeShown, |it| {
+            Ok(Some(Item::NoticeShown(it.value)))
+        })
+        .await?;
+        self.send_all(Collection::Restriction, |it| {
+            Ok(Some(Item::Restriction(it.value)))
+        })
+        .await?;
+        self.send_all(Collection::AutomatedDecision, |it| {
+            Ok(Some(Item::AutomatedDecision(it.value)))
+        })
+        .await?;
+        self.send_all(Collection::CaseText, |it: Opened<Case>| {
+            let case = self.edge.case_with_id(self.subject.tenant, &it.name.id)?;
+            // The reviewer is another person.
+            let reviewer = String::new();
+            Ok(case.map(|case| Item::Case(Case { reviewer, ..case })))
+        })
+        .await
+    }
+
+    /// Sends the records of all of the person's keys in one collection.
+    async fn send_all<T: Message + Default>(
+        &self,
+        collection: Collection,
+        item: impl Fn(Opened<T>) -> ApiResult<Option<Item>>,
+    ) -> ApiResult<()> {
+        for kid in self.own.iter() {
+            let (prefix, mut after) = (RecordName::new(collection, *kid, []), None);
+            while !self.edge.records().rows(&prefix, after.as_ref(), 1)?.is_empty() {
+                self.edge.inner.keys.barrier().await?;
+                let (page, last) = self.edge.records().page::<T>(&prefix, after.as_ref(), PAGE)?;
+                for record in page {
+                    let keys = record.refs.as_slice().iter().map(|key| key.kid).collect();
+                    if let Some(item) = item(record)? {
+                        self.send(ExportItem::Record(Box::new(item)), &keys).await?;
+                    }
+                }
+                after = last.or(after);
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,169 @@
+//! Starts an export, and ends it as soon as any of its data is erased.
+
+use std::sync::Arc;
+
+use eunoe_proto::policy::LegalBasis;
+use eunoe_proto::rights::export_subject_response::Item;
+use eunoe_proto::rights::{ExportHeader, ExportSubjectRequest, ExportSummary};
+use eunoe_types::{ErrorCode, Kid, TenantId};
+use futures::stream::{self, BoxStream, StreamExt as _};
+use tokio::sync::mpsc;
+
+use crate::api_error::{ApiError, ApiResult};
+use crate::chat::{ConversationView, Edge, MessageView, Reader};
+use crate::records::retry_conflicts;
+use crate::rights::family::stored_kid;
+use crate::rights::permit::{Refusal, Rules};
+use crate::rights::subject::Subject;
+
+/// Number of items that wait for a slow caller.
+const BUFFER: usize = 8;
+
+/// An item of an export.
+pub enum ExportItem {
+    /// Anything but a conversation or a message.
+    Record(Box<Item>),
+    /// A conversation.
+    Conversation(Box<ConversationView>),
+    /// A message.
+    Message(Box<MessageView>),
+    /// Shows that the export is still searching.
+    Heartbeat,
+}
+
+/// An item with the keys that decrypted it.
+type Keyed = ApiResult<(ExportItem, Arc<[Kid]>)>;
+
+/// The task that produces an export. It holds key ids and no keys.
+pub(super) struct Export {
+    pub(super) edge: Edge,
+    pub(super) subject: Subject,
+    /// The keys of the person and of their linked visitors.
+    pub(super) own: Arc<[Kid]>,
+    pub(super) rules: Arc<Rules>,
+    pub(super) is_portable: bool,
+    pub(super) summary: ExportSummary,
+    out: mpsc::Sender<Keyed>,
+}
+
+fn erased_meanwhile() -> ApiError {
+    ApiError::new(
+        ErrorCode::Aborted,
+        "ERASED_MEANWHILE",
+        "part of the data was erased during the export",
+    )
+}
+
+impl Edge {
+    /// Streams everything that is stored about a person.
+    pub async fn export_subject(
+        &self,
+        tenant: &TenantId,
+        reader: &Reader,
+        request: ExportSubjectRequest,
+    ) -> ApiResult<BoxStream<'static, ApiResult<ExportItem>>> {
+        let permit = self.inner.transfers.acquire(tenant, reader)?;
+        let subject = self.known_subject(tenant, &request.subject).await?;
+        let rules = self.rules(subject.tenant)?;
+        if rules.unconfirmed_since.is_some() {
+            return Err(Refusal::RestoreUnconfirmed.into());
+        }
+        self.barrier_of_all().await?;
+        let mut own = subject.kids.clone();
+        for member in &self.family(subject.tenant, &subject.kids)?.members {
+            if stored_kid(&member.status.person).is_ok_and(|person| subject.kids.contains(&person)) {
+                own.push(member.kid);
+            }
+        }
+        self.case_action(subject.tenant, &request.case_id, Some(&own))?;
+        let (out, items) = mpsc::channel(BUFFER);
+        let own: Arc<[Kid]> = own.into();
+        let export = Export {
+            edge: self.clone(),
+            subject,
+            own: Arc::clone(&own),
+            rules,
+            is_portable: request.portable,
+            summary: ExportSummary::default(),
+            out,
+        };
+        tokio::spawn(export.run(request.case_id));
+        let state = Some((self.clone(), items, permit));
+        let guarded = stream::unfold(state, move |state| {
+            let own = Arc::clone(&own);
+            async move {
+                let (edge, mut items, permit) = state?;
+                let item = items.recv().await?.and_then(|(item, keys)| {
+                    // Content that was decrypted before a fence must not be delivered after it.
+                    for kid in keys.iter().chain(own.iter()) {
+                        edge.inner.keys.key(*kid)?.ok_or_else(erased_meanwhile)?;
+                    }
+                    Ok(item)
+                });
+                let next = item.is_ok().then_some((edge, items, permit));
+                Some((item, next))
+            }
+        });
+        Ok(guarded.boxed())
+    }
+}
+
+impl Export {
+    async fn run(mut self, case_id: String) {
+        let stopping = self.edge.inner.stopping.clone();
+        let result = stopping
+            .run_until_cancelled(Box::pin(self.produce(&case_id)))
+            .await;
+        if let Err(error) = result.unwrap_or_else(|| Err(ApiError::stopping())) {
+            let error = if error.reason == ApiError::erased().reason {
+                erased_meanwhile()
+            } else {
+                error
+            };
+            // If the caller has disconnected, the error is not needed.
+            let _gone = self.out.send(Err(error)).await;
+        }
+    }
+
+    async fn produce(&mut self, case_id: &str) -> ApiResult<()> {
+        let (edge, tenant) = (self.edge.clone(), self.subject.tenant);
+        let policy = self.rules.settings.policy.clone().unwrap_or_default();
+        let header = ExportHeader {
+            subject: self.subject.reference.clone(),
+            portable: self.is_portable,
+            time: edge.now(),
+            facts: Some(edge.facts(tenant, policy, |_| true)?),
+            status: Some(edge.subject_status(tenant, self.subject.kid()?)?),
+        };
+        self.send_record(Item::Header(header)).await?;
+        self.send_records().await?;
+        self.send_conversations().await?;
+        retry_conflicts(|| edge.note_action(tenant, case_id)).await?;
+        // The summary claims that the export is complete, so every acknowledged erasure must be known.
+        edge.inner.keys.barrier().await?;
+        self.send_record(Item::Summary(self.summary)).await
+    }
+
+    /// Sends an item that these keys decrypted. Fails once the caller has disconnected.
+    pub(super) async fn send(&self, item: ExportItem, keys: &Arc<[Kid]>) -> ApiResult<()> {
+        let sent = self.out.send(Ok((item, Arc::clone(keys)))).await;
+        sent.map_err(|_| ApiError::stopping())
+    }
+
+    /// Sends an item that depends only on the person's own keys.
+    pub(super) async fn send_record(&self, item: Item) -> ApiResult<()> {
+        self.send(ExportItem::Record(Box::new(item)), &Arc::default())
+            .await
+    }
+
+    /// Whether data that is stored for a purpose belongs in the export. A portable export has only purposes that are
+    /// based on consent or a contract. One that the policy does not declare may be either.
+    pub(super) fn covers(&self, purpose: &str) -> bool {
+        let is_portable = |basis| matches!(basis, LegalBasis::Consent | LegalBasis::Contract);
+        !self.is_portable
+            || self
+                .rules
+                .purpose(purpose)
+                .is_none_or(|purpose| is_portable(purpose.basis()))
+    }
+}

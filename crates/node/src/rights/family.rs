@@ -1,0 +1,269 @@
+//! The statuses of all keys of one person: their own and their linked visitors'. A decision is written to each, in
+//! one command, so that the policy check needs one lookup.
+
+use eunoe_core::control::{self, RightsAction, WriteRecords};
+use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite, Written};
+use eunoe_proto::record::{Job, PurposeStatus, Status};
+use eunoe_proto::rights::{PurposeDecision, PurposeState, SubjectStatus};
+use eunoe_types::{Fault, Kid, TenantId};
+
+use super::permit::{self, purpose_of};
+use crate::api_error::{ApiError, ApiResult};
+use crate::chat::Edge;
+use crate::records::{self, unchanged};
+
+/// One key of a person.
+pub(super) struct Member {
+    pub(super) kid: Kid,
+    pub(super) status: Status,
+    /// The status as it was read.
+    stored: Status,
+    expected: Expected,
+    written: Option<Written>,
+}
+
+/// The keys of a person, and what is to be written with their statuses.
+pub(super) struct Family {
+    pub(super) tenant: Kid,
+    /// Never empty. The first is the key that the caller named.
+    pub(super) members: Vec<Member>,
+    pub(super) batch: WriteRecords,
+}
+
+impl Member {
+    pub(super) fn entry(&self, purpose: &str) -> Option<&PurposeStatus> {
+        permit::entry(Some(&self.status), purpose)
+    }
+
+    /// Records a decision. If it ends the purpose, the purpose key is retired.
+    pub(super) fn decide(&mut self, decision: &PurposeDecision) {
+        let purposes = &mut self.status.purposes;
+        let at = purposes
+            .iter()
+            .position(|entry| purpose_of(entry) == decision.purpose);
+        let at = at.unwrap_or_else(|| {
+            purposes.push(PurposeStatus::default());
+            purposes.len() - 1
+        });
+        let entry = &mut purposes[at];
+        if permit::ends(decision.state()) {
+            entry.has_ended = true;
+            let key = std::mem::take(&mut entry.key);
+            entry.retired_keys.extend((!key.is_empty()).then_some(key));
+        }
+        entry.decision = Some(PurposeDecision {
+            evidence: String::new(),
+            ..decision.clone()
+        });
+    }
+
+    /// Whether a purpose has ended since the status was read.
+    fn needs_cleanup(&self) -> bool {
+        let ends = |entry: &PurposeStatus| permit::ends(permit::state(entry));
+        let had_ended =
+            |entry: &PurposeStatus| permit::entry(Some(&self.stored), purpose_of(entry)).is_some_and(ends);
+        self.status
+            .purposes
+            .iter()
+            .any(|entry| ends(entry) && !had_ended(entry))
+    }
+}
+
+impl Family {
+    /// The key that the caller named.
+    pub(super) fn first(&self) -> &Member {
+        &self.members[0]
+    }
+
+    /// Returns the decision that all members have for a purpose, if they agree on its state.
+    pub(super) fn decision(&self, purpose: &str) -> Option<PurposeDecision> {
+        let state = |member: &Member| member.entry(purpose).map(permit::state);
+        let agree = self
+            .members
+            .iter()
+            .all(|member| state(member) == state(self.first()));
+        self.first().entry(purpose).filter(|_| agree)?.decision.clone()
+    }
+
+    /// Records a decision for all members.
+    pub(super) fn decide(&mut self, decision: &PurposeDecision) {
+        self.members.iter_mut().for_each(|member| member.decide(decision));
+    }
+
+    pub(super) fn statuses(&mut self) -> impl Iterator<Item = &mut Status> {
+        self.members.iter_mut().map(|member| &mut member.status)
+    }
+
+    pub(super) fn kids(&self) -> Vec<Kid> {
+        self.members.iter().map(|member| member.kid).collect()
+    }
+}
+
+/// Parses a key id in a record.
+pub(super) fn stored_kid(bytes: &[u8]) -> Result<Kid, Fault> {
+    Kid::try_from(bytes).map_err(|_| Fault::broken("a key id in a record is malformed"))
+}
+
+/// The name of the job for a key.
+pub(super) fn job_name(tenant: Kid, kid: Kid) -> RecordName {
+    RecordName::new(Collection::Job, tenant, kid.0)
+}
+
+impl Edge {
+    /// Reads the statuses of these keys and of the keys that are linked to them, from this node's state. Fails if
+    /// the first key is not in use.
+    pub(super) fn family(&self, tenant: Kid, kids: &[Kid]) -> ApiResult<Family> {
+        let (mut kids, mut members) = (kids.to_vec(), Vec::<Member>::new());
+        let mut at = 0;
+        while let Some(kid) = kids.get(at).copied() {
+            at += 1;
+            let is_in_use = self
+                .inner
+                .groups
+                .control()
+                .with_view(|view| control::is_in_use(view, kid))??;
+            if !is_in_use && members.is_empty() {
+                break;
+            }
+            if !is_in_use || members.iter().any(|member| member.kid == kid) {
+                continue;
+            }
+            let read = self
+                .records()
+                .get::<Status>(&RecordName::new(Collection::Status, kid, []))?;
+            let (expected, written) = (unchanged(read.as_ref()), read.as_ref().map(|read| read.written));
+            let status = read.map(|read| read.value).unwrap_or_default();
+            for linked in status
+                .visitors
+                .iter()
+                .chain([&status.person])
+                .filter(|kid| !kid.is_empty())
+            {
+                kids.push(stored_kid(linked)?);
+            }
+            members.push(Member {
+                kid,
+                stored: status.clone(),
+                status,
+                expected,
+                written,
+            });
+        }
+        if members.is_empty() {
+            return Err(ApiError::erased());
+        }
+        let batch = WriteRecords {
+            is_binding: true,
+            ..WriteRecords::default()
+        };
+        Ok(Family {
+            tenant,
+            members,
+            batch,
+        })
+    }
+
+    /// Creates the purpose keys that the members' decisions need. A consent needs one so that its withdrawal can
+    /// destroy a key, and a purpose that starts again needs one to distinguish new data from old.
+    pub(super) async fn create_purpose_keys(&self, tenant: &TenantId, family: &mut Family) -> ApiResult<()> {
+        let tenant = self.known_tenant(tenant).await?;
+        for member in &mut family.members {
+            for entry in member
+                .status
+                .purposes
+                .iter_mut()
+                .filter(|entry| entry.key.is_empty())
+            {
+                let state = permit::state(entry);
+                if state != PurposeState::Consented && !(state == PurposeState::Active && entry.has_ended) {
+                    continue;
+                }
+                // A retry finds the same key, and a later grant, which reads another version, does not.
+                let version = match member.expected {
+                    Expected::Version(version) => version,
+                    Expected::Any | Expected::Absent => 0,
+                };
+                let grant = [&version.to_be_bytes(), purpose_of(entry).as_bytes()].concat();
+                entry.key = self
+                    .inner
+                    .keys
+                    .purpose_key(&tenant, member.kid, &grant)
+                    .await?
+                    .0
+                    .to_vec()
+                    .into();
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the write that creates or changes the job for a key.
+    pub(super) fn job_write(
+        &self,
+        tenant: Kid,
+        kid: Kid,
+        change: impl FnOnce(&mut Job),
+    ) -> ApiResult<RecordWrite> {
+        let name = job_name(tenant, kid);
+        let read = self.records().get::<Job>(&name)?;
+        let expected = unchanged(read.as_ref());
+        let mut job = read.map(|read| read.value).unwrap_or_default();
+        change(&mut job);
+        self.records().put(name, &[tenant], expected, &job)
+    }
+
+    /// Stores the changed statuses, with a job for each purpose that has ended. They bind every node when this
+    /// returns, even if nothing has changed: an earlier attempt may have stored them without waiting.
+    pub(super) async fn commit(&self, family: &Family, urgent: bool) -> ApiResult<()> {
+        let (tenant, mut batch) = (family.tenant, family.batch.clone());
+        for member in family
+            .members
+            .iter()
+            .filter(|member| member.status != member.stored)
+        {
+            let name = RecordName::new(Collection::Status, member.kid, []);
+            batch.writes.push(
+                self.records()
+                    .put(name, &[tenant], member.expected, &member.status)?,
+            );
+            if member.needs_cleanup() {
+                batch
+                    .writes
+                    .push(self.job_write(tenant, member.kid, |job| job.urgent |= urgent)?);
+            }
+        }
+        let is_binding = batch.is_binding;
+        if !batch.writes.is_empty() {
+            records::propose(&self.inner.groups, tenant, RightsAction::Write(batch)).await?;
+        }
+        if is_binding {
+            self.propagate_fences()
+                .await
+                .map_err(ApiError::after_the_effect)?;
+        }
+        Ok(())
+    }
+
+    /// Returns the status of a key as the API reports it.
+    pub(super) fn subject_status(&self, tenant: Kid, kid: Kid) -> ApiResult<SubjectStatus> {
+        let family = self.family(tenant, &[kid])?;
+        let Member { status, written, .. } = family.first();
+        let export = self.inner.groups.control().with_view(control::last_export)??;
+        let is_visitor = |member: &&Member| member.status.person[..] == kid.0;
+        Ok(SubjectStatus {
+            decisions: status
+                .purposes
+                .iter()
+                .filter_map(|entry| entry.decision.clone())
+                .collect(),
+            restriction: status.restriction,
+            erasure_deferred: status.erasure_deferred,
+            review_case_id: status.review_case_id.clone(),
+            linked: !status.person.is_empty(),
+            linked_visitors: u32::try_from(family.members.iter().filter(is_visitor).count())
+                .unwrap_or(u32::MAX),
+            backed_up: export
+                .is_some_and(|export| written.is_none_or(|written| written.epoch < export.epoch)),
+        })
+    }
+}

@@ -1,0 +1,96 @@
+//! Removes what has expired under a day key that a legal hold pins. A day key is shared by a whole retention class,
+//! so it outlives its period, and the content that is not held is redacted instead.
+
+use std::collections::BTreeSet;
+
+use eunoe_core::record::{self, Expected, RecordWrite};
+use eunoe_core::{StateView, control};
+use eunoe_types::{Fault, Kid, limits};
+
+use super::{held, pins};
+use crate::api_error::ApiResult;
+use crate::chat::scan::{self, Conversations, SealedMessage};
+use crate::records::Records;
+
+/// The day keys that need no more work, each with the number of holds that its tenant had released by then.
+pub(crate) type Done = BTreeSet<(Kid, u64)>;
+
+/// Returns a tenant's pinned day keys whose period has ended, with the number of holds that it has released.
+fn expired_pins(view: &dyn StateView, tenant: &Kid) -> Result<Vec<(Kid, u64)>, Fault> {
+    let mut found = Vec::new();
+    if control::unconfirmed_since(view, tenant)?.is_some() {
+        return Ok(found);
+    }
+    let releases = control::rights(view, tenant)?.map_or(0, |row| row.releases);
+    'classes: for (class, _, _) in control::retentions(view, tenant)? {
+        let mut after = None;
+        loop {
+            let page = control::buckets(view, (*tenant, class), after.as_ref(), limits::EXPIRE_KEYS_MAX)?;
+            for key in &page {
+                if !control::is_day_expired(view, tenant, key.bucket)? {
+                    continue 'classes;
+                }
+                if control::is_pinned(view, &key.kid)? {
+                    found.push((key.kid, releases));
+                }
+            }
+            after = page.last().copied();
+            if after.is_none() {
+                break;
+            }
+        }
+    }
+    Ok(found)
+}
+
+/// Removes a tenant's expired content that is not held, and returns the day keys that are now done.
+pub(crate) async fn remove_unheld(
+    records: Records<'_>,
+    tenant: Kid,
+    done: &Done,
+) -> ApiResult<Vec<(Kid, u64)>> {
+    let groups = records.groups;
+    let expired = groups.control().with_view(|view| expired_pins(view, &tenant))??;
+    if expired.iter().all(|day| done.contains(day)) {
+        return Ok(expired);
+    }
+    pins::extend(groups, tenant).await?;
+    for (day, _) in expired.iter().filter(|day| !done.contains(day)) {
+        let is_of_day = |message: &SealedMessage<'_>| Ok(message.keys.iter().any(|refs| refs.contains(*day)));
+        let mut conversations = Conversations::of(groups.data(), *day);
+        while let Some((id, _)) = conversations.next().await? {
+            let is_in_use = groups
+                .control()
+                .with_view(|view| control::is_in_use(view, id.kid()))??;
+            if is_in_use && !held::is_held(groups, tenant, &id)? {
+                scan::redact(groups, &id, &is_of_day).await?;
+            }
+        }
+        delete_attributes(records, day).await?;
+    }
+    Ok(expired)
+}
+
+/// Deletes the records under a day key. A hold covers no attributes.
+async fn delete_attributes(records: Records<'_>, day: &Kid) -> ApiResult<()> {
+    for group in records.groups.data() {
+        let mut after = None;
+        loop {
+            let (writes, last) = group.with_view(|view| {
+                let names = record::names_under_key(view, day, after.as_ref(), limits::RECORD_WRITES_MAX)?;
+                let mut writes = Vec::new();
+                for name in &names {
+                    let version = record::get(view, name)?.map(|row| Expected::Version(row.sealed.version));
+                    writes.extend(version.map(|version| RecordWrite::delete(name.clone(), version)));
+                }
+                Ok::<_, Fault>((writes, names.last().cloned()))
+            })??;
+            records.write_data(writes).await?;
+            after = last;
+            if after.is_none() {
+                break;
+            }
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,6 @@
+//! Legal holds. The control group stores them without names, so that they work without keys.
+
+mod calls;
+pub(crate) mod expired_days;
+pub(crate) mod held;
+pub(crate) mod pins;

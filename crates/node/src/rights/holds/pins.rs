@@ -1,0 +1,157 @@
+//! Pins the keys that held content needs. Held conversations keep growing, so this runs again before anything of
+//! the tenant is fenced.
+
+use std::collections::BTreeSet;
+
+use eunoe_core::control::{self, RightsAction};
+use eunoe_core::{StateView, data};
+use eunoe_types::{ConversationId, ErrorCode, Fault, HoldId, KeyKind, Kid, limits};
+
+use crate::api_error::ApiResult;
+use crate::chat::scan::Conversations;
+use crate::custody::keys::BARRIER_TIMEOUT;
+use crate::groups::Groups;
+use crate::records::propose;
+
+/// Returns a subject's key and the keys of its linked visitors. For any other key, returns nothing.
+pub(crate) fn people(view: &dyn StateView, kid: Kid) -> Result<Vec<Kid>, Fault> {
+    let (mut people, mut next) = (Vec::new(), vec![kid]);
+    while let Some(kid) = next.pop() {
+        let is_subject =
+            control::key_state(view, &kid)?.is_some_and(|key| key.kind == KeyKind::Subject.tag());
+        if is_subject && !people.contains(&kid) {
+            people.push(kid);
+            next.extend(control::dependents(view, &kid)?);
+        }
+    }
+    Ok(people)
+}
+
+/// Pins every key that the tenant's holds cover now. Without a hold this reads one row.
+pub(crate) async fn extend(groups: &Groups, tenant: Kid) -> ApiResult<()> {
+    let holds = groups
+        .control()
+        .with_view(|view| control::holds(view, Some(&tenant)))??;
+    if holds.is_empty() {
+        return Ok(());
+    }
+    // A key exists before its data, so the control group's barrier comes second.
+    futures::future::try_join_all(
+        groups
+            .data()
+            .iter()
+            .map(|group| group.read_barrier(BARRIER_TIMEOUT)),
+    )
+    .await?;
+    groups.control().read_barrier(BARRIER_TIMEOUT).await?;
+    let mut has_pinned = false;
+    for (_, id, hold) in holds.into_iter().filter(|(_, _, hold)| !hold.is_released) {
+        let mut pins = Pins {
+            groups,
+            tenant,
+            id,
+            missing: BTreeSet::new(),
+            has_pinned: false,
+        };
+        match pins.cover(hold.target).await {
+            // The hold was released meanwhile.
+            Err(error) if error.code == ErrorCode::NotFound => {}
+            covered => covered?,
+        }
+        has_pinned |= pins.has_pinned;
+    }
+    if has_pinned {
+        groups.control().read_barrier(BARRIER_TIMEOUT).await?;
+    }
+    Ok(())
+}
+
+/// Collects the keys that one hold has yet to pin.
+struct Pins<'a> {
+    groups: &'a Groups,
+    tenant: Kid,
+    id: HoldId,
+    missing: BTreeSet<Kid>,
+    has_pinned: bool,
+}
+
+impl Pins<'_> {
+    async fn cover(&mut self, target: Kid) -> ApiResult<()> {
+        let (groups, id) = (self.groups, self.id);
+        let people = groups.control().with_view(|view| people(view, target))??;
+        if people.is_empty() {
+            self.add(&ConversationId(target.0)).await?;
+        }
+        for person in people {
+            let is_missing = |view: &dyn StateView| {
+                Ok::<_, Fault>(
+                    control::is_in_use(view, person)?
+                        && !control::holds_of_person(view, &person)?.contains(&id),
+                )
+            };
+            if groups.control().with_view(is_missing)?? {
+                self.pin(vec![person], true).await?;
+            }
+            let mut conversations = Conversations::of(groups.data(), person);
+            while let Some((conversation, _)) = conversations.next().await? {
+                self.add(&conversation).await?;
+            }
+        }
+        self.flush().await
+    }
+
+    async fn add(&mut self, conversation: &ConversationId) -> ApiResult<()> {
+        let control = self.groups.control();
+        // Nothing of an erased conversation can be kept.
+        if !control.with_view(|view| control::is_in_use(view, conversation.kid()))?? {
+            return Ok(());
+        }
+        let keys = self
+            .groups
+            .of(conversation)
+            .with_view(|view| keys_of(view, conversation))??;
+        control.with_view(|view| {
+            for kid in keys {
+                if !control::is_pinned_by(view, &kid, &self.id)? && control::is_in_use(view, kid)? {
+                    self.missing.insert(kid);
+                }
+            }
+            Ok::<_, Fault>(())
+        })??;
+        if self.missing.len() >= limits::PIN_KEYS_MAX {
+            self.flush().await?;
+        }
+        Ok(())
+    }
+
+    async fn flush(&mut self) -> ApiResult<()> {
+        let missing: Vec<Kid> = std::mem::take(&mut self.missing).into_iter().collect();
+        for keys in missing.chunks(limits::PIN_KEYS_MAX) {
+            self.pin(keys.to_vec(), false).await?;
+        }
+        Ok(())
+    }
+
+    async fn pin(&mut self, keys: Vec<Kid>, are_people: bool) -> ApiResult<()> {
+        self.has_pinned = true;
+        let id = self.id;
+        propose(
+            self.groups,
+            self.tenant,
+            RightsAction::Pin { id, are_people, keys },
+        )
+        .await
+    }
+}
+
+/// Returns a conversation's own key, its participants' and those of its content.
+fn keys_of(view: &dyn StateView, id: &ConversationId) -> Result<BTreeSet<Kid>, Fault> {
+    let mut keys: BTreeSet<Kid> = data::participants(view, id)?.iter().map(|row| row.kid).collect();
+    keys.insert(id.kid());
+    for number in 0..data::head(view, id)?.map_or(0, |head| head.key_sets) {
+        if let Some(set) = data::key_set(view, id, number)?.filter(|set| !set.erased) {
+            keys.extend(set.refs.as_slice().iter().map(|key| key.kid));
+        }
+    }
+    Ok(keys)
+}

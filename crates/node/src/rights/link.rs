@@ -1,0 +1,154 @@
+//! Links an anonymous visitor to a known person.
+
+use eunoe_proto::rights::{
+    LinkSubjectRequest, LinkSubjectResponse, PurposeDecision, PurposeState, SubjectStatus,
+};
+use eunoe_types::{ErrorCode, TenantId, limits};
+
+use super::family::{Family, stored_kid};
+use super::holds::pins;
+use super::permit::{self, Involvement};
+use super::subject::Subject;
+use crate::api_error::{ApiError, ApiResult};
+use crate::chat::Edge;
+use crate::records::retry_conflicts;
+
+/// Ranks a person's own decisions by how much they prevent. The controller's decisions are not shared.
+fn strictness(decision: &PurposeDecision) -> Option<u8> {
+    match decision.state() {
+        PurposeState::Withdrawn | PurposeState::ObjectionUpheld => Some(3),
+        PurposeState::Objected => Some(2),
+        PurposeState::Consented => Some(1),
+        PurposeState::Completed | PurposeState::Active | PurposeState::Unspecified => None,
+    }
+}
+
+/// Gives all members the strictest of their decisions, restrictions and reviews.
+fn merge(family: &mut Family) {
+    let entries = family.members.iter().flat_map(|member| &member.status.purposes);
+    let decisions: Vec<PurposeDecision> = entries.filter_map(|entry| entry.decision.clone()).collect();
+    let restriction = family.members.iter().find_map(|member| member.status.restriction);
+    let mut reviews = family.members.iter().map(|member| &member.status.review_case_id);
+    let review = reviews.find(|id| !id.is_empty()).cloned().unwrap_or_default();
+    for member in &mut family.members {
+        for decision in &decisions {
+            let own = member.entry(&decision.purpose);
+            let is_completed = own.map(permit::state) == Some(PurposeState::Completed);
+            let own = own.and_then(|entry| entry.decision.as_ref()).and_then(strictness);
+            if strictness(decision) > own && (!is_completed || permit::ends(decision.state())) {
+                member.decide(decision);
+            }
+        }
+        member.status.restriction = member.status.restriction.or(restriction);
+        if member.status.review_case_id.is_empty() {
+            member.status.review_case_id.clone_from(&review);
+        }
+    }
+}
+
+fn already_linked(field: &str, message: &'static str) -> ApiError {
+    ApiError {
+        field: Some(field.into()),
+        ..ApiError::precondition("ALREADY_LINKED", message)
+    }
+}
+
+impl Edge {
+    /// Links a visitor to a person, so that one request covers both.
+    pub async fn link_subject(
+        &self,
+        tenant: &TenantId,
+        request: LinkSubjectRequest,
+    ) -> ApiResult<LinkSubjectResponse> {
+        let status = retry_conflicts(|| self.try_link(tenant, &request)).await?;
+        Ok(LinkSubjectResponse { status: Some(status) })
+    }
+
+    async fn try_link(&self, tenant: &TenantId, request: &LinkSubjectRequest) -> ApiResult<SubjectStatus> {
+        let visitor = self.subject(tenant, "visitor", &request.visitor).await?;
+        let mut person = self.subject(tenant, "person", &request.person).await?;
+        let anonymous = visitor
+            .kid()
+            .map_err(|_| ApiError::not_found("visitor", "no such subject"))?;
+        if visitor.reference == person.reference || person.kids.contains(&anonymous) {
+            return Err(ApiError::invalid("person", "must differ from the visitor"));
+        }
+        let own = self.family(visitor.tenant, &[anonymous])?.first().status.clone();
+        let is_retry = person.kids.iter().any(|kid| own.person[..] == kid.0);
+        if !is_retry && (!own.person.is_empty() || !own.visitors.is_empty()) {
+            return Err(already_linked(
+                "visitor",
+                "the visitor is linked to another person, or has visitors",
+            ));
+        }
+        if !is_retry {
+            self.permit_link(&visitor, &person)?;
+        }
+        self.ensure_key(&mut person).await?;
+        let known = person.kid()?;
+        let mut family = self.family(person.tenant, &[&person.kids[..], &visitor.kids].concat())?;
+        if !family.first().status.person.is_empty() {
+            return Err(already_linked(
+                "person",
+                "the person is a visitor of another person",
+            ));
+        }
+        for member in family
+            .members
+            .iter_mut()
+            .filter(|member| visitor.kids.contains(&member.kid))
+        {
+            member.status.person = known.0.to_vec().into();
+            family.batch.adoptions.push((known, member.kid));
+        }
+        let visitors = family
+            .members
+            .iter()
+            .filter(|member| member.status.person[..] == known.0);
+        let visitors: Vec<_> = visitors.map(|member| member.kid.0.to_vec().into()).collect();
+        if visitors.len() > limits::LINKED_VISITORS_MAX {
+            let message = "a person may have at most 64 linked visitors";
+            return Err(ApiError::new(
+                ErrorCode::ResourceExhausted,
+                "TOO_MANY_LINKS",
+                message,
+            ));
+        }
+        // A visitor who is only fenced stays listed, because the erasure may be cancelled.
+        let listed = &mut family.members[0].status.visitors;
+        listed.retain(|kid| stored_kid(kid).is_ok_and(|kid| self.inner.keys.is_fenced(&kid)));
+        listed.extend(visitors);
+        merge(&mut family);
+        self.create_purpose_keys(tenant, &mut family).await?;
+        let status = self.commit_and_report(&family).await?;
+        pins::extend(&self.inner.groups, person.tenant)
+            .await
+            .map_err(ApiError::after_the_effect)?;
+        self.clean_now(&family).await?;
+        Ok(status)
+    }
+
+    /// Fails unless a purpose that allows linking is permitted for both. One consent is enough, as the link shares it.
+    fn permit_link(&self, visitor: &Subject, person: &Subject) -> ApiResult<()> {
+        let rules = self.rules(visitor.tenant)?;
+        let purposes = rules.settings.policy.iter().flat_map(|policy| &policy.purposes);
+        let mut verdict = Err(ApiError::precondition(
+            "LINKING_NOT_DECLARED",
+            "no purpose of the tenant's policy allows linking",
+        ));
+        for purpose in purposes.filter(|purpose| purpose.linking) {
+            let permit = |who: &Subject, involvement| {
+                self.permit(&rules, who.kids.first().copied(), &purpose.name, involvement)
+            };
+            verdict = permit(visitor, Involvement::Mentioned)
+                .and_then(|()| permit(person, Involvement::Mentioned))
+                .and_then(|()| {
+                    permit(visitor, Involvement::Owner).or_else(|_| permit(person, Involvement::Owner))
+                });
+            if verdict.is_ok() {
+                break;
+            }
+        }
+        verdict
+    }
+}

@@ -1,0 +1,84 @@
+//! Confirms a restore. The restored data may be older than the statuses, so the cleanup of every ended purpose runs
+//! again.
+
+use eunoe_core::control::RightsAction;
+use eunoe_core::record::Collection;
+use eunoe_proto::policy::{ConfirmRestoreRequest, ConfirmRestoreResponse};
+use eunoe_proto::record::Status;
+use eunoe_proto::rights::{PurposeDecision, PurposeState};
+use eunoe_types::{Kid, TenantId};
+
+use crate::api_error::{ApiError, ApiResult};
+use crate::chat::Edge;
+use crate::records::{self, retry_conflicts};
+use crate::rights::permit;
+
+/// Number of statuses read per batch.
+const PAGE: usize = 128;
+
+impl Edge {
+    /// Ends the block that follows a restore. If this fails, the block stays and the call can be repeated.
+    pub async fn confirm_restore(
+        &self,
+        tenant: &TenantId,
+        request: ConfirmRestoreRequest,
+    ) -> ApiResult<ConfirmRestoreResponse> {
+        let tenant = self.start_call(tenant).await?;
+        let mut response = ConfirmRestoreResponse::default();
+        if self.rules(tenant)?.unconfirmed_since.is_none() {
+            return Ok(response);
+        }
+        let mut after = None;
+        loop {
+            let (page, last) =
+                self.records()
+                    .page_of_all::<Status>(Collection::Status, after.as_ref(), PAGE)?;
+            let own = page.into_iter().filter(|status| status.refs.contains(tenant));
+            let repairs = own.map(|status| {
+                let kid = status.name.owner;
+                retry_conflicts(move || self.repair(tenant, kid, request.void_consents))
+            });
+            let voided = futures::future::try_join_all(repairs).await?;
+            response.voided_consents += voided.into_iter().sum::<u64>();
+            after = last;
+            if after.is_none() {
+                break;
+            }
+        }
+        records::propose(&self.inner.groups, tenant, RightsAction::ConfirmRestore).await?;
+        self.propagate_fences()
+            .await
+            .map_err(ApiError::after_the_effect)?;
+        response.confirmed = true;
+        Ok(response)
+    }
+
+    /// Schedules the cleanup of one key, and returns the number of consents that it voided.
+    async fn repair(&self, tenant: Kid, kid: Kid, void_consents: bool) -> ApiResult<u64> {
+        self.inner.keys.barrier().await?;
+        let mut family = self.family(tenant, &[kid])?;
+        // Linked keys have statuses of their own, which the scan reaches too. The confirmation binds them all.
+        family.members.truncate(1);
+        family.batch.is_binding = false;
+        let entries = family.first().status.purposes.clone();
+        let mut voided = 0;
+        for entry in entries
+            .iter()
+            .filter(|entry| void_consents && permit::state(entry) == PurposeState::Consented)
+        {
+            family.decide(&PurposeDecision {
+                purpose: permit::purpose_of(entry).to_owned(),
+                state: PurposeState::Withdrawn.into(),
+                time: self.now(),
+                ..PurposeDecision::default()
+            });
+            voided += 1;
+        }
+        let status = &family.first().status;
+        if voided == 0 && (status.erasure_deferred || entries.iter().any(|entry| entry.has_ended)) {
+            family.batch.writes.push(self.job_write(tenant, kid, |_| ())?);
+        }
+        self.commit(&family, false).await?;
+        Ok(voided)
+    }
+}

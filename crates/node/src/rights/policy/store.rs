@@ -1,0 +1,247 @@
+//! Stores and returns the versions of a tenant's policy, and its reference rule.
+
+use eunoe_core::control::{RightsAction, WriteRecords};
+use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
+use eunoe_proto::policy::{
+    GetProcessingPolicyRequest, GetProcessingPolicyResponse, Notice, ProcessingPolicy, Purpose,
+    PutProcessingPolicyRequest, PutProcessingPolicyResponse, PutReferenceRuleRequest,
+    PutReferenceRuleResponse, Recipient, ReferenceRule,
+};
+use eunoe_proto::record::Settings;
+use eunoe_types::{ErrorCode, Kid, TenantId};
+
+use super::validate::validate;
+use crate::api_error::{ApiError, ApiResult};
+use crate::chat::Edge;
+use crate::records::{self, retry_conflicts, unchanged};
+use crate::wire::timestamp;
+
+/// Maximum versions of a policy.
+const VERSIONS_MAX: u32 = 1_000;
+
+fn version_name(tenant: Kid, version: u32) -> RecordName {
+    RecordName::new(Collection::Policy, tenant, version.to_be_bytes())
+}
+
+/// Returns what a person who reads a notice learns, apart from its version.
+fn substance<'a>(
+    policy: &'a ProcessingPolicy,
+    notice: &Notice,
+) -> (Notice, Vec<&'a Purpose>, Vec<&'a Recipient>) {
+    let purposes: Vec<_> = policy
+        .purposes
+        .iter()
+        .filter(|it| notice.purposes.contains(&it.name))
+        .collect();
+    let is_named = |recipient: &&Recipient| purposes.iter().any(|it| it.recipients.contains(&recipient.name));
+    let recipients = policy.recipients.iter().filter(is_named).collect();
+    let notice = Notice {
+        version: 0,
+        ..notice.clone()
+    };
+    (notice, purposes, recipients)
+}
+
+/// Makes `new` the policy of `settings`, and numbers its notices. Its own version and time stay the previous ones.
+fn replace(settings: &mut Settings, mut new: ProcessingPolicy) -> ApiResult<()> {
+    let old = settings.policy.take().unwrap_or_default();
+    for (at, purpose) in new.purposes.iter().enumerate() {
+        let mut earlier = old.purposes.iter().chain(&settings.removed_purposes);
+        if earlier.any(|earlier| earlier.name == purpose.name && earlier.basis != purpose.basis) {
+            let rule = "must not change; declare a purpose with a new name instead";
+            return Err(ApiError::invalid(format!("policy.purposes[{at}].basis"), rule));
+        }
+    }
+    let version_of = |notice: &Notice| {
+        let current = old.notices.iter().find(|it| it.name == notice.name);
+        let is_same = current.is_some_and(|it| {
+            old.controller == new.controller && substance(&old, it) == substance(&new, notice)
+        });
+        let last = current.or_else(|| settings.removed_notices.iter().find(|it| it.name == notice.name));
+        last.map_or(0, |it| it.version) + u32::from(!is_same)
+    };
+    let versions: Vec<u32> = new.notices.iter().map(version_of).collect();
+    new.notices
+        .iter_mut()
+        .zip(versions)
+        .for_each(|(notice, version)| notice.version = version);
+    settings
+        .removed_purposes
+        .extend(old.purposes.into_iter().map(|it| Purpose {
+            name: it.name,
+            basis: it.basis,
+            ..Purpose::default()
+        }));
+    settings
+        .removed_purposes
+        .retain(|it| new.purposes.iter().all(|kept| kept.name != it.name));
+    settings
+        .removed_notices
+        .extend(old.notices.into_iter().map(|it| Notice {
+            name: it.name,
+            version: it.version,
+            ..Notice::default()
+        }));
+    settings
+        .removed_notices
+        .retain(|it| new.notices.iter().all(|kept| kept.name != it.name));
+    (new.version, new.put_time) = (old.version, old.put_time);
+    settings.policy = Some(new);
+    Ok(())
+}
+
+impl Edge {
+    /// Replaces a tenant's policy. It binds every node when this returns.
+    pub async fn put_processing_policy(
+        &self,
+        tenant: &TenantId,
+        request: PutProcessingPolicyRequest,
+    ) -> ApiResult<PutProcessingPolicyResponse> {
+        let mut policy = request
+            .policy
+            .ok_or_else(|| ApiError::invalid("policy", "must be set"))?;
+        validate(&policy).map_err(|error| error.within("policy"))?;
+        policy
+            .recipients
+            .iter_mut()
+            .for_each(|recipient| recipient.country.make_ascii_uppercase());
+        // Create the tenant if needed: a controller sets its policy before the first write.
+        let keys = self.inner.keys.tenant(tenant).await?;
+        for (at, purpose) in policy
+            .purposes
+            .iter()
+            .enumerate()
+            .filter(|(_, it)| !it.retention_class.is_empty())
+        {
+            let class = self.retention_class(&keys, &purpose.retention_class).await;
+            class.map_err(|error| error.within(&format!("policy.purposes[{at}]")))?;
+        }
+        drop(keys);
+        retry_conflicts(|| self.try_put_policy(tenant, &policy, request.after_version)).await
+    }
+
+    async fn try_put_policy(
+        &self,
+        tenant: &TenantId,
+        new: &ProcessingPolicy,
+        after: Option<u32>,
+    ) -> ApiResult<PutProcessingPolicyResponse> {
+        let (tenant, expected, before) = self.read_settings(tenant).await?;
+        let mut settings = before.clone();
+        replace(&mut settings, new.clone())?;
+        let (changed, mut writes) = (settings != before, Vec::new());
+        if let (true, Some(policy)) = (changed, &mut settings.policy) {
+            if after.is_some_and(|after| after != policy.version) {
+                return Err(ApiError {
+                    field: Some("after_version".into()),
+                    ..ApiError::precondition("OTHER_VERSION", "the policy's version has changed")
+                });
+            }
+            if policy.version == VERSIONS_MAX {
+                let message = "a policy may have at most 1,000 versions";
+                return Err(ApiError::new(
+                    ErrorCode::ResourceExhausted,
+                    "TOO_MANY_RULES",
+                    message,
+                ));
+            }
+            (policy.version, policy.put_time) = (policy.version + 1, self.now());
+            let name = version_name(tenant, policy.version);
+            writes.push(self.records().put(name, &[tenant], Expected::Absent, policy)?);
+            writes.push(self.settings_write(tenant, expected, &settings)?);
+        }
+        self.bind(tenant, writes, true).await?;
+        Ok(PutProcessingPolicyResponse {
+            policy: settings.policy,
+            changed,
+        })
+    }
+
+    /// Returns a version of a tenant's policy, and its other settings.
+    pub async fn get_processing_policy(
+        &self,
+        tenant: &TenantId,
+        request: GetProcessingPolicyRequest,
+    ) -> ApiResult<GetProcessingPolicyResponse> {
+        let tenant = self.start_call(tenant).await?;
+        let rules = self.rules(tenant)?;
+        let policy = match request.version {
+            0 => rules.settings.policy.clone(),
+            version => Some(self.policy_version(tenant, version)?),
+        };
+        Ok(GetProcessingPolicyResponse {
+            policy,
+            reference_rule: rules.settings.reference_rule.max(ReferenceRule::Exact.into()),
+            unconfirmed_since: rules.unconfirmed_since.map(timestamp),
+        })
+    }
+
+    /// Returns a version of a tenant's policy from this node's state.
+    pub(in crate::rights) fn policy_version(&self, tenant: Kid, version: u32) -> ApiResult<ProcessingPolicy> {
+        let stored = self.records().get(&version_name(tenant, version))?;
+        Ok(stored
+            .ok_or_else(|| ApiError::not_found("version", "the policy has no such version"))?
+            .value)
+    }
+
+    /// Sets which spellings of a reference are one person.
+    pub async fn put_reference_rule(
+        &self,
+        tenant: &TenantId,
+        request: PutReferenceRuleRequest,
+    ) -> ApiResult<PutReferenceRuleResponse> {
+        let rule = request.rule();
+        if rule == ReferenceRule::Unspecified {
+            return Err(ApiError::invalid("rule", "must be a known rule"));
+        }
+        self.inner.keys.tenant(tenant).await?;
+        retry_conflicts(|| self.try_put_reference_rule(tenant, rule)).await?;
+        Ok(PutReferenceRuleResponse { rule: rule.into() })
+    }
+
+    async fn try_put_reference_rule(&self, tenant: &TenantId, rule: ReferenceRule) -> ApiResult<()> {
+        let (tenant, expected, mut settings) = self.read_settings(tenant).await?;
+        if rule < settings.reference_rule() {
+            let problem =
+                "must not merge fewer spellings than the current rule, because people are stored under it";
+            return Err(ApiError::invalid("rule", problem));
+        }
+        settings.set_reference_rule(rule);
+        self.bind(
+            tenant,
+            vec![self.settings_write(tenant, expected, &settings)?],
+            false,
+        )
+        .await
+    }
+
+    async fn read_settings(&self, tenant: &TenantId) -> ApiResult<(Kid, Expected, Settings)> {
+        let tenant = self.start_call(tenant).await?;
+        let read = self
+            .records()
+            .get(&RecordName::new(Collection::Settings, tenant, []))?;
+        Ok((
+            tenant,
+            unchanged(read.as_ref()),
+            read.map(|read| read.value).unwrap_or_default(),
+        ))
+    }
+
+    fn settings_write(&self, tenant: Kid, expected: Expected, settings: &Settings) -> ApiResult<RecordWrite> {
+        let name = RecordName::new(Collection::Settings, tenant, []);
+        self.records().put(name, &[tenant], expected, settings)
+    }
+
+    /// Writes records, and waits until every node obeys them.
+    async fn bind(&self, tenant: Kid, writes: Vec<RecordWrite>, is_binding: bool) -> ApiResult<()> {
+        if !writes.is_empty() {
+            let batch = WriteRecords {
+                writes,
+                is_binding,
+                adoptions: Vec::new(),
+            };
+            records::propose(&self.inner.groups, tenant, RightsAction::Write(batch)).await?;
+        }
+        self.propagate_fences().await.map_err(ApiError::after_the_effect)
+    }
+}

@@ -1,0 +1,51 @@
+//! Rectifies a message on behalf of the controller.
+
+use eunoe_types::{TenantId, limits};
+
+use crate::api_error::{ApiError, ApiResult};
+use crate::chat::edit::Revision;
+use crate::chat::{ConversationName, Edge, EditAck, MessageRef, PartInput};
+use crate::records::retry_conflicts;
+use crate::wire::bounded;
+
+/// A message's corrected content. The parts are already validated against the limits.
+pub struct Rectification {
+    /// The conversation.
+    pub conversation: ConversationName,
+    /// The message.
+    pub message: MessageRef,
+    /// One of the conversation's purposes.
+    pub purpose: String,
+    /// The complete new content.
+    pub parts: Vec<PartInput>,
+    /// May be empty.
+    pub request_id: String,
+    /// The case that records it. May be empty.
+    pub case_id: String,
+}
+
+impl Edge {
+    /// Replaces the content of any author's message, also in a closed conversation and under restriction.
+    pub async fn rectify(&self, tenant_id: &TenantId, input: Rectification) -> ApiResult<EditAck> {
+        bounded("request_id", &input.request_id, 0, limits::REFERENCE_BYTES_MAX)?;
+        let tenant = self.start_call(tenant_id).await?;
+        self.case_action(tenant, &input.case_id, None)?;
+        let revision = Revision {
+            request_id: Some(input.request_id).filter(|id| !id.is_empty()),
+            author: None,
+            parts: input.parts,
+        };
+        let ack = self
+            .revise(
+                tenant_id,
+                &input.conversation,
+                &input.message,
+                &input.purpose,
+                revision,
+            )
+            .await?;
+        let noted = retry_conflicts(|| self.note_action(tenant, &input.case_id)).await;
+        noted.map_err(ApiError::after_the_effect)?;
+        Ok(ack)
+    }
+}

@@ -1,0 +1,110 @@
+//! Restricts the processing of a person's data, lifts the restriction, and reports a person's status.
+
+use eunoe_core::record::{Collection, Expected};
+use eunoe_proto::record::Job;
+use eunoe_proto::rights::{
+    GetSubjectRequest, GetSubjectResponse, LiftRestrictionRequest, LiftRestrictionResponse,
+    RestrictSubjectRequest, RestrictSubjectResponse, Restriction, RestrictionGround, SubjectStatus,
+};
+use eunoe_types::TenantId;
+
+use super::family::{Family, job_name};
+use crate::api_error::{ApiError, ApiResult};
+use crate::chat::Edge;
+use crate::records::retry_conflicts;
+use crate::wire::stored_time;
+
+impl Edge {
+    /// Returns a person's status.
+    pub async fn get_subject(
+        &self,
+        tenant: &TenantId,
+        request: GetSubjectRequest,
+    ) -> ApiResult<GetSubjectResponse> {
+        let subject = self.known_subject(tenant, &request.subject).await?;
+        let status = self.subject_status(subject.tenant, subject.kid()?)?;
+        Ok(GetSubjectResponse { status: Some(status) })
+    }
+
+    /// Restricts a person. It binds every node when this returns.
+    pub async fn restrict_subject(
+        &self,
+        tenant: &TenantId,
+        request: RestrictSubjectRequest,
+    ) -> ApiResult<RestrictSubjectResponse> {
+        if RestrictionGround::try_from(request.ground).is_err() {
+            return Err(ApiError::invalid("ground", "must be a known ground"));
+        }
+        let status = retry_conflicts(|| self.try_restrict(tenant, &request)).await?;
+        Ok(RestrictSubjectResponse { status: Some(status) })
+    }
+
+    async fn try_restrict(
+        &self,
+        tenant: &TenantId,
+        request: &RestrictSubjectRequest,
+    ) -> ApiResult<SubjectStatus> {
+        let subject = self.known_subject(tenant, &request.subject).await?;
+        let mut family = self.family(subject.tenant, &subject.kids)?;
+        let action = self.case_action(subject.tenant, &request.case_id, Some(&family.kids()))?;
+        family.batch.writes.extend(action);
+        let restriction = Restriction {
+            ground: request.ground,
+            time: self.now(),
+            lift_time: None,
+        };
+        for status in family.statuses() {
+            status.restriction.get_or_insert(restriction);
+        }
+        self.commit_and_report(&family).await
+    }
+
+    /// Lifts a restriction.
+    pub async fn lift_restriction(
+        &self,
+        tenant: &TenantId,
+        request: LiftRestrictionRequest,
+    ) -> ApiResult<LiftRestrictionResponse> {
+        if !request.informed {
+            let rule = "must confirm that the person was informed before the restriction ends";
+            return Err(ApiError::invalid("informed", rule));
+        }
+        let status = retry_conflicts(|| self.try_lift(tenant, &request.subject)).await?;
+        Ok(LiftRestrictionResponse { status: Some(status) })
+    }
+
+    async fn try_lift(&self, tenant: &TenantId, reference: &str) -> ApiResult<SubjectStatus> {
+        let subject = self.known_subject(tenant, reference).await?;
+        let mut family = self.family(subject.tenant, &subject.kids)?;
+        if let Some(mut restriction) = family.first().status.restriction {
+            // The evidence comes first, as for a consent.
+            restriction.lift_time = self.now();
+            let name = subject.record(
+                Collection::Restriction,
+                stored_time(restriction.time).0.to_be_bytes(),
+            )?;
+            let write = self
+                .records()
+                .put(name, &[subject.tenant], Expected::Any, &restriction)?;
+            self.records().write_data(vec![write]).await?;
+        }
+        let mut is_deferred = false;
+        for kid in family.kids() {
+            let job = self.records().get::<Job>(&job_name(subject.tenant, kid))?;
+            is_deferred |= job.is_some_and(|job| !job.value.erasure.is_empty());
+        }
+        for status in family.statuses() {
+            status.restriction = None;
+            // The mark outlasts its job if the erasure started and was then cancelled.
+            status.erasure_deferred &= is_deferred;
+        }
+        self.commit_and_report(&family).await
+    }
+
+    /// Stores binding changes, and returns the status of the key that the caller named.
+    pub(super) async fn commit_and_report(&self, family: &Family) -> ApiResult<SubjectStatus> {
+        self.commit(family, false).await?;
+        self.subject_status(family.tenant, family.first().kid)
+            .map_err(ApiError::after_the_effect)
+    }
+}

@@ -1,0 +1,114 @@
+//! Automated decisions and their review by a human (GDPR Art. 22).
+
+use eunoe_core::record::{Collection, Expected};
+use eunoe_proto::rights::{
+    AutomatedDecision, Case, CaseKind, RecordDecisionRequest, RecordDecisionResponse, RequestReviewRequest,
+    RequestReviewResponse,
+};
+use eunoe_types::TenantId;
+
+use super::permit::Involvement;
+use super::subject::TEXT_BYTES_MAX;
+use crate::api_error::{ApiError, ApiResult};
+use crate::chat::Edge;
+use crate::records::retry_conflicts;
+use crate::wire::bounded;
+
+impl Edge {
+    /// Records an automated decision, unless the person has requested a review.
+    pub async fn record_decision(
+        &self,
+        tenant: &TenantId,
+        request: RecordDecisionRequest,
+    ) -> ApiResult<RecordDecisionResponse> {
+        let given = request.decision.as_ref();
+        let given = given.ok_or_else(|| ApiError::invalid("decision", "must be set"))?;
+        bounded("decision.outcome", &given.outcome, 1, TEXT_BYTES_MAX)?;
+        bounded("decision.logic", &given.logic, 1, TEXT_BYTES_MAX)?;
+        let decision = retry_conflicts(|| self.try_record_decision(tenant, &request, given)).await?;
+        Ok(RecordDecisionResponse {
+            decision: Some(decision),
+        })
+    }
+
+    async fn try_record_decision(
+        &self,
+        tenant: &TenantId,
+        request: &RecordDecisionRequest,
+        given: &AutomatedDecision,
+    ) -> ApiResult<AutomatedDecision> {
+        let mut subject = self.subject(tenant, "subject", &request.subject).await?;
+        let purpose = self
+            .declared(subject.tenant, &given.purpose)
+            .map_err(|error| error.within("decision"))?;
+        if !purpose.automated_decisions {
+            return Err(ApiError::invalid(
+                "decision.purpose",
+                "must be a purpose that allows automated decisions",
+            ));
+        }
+        let id = self
+            .id_for(tenant, Collection::AutomatedDecision, &request.request_id)
+            .await?;
+        let (rules, records) = (self.rules(subject.tenant)?, self.records());
+        self.permit(
+            &rules,
+            subject.kids.first().copied(),
+            &purpose.name,
+            Involvement::Owner,
+        )?;
+        self.ensure_key(&mut subject).await?;
+        let name = subject.record(Collection::AutomatedDecision, id)?;
+        records.barriers(&name).await?;
+        if let Some(known) = records.get::<AutomatedDecision>(&name)?.map(|known| known.value) {
+            let is_retry = (&known.purpose, &known.outcome, &known.logic)
+                == (&given.purpose, &given.outcome, &given.logic);
+            return is_retry.then_some(known).ok_or_else(ApiError::request_id_reused);
+        }
+        let status = self.status(&rules, name.owner)?;
+        if status.is_some_and(|cached| !cached.status.review_case_id.is_empty()) {
+            let message = "the person has requested a human review, and its case is open";
+            return Err(ApiError::precondition("REVIEW_PENDING", message));
+        }
+        let decision = AutomatedDecision {
+            time: self.now(),
+            ..given.clone()
+        };
+        let write = records.put(name, &[subject.tenant], Expected::Absent, &decision)?;
+        records.write_data(vec![write]).await?;
+        Ok(decision)
+    }
+
+    /// Opens the case for a review, which blocks further automated decisions, or returns the open one.
+    pub async fn request_review(
+        &self,
+        tenant: &TenantId,
+        request: RequestReviewRequest,
+    ) -> ApiResult<RequestReviewResponse> {
+        bounded("note", &request.note, 0, TEXT_BYTES_MAX)?;
+        let case = retry_conflicts(|| self.try_request_review(tenant, &request)).await?;
+        Ok(RequestReviewResponse { case: Some(case) })
+    }
+
+    async fn try_request_review(&self, tenant: &TenantId, request: &RequestReviewRequest) -> ApiResult<Case> {
+        let subject = self.known_subject(tenant, &request.subject).await?;
+        let mut family = self.family(subject.tenant, &subject.kids)?;
+        let case = match family.first().status.review_case_id.as_str() {
+            "" => {
+                let case = Case {
+                    kind: CaseKind::Review.into(),
+                    note: request.note.clone(),
+                    ..Case::default()
+                };
+                let id = self.id_for(tenant, Collection::Case, "").await?;
+                self.new_case(&subject, id, case, &mut family.batch.writes)?
+            }
+            open => self.case_seen_by(&subject, open)?,
+        };
+        family
+            .statuses()
+            .for_each(|status| status.review_case_id.clone_from(&case.id));
+        self.commit(&family, false).await?;
+        Ok(case)
+    }
+}

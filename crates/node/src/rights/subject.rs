@@ -1,0 +1,136 @@
+//! Resolves the person that a call names.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use eunoe_core::record::{Collection, RecordName};
+use eunoe_proto::policy::Purpose;
+use eunoe_types::{Kid, TenantId, limits};
+use prost_types::Timestamp;
+
+use super::permit::Refusal;
+use crate::api_error::{ApiError, ApiResult};
+use crate::chat::Edge;
+use crate::chat::idempotency::random_id;
+use crate::wire::{bounded, timestamp};
+
+/// Maximum bytes of a note, reason or other free text.
+pub(super) const TEXT_BYTES_MAX: usize = 4 * 1024;
+
+/// A person. It holds no key, so a call may keep it while it waits for a quorum.
+pub(super) struct Subject {
+    pub(super) tenant_id: TenantId,
+    pub(super) tenant: Kid,
+    /// The reference, spelled as it is stored.
+    pub(super) reference: String,
+    /// The keys in use under the reference, the one for new data first. Empty if nothing is stored.
+    pub(super) kids: Vec<Kid>,
+}
+
+impl Subject {
+    /// The key for new data. Fails if nothing is stored about the person.
+    pub(super) fn kid(&self) -> ApiResult<Kid> {
+        let first = self.kids.first().copied();
+        first.ok_or_else(|| ApiError::not_found("subject", "no such subject"))
+    }
+
+    /// The name of one of the person's records.
+    pub(super) fn record(&self, collection: Collection, id: impl Into<Vec<u8>>) -> ApiResult<RecordName> {
+        Ok(RecordName::new(collection, self.kid()?, id))
+    }
+}
+
+impl Edge {
+    /// Starts a call on behalf of a tenant: passes the control barrier and returns the tenant's key.
+    pub(super) async fn start_call(&self, tenant: &TenantId) -> ApiResult<Kid> {
+        self.inner.quota.take(tenant, 1)?;
+        self.inner.keys.barrier().await?;
+        self.records().require_support().await?;
+        let kid = self.known_tenant(tenant).await?.key().kid();
+        match self.inner.keys.is_fenced(&kid) {
+            true => Err(ApiError::erased()),
+            false => Ok(kid),
+        }
+    }
+
+    /// Starts a call about a person, who may have no key yet.
+    pub(super) async fn subject(
+        &self,
+        tenant_id: &TenantId,
+        field: &str,
+        reference: &str,
+    ) -> ApiResult<Subject> {
+        bounded(field, reference, 1, limits::REFERENCE_BYTES_MAX)?;
+        let kid = self.start_call(tenant_id).await?;
+        let tenant = self.known_tenant(tenant_id).await?;
+        let (kids, mut reference) = (self.all_keys_of(&tenant, reference)?, reference.to_owned());
+        self.respell(&tenant, &*self.rules(kid)?, field, &mut reference)?;
+        Ok(Subject {
+            tenant_id: tenant_id.clone(),
+            tenant: kid,
+            reference,
+            kids,
+        })
+    }
+
+    /// Like [`subject`](Self::subject), for a person about whom something must be stored.
+    pub(super) async fn known_subject(&self, tenant: &TenantId, reference: &str) -> ApiResult<Subject> {
+        let subject = self.subject(tenant, "subject", reference).await?;
+        subject.kid()?;
+        Ok(subject)
+    }
+
+    /// Creates a person's key if they have none.
+    pub(super) async fn ensure_key(&self, subject: &mut Subject) -> ApiResult<()> {
+        if subject.kids.is_empty() {
+            let tenant = self.known_tenant(&subject.tenant_id).await?;
+            subject
+                .kids
+                .push(self.inner.keys.subject(&tenant, &subject.reference).await?);
+        }
+        Ok(())
+    }
+
+    /// Returns a purpose of the tenant's policy.
+    pub(super) fn declared(&self, tenant: Kid, name: &str) -> ApiResult<Purpose> {
+        bounded("purpose", name, 1, limits::PURPOSE_BYTES_MAX)?;
+        let declared = self.rules(tenant)?.purpose(name).cloned();
+        Ok(declared.ok_or(Refusal::PurposeUndeclared)?)
+    }
+
+    /// Returns the id of what a request creates. The same request id yields the same id.
+    pub(super) async fn id_for(
+        &self,
+        tenant: &TenantId,
+        kind: Collection,
+        request_id: &str,
+    ) -> ApiResult<[u8; 16]> {
+        bounded("request_id", request_id, 0, limits::REFERENCE_BYTES_MAX)?;
+        if request_id.is_empty() {
+            return random_id();
+        }
+        // The request ids of erasures use the same key, and are text, which never starts with this byte.
+        let name = [&[0xff, kind as u8], request_id.as_bytes()].concat();
+        Ok(self.known_tenant(tenant).await?.lookup().message_id(&name).0)
+    }
+
+    /// The time for a record. A person's request is never refused because of the clocks.
+    pub(super) fn now(&self) -> Option<Timestamp> {
+        Some(timestamp(self.inner.groups.clock().date_or_own()))
+    }
+}
+
+/// Returns the token of the page after a record.
+pub(super) fn encode_token(last: Option<&RecordName>) -> String {
+    last.map(|name| URL_SAFE_NO_PAD.encode(&name.id))
+        .unwrap_or_default()
+}
+
+/// Returns the record of `prefix`'s owner and collection after which a page starts.
+pub(super) fn decode_token(prefix: &RecordName, token: &str) -> ApiResult<Option<RecordName>> {
+    let id = URL_SAFE_NO_PAD
+        .decode(token)
+        .ok()
+        .filter(|id| id.len() <= limits::RECORD_ID_BYTES_MAX);
+    let id = id.ok_or_else(|| ApiError::invalid("page_token", "must be a token that a page returned"))?;
+    Ok((!id.is_empty()).then(|| RecordName::new(prefix.collection, prefix.owner, id)))
+}

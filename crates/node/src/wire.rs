@@ -1,0 +1,61 @@
+//! Checks and conversions of protocol values. Every error names the field.
+
+use eunoe_types::{TimeMs, limits};
+use prost_types::Timestamp;
+
+use crate::api_error::{ApiError, ApiResult};
+use crate::hex;
+
+/// Checks that a string has `min` to `max` bytes.
+pub fn bounded(field: &str, value: &str, min: usize, max: usize) -> ApiResult<()> {
+    if (min..=max).contains(&value.len()) {
+        return Ok(());
+    }
+    Err(ApiError::invalid(
+        field,
+        format!("must have {min} to {max} bytes"),
+    ))
+}
+
+/// 32 lower-case hex digits.
+pub fn id16(field: &str, value: &str) -> ApiResult<[u8; 16]> {
+    let id = hex::bytes(value).filter(|_| !value.bytes().any(|digit| digit.is_ascii_uppercase()));
+    id.ok_or_else(|| ApiError::invalid(field, "must be 32 hex digits"))
+}
+
+/// The number of items on a page.
+pub fn page_size(requested: i32) -> ApiResult<usize> {
+    match usize::try_from(requested) {
+        Ok(0) => Ok(limits::PAGE_DEFAULT),
+        Ok(size) => Ok(size.min(limits::PAGE_MAX)),
+        Err(_) => Err(ApiError::invalid("page_size", "must not be negative")),
+    }
+}
+
+/// Parses a timestamp.
+pub fn time(field: &str, at: Timestamp) -> ApiResult<TimeMs> {
+    let invalid = || ApiError::invalid(field, "must be a time after 1970");
+    let seconds = u64::try_from(at.seconds).map_err(|_| invalid())?;
+    let nanos = u64::try_from(at.nanos)
+        .ok()
+        .filter(|nanos| *nanos < 1_000_000_000)
+        .ok_or_else(invalid)?;
+    seconds
+        .checked_mul(1_000)
+        .and_then(|ms| ms.checked_add(nanos / 1_000_000))
+        .map(TimeMs)
+        .ok_or_else(invalid)
+}
+
+/// Returns a time that the cluster stored itself, or the start of 1970 if there is none.
+pub(crate) fn stored_time(at: Option<Timestamp>) -> TimeMs {
+    at.and_then(|at| time("time", at).ok()).unwrap_or(TimeMs(0))
+}
+
+/// Converts a time to a timestamp.
+pub fn timestamp(at: TimeMs) -> Timestamp {
+    Timestamp {
+        seconds: i64::try_from(at.0 / 1_000).unwrap_or(i64::MAX),
+        nanos: i32::try_from(at.0 % 1_000).unwrap_or_default() * 1_000_000,
+    }
+}
