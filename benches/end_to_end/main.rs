@@ -2,13 +2,14 @@
 //! the client on the same cores. It prints the cost of each call, so that two runs on one machine can be
 //! compared. Absolute times from different machines are not comparable.
 //!
-//! Arguments select the parts: `calls`, `fences`, `uploads`, `destruction`, `disk`, `expiry` and `growth`.
-//! Without arguments, all but the last two run.
+//! Arguments select the parts: `calls`, `fences`, `uploads`, `destruction`, `disk`, `expiry`, `growth`,
+//! `policy` and `export`. Without arguments, all but the last four run. The last two use a single node.
 //!
 //! - `EUNOE_BENCH_SECONDS` (default 5): the duration of each case of `calls`.
 //! - `EUNOE_BENCH_PEOPLE` and `EUNOE_BENCH_ERASURES`: the size of `destruction`.
 //! - `EUNOE_BENCH_LOAD`: the background appends per second during `destruction` and other parts.
-//! - `EUNOE_BENCH_MESSAGES`: the size of `expiry` and `growth`.
+//! - `EUNOE_BENCH_MESSAGES`: the size of `expiry`, `growth` and `export`.
+//! - `EUNOE_BENCH_ROUNDS` and `EUNOE_BENCH_CALLS`: the size of `policy`.
 //! - `EUNOE_BENCH_BIN`: the directory of `eunoe` and `eunoed` (default: the release builds next to this one).
 //! - `EUNOE_BENCH_JSON`: a file to write all figures to.
 //! - `EUNOE_BENCH_CASES`: runs only the cases of `calls` whose names contain one of its parts, for example
@@ -17,8 +18,10 @@
 mod destruction;
 mod disk;
 mod expiry;
+mod export;
 mod fences;
 mod growth;
+mod policy;
 mod uploads;
 
 use std::error::Error;
@@ -44,8 +47,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let is_selected = |part: &str| named.is_empty() || is_named(part);
     if named.is_empty() {
         eprintln!(
-            "skipping `expiry`, which needs differently configured nodes, and `growth`, which is slow; \
-             name them to run them"
+            "skipping `expiry`, which needs differently configured nodes, and `growth`, `policy` and \
+             `export`, which are slow; name them to run them"
         );
     }
     let clocks = is_named("expiry").then(Clocks::find).transpose()?;
@@ -56,6 +59,15 @@ async fn main() -> Result<(), Box<dyn Error>> {
     };
     let length = Duration::from_secs(setting("EUNOE_BENCH_SECONDS", 5) as u64);
     let mut record = Record::from_env();
+    if is_named("policy") {
+        policy::run(&mut record).await?;
+    }
+    if is_named("export") {
+        export::run(&mut record).await?;
+    }
+    if !named.is_empty() && named.iter().all(|name| name == "policy" || name == "export") {
+        return Ok(());
+    }
     let mut cluster = Cluster::start(arguments)?;
     let client = Client::connect(cluster.context()?).await?;
     let conversations = conversations(&client).await?;

@@ -22,6 +22,7 @@ pub struct Cluster {
     /// Deletes the cluster's directory on drop. `None` if the directory is kept.
     _temp_dir: Option<tempfile::TempDir>,
     eunoe: PathBuf,
+    nodes: usize,
     arguments: Vec<String>,
     pids: Vec<u32>,
     endpoints: Vec<String>,
@@ -99,8 +100,21 @@ impl Cluster {
     /// Starts a cluster, passing extra `arguments` to `eunoe dev`. If `EUNOE_BENCH_DIR` is set, uses the
     /// cluster in that directory and keeps its data afterwards.
     pub fn start(arguments: &[&str]) -> Result<Self, Box<dyn Error>> {
-        let (dir, temp_dir) = match std::env::var_os("EUNOE_BENCH_DIR") {
-            Some(kept_dir) => (kept_dir.into(), None),
+        Self::start_in(
+            std::env::var_os("EUNOE_BENCH_DIR").map(PathBuf::from),
+            NODES,
+            arguments,
+        )
+    }
+
+    /// Starts a cluster of one node in a temporary directory.
+    pub(crate) fn start_single() -> Result<Self, Box<dyn Error>> {
+        Self::start_in(None, 1, &[])
+    }
+
+    fn start_in(kept_dir: Option<PathBuf>, nodes: usize, arguments: &[&str]) -> Result<Self, Box<dyn Error>> {
+        let (dir, temp_dir) = match kept_dir {
+            Some(kept_dir) => (kept_dir, None),
             None => {
                 let temp_dir = tempfile::tempdir()?;
                 (temp_dir.path().to_owned(), Some(temp_dir))
@@ -110,6 +124,7 @@ impl Cluster {
             dir,
             _temp_dir: temp_dir,
             eunoe: binaries()?.join("eunoe"),
+            nodes,
             arguments: arguments.iter().map(|argument| (*argument).to_owned()).collect(),
             pids: Vec::new(),
             endpoints: Vec::new(),
@@ -121,7 +136,7 @@ impl Cluster {
     fn run(&mut self) -> Result<(), Box<dyn Error>> {
         succeed(
             Command::new(&self.eunoe)
-                .args(["dev", "--nodes", &NODES.to_string(), "--detach", "--dir"])
+                .args(["dev", "--nodes", &self.nodes.to_string(), "--detach", "--dir"])
                 .arg(&self.dir)
                 .args(&self.arguments),
         )?;
@@ -160,7 +175,7 @@ impl Cluster {
         Ok(result)
     }
 
-    fn stop(&self) -> Result<(), Box<dyn Error>> {
+    pub(crate) fn stop(&self) -> Result<(), Box<dyn Error>> {
         succeed(
             Command::new(&self.eunoe)
                 .args(["dev", "stop", "--dir"])
@@ -180,6 +195,10 @@ impl Cluster {
 
     /// The client context for the cluster.
     pub fn context(&self) -> Result<Context, Box<dyn Error>> {
+        self.context_of("platform", "bench")
+    }
+
+    pub(crate) fn context_of(&self, role_name: &str, tenant: &str) -> Result<Context, Box<dyn Error>> {
         let text = std::fs::read_to_string(self.dir.join("context.toml"))?;
         let context: toml::Table = toml::from_str(&text)?;
         let path = |value: Option<&toml::Value>| {
@@ -191,7 +210,7 @@ impl Cluster {
         let role = |key: &str| {
             context
                 .get("roles")
-                .and_then(|roles| roles.get("platform"))
+                .and_then(|roles| roles.get(role_name))
                 .and_then(|r| r.get(key))
         };
         Ok(Context::new(
@@ -199,7 +218,7 @@ impl Cluster {
             path(context.get("ca"))?,
             path(role("cert"))?,
             path(role("key"))?,
-            "bench",
+            tenant,
         ))
     }
 
@@ -239,8 +258,8 @@ impl Cluster {
     /// Reads unlabelled metrics, each summed over the nodes.
     pub async fn metrics<const N: usize>(&self, names: [&str; N]) -> Result<[u64; N], Box<dyn Error>> {
         let mut sums = [0; N];
-        for node in 1..=NODES {
-            let all = self.scrape(node).await?;
+        for node in 1..=self.nodes {
+            let all = self.get(node, "/metrics").await?;
             for (sum, name) in sums.iter_mut().zip(names) {
                 let value = all
                     .lines()
@@ -251,12 +270,13 @@ impl Cluster {
         Ok(sums)
     }
 
-    async fn scrape(&self, node: usize) -> Result<String, Box<dyn Error>> {
+    /// Returns the whole HTTP response of a node's admin listener.
+    pub(crate) async fn get(&self, node: usize, path: &str) -> Result<String, Box<dyn Error>> {
         let config = std::fs::read_to_string(self.dir.join(format!("conf/node-{node}.toml")))?;
         let config: toml::Table = toml::from_str(&config)?;
         let admin = config["listen"]["admin"].as_str().ok_or("no admin address")?;
         let mut stream = TcpStream::connect(admin).await?;
-        let request = format!("GET /metrics HTTP/1.1\r\nHost: {admin}\r\nConnection: close\r\n\r\n");
+        let request = format!("GET {path} HTTP/1.1\r\nHost: {admin}\r\nConnection: close\r\n\r\n");
         stream.write_all(request.as_bytes()).await?;
         let mut response = String::new();
         stream.read_to_string(&mut response).await?;
@@ -280,7 +300,8 @@ fn succeed(dev: &mut Command) -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-fn binaries() -> Result<PathBuf, Box<dyn Error>> {
+/// The directory of `eunoe` and `eunoed`.
+pub fn binaries() -> Result<PathBuf, Box<dyn Error>> {
     if let Some(dir) = std::env::var_os("EUNOE_BENCH_BIN") {
         return Ok(dir.into());
     }

@@ -5,6 +5,7 @@ pub mod cases;
 pub mod clocks;
 pub mod cluster;
 pub mod measure;
+pub mod node;
 pub mod plot;
 pub mod processes;
 pub mod record;

@@ -34,6 +34,19 @@ pub fn memory_bytes(pid: u32) -> Result<u64, Box<dyn Error>> {
     Ok(kib * 1024 + children.sum::<u64>())
 }
 
+/// Reads one of a process's memory sizes, by its name in proc_pid_status(5).
+pub fn status_bytes(pid: u32, name: &str) -> Result<u64, Box<dyn Error>> {
+    let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
+    let line = status
+        .lines()
+        .find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
+    let kib = line.and_then(|line| line.trim().strip_suffix(" kB"));
+    Ok(kib
+        .ok_or_else(|| format!("/proc/{pid}/status has no {name}"))?
+        .parse::<u64>()?
+        * 1024)
+}
+
 /// Reads one of a process's I/O counters, by its name in proc_pid_io(5).
 pub fn io_count(pid: u32, name: &str) -> std::io::Result<u64> {
     let text = fs::read_to_string(format!("/proc/{pid}/io"))?;

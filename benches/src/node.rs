@@ -1,0 +1,144 @@
+//! A cluster of one node whose process the benchmark starts itself, optionally under Callgrind.
+
+use std::error::Error;
+use std::fs::{self, File};
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+use eunoe_client::Client;
+use rustix::process::{Pid, Signal, kill_process};
+
+use crate::cluster::{Cluster, binaries};
+
+/// Longest wait for a node to become ready. Callgrind slows it down about fifty times.
+const START_TIMEOUT: Duration = Duration::from_secs(180);
+
+/// A stopped cluster of one node.
+pub struct SingleNode {
+    cluster: Cluster,
+}
+
+/// The process of a [`SingleNode`], which is killed on drop.
+pub struct NodeProcess<'a> {
+    cluster: &'a Cluster,
+    child: Child,
+    dumps: u32,
+}
+
+impl SingleNode {
+    /// Creates the node in a temporary directory, and appends `settings` to its configuration file.
+    pub fn create(settings: &str) -> Result<Self, Box<dyn Error>> {
+        let cluster = Cluster::start_single()?;
+        cluster.stop()?;
+        let file = cluster.dir().join("conf/node-1.toml");
+        fs::write(&file, format!("{}\n{settings}", fs::read_to_string(&file)?))?;
+        Ok(Self { cluster })
+    }
+
+    /// Starts the node and waits until it is ready.
+    pub async fn start(&self) -> Result<NodeProcess<'_>, Box<dyn Error>> {
+        self.spawn(Command::new(binaries()?.join("eunoed"))).await
+    }
+
+    /// Starts the node under Callgrind, for [`NodeProcess::instructions`].
+    pub async fn start_counted(&self) -> Result<NodeProcess<'_>, Box<dyn Error>> {
+        let counts = self.cluster.dir().join("counts");
+        let mut valgrind = Command::new("valgrind");
+        valgrind
+            .args(["--tool=callgrind", "--fair-sched=yes", "--dump-line=no"])
+            .arg(format!("--callgrind-out-file={}", counts.display()))
+            .arg(binaries()?.join("eunoed"));
+        self.spawn(valgrind).await
+    }
+
+    async fn spawn(&self, mut command: Command) -> Result<NodeProcess<'_>, Box<dyn Error>> {
+        let cluster = &self.cluster;
+        let log_path = cluster.dir().join("process.log");
+        let log = File::create(&log_path)?;
+        command
+            .arg("--config")
+            .arg(cluster.dir().join("conf/node-1.toml"));
+        let child = command.stdout(log.try_clone()?).stderr(log).spawn()?;
+        let mut process = NodeProcess {
+            cluster,
+            child,
+            dumps: 0,
+        };
+        let started = Instant::now();
+        loop {
+            let response = cluster.get(1, "/readyz").await.unwrap_or_default();
+            if response.starts_with("HTTP/1.1 200") {
+                return Ok(process);
+            }
+            if process.child.try_wait()?.is_some() || started.elapsed() > START_TIMEOUT {
+                eprintln!("{}", fs::read_to_string(&log_path)?);
+                return Err("the node did not become ready".into());
+            }
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+    }
+}
+
+impl NodeProcess<'_> {
+    /// The process id.
+    pub fn pid(&self) -> u32 {
+        self.child.id()
+    }
+
+    /// The cluster's directory.
+    pub fn dir(&self) -> &Path {
+        self.cluster.dir()
+    }
+
+    /// Connects a client with a role's certificate.
+    pub async fn client(&self, role: &str, tenant: &str) -> Result<Client, Box<dyn Error>> {
+        let mut context = self.cluster.context_of(role, tenant)?;
+        // A retry would be counted as part of the call.
+        context.timeouts.connect = Duration::from_secs(30);
+        context.timeouts.attempt = Duration::from_secs(60);
+        context.timeouts.call = Duration::from_secs(120);
+        Ok(Client::connect(context).await?)
+    }
+
+    /// Bytes in RocksDB's block cache.
+    pub async fn block_cache_bytes(&self) -> Result<u64, Box<dyn Error>> {
+        let [bytes] = self.cluster.metrics(["eunoe_block_cache_bytes"]).await?;
+        Ok(bytes)
+    }
+
+    /// The instructions that all threads executed since the previous call, excluding the kernel's.
+    pub fn instructions(&mut self) -> Result<u64, Box<dyn Error>> {
+        let status = Command::new("vgdb")
+            .arg(format!("--pid={}", self.pid()))
+            // The node's timers keep it running, so it sees the command without being interrupted.
+            .args(["--max-invoke-ms=0", "dump"])
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .status()?;
+        if !status.success() {
+            return Err(format!("vgdb failed: {status}").into());
+        }
+        self.dumps += 1;
+        let file = self.dir().join(format!("counts.{}", self.dumps));
+        let dump = fs::read_to_string(&file)?;
+        fs::remove_file(file)?;
+        let total = dump.lines().find_map(|line| line.strip_prefix("totals:"));
+        Ok(total.ok_or("Callgrind's dump has no total")?.trim().parse()?)
+    }
+
+    /// Stops the node gracefully.
+    pub fn stop(mut self) -> Result<(), Box<dyn Error>> {
+        kill_process(Pid::from_child(&self.child), Signal::TERM)?;
+        self.child.wait()?;
+        Ok(())
+    }
+}
+
+impl Drop for NodeProcess<'_> {
+    fn drop(&mut self) {
+        if let Err(error) = self.child.kill().and_then(|()| self.child.wait()) {
+            eprintln!("failed to stop the node: {error}");
+        }
+    }
+}
