@@ -5,6 +5,8 @@
 //! an erasure was in progress may therefore belong to either generation, and nothing is asserted about it.
 //! Data stored before the erasure started is definitely erased. A key that one erasure already covers does
 //! not pass to a later erasure, and is reinstated if the earlier one is cancelled.
+//!
+//! Every simulated person is a visitor, so an author owns their message in both profiles.
 
 use super::attempts::{Attempt, Attempts};
 use super::facts::{Body, Facts};
@@ -39,7 +41,7 @@ impl<'h> Attempts<'h> {
             let owned = match attempt.target {
                 Target::Person(tenant, person) => {
                     of_tenant(facts, tenant) == Some(true)
-                        && body.is_some_and(|body| owns(facts, body, person))
+                        && body.is_some_and(|body| body.owners().any(|owner| owner == person))
                         && stored < attempt.requested.started
                 }
                 Target::Chat(_) | Target::Tenant(_) => false,
@@ -206,13 +208,4 @@ fn covers_chat(attempt: &Attempt<'_>, facts: &Facts<'_>) -> bool {
         };
         named && call.answered() < attempt.requested.started
     })
-}
-
-/// Whether the message needs the person's keys for a reason other than being in the person's conversation.
-fn owns(facts: &Facts<'_>, body: &Body<'_>, person: Person) -> bool {
-    match facts.create.map(|(new, _)| new.profile) {
-        Some(Profile::Support(_)) => body.input.about.contains(&person),
-        Some(Profile::Peer) => body.owners().any(|owner| owner == person),
-        None => false,
-    }
 }

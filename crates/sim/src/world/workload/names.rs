@@ -111,6 +111,7 @@ pub(super) fn conversation(create: &Create) -> NewConversation {
         participants,
         purposes: vec![PURPOSE.into()],
         retention_class: retention_class(create).into(),
+        origin: Vec::new(),
     }
 }
 

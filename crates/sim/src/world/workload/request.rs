@@ -342,7 +342,8 @@ impl Caller {
         use eunoe_node::chat::TailEvent as NodeTailEvent;
         let event = match event {
             NodeTailEvent::Message(message) => TailEvent::Message(names::row(&message)),
-            NodeTailEvent::Erased => TailEvent::Erased,
+            // Nothing is withheld in these tenants, so the oracle rejects this unless an erasure explains it.
+            NodeTailEvent::Erased | NodeTailEvent::Withheld => TailEvent::Erased,
             NodeTailEvent::Closed(_) => TailEvent::Closed,
             NodeTailEvent::Edited(message) | NodeTailEvent::Redacted(message) => {
                 self.net.count(Event::ChangeReported);

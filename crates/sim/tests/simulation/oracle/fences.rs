@@ -54,6 +54,19 @@ fn other_peoples_content_stays_readable() {
 }
 
 #[test]
+fn a_second_visitor_owns_their_messages_in_a_support_conversation() {
+    let erased = || {
+        let log = one().body((6, 7), BERT, 2, 2, ack(2));
+        log.erase((10, 20), Target::Person(TENANT, BERT), Step::Fenced)
+    };
+    erased().read((21, 25), &[1, 0]).is_valid();
+    erased().read((21, 25), &[1, 2]).violates(Kind::ShownAfterFence);
+    erased()
+        .read((21, 25), &[0, 0])
+        .violates(Kind::ErasedWithoutReason);
+}
+
+#[test]
 fn a_fenced_author_is_not_named() {
     let named = |started| {
         let mut rows = rows(&[0]);
