@@ -7,6 +7,7 @@
 mod display;
 mod operation;
 mod outcome;
+pub mod rights;
 
 use std::fmt;
 

@@ -15,6 +15,7 @@ pub mod liveness;
 mod order;
 mod pages;
 mod refusals;
+pub mod rights;
 mod scope;
 pub mod search;
 mod tails;

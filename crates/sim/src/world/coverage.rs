@@ -123,6 +123,30 @@ events! {
     FilesPurged "files purged during fault injection";
     /// The nodes were searched for ciphertext of erased keys after all had attested their purge.
     Purged "all engines searched for erased ciphertext";
+    /// A person consented.
+    Consented "a consent recorded";
+    /// A consent was withdrawn.
+    Withdrawn "a consent withdrawn";
+    /// A read was refused because its purpose had ended.
+    RefusedAfterWithdrawal "a read refused after a withdrawal";
+    /// The key of a withdrawn consent was erased.
+    PurposeKeyErased "a withdrawn purpose key erased";
+    /// A person was restricted.
+    Restricted "a person restricted";
+    /// A read was refused because the person was restricted.
+    RefusedWhileRestricted "a read refused under a restriction";
+    /// A restriction was lifted.
+    Lifted "a restriction lifted";
+    /// A legal hold was placed.
+    HoldPlaced "a legal hold placed";
+    /// A legal hold deferred an erasure.
+    ErasureDeferred "an erasure deferred by a hold";
+    /// Held content was read after its erasure was requested.
+    HeldRead "held content read after a request to erase it";
+    /// A legal hold was released.
+    HoldReleased "a legal hold released";
+    /// A deferred erasure erased its keys after the release.
+    ErasedAfterRelease "a deferred erasure completed after the release";
     /// A tail reported an edit or a redaction.
     ChangeReported "a tail that reported an edit or a redaction";
     /// A tail was reset by an erasure.

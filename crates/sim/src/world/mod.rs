@@ -92,6 +92,8 @@ struct World {
     attachment_rng: Option<SmallRng>,
     /// The state of day jumps, if enabled.
     days: Option<faults::day_jumps::DayJumps>,
+    /// The state of the rights workload, if enabled.
+    rights: Option<workload::rights::Rights>,
 }
 
 impl Drop for World {

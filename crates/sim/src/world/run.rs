@@ -23,6 +23,7 @@ use super::trace::Trace;
 use super::workload::clients::{Workload, read_everything};
 use super::workload::ledger::Ledger;
 use super::workload::request::Caller;
+use super::workload::rights::Rights;
 use super::{Shape, World, clock, settings};
 use crate::history::{Client, History, Node as RaftMember, Outcome, Reply, Step};
 use crate::oracle::{self, liveness};
@@ -34,7 +35,7 @@ pub(super) const RECOVER_MAX: Micros = 90_000 * MS;
 /// In-flight commands have completed this long after the faults are healed, because a node abandons a command
 /// after 15 s.
 const SETTLE: Micros = 20_000 * MS;
-/// Separates the RNG of the optional workloads (attachments and day jumps) from the main RNG.
+/// Separates the RNG of the optional workloads (attachments, day jumps and rights) from the main RNG.
 const OPTIONAL_RNG_SALT: u64 = 0x6c61_7465_7220_6f6e;
 /// Number of concurrent clients.
 pub(super) const CLIENTS: u32 = 4;
@@ -48,8 +49,8 @@ pub struct Options {
     pub keeps_trace: bool,
     /// A bug to inject into the simulated environment.
     pub bug: Option<InjectedBug>,
-    /// Whether attachments, day jumps and an uncallable node may occur. Regression seeds recorded without
-    /// them need this off.
+    /// Whether attachments, day jumps, rights and an uncallable node may occur. Regression seeds recorded
+    /// without them need this off.
     pub wide: bool,
     /// A bug to inject into the nodes' code.
     #[cfg(feature = "sabotage")]
@@ -124,8 +125,8 @@ impl World {
                 SmallRng::from_rng(&mut optional_rng),
             )
         };
-        let [attachment_rng, days] =
-            [has(), has()].map(|(has, random)| (has && options.wide).then_some(random));
+        let [attachment_rng, days, rights] =
+            [has(), has(), has()].map(|(has, random)| (has && options.wide).then_some(random));
         let machines = Machines {
             control: Arc::new(ControlMachine),
             data: match options.bug {
@@ -166,6 +167,7 @@ impl World {
             violations: BTreeSet::new(),
             attachment_rng,
             days: days.map(DayJumps::new),
+            rights: rights.map(Rights::new),
         }
     }
 
@@ -285,6 +287,7 @@ impl World {
             self.clients.spawn(workload.attach());
         }
         self.start_retention_client(&stop);
+        self.start_rights_clients(&stop);
         stop
     }
 
@@ -307,6 +310,7 @@ impl World {
         while self.now < settled {
             self.step();
         }
+        violations.extend(self.await_rights());
         let erased = self.await_erasures();
         if let Some(late) = erased {
             violations.push(late);

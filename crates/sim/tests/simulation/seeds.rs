@@ -244,6 +244,7 @@ mod failpoints {
 
 #[cfg(feature = "sabotage")]
 mod sabotage {
+    use eunoe_sim::oracle::rights::Breach;
     use eunoe_types::sabotage::Sabotage;
 
     use super::*;
@@ -299,5 +300,37 @@ mod sabotage {
     #[test]
     fn a_switch_to_an_aborted_attempt_is_found() {
         assert_sabotage_detected(Sabotage::StaleSwitch);
+    }
+
+    /// Requires the rights oracle to report this breach, so that another failure does not count as detection.
+    fn assert_breach_detected(sabotage: Sabotage, breach: Breach) {
+        let options = Options {
+            sabotage: Some(sabotage),
+            ..Options::default()
+        };
+        let breach = format!("{breach:?}");
+        let reports = |seed: &u64| {
+            violations(*seed, options)
+                .iter()
+                .any(|it| it.starts_with(&breach))
+        };
+        let found = DETECTION_SEEDS.into_iter().find(reports);
+        let seed = found.unwrap_or_else(|| panic!("{sabotage:?} never caused {breach}"));
+        eprintln!("{sabotage:?}: found with seed {seed}");
+    }
+
+    #[test]
+    fn an_ignored_withdrawal_is_found() {
+        assert_breach_detected(Sabotage::IgnoredWithdrawal, Breach::UsedAfterWithdrawal);
+    }
+
+    #[test]
+    fn a_stale_status_is_found() {
+        assert_breach_detected(Sabotage::StaleStatus, Breach::UsedWhileRestricted);
+    }
+
+    #[test]
+    fn an_ignored_pin_is_found() {
+        assert_breach_detected(Sabotage::IgnoredPin, Breach::HeldKeyErased);
     }
 }

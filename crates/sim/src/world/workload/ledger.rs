@@ -9,6 +9,7 @@ use eunoe_node::erasure::request::ErasureView;
 use eunoe_types::{AttachmentId, ConversationId, ErasureId};
 
 use super::names;
+use crate::history::rights::Entry;
 use crate::history::{
     Append, CallId, Chat, Client, Create, Erasure, ErasureNo, History, Node, Operation, Outcome, Request,
     Row, Seq, Step, TailEnd, TailEvent, Target, Tenant, Text, Tick,
@@ -49,6 +50,8 @@ pub(crate) struct File {
 pub(crate) struct ClientState {
     /// What they observed.
     pub(crate) history: History,
+    /// What the clients of the rights workload observed.
+    pub(crate) rights: Vec<Entry>,
     /// Conversations that were created.
     pub(crate) chats: BTreeMap<Chat, KnownChat>,
     /// Conversations that expire. Only their creator writes to them.

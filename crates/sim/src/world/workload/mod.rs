@@ -8,3 +8,4 @@ pub(crate) mod ledger;
 mod names;
 pub(crate) mod request;
 mod retention;
+pub(crate) mod rights;

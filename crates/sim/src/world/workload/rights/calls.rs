@@ -1,0 +1,261 @@
+//! Performs the calls of the rights workload on a node's edge.
+
+use eunoe_core::control::DEFAULT_CLASS;
+use eunoe_core::data::Profile;
+use eunoe_node::api_error::{ApiError, ApiResult};
+use eunoe_node::chat::{
+    ConversationName, Edge, MessageInput, NewConversation, PageRequest, PageStart, Reader,
+};
+use eunoe_node::erasure::request::{ErasureRequest, ErasureTarget};
+use eunoe_node::wire::timestamp;
+use eunoe_proto::chat::conversation_name::Name;
+use eunoe_proto::policy::{
+    self, Controller, LegalBasis, Notice, ProcessingPolicy, PutProcessingPolicyRequest,
+};
+use eunoe_proto::rights::place_hold_request::Target;
+use eunoe_proto::rights::{
+    ConsentMethod, HoldGround, LiftRestrictionRequest, PlaceHoldRequest, RecordConsentRequest,
+    RecordNoticeShownRequest, ReleaseHoldRequest, RestrictSubjectRequest, WithdrawConsentRequest,
+};
+use eunoe_types::{ConversationId, Outcome, TenantId, TimeMs};
+
+use crate::history::rights::{Act, Answer, Purpose, Scope};
+use crate::history::{Person, Request, Tenant, Text};
+use crate::world::workload::names;
+
+/// The tenant of this workload.
+const TENANT: Tenant = Tenant(200);
+/// The name of the notice that covers the purpose `Offers`.
+const NOTICE: &str = "notice";
+/// More messages than a conversation gets.
+const PAGE: usize = 50;
+
+/// A person, and the ids that earlier calls returned for them.
+#[derive(Clone)]
+pub(super) struct Case {
+    pub(super) person: Person,
+    pub(super) chat: Option<ConversationId>,
+    pub(super) hold: String,
+    /// The review time of their hold.
+    pub(super) review: TimeMs,
+}
+
+fn name(purpose: Purpose) -> String {
+    let name = match purpose {
+        Purpose::Support => "support",
+        Purpose::Offers => "offers",
+        Purpose::Claims => "claims",
+    };
+    name.to_owned()
+}
+
+fn policy_request() -> PutProcessingPolicyRequest {
+    let declare = |purpose: Purpose, basis: LegalBasis| policy::Purpose {
+        name: name(purpose),
+        description: "A purpose".into(),
+        basis: basis.into(),
+        categories: vec!["messages".into()],
+        restriction_exception: purpose == Purpose::Claims,
+        ..Default::default()
+    };
+    let policy = ProcessingPolicy {
+        controller: Some(Controller {
+            name: "Controller".into(),
+            contact: "privacy@example.org".into(),
+            ..Default::default()
+        }),
+        purposes: vec![
+            declare(Purpose::Support, LegalBasis::Contract),
+            declare(Purpose::Offers, LegalBasis::Consent),
+            declare(Purpose::Claims, LegalBasis::LegitimateInterests),
+        ],
+        notices: vec![Notice {
+            name: NOTICE.into(),
+            purposes: vec![name(Purpose::Offers)],
+            text: "A notice".into(),
+            ..Default::default()
+        }],
+        ..Default::default()
+    };
+    PutProcessingPolicyRequest {
+        policy: Some(policy),
+        ..Default::default()
+    }
+}
+
+/// Maps an API error to an answer.
+pub(super) fn failure(act: Act, error: &ApiError) -> Answer {
+    match (act, error.reason) {
+        (Act::Erase(_), "LEGAL_HOLD") => Answer::Deferred,
+        _ if matches!(error.outcome, Outcome::Unknown | Outcome::Partial) => Answer::Unknown,
+        // An earlier attempt has released the hold.
+        (Act::Release, "NOT_FOUND") => Answer::Done,
+        (_, reason) => Answer::Refused(reason),
+    }
+}
+
+impl Case {
+    /// Performs a call, and keeps the id that it returns.
+    pub(super) async fn perform(&mut self, edge: &Edge, act: Act) -> ApiResult<Answer> {
+        let (tenant, subject) = (&names::tenant(TENANT), names::reference(self.person));
+        match act {
+            Act::PutPolicy => drop(Box::pin(edge.put_processing_policy(tenant, policy_request())).await?),
+            Act::Create => Box::pin(self.create(edge, tenant)).await?,
+            Act::ShowNotice => {
+                let request = RecordNoticeShownRequest {
+                    subject,
+                    notice: NOTICE.into(),
+                    ..Default::default()
+                };
+                Box::pin(edge.record_notice_shown(tenant, request)).await?;
+            }
+            Act::Consent => {
+                let request = RecordConsentRequest {
+                    subject,
+                    purpose: name(Purpose::Offers),
+                    notice: NOTICE.into(),
+                    method: ConsentMethod::Checkbox.into(),
+                    ..Default::default()
+                };
+                Box::pin(edge.record_consent(tenant, request)).await?;
+            }
+            Act::Withdraw => {
+                let request = WithdrawConsentRequest {
+                    subject,
+                    purpose: name(Purpose::Offers),
+                    ..Default::default()
+                };
+                Box::pin(edge.withdraw_consent(tenant, request)).await?;
+            }
+            Act::Restrict => {
+                let request = RestrictSubjectRequest {
+                    subject,
+                    ..Default::default()
+                };
+                Box::pin(edge.restrict_subject(tenant, request)).await?;
+            }
+            Act::Lift => {
+                let request = LiftRestrictionRequest {
+                    subject,
+                    informed: true,
+                    ..Default::default()
+                };
+                Box::pin(edge.lift_restriction(tenant, request)).await?;
+            }
+            Act::Hold(scope) => Box::pin(self.place_hold(edge, tenant, scope)).await?,
+            Act::Release => {
+                let request = ReleaseHoldRequest {
+                    hold_id: self.hold.clone(),
+                    ..Default::default()
+                };
+                Box::pin(edge.release_hold(tenant, request)).await?;
+            }
+            Act::Erase(scope) => Box::pin(self.erase(edge, tenant, scope)).await?,
+            Act::Append(purpose, text) => return Box::pin(self.append(edge, tenant, purpose, text)).await,
+            Act::Read(purpose) => return Box::pin(self.read(edge, tenant, purpose)).await,
+            Act::Inspect => unreachable!("an inspection does not use the edge"),
+        }
+        Ok(Answer::Done)
+    }
+
+    /// The id of their conversation.
+    pub(super) fn id(&self) -> ConversationId {
+        self.chat.expect("a scenario creates its conversation first")
+    }
+
+    async fn create(&mut self, edge: &Edge, tenant: &TenantId) -> ApiResult<()> {
+        let new = NewConversation {
+            profile: Profile::Support,
+            external_ref: format!("chat-{}", self.person.0),
+            request_id: String::new(),
+            title: String::new(),
+            participants: vec![names::person(self.person)],
+            purposes: [Purpose::Support, Purpose::Offers, Purpose::Claims]
+                .map(name)
+                .into(),
+            retention_class: DEFAULT_CLASS.into(),
+            origin: Vec::new(),
+        };
+        self.chat = Some(edge.create_conversation(tenant, new).await?.0.id);
+        Ok(())
+    }
+
+    async fn place_hold(&mut self, edge: &Edge, tenant: &TenantId, scope: Scope) -> ApiResult<()> {
+        let target = match scope {
+            Scope::Person => Target::Subject(names::reference(self.person)),
+            Scope::Chat => Target::Conversation(eunoe_proto::chat::ConversationName {
+                name: Some(Name::Id(self.id().to_string())),
+            }),
+        };
+        let request = PlaceHoldRequest {
+            target: Some(target),
+            ground: HoldGround::LegalClaims.into(),
+            review_time: Some(timestamp(self.review)),
+            request_id: format!("hold-{}", self.person.0),
+            ..Default::default()
+        };
+        self.hold = edge
+            .place_hold(tenant, request)
+            .await?
+            .hold
+            .unwrap_or_default()
+            .id;
+        Ok(())
+    }
+
+    async fn erase(&self, edge: &Edge, tenant: &TenantId, scope: Scope) -> ApiResult<()> {
+        let request = ErasureRequest {
+            target: match scope {
+                Scope::Person => ErasureTarget::Subject(names::reference(self.person)),
+                Scope::Chat => ErasureTarget::Conversation(ConversationName::Id(self.id())),
+            },
+            request_id: format!("erasure-{}", self.person.0),
+            reason: 1,
+            urgent: false,
+            hold_s: 0,
+            nonce: None,
+            may_start: true,
+            own_ids: false,
+            person: names::requester("dpo"),
+        };
+        edge.erase(tenant, request).await.map(drop)
+    }
+
+    async fn append(
+        &self,
+        edge: &Edge,
+        tenant: &TenantId,
+        purpose: Purpose,
+        text: Text,
+    ) -> ApiResult<Answer> {
+        let message = MessageInput {
+            conversation: self.id(),
+            request_id: Some(names::request(Request(text.0))),
+            author: names::person(self.person),
+            parts: vec![names::part(text, &[])],
+            purpose: name(purpose),
+        };
+        let ack = edge.append(tenant, message).await?;
+        Ok(match ack.withheld || ack.erased || ack.redacted {
+            true => Answer::Hidden,
+            false => Answer::Done,
+        })
+    }
+
+    async fn read(&self, edge: &Edge, tenant: &TenantId, purpose: Purpose) -> ApiResult<Answer> {
+        let request = PageRequest {
+            backward: false,
+            start: PageStart::End,
+            size: PAGE,
+        };
+        let (chat, purpose) = (ConversationName::Id(self.id()), name(purpose));
+        let page = edge
+            .messages(tenant, &Reader::Tenant, &chat, &purpose, request)
+            .await?;
+        let texts = page
+            .messages
+            .iter()
+            .filter_map(|message| names::row(message).content.text());
+        Ok(Answer::Texts(texts.collect()))
+    }
+}
