@@ -59,7 +59,9 @@ impl Roots {
             SHARE => {
                 let (holders, threshold, position) = (d.u8().ok()?, d.u8().ok()?, d.u8().ok()?);
                 let sets = sets(holders, threshold)?;
-                let own = sets.into_iter().filter(|set| set & 1 << position == 0);
+                // The position comes from the evidence. One beyond the holders could overflow the shift.
+                let holder = (position < holders).then(|| 1_u16 << position)?;
+                let own = sets.into_iter().filter(|set| set & holder == 0);
                 let own = own
                     .map(|set| Some((set, key(&mut d)?)))
                     .collect::<Option<Vec<_>>>()?;

@@ -65,3 +65,13 @@ fn whole_root_is_accepted_and_unknown_encodings_are_counted() {
     }
     assert_eq!((roots.found().len(), roots.unrecognised), (1, 5));
 }
+
+#[test]
+fn share_with_a_position_beyond_the_holders_is_counted_as_unknown() {
+    let mut roots = Roots::default();
+    for position in [3, 16, 255] {
+        let share = [&[VERSION, SHARE, 3, 2, position][..], &[9; 64]].concat();
+        roots.add_secret(SLOT, &SecretBytes::new(share));
+    }
+    assert_eq!((roots.shared().count(), roots.unrecognised), (0, 3));
+}
