@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use eunoe_core::data::{
     Append, CreateConversation, Edit, KeySetRef, NewParticipant, ParticipantRef, StoreChunk,
 };
+use eunoe_core::record::{RecordName, RecordWrite, Sealed};
 use eunoe_core::{StateView, data};
 use eunoe_types::{AttachmentId, ConversationId, Day, Encoder, Fault, KeyRefs, MessageId, Seq};
 
@@ -57,10 +58,21 @@ pub(crate) struct Conversation {
     pub(crate) attachments: BTreeMap<AttachmentId, Message>,
 }
 
-/// All conversations that were found.
+/// One version of a record.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Record {
+    pub(crate) name: RecordName,
+    pub(crate) version: u64,
+    /// The encoded key references.
+    pub(crate) refs: Vec<u8>,
+    pub(crate) envelope: Vec<u8>,
+}
+
+/// All conversations and records that were found.
 #[derive(Debug, Default)]
 pub struct Contents {
     pub(crate) conversations: BTreeMap<ConversationId, Conversation>,
+    pub(crate) records: BTreeSet<Record>,
 }
 
 fn encode_refs(refs: &KeyRefs) -> Vec<u8> {
@@ -89,6 +101,23 @@ impl Contents {
 
     fn conversation(&mut self, id: ConversationId) -> &mut Conversation {
         self.conversations.entry(id).or_default()
+    }
+
+    pub(crate) fn add_record(&mut self, name: &RecordName, sealed: &Sealed) {
+        self.records.insert(Record {
+            name: name.clone(),
+            version: sealed.version,
+            refs: encode_refs(&sealed.refs),
+            envelope: sealed.envelope.clone(),
+        });
+    }
+
+    pub(crate) fn add_writes(&mut self, writes: &[RecordWrite]) {
+        for write in writes {
+            if let Some(sealed) = &write.sealed {
+                self.add_record(&write.name, sealed);
+            }
+        }
     }
 
     pub(crate) fn add_create(&mut self, create: &CreateConversation<'_>) {

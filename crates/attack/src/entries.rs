@@ -4,7 +4,7 @@
 //! An entry's checksum is salted with its position, which an image does not preserve, so an entry counts as
 //! found if all of it decodes. An entry that the file system stores in several pieces is not found.
 
-use eunoe_core::control::{self, Command};
+use eunoe_core::control::{self, Command, RightsAction, WriteRecords};
 use eunoe_core::data::{self, Operation};
 use eunoe_types::Decoder;
 
@@ -67,10 +67,10 @@ fn add_command(evidence: &mut Evidence, group: u32, command: &[u8]) -> Option<()
             Operation::Append(append) => evidence.contents.add_append(&append),
             Operation::Edit(edit) | Operation::Rectify(edit) => evidence.contents.add_edit(&edit),
             Operation::StoreChunk(chunk) => evidence.contents.add_chunk(&chunk),
+            Operation::WriteRecords(writes) => evidence.contents.add_writes(&writes),
             Operation::Close { .. }
             | Operation::Redact(_)
             | Operation::DropUpload(_)
-            | Operation::WriteRecords(_)
             | Operation::Purge(_) => {}
         }
     }
@@ -100,6 +100,14 @@ fn add_control(evidence: &mut Evidence, command: &Command<'_>) {
         chunk.pages.iter().for_each(|found| page(evidence, found));
         for row in &chunk.rows {
             evidence.sealed.add_row(row.tree, row.page, row.tag, row.sealed);
+        }
+    }
+    if let Command::Rights(rights) = command {
+        match &rights.action {
+            RightsAction::Write(WriteRecords { writes, .. }) | RightsAction::PlaceHold { writes, .. } => {
+                evidence.contents.add_writes(writes);
+            }
+            RightsAction::Pin { .. } | RightsAction::ReleaseHold(_) | RightsAction::ConfirmRestore => {}
         }
     }
     add_commitments(evidence, command);

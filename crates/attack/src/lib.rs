@@ -1,7 +1,7 @@
 //! Tests the erasure guarantee as an attacker who has every directory, disk, vault and memory dump of the
 //! nodes, of any age.
 //!
-//! It collects every encrypted page, row and message that it finds ([`Evidence`]), every root that the vaults
+//! It collects every encrypted page, row, message and record ([`Evidence`]), every root that the vaults
 //! hold whole or in enough shares ([`Roots`]), and every key in a memory dump ([`Dump`]). It then decrypts
 //! everything that any found key can ([`DecryptedKeys`]), trying every generation with every key. The
 //! [`Report`] shows how much of the written data is readable. It shares the wire formats with a node, but

@@ -1,5 +1,7 @@
 //! The report of how much of the written data the found keys can decrypt.
 
+mod records;
+
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use eunoe_core::control::KeyState;
@@ -45,11 +47,11 @@ pub struct Root {
 /// A recovered plaintext.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Text {
-    /// The conversation.
+    /// The conversation, or the key of a record's owner.
     pub conversation: String,
     /// The most advanced state among its keys: `active`, `fenced`, `erased` or `unknown`.
     pub state: &'static str,
-    /// The text. It may also be the name of a participant or of the conversation.
+    /// The text. It may also be the name of a participant or of the conversation, or a whole record.
     pub text: String,
 }
 
@@ -92,6 +94,8 @@ pub struct Report {
     pub attachments: BTreeMap<&'static str, Tally>,
     /// Titles, references and participant names.
     pub names: BTreeMap<&'static str, Tally>,
+    /// Records, such as consents, attributes and cases, counting each version separately.
+    pub records: BTreeMap<&'static str, Tally>,
     /// The recovered plaintexts, if requested.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub texts: Vec<Text>,
@@ -139,6 +143,7 @@ impl Report {
         for (id, conversation) in &evidence.contents.conversations {
             report.add_conversation(&mut reader, *id, conversation);
         }
+        report.add_records(&mut reader, &evidence.contents.records);
         report.texts = reader.texts.unwrap_or_default();
         Ok(report)
     }

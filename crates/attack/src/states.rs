@@ -1,5 +1,6 @@
 //! Reads the rows of states and snapshots.
 
+use eunoe_core::record::{RecordName, StoredRecord};
 use eunoe_core::{Row, ScanRange, StateView, control, data};
 use eunoe_types::{ConversationId, Decoder, Fault, GroupId, Kid};
 
@@ -11,6 +12,7 @@ const PAGE: u8 = 0x22;
 const LEAF_ROW: u8 = 0x23;
 const STAGED_PAGE: u8 = 0x24;
 const KEY_STATE: u8 = 0x26;
+const RECORD: u8 = 0x90;
 /// Length of the attempt number that precedes a staged page.
 const ATTEMPT_BYTES: usize = 8;
 
@@ -20,6 +22,10 @@ pub(crate) fn add_group_state(
     group: GroupId,
     view: &dyn StateView,
 ) -> Result<(), Fault> {
+    for (key, value) in rows_of(view, RECORD)? {
+        let (name, row) = (RecordName::from_key(&key)?, StoredRecord::decode(&value)?);
+        evidence.contents.add_record(&name, &row.sealed);
+    }
     match group.is_control() {
         true => add_control(evidence, view),
         false => add_data(evidence, view),

@@ -95,6 +95,7 @@ async fn e1_no_plaintext_and_no_key_is_in_any_file() {
     let conversation = client.create_conversation(request).await.unwrap().conversation.id;
     write_in_every_way(&client, &mut canaries, &conversation, &visitor).await;
     fail_in_every_way(&cluster, &client, &mut canaries, &conversation, &visitor).await;
+    super::records::store(&cluster, &visitor.subject, |kind| canaries.canary(kind)).await;
 
     cluster.kill(2).await;
     fill(&client, &mut canaries, &conversation, &visitor).await;

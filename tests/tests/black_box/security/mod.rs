@@ -5,3 +5,4 @@ pub(crate) mod bad_calls;
 mod canaries;
 pub(crate) mod forensics;
 mod identity;
+mod records;

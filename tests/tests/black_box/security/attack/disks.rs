@@ -74,4 +74,6 @@ async fn e2_to_e5_disk_copies_reveal_erased_data_only_with_enough_old_vaults() {
     assert_eq!(report.roots.len(), 2);
     assert!(ERASED.iter().all(|name| is_read(&report, name)));
     assert_tally(&report, "active", 2, true);
+
+    super::records::assert_erasure_and_withdrawal_hold(&mut cluster).await;
 }

@@ -2,6 +2,7 @@
 
 mod disks;
 mod memory;
+mod records;
 pub(crate) mod removed;
 
 use std::path::{Path, PathBuf};
