@@ -68,6 +68,10 @@ pub(crate) const FORMS: &[Form] = &[
     ("places row", |bytes| {
         Ok(ResidencyRow::decode(bytes)?.encode().into())
     }),
+    super::rights::fuzzing::HOLD_ROW,
+    super::rights::fuzzing::RIGHTS_ROW,
+    crate::record::fuzzing::ROW,
+    crate::record::fuzzing::NAME,
     ("policy row", |bytes| {
         Ok(placement::encode(placement::decode(bytes)?).into())
     }),

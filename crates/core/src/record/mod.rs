@@ -4,6 +4,8 @@
 //! records of an erased key are deleted.
 
 pub(crate) mod apply;
+#[cfg(feature = "fuzzing")]
+pub(crate) mod fuzzing;
 pub(crate) mod invariant;
 mod name;
 mod query;

@@ -5,5 +5,7 @@ pub(super) mod adoption;
 pub(super) mod apply;
 pub(super) mod changes;
 pub(super) mod command;
+#[cfg(feature = "fuzzing")]
+pub(super) mod fuzzing;
 pub(super) mod hold;
 pub(super) mod tenant;
