@@ -242,7 +242,7 @@ fn key_order_does_not_matter() {
 #[test]
 fn invalid_key_list_derives_no_key() {
     let (secret, refs) = (key(1), refs());
-    assert!(ContentKey::derive(&arena(), &[(refs[0], &secret)]).is_err());
+    assert!(ContentKey::derive(&arena(), &[]).is_err());
     assert!(ContentKey::derive(&arena(), &[(refs[0], &secret), (refs[0], &secret)]).is_err());
 }
 

@@ -3,6 +3,7 @@
 mod common;
 mod envelope;
 mod pages;
+mod records;
 mod secrecy;
 mod sharing;
 mod specification;

@@ -12,5 +12,6 @@ mod membership;
 mod properties;
 mod residency;
 mod retention;
+pub(crate) mod rights;
 mod time;
 mod transparency;

@@ -5,13 +5,14 @@ use eunoe_core::data::{
     ParticipantKind, ParticipantRef, Profile, Redact, RedactionReason, Reply, Section, StoreChunk,
     decode_replies, encode_command, encode_operation,
 };
+use eunoe_core::record::Collection;
 use eunoe_types::{
     AttachmentId, ConversationId, Day, KeyKind, KeyRef, KeyRefs, Kid, MessageId, RetentionClass, Seq, TimeMs,
 };
 use proptest::prelude::*;
 use proptest::sample::select;
 
-use crate::support::CommandOutput;
+use crate::support::{CommandOutput, records};
 
 pub(crate) fn conversation_id() -> impl Strategy<Value = ConversationId> {
     (1u8..=3).prop_map(|byte| ConversationId([byte; 16]))
@@ -235,6 +236,8 @@ pub(crate) fn operation() -> impl Strategy<Value = Operation<'static>> {
         2 => create().prop_map(Operation::Create),
         10 => append().prop_map(Operation::Append),
         5 => edit().prop_map(Operation::Edit),
+        1 => edit().prop_map(Operation::Rectify),
+        2 => records::write(Collection::Attribute, kid()).prop_map(|write| Operation::WriteRecords(vec![write])),
         1 => redact().prop_map(Operation::Redact),
         8 => store_chunk().prop_map(Operation::StoreChunk),
         1 => drop_upload().prop_map(Operation::DropUpload),

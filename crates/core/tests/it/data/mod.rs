@@ -7,4 +7,5 @@ mod malformed;
 mod properties;
 mod purge;
 mod queries;
+mod records;
 mod stream;

@@ -64,6 +64,10 @@ proptest! {
                 // A rejected operation had no effect, so a retry counts as a new operation and may succeed.
                 continue;
             }
+            if matches!(operation, Operation::WriteRecords(_)) {
+                // A retry is recognised only until the record changes again.
+                continue;
+            }
             if matches!(operation, Operation::StoreChunk(_) | Operation::DropUpload(_)) {
                 // A dropped upload may start again.
                 continue;
@@ -106,7 +110,7 @@ proptest! {
                 (Operation::Append(append), Reply::Appended(appended)) => {
                     expected.insert((append.conversation, appended.seq), (0, false, envelopes(&append.sections)));
                 }
-                (Operation::Edit(edit), Reply::Edited(edited)) if !edited.replayed => {
+                (Operation::Edit(edit) | Operation::Rectify(edit), Reply::Edited(edited)) if !edited.replayed => {
                     let seq = data::message_seq(&rows, &edit.conversation, &edit.message).expect("decodes");
                     let position = (edit.conversation, seq.expect("the message was appended"));
                     let message = expected.get_mut(&position).expect("the message was appended");
@@ -183,6 +187,7 @@ fn as_repeated(first: Reply) -> Reply {
         | Reply::Purged { .. }
         | Reply::Stored(_)
         | Reply::UploadDropped
+        | Reply::RecordsWritten
         | Reply::Rejected(_) => first,
     }
 }

@@ -15,6 +15,7 @@ use proptest::prelude::*;
 
 use super::generate::{DAYS, bucket, command, commands, history, kid, refs, replies};
 use super::stream::{CONVERSATION, created};
+use crate::support::records::version;
 use crate::support::{Rows, run};
 
 fn conversations() -> impl Iterator<Item = ConversationId> {
@@ -160,7 +161,12 @@ proptest! {
                     append.sections.iter().any(uses_erased_key)
                         || matches!(&append.author, ParticipantRef::New(person) if erased.contains(&person.kid))
                 }
-                Operation::Edit(edit) => edit.sections.iter().any(uses_erased_key),
+                Operation::Edit(edit) | Operation::Rectify(edit) => edit.sections.iter().any(uses_erased_key),
+                Operation::WriteRecords(writes) => writes
+                    .iter()
+                    // A retry of a stored version succeeds and writes nothing.
+                    .flat_map(|write| write.sealed.iter().filter(|it| version(&rows, &write.name) != Some(it.version)))
+                    .any(|sealed| erased.iter().any(|kid| sealed.refs.contains(*kid))),
                 Operation::StoreChunk(chunk) => {
                     let existing = data::chunk(&rows, &chunk.conversation, &chunk.attachment, chunk.number);
                     existing.expect("decodes").is_none() && uses_erased_key(&chunk.section)
@@ -175,7 +181,7 @@ proptest! {
             // A retry of an earlier operation gets the original reply.
             let is_stored = match &reply {
                 Reply::Edited(edited) => !edited.replayed,
-                Reply::Appended(_) | Reply::Stored(_) => true,
+                Reply::Appended(_) | Reply::Stored(_) | Reply::RecordsWritten => true,
                 Reply::AppendedBefore { .. }
                 | Reply::Created { .. }
                 | Reply::Closed { .. }

@@ -14,3 +14,4 @@ mod purge_rounds;
 mod replies;
 mod residency;
 mod retention;
+mod rights;

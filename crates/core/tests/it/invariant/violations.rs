@@ -2,14 +2,18 @@
 
 use std::collections::BTreeSet;
 
+use eunoe_core::VERSION_7;
 use eunoe_core::control::Command;
 use eunoe_core::data::DataMachine;
 use eunoe_core::invariant::{Invariant, Pass};
+use eunoe_core::record::{Collection, Expected, RecordName};
 use eunoe_types::GroupId;
 
 use crate::control::group::{BOOT, Group, TENANT, erasure_id, kid, request};
+use crate::control::rights::{HOLD, place, write};
 use crate::data::generate::commands;
 use crate::golden::data_commands::operations;
+use crate::support::records::put;
 use crate::support::table::unhex;
 use crate::support::{Rows, run};
 
@@ -46,6 +50,10 @@ fn control_rows() -> Rows {
     }
     group.expire_lease(3);
     group.propose(&request(erasure_id(1), kid(1), 1, false));
+    group.propose(&Command::RaiseVersion(VERSION_7));
+    let status = RecordName::new(Collection::Status, kid(3), []);
+    group.propose(&write(vec![put(&status, Expected::Absent, 1)]));
+    group.propose(&place(HOLD, kid(3)));
     group.rows
 }
 
@@ -200,6 +208,10 @@ const VIOLATIONS: &[Violation] = &[
     (Invariant::PageGenerations, CONTROL, |rows| {
         add(rows, &[&[0x31, 1, 0, 0, 0, 1, 0, 0, 0, 0]], b"")
     }),
+    (Invariant::RecordsIndexed, CONTROL, |rows| remove_last(rows, 0x90)),
+    (Invariant::RecordsIndexed, CONTROL, |rows| remove_last(rows, 0x91)),
+    (Invariant::PinsKept, CONTROL, |rows| remove_last(rows, 0x98)),
+    (Invariant::PinsKept, CONTROL, |rows| remove_last(rows, 0x99)),
     (Invariant::KeyParents, CONTROL, |rows| remove_last(rows, 0x2b)),
     (Invariant::KeyParents, CONTROL, |rows| {
         add(rows, &[&[0x2b], &TENANT.0, &[0x99; 16]], b"")

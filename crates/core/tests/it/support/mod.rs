@@ -1,5 +1,6 @@
 //! A group's state in a map, and helpers that apply commands to it.
 
+pub(crate) mod records;
 pub(crate) mod signatures;
 pub(crate) mod table;
 

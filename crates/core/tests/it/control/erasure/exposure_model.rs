@@ -103,6 +103,7 @@ impl ExposureModel {
             | Command::RecordDocument(_)
             | Command::Addresses(_)
             | Command::ApproveNode(_)
+            | Command::Rights(_)
             | Command::Egress(_) => {}
         }
     }
