@@ -14,7 +14,7 @@ const PAGE_TRIALS: u64 = 100_000_000;
 #[derive(Debug, Parser)]
 #[command(name = "eunoe-attack", version)]
 pub struct Args {
-    /// Search a node's data directory, of any age.
+    /// Search a node's data directory or a directory of backup sets, of any age.
     #[arg(long, value_name = "DIR")]
     pub dir: Vec<PathBuf>,
     /// Search any file, such as a disk image, for Raft log entries.

@@ -21,6 +21,10 @@ const GROUP: &str = "group-";
 const STATE: &str = "state";
 const SNAPSHOTS: &str = "snapshots";
 const FORMAT: &str = "FORMAT";
+/// The format of a state in a backup set, which has no such file.
+const BACKUP_FORMAT: &str = "eunoe state 1\n";
+/// A file that every database has.
+const CURRENT: &str = "CURRENT";
 /// Maximum directory depth. A data directory has five levels.
 const DEPTH_MAX: usize = 16;
 
@@ -30,6 +34,12 @@ pub(crate) fn add_dir(evidence: &mut Evidence, dir: &Path, vaults: bool) -> Resu
         // written there.
         let bytes = fs::read(&file).map_err(AttackError::input(&file))?;
         entries::search(evidence, &bytes);
+        // A backup set keeps the files of a database directly in the group's directory.
+        if let Some(group) = file.parent().filter(|_| file.ends_with(CURRENT))
+            && let Some(id) = group_id(group)
+        {
+            add_state(evidence, id, group, group)?;
+        }
     }
     add_states(evidence, dir)?;
     let vault = dir.join(VAULT);
@@ -47,12 +57,7 @@ pub(crate) fn add_states(evidence: &mut Evidence, dir: &Path) -> Result<(), Atta
         Vec::new()
     };
     for group in groups {
-        let name = group
-            .file_name()
-            .and_then(|name| name.to_str())
-            .unwrap_or_default();
-        let id = name.strip_prefix(GROUP).and_then(|id| id.parse().ok());
-        let Some(id) = id.map(GroupId) else {
+        let Some(id) = group_id(&group) else {
             continue;
         };
         add_state(evidence, id, &group, &group.join(STATE))?;
@@ -73,11 +78,22 @@ pub(crate) fn add_states(evidence: &mut Evidence, dir: &Path) -> Result<(), Atta
     Ok(())
 }
 
+/// The group whose directory this is.
+fn group_id(directory: &Path) -> Option<GroupId> {
+    let id = directory.file_name()?.to_str()?.strip_prefix(GROUP)?;
+    id.parse().ok().map(GroupId)
+}
+
 /// Opens a copy of a database and adds all of its rows.
 fn add_state(evidence: &mut Evidence, id: GroupId, group: &Path, database: &Path) -> Result<(), AttackError> {
     let scratch = tempfile::tempdir().map_err(AttackError::Copy)?;
     let copied = scratch.path().join(format!("{GROUP}{id}"));
-    copy(&group.join(FORMAT), &copied.join(FORMAT))?;
+    if database == group {
+        fs::create_dir(&copied).map_err(AttackError::Copy)?;
+        fs::write(copied.join(FORMAT), BACKUP_FORMAT).map_err(AttackError::Copy)?;
+    } else {
+        copy(&group.join(FORMAT), &copied.join(FORMAT))?;
+    }
     for file in files_below(database, DEPTH_MAX)? {
         let relative = file.strip_prefix(database).unwrap_or(&file);
         copy(&file, &copied.join(STATE).join(relative))?;

@@ -2,6 +2,8 @@ mod world;
 
 use eunoe_core::control::{KeyState, RootCommitments};
 use eunoe_crypto::{Entropy as _, OsEntropy, SecretKey, root_commitment, sub_key_commitment};
+use eunoe_store::{RocksOptions, RocksStates, StateFactory as _};
+use eunoe_types::GroupId;
 
 use crate::{DecryptedKeys, Dump, Evidence, MemoryKeys, Report, Stage, entries};
 use world::{CONVERSATION, EDITED, FILE_CONTENT, NAME, SECRET, SUBJECT, World, fresh};
@@ -228,4 +230,20 @@ fn aligned_page_key_is_found_and_decrypts_its_page() {
     let bounded = search_dump(&evidence, &dump_with(&first.leaf_key, 800), 10);
     assert_eq!(bounded.counts(), (0, 0, 0, 0));
     assert!(bounded.stats.page_trials <= 2 * 10 && bounded.stats.page_trials_left_out > 0);
+}
+
+#[test]
+fn database_of_a_backup_set_is_opened() {
+    let (node, backups) = (
+        tempfile::tempdir().expect("a directory"),
+        tempfile::tempdir().expect("a directory"),
+    );
+    let states = RocksStates::new(node.path(), &RocksOptions::default()).expect("an engine");
+    drop(states.open(GroupId(1)).expect("a state"));
+    let set = backups.path().join("data/set");
+    std::fs::create_dir_all(&set).expect("a directory");
+    std::fs::rename(node.path().join("group-1/state"), set.join("group-1")).expect("the same file system");
+    let mut evidence = Evidence::new();
+    evidence.add_dir(backups.path(), false).expect("readable");
+    assert_eq!((evidence.counts.states, evidence.unread.len()), (1, 0));
 }
