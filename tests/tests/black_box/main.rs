@@ -12,5 +12,6 @@ mod operations;
 mod residency;
 mod restore;
 mod retention;
+mod rights;
 mod security;
 mod transparency;

@@ -3,6 +3,7 @@
 mod data;
 mod interface;
 mod owners;
+mod purposes;
 
 use std::path::{Path, PathBuf};
 use std::{env, fs};

@@ -12,6 +12,7 @@ mod issuer;
 mod policy;
 mod reads;
 mod revisions;
+mod rights;
 mod special;
 mod state;
 mod stolen_keys;
@@ -56,6 +57,8 @@ async fn table(world: &World) -> Vec<Row> {
         erasure::lookups(world),
         erasure::log(world),
         policy::rules(world),
+        rights::unauthorised(world),
+        rights::malformed(world),
         cluster::changes(world),
         cluster::unauthorised(world),
     ]

@@ -1,0 +1,45 @@
+//! Policies, consent and the rights of data subjects, checked on every node.
+
+mod attributes;
+mod consent;
+mod linking;
+mod policy;
+mod restore;
+mod restriction;
+pub(crate) mod tenant;
+
+use std::panic::AssertUnwindSafe;
+
+use futures::FutureExt as _;
+use futures::future::{LocalBoxFuture, join_all};
+
+use crate::erasure::{URGENT_REKEYS_ONLY, start};
+use tenant::until_upgraded;
+
+/// A check that uses only its own tenant, so that it can share a cluster.
+type Scenario<'a> = LocalBoxFuture<'a, ()>;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn policies_consent_and_rights_bind_every_node() {
+    let cluster = start(URGENT_REKEYS_ONLY).await;
+    until_upgraded(&cluster).await;
+    let mut failed = Vec::new();
+    for (name, scenarios) in [
+        ("policy", policy::scenarios(&cluster)),
+        ("consent", consent::scenarios(&cluster)),
+        ("restriction", restriction::scenarios(&cluster)),
+        ("attributes", attributes::scenarios(&cluster)),
+        ("linking", linking::scenarios(&cluster)),
+    ] {
+        // A failed scenario prints its panic and must not hide the others.
+        let caught = scenarios
+            .into_iter()
+            .map(|it| AssertUnwindSafe(it).catch_unwind());
+        for (index, result) in join_all(caught).await.into_iter().enumerate() {
+            if result.is_err() {
+                failed.push((name, index));
+            }
+        }
+    }
+    assert!(failed.is_empty(), "failed scenarios: {failed:?}");
+}

@@ -1,0 +1,157 @@
+//! A restore keeps the decisions that were backed up, and fails closed for those that it may have lost.
+
+use std::path::Path;
+
+use eunoe_tests::cluster::{Cluster, Setup};
+use eunoe_tests::wait::until_true;
+
+use super::tenant::{Tenant, until_upgraded};
+use crate::erasure::SHORT_LEASE;
+use crate::restore::to_directory;
+use crate::restore::world::{HandOverProcess, NewNode};
+
+const WITHDRAW: &str = "consent withdraw anna --purpose marketing";
+
+async fn start(directory: &Path, arguments: &'static [&'static str]) -> Cluster {
+    let cluster = Cluster::start_with(Setup {
+        arguments,
+        tables: to_directory(&directory.join("sets")),
+        ..Setup::default()
+    })
+    .await;
+    until_upgraded(&cluster).await;
+    cluster
+}
+
+/// Makes a backup and returns the name of its data set.
+async fn back_up(cluster: &Cluster) -> String {
+    let backup = cluster
+        .cli(&["cluster", "backup", "--role", "operator"])
+        .await
+        .remove(0);
+    backup["sets"][0]["name"].as_str().unwrap().to_owned()
+}
+
+/// Restores a data set of a cluster that is down, and waits until the new node serves.
+async fn restore(cluster: &Cluster, data: &str) -> NewNode {
+    let mut node = NewNode::configure(cluster, 5, &[]);
+    let mut holders = Vec::new();
+    for holder in cluster.nodes() {
+        holders.push(HandOverProcess::start(cluster, holder, &node).await);
+    }
+    node.restore(&["--data", data]).await.unwrap();
+    for holder in holders {
+        holder.done().await;
+    }
+    node.start();
+    node.client(cluster, "operator", "").await;
+    node
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn backed_up_decisions_stand_after_restoring_older_data() {
+    let directory = tempfile::tempdir().unwrap();
+    let cluster = start(directory.path(), &["--epoch-period", "5", "--lease", "5"]).await;
+    let mut tenant = Tenant::with_policy(&cluster, "backed-up").await;
+    tenant.marketing_chat("anna").await;
+    tenant.chat("bert").await;
+    tenant.chat("carl").await;
+    tenant.run("subject restrict bert").await;
+    let data = back_up(&cluster).await;
+
+    tenant.run(&format!("{WITHDRAW} --wait destroyed")).await;
+    // No erasure follows these, so they must cause a backup themselves.
+    tenant.run("subject lift bert --informed").await;
+    tenant.run("subject restrict carl").await;
+    for subject in ["anna", "bert", "carl"] {
+        let show = format!("subject show {subject}");
+        until_true("the status is backed up", async || {
+            tenant.run(&show).await["backed_up"] == true
+        })
+        .await;
+    }
+    cluster.stop().await;
+
+    let node = restore(&cluster, &data).await;
+    tenant.endpoint = Some(node.endpoint());
+    tenant
+        .assert_refused("read --ref bert", "RESTORE_UNCONFIRMED")
+        .await;
+    assert_eq!(tenant.run("policy confirm-restore").await["confirmed"], true);
+    tenant
+        .assert_refused("read --ref anna --purpose marketing", "PURPOSE_ENDED")
+        .await;
+    tenant.assert_texts("--ref anna", &["help", "-"]).await;
+    tenant.assert_texts("--ref bert", &["help"]).await;
+    tenant.assert_refused("read --ref carl", "RESTRICTED").await;
+    tenant.consent("anna").await;
+    tenant
+        .assert_texts("--ref anna --purpose marketing", &["help", "-"])
+        .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn nothing_is_served_after_a_lost_withdrawal_until_the_restore_is_confirmed() {
+    let directory = tempfile::tempdir().unwrap();
+    let cluster = start(directory.path(), SHORT_LEASE).await;
+    let mut repeated = Tenant::with_policy(&cluster, "repeated").await;
+    let mut voided = Tenant::with_policy(&cluster, "voided").await;
+    let mut plain = Tenant::new(&cluster, "plain");
+    plain.chat("anna").await;
+    for tenant in [&repeated, &voided] {
+        tenant.marketing_chat("anna").await;
+        tenant.marketing_chat("bert").await;
+    }
+    let data = back_up(&cluster).await;
+    for tenant in [&repeated, &voided] {
+        tenant.run(WITHDRAW).await;
+        assert_eq!(tenant.run("subject show anna").await["backed_up"], false);
+    }
+    cluster.kill_all().await;
+
+    let node = restore(&cluster, &data).await;
+    for tenant in [&mut repeated, &mut voided, &mut plain] {
+        tenant.endpoint = Some(node.endpoint());
+    }
+    plain.assert_texts("--ref anna", &["help"]).await;
+    for line in [
+        "read --ref anna",
+        "read --ref anna --purpose marketing",
+        "append --ref bert --from visitor --text more",
+        "subject get anna",
+        "subject export anna -o unconfirmed",
+    ] {
+        repeated.assert_refused(line, "RESTORE_UNCONFIRMED").await;
+    }
+    repeated.run(&format!("{WITHDRAW} --role dpo")).await;
+    let confirmed = repeated.run("policy confirm-restore").await;
+    assert_eq!(confirmed["confirmed"], true);
+    assert_eq!(confirmed["voided_consents"], 0);
+    repeated
+        .assert_texts("--ref bert --purpose marketing", &["help", "offer"])
+        .await;
+
+    voided
+        .assert_refused("read --ref anna", "RESTORE_UNCONFIRMED")
+        .await;
+    let void = "policy confirm-restore --void-consents";
+    assert_eq!(voided.run(void).await["voided_consents"], 2);
+    for (tenant, subject) in [(&repeated, "anna"), (&voided, "anna"), (&voided, "bert")] {
+        tenant
+            .assert_refused(
+                &format!("read --ref {subject} --purpose marketing"),
+                "PURPOSE_ENDED",
+            )
+            .await;
+        tenant
+            .assert_texts(&format!("--ref {subject}"), &["help", "-"])
+            .await;
+    }
+    // Without a restore to confirm, the option voids nothing.
+    assert_eq!(repeated.run(void).await["confirmed"], false);
+    repeated
+        .assert_texts("--ref bert --purpose marketing", &["help", "offer"])
+        .await;
+}

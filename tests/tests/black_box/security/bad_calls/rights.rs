@@ -1,0 +1,160 @@
+//! Callers that may not use the methods for policies, consent and rights, and invalid requests to them.
+
+use eunoe_proto::policy::ListRetentionsRequest;
+use eunoe_proto::rights::{
+    ConsentMethod, GetSubjectRequest, LiftRestrictionRequest, RecordConsentRequest, RestrictSubjectRequest,
+    SetAttributesRequest,
+};
+use tonic::Code;
+
+use super::table::{Row, Rows};
+use super::world::World;
+use super::{OTHER, TENANT};
+
+const ROLES: [&str; 6] = ["platform", "agent", "subject", "dpo", "auditor", "operator"];
+
+macro_rules! rights {
+    ($method:literal) => {
+        concat!("/eunoe.rights.v1.", $method)
+    };
+}
+
+/// Each method and the roles that may call it.
+const METHODS: &[(&str, &str)] = &[
+    ("/eunoe.policy.v1.PolicyService/PutProcessingPolicy", "dpo"),
+    (
+        "/eunoe.policy.v1.PolicyService/GetProcessingPolicy",
+        "dpo platform auditor",
+    ),
+    ("/eunoe.policy.v1.PolicyService/PutReferenceRule", "dpo"),
+    ("/eunoe.policy.v1.PolicyService/ConfirmRestore", "dpo"),
+    (
+        rights!("ConsentService/GetNotice"),
+        "dpo platform agent subject auditor",
+    ),
+    (rights!("ConsentService/RecordNoticeShown"), "platform subject"),
+    (rights!("ConsentService/RecordConsent"), "platform subject"),
+    (rights!("ConsentService/WithdrawConsent"), "dpo platform subject"),
+    (rights!("ConsentService/ListConsents"), "dpo platform subject"),
+    (rights!("SubjectService/GetSubject"), "dpo platform subject"),
+    (rights!("SubjectService/ExportSubject"), "platform subject"),
+    (rights!("SubjectService/RectifyMessage"), "platform"),
+    (rights!("SubjectService/RestrictSubject"), "dpo platform subject"),
+    (rights!("SubjectService/LiftRestriction"), "dpo platform"),
+    (rights!("SubjectService/ObjectToPurpose"), "dpo platform subject"),
+    (rights!("SubjectService/CompletePurpose"), "dpo platform"),
+    (rights!("SubjectService/RecordDecision"), "platform"),
+    (rights!("SubjectService/RequestReview"), "dpo platform subject"),
+    (rights!("SubjectService/SetAttributes"), "platform"),
+    (rights!("SubjectService/GetAttributes"), "platform subject"),
+    (rights!("SubjectService/LinkSubject"), "platform"),
+    (rights!("CaseService/OpenCase"), "dpo platform"),
+    (rights!("CaseService/ExtendCase"), "dpo"),
+    (rights!("CaseService/CloseCase"), "dpo"),
+    (rights!("CaseService/ListCases"), "dpo platform"),
+    (rights!("HoldService/PlaceHold"), "dpo"),
+    (rights!("HoldService/ReleaseHold"), "dpo"),
+    (rights!("HoldService/ListHolds"), "dpo"),
+];
+
+pub(super) fn unauthorised(world: &World) -> Vec<Row> {
+    // In every request the tenant is field 1. Where the role subject is allowed, the person is field 2.
+    let of = |tenant: &str| ListRetentionsRequest {
+        tenant: tenant.into(),
+    };
+    let anna = GetSubjectRequest {
+        tenant: TENANT.into(),
+        subject: "visitor/anna".into(),
+    };
+    let mut rows = Rows::of(world.certified("dpo"));
+    for &(path, allowed) in METHODS {
+        let allowed: Vec<&str> = allowed.split(' ').collect();
+        for role in ROLES.into_iter().filter(|role| !allowed.contains(role)) {
+            rows.caller = world.certified(role);
+            rows.refused(role, path, &of(TENANT), (Code::PermissionDenied, "ROLE", ""));
+        }
+        rows.caller = World::bearer(&world.issuer.token(allowed[0], "someone"));
+        rows.refused(
+            "for another tenant",
+            path,
+            &of(OTHER),
+            (Code::PermissionDenied, "TENANT", ""),
+        );
+        if allowed.contains(&"subject") && !path.ends_with("/GetNotice") {
+            rows.caller = World::bearer(&world.issuer.token("subject", "visitor/bert"));
+            rows.refused(
+                "for another person",
+                path,
+                &anna,
+                (Code::PermissionDenied, "SUBJECT", "subject"),
+            );
+        }
+    }
+    rows.finish()
+}
+
+pub(super) fn malformed(world: &World) -> Vec<Row> {
+    let mut rows = Rows::of(world.certified("platform"));
+    let path = rights!("ConsentService/RecordConsent");
+    let mut consent = RecordConsentRequest {
+        tenant: TENANT.into(),
+        subject: "visitor/anna".into(),
+        purpose: "marketing".into(),
+        notice: "chat".into(),
+        ..Default::default()
+    };
+    rows.invalid("no method", path, &consent, "method");
+    consent.method = ConsentMethod::Checkbox.into();
+    consent.preselected = true;
+    rows.refused(
+        "pre-ticked",
+        path,
+        &consent,
+        (Code::InvalidArgument, "CONSENT_NOT_AFFIRMATIVE", "preselected"),
+    );
+    let restrict = RestrictSubjectRequest {
+        tenant: TENANT.into(),
+        subject: "visitor/anna".into(),
+        ground: 99,
+        ..Default::default()
+    };
+    rows.invalid(
+        "an unknown ground",
+        rights!("SubjectService/RestrictSubject"),
+        &restrict,
+        "ground",
+    );
+    let lift = LiftRestrictionRequest {
+        tenant: TENANT.into(),
+        subject: "visitor/anna".into(),
+        informed: false,
+    };
+    rows.invalid(
+        "not informed",
+        rights!("SubjectService/LiftRestriction"),
+        &lift,
+        "informed",
+    );
+    let set = SetAttributesRequest {
+        tenant: TENANT.into(),
+        subject: "visitor/anna".into(),
+        ..Default::default()
+    };
+    rows.invalid(
+        "no attributes",
+        rights!("SubjectService/SetAttributes"),
+        &set,
+        "attributes",
+    );
+    let unknown = GetSubjectRequest {
+        tenant: TENANT.into(),
+        subject: "visitor/unknown".into(),
+    };
+    rows.absent(
+        "an unknown person",
+        rights!("SubjectService/GetSubject"),
+        &unknown,
+        "subject",
+    );
+    rows.finish()
+}
