@@ -366,3 +366,49 @@ tests:
           - exp_labels: {severity: critical, job: eunoe, instance: one}
             exp_annotations:
               summary: "A destroyed share reappeared in the vault of one. The vault was rolled back from a copy."
+  # Every node reports the same counts, which give one alert each. The alerts end when the DPO has acted.
+  - interval: 1m
+    input_series:
+      - series: 'eunoe_cases_overdue{job="eunoe", instance="one"}'
+        values: '0x20 2x20 0x20'
+      - series: 'eunoe_cases_overdue{job="eunoe", instance="two"}'
+        values: '0x20 2x20 0x20'
+      - series: 'eunoe_holds_review_due{job="eunoe", instance="one"}'
+        values: '0x20 2x20 0x20'
+      - series: 'eunoe_holds_review_due{job="eunoe", instance="two"}'
+        values: '0x20 2x20 0x20'
+      - series: 'eunoe_restores_unconfirmed{job="eunoe", instance="one"}'
+        values: '0x20 2x20 0x20'
+      - series: 'eunoe_restores_unconfirmed{job="eunoe", instance="two"}'
+        values: '0x20 2x20 0x20'
+    alert_rule_test:
+      - alertname: EunoeCaseOverdue
+        eval_time: 20m
+      - alertname: EunoeCaseOverdue
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: eunoe}
+            exp_annotations:
+              summary: "The deadline of a data subject's request has passed. Overdue cases: 2."
+      - alertname: EunoeCaseOverdue
+        eval_time: 45m
+      - alertname: EunoeHoldReviewDue
+        eval_time: 20m
+      - alertname: EunoeHoldReviewDue
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: eunoe}
+            exp_annotations:
+              summary: "The review date of a legal hold has passed. Holds to review: 2."
+      - alertname: EunoeHoldReviewDue
+        eval_time: 45m
+      - alertname: EunoeRestoreUnconfirmed
+        eval_time: 20m
+      - alertname: EunoeRestoreUnconfirmed
+        eval_time: 23m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: eunoe}
+            exp_annotations:
+              summary: "A tenant's calls are refused until its DPO confirms the restore. Tenants waiting: 2."
+      - alertname: EunoeRestoreUnconfirmed
+        eval_time: 45m

@@ -78,6 +78,24 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Data is still readable more than an hour after its retention period expired."
+      - alert: EunoeCaseOverdue
+        expr: max by (job) (eunoe_cases_overdue) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The deadline of a data subject's request has passed. Overdue cases: {{ $value }}."
+      - alert: EunoeHoldReviewDue
+        expr: max by (job) (eunoe_holds_review_due) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The review date of a legal hold has passed. Holds to review: {{ $value }}."
+      - alert: EunoeRestoreUnconfirmed
+        expr: max by (job) (eunoe_restores_unconfirmed) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A tenant's calls are refused until its DPO confirms the restore. Tenants waiting: {{ $value }}."
       - alert: EunoeClockSkewed
         expr: abs(eunoe_clock_offset_seconds) > 60
         for: 5m
