@@ -8,7 +8,7 @@ help: ## List the targets
 build: ## Build eunoed and eunoe
 	@scripts/build.sh
 
-demo: ## Import chats into three nodes, kill a leader, erase two visitors (CHATS=FILE.jsonl[.gz])
+demo: ## Import chats into three nodes, kill a leader, show erasure, consent and export (CHATS=FILE.jsonl[.gz])
 	@scripts/demo.sh $(CHATS)
 
 test: ## Run the tests (TESTS='-p eunoe-core' selects a subset)

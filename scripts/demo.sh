@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Demonstrates the guarantees on this machine. Starts three nodes, imports a chat file, kills a leader during
 # the import and reads the same messages from every node. Then erases two visitors and checks that no node
-# returns their messages.
+# returns their messages. Finally follows one customer from consent to export, withdrawal and erasure.
 # Usage: scripts/demo.sh [FILE.jsonl[.gz]]. Stops all its processes, and removes its files unless it fails.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -204,10 +204,57 @@ shown="$(json '"{status}({grade}), {keys} keys, missing nodes {missing}".format(
 log "erasure show: $shown"
 
 eunoe erasure receipt --tenant demo "$request" -o "$dir/receipt"
+
+shop() { eunoe --tenant shop "$@"; }
+# Runs a command that the cluster must refuse with the reason in the first argument.
+refused() {
+    if shop "${@:2}" >/dev/null 2>"$dir/refused"; then fail "the cluster accepted: ${*:2}"; fi
+    [ "$(json 'd["error"]["reason"]' <"$dir/refused")" = "$1" ] || fail "expected $1: $(cat "$dir/refused")"
+}
+question="Where is my order?"
+interest="Please send me offers for green tea."
+offer=(append --ref order-17 --from visitor --purpose marketing --text "$interest")
+
+shop policy apply data/sample-policy.toml >/dev/null
+log "policy: the tenant shop declared its purposes (data/sample-policy.toml)"
+shop conversation create --ref order-17 --visitor anna --purpose support --purpose marketing >/dev/null
+shop append --ref order-17 --from visitor --text "$question" >/dev/null
+refused CONSENT_REQUIRED "${offer[@]}"
+log "anna's support message is stored, but her marketing message is refused: CONSENT_REQUIRED"
+
+shop notice shown anna --notice chat >"$dir/notice.json"
+log "notice: anna was shown $(json '"{notice}, version {version}".format(**d)' <"$dir/notice.json")"
+shop consent give anna --purpose marketing --notice chat --method checkbox >/dev/null
+shop "${offer[@]}" >/dev/null
+log "consent: anna ticked the box for marketing, and the same message is now stored"
+
+shop subject export anna -o "$dir/export" >"$dir/export.json"
+for file in data.jsonl index.html; do
+    for text in "$question" "$interest"; do
+        grep -qF "$text" "$dir/export/$file" || fail "a message is missing from $file"
+    done
+done
+log "export: anna gets her $(json 'd["messages"]' <"$dir/export.json") messages as a page (index.html) and as data (data.jsonl)"
+
+shop consent withdraw anna --purpose marketing --urgent --wait destroyed >/dev/null
+for node in 1 2 3; do
+    refused PURPOSE_ENDED read --ref order-17 --purpose marketing --node "$node"
+    shop read --ref order-17 --node "$node" >"$dir/after"
+    grep -qF "$question" "$dir/after" || fail "node $node lost the support message"
+    if grep -qF "$interest" "$dir/after"; then fail "node $node still returns the marketing message"; fi
+done
+log "withdrawal: the key of anna's marketing message is DESTROYED, and every node returns only her support message"
+
+shop subject erase anna --urgent --wait destroyed --ticket "$dir/anna.ticket" >"$dir/anna.json"
+shop erasure receipt "$(json 'd["request"]' <"$dir/anna.json")" -o "$dir/anna.receipt"
+log "erasure: anna is erased, with her consent records: $(json 'd["status"]' <"$dir/anna.json")"
+
 eunoe audit policy -o "$dir/policy"
 eunoe dev stop --dir "$dir" >/dev/null
 log "stopped all nodes"
 eunoe verify receipt "$dir/receipt" --policy "$dir/policy" --ticket "$dir/ticket" >"$dir/verdict.json"
 verdict='"{kind} key destroyed ({grade}), signed by nodes {attested}, log signed by {cosigners}".format(**d)'
 log "the receipt ($(wc -c <"$dir/receipt") bytes) verifies offline: $(json "$verdict" <"$dir/verdict.json")"
+eunoe verify receipt "$dir/anna.receipt" --policy "$dir/policy" --ticket "$dir/anna.ticket" >"$dir/verdict.json"
+log "anna's receipt verifies offline: $(json "$verdict" <"$dir/verdict.json")"
 log "done"
