@@ -43,3 +43,9 @@ async fn policies_consent_and_rights_bind_every_node() {
     }
     assert!(failed.is_empty(), "failed scenarios: {failed:?}");
 }
+//! Consent and the rights of data subjects.
+
+mod cases;
+mod export;
+mod holds;
+mod scenario;
