@@ -225,6 +225,16 @@ impl<'a> Records<'a> {
             .ok_or_else(ApiError::erased)
     }
 
+    /// Like [`write_control`](Self::write_control), for records that a restore must not lose unnoticed.
+    pub(crate) async fn write_binding(self, tenant: Kid, writes: Vec<RecordWrite>) -> ApiResult<()> {
+        let batch = WriteRecords {
+            writes,
+            adoptions: Vec::new(),
+            is_binding: true,
+        };
+        propose(self.groups, tenant, RightsAction::Write(batch)).await
+    }
+
     /// Writes a tenant's records to the control group, all or none. No processing depends on them.
     pub(crate) async fn write_control(self, tenant: Kid, writes: Vec<RecordWrite>) -> ApiResult<()> {
         let batch = WriteRecords {

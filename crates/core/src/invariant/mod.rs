@@ -79,7 +79,7 @@ pub enum Invariant {
     TransparencyLog,
     /// A record is encrypted under its owner's key, and is indexed by exactly the keys that delete it.
     RecordsIndexed,
-    /// A pinned key is active and is listed under an existing legal hold.
+    /// A pinned key is active and is listed under its legal hold, and a hold pins its target.
     PinsKept,
 }
 

@@ -3,12 +3,13 @@
 
 use std::sync::Arc;
 
-use eunoe_core::data::Profile;
+use eunoe_core::data::{ParticipantKind, Profile};
 use eunoe_types::{KeyRefs, Kid};
 
 use super::Edge;
 use super::cache::CachedConversation;
 use super::decrypt::{EncryptedPage, SectionKind};
+use super::scan::served_person;
 use crate::api_error::ApiResult;
 use crate::rights::cache::CachedStatus;
 use crate::rights::permit::{self, Involvement, Refusal, Rules};
@@ -17,6 +18,7 @@ use crate::rights::permit::{self, Involvement, Refusal, Rules};
 pub(crate) struct Content<'a> {
     pub(crate) refs: &'a KeyRefs,
     pub(crate) author: Kid,
+    pub(crate) is_by_visitor: bool,
     /// The number of the purpose for which it was stored.
     pub(crate) purpose: u8,
 }
@@ -55,23 +57,31 @@ impl Edge {
         Ok(verdict?)
     }
 
-    /// Checks that a conversation may be read for a purpose.
-    pub(crate) fn permit_read(&self, cached: &CachedConversation, purpose: &str) -> ApiResult<()> {
-        self.permit_conversation(cached.tenant(), (cached.profile, cached.principal), purpose)
+    /// Returns the person whom a SUPPORT conversation is about.
+    pub(crate) fn served(&self, cached: &CachedConversation) -> ApiResult<Option<Kid>> {
+        Ok(match cached.profile {
+            Profile::Support if cached.is_staff_led => {
+                Some(served_person(&self.inner.groups, &cached.id, cached.principal)?)
+            }
+            Profile::Support => Some(cached.principal),
+            Profile::Peer => None,
+        })
     }
 
-    /// Like [`permit_read`](Self::permit_read), for a conversation with this profile and principal.
-    pub(crate) fn permit_conversation(
-        &self,
-        tenant: Kid,
-        (profile, principal): (Profile, Kid),
-        purpose: &str,
-    ) -> ApiResult<()> {
-        let rules = self.rules(tenant)?;
-        match profile {
-            _ if !rules.is_active => Ok(()),
-            Profile::Support => self.permit(&rules, Some(principal), purpose, Involvement::Owner),
-            Profile::Peer => Ok(rules.permit_tenant(purpose)?),
+    /// Checks that a conversation may be read for a purpose.
+    pub(crate) fn permit_read(&self, cached: &CachedConversation, purpose: &str) -> ApiResult<()> {
+        let rules = self.rules(cached.tenant())?;
+        match rules.is_active {
+            true => self.permit_served(&rules, self.served(cached)?, purpose),
+            false => Ok(()),
+        }
+    }
+
+    /// Like [`permit_read`](Self::permit_read), for a conversation about this person, or about no single one.
+    pub(crate) fn permit_served(&self, rules: &Rules, served: Option<Kid>, purpose: &str) -> ApiResult<()> {
+        match served {
+            Some(_) => self.permit(rules, served, purpose, Involvement::Owner),
+            None => Ok(rules.permit_tenant(purpose)?),
         }
     }
 
@@ -85,8 +95,15 @@ impl Edge {
     ) -> ApiResult<Option<Refusal>> {
         let stored_for = cached.purpose_name(content.purpose);
         let mut refusal = None;
-        for owner in content.refs.owners().map(|key| key.kid) {
-            let involvement = match owner == cached.principal || owner == content.author {
+        // Older content may lack the key of the person served or of a visitor who wrote it.
+        let served = self.served(cached)?;
+        let unkeyed = served
+            .into_iter()
+            .chain(content.is_by_visitor.then_some(content.author));
+        let unkeyed = unkeyed.filter(|kid| !content.refs.contains(*kid));
+        for owner in content.refs.owners().map(|key| key.kid).chain(unkeyed) {
+            let is_own = owner == content.author && (content.is_by_visitor || served.is_none());
+            let involvement = match is_own || Some(owner) == served {
                 true => Involvement::Owner,
                 false => Involvement::Mentioned,
             };
@@ -157,6 +174,7 @@ impl Edge {
                 let content = Content {
                     refs: &set.refs,
                     author: author.kid,
+                    is_by_visitor: author.kind == ParticipantKind::Visitor,
                     purpose: row.purpose,
                 };
                 if self.refusal(&rules, cached, &content, purpose)?.is_some() {

@@ -210,7 +210,11 @@ impl Edge {
             erased: self.is_erased_meanwhile(&encrypted.sections).await?,
             withheld: self.is_withheld_meanwhile(
                 &encrypted.cached,
-                (encrypted.author.kid, encrypted.purpose),
+                (
+                    encrypted.author.kid,
+                    encrypted.author.kind == ParticipantKind::Visitor,
+                    encrypted.purpose,
+                ),
                 &encrypted.sections,
             )?,
             redacted: false,

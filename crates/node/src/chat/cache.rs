@@ -6,7 +6,7 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use eunoe_core::StateView;
-use eunoe_core::data::{self, Appended, ConversationRow, Profile};
+use eunoe_core::data::{self, Appended, ConversationRow, ParticipantKind, Profile};
 use eunoe_crypto::KeyRefs;
 use eunoe_custody::Tenant;
 use eunoe_types::{ConversationId, Fault, Kid, RetentionClass};
@@ -22,6 +22,8 @@ pub(crate) struct CachedConversation {
     pub(crate) id: ConversationId,
     pub(crate) profile: Profile,
     pub(crate) principal: Kid,
+    /// Whether the first participant is an agent or a bot.
+    pub(crate) is_staff_led: bool,
     pub(crate) purposes: Vec<String>,
     pub(crate) retention: RetentionClass,
     tenant: Kid,
@@ -172,7 +174,11 @@ fn load(view: &dyn StateView, id: &ConversationId) -> Result<Option<CachedConver
         ..
     } = row;
     let mut numbers = Numbers::default();
-    for (number, participant) in (0..).zip(data::participants(view, id)?) {
+    let participants = data::participants(view, id)?;
+    let is_staff_led = participants
+        .first()
+        .is_some_and(|first| first.kind != ParticipantKind::Visitor);
+    for (number, participant) in (0..).zip(participants) {
         numbers.participants.insert(participant.kid, number);
     }
     if let Some(head) = data::head(view, id)? {
@@ -187,6 +193,7 @@ fn load(view: &dyn StateView, id: &ConversationId) -> Result<Option<CachedConver
         id: *id,
         profile,
         principal,
+        is_staff_led,
         purposes,
         retention,
         tenant,

@@ -8,11 +8,12 @@ use eunoe_types::{ConversationId, Fault, Kid, Seq, TenantId, TimeMs};
 
 use super::content::{Naming, ROW_CONVERSATION};
 use super::rejection::rejection_error;
+use super::scan::served_person;
 use super::tokens::{decode_conversation, encode_conversation};
 use super::{ConversationName, Edge, MaybeErased, ParticipantView, Reader, page_size};
 use crate::api_error::{ApiError, ApiResult};
 use crate::groups::SubmitError;
-use crate::rights::permit::Refusal;
+use crate::rights::permit::{Involvement, Refusal, Rules};
 
 /// Maximum conversations scanned for one page, including those filtered out.
 const SCAN_MAX: usize = 4_000;
@@ -110,10 +111,14 @@ impl Edge {
         let after = token.map(decode_conversation).transpose()?;
         let tenant = self.known_tenant(tenant).await?;
         self.barrier_of_all().await?;
-        self.rules(tenant.key().kid())?.permit_tenant(purpose)?;
+        let rules = self.rules(tenant.key().kid())?;
+        rules.permit_tenant(purpose)?;
         let Some(kid) = self.find_subject(&tenant, subject)? else {
             return Err(ApiError::not_found("subject", "no such subject"));
         };
+        if !is_permitted(self.permit(&rules, Some(kid), purpose, Involvement::Mentioned))? {
+            return Ok((Vec::new(), None));
+        }
         let (mut page, mut bytes) = (Vec::new(), 0);
         let mut cursor = after;
         for _ in 0..SCAN_MAX {
@@ -126,7 +131,7 @@ impl Edge {
             let rows = self.rows(&id)?;
             if rows.0.purposes.iter().any(|allowed| allowed == purpose)
                 && self.may_read(&tenant, reader, &id)?
-                && self.is_permitted(&rows.0, purpose)?
+                && is_permitted(self.permit_served(&rules, self.served_by(&rules, &id, &rows.0)?, purpose))?
             {
                 let view = self.permitted_view(&id, rows, Some(purpose))?;
                 bytes += view.response_bytes();
@@ -168,11 +173,12 @@ impl Edge {
         self.permitted_view(id, self.rows(id)?, None)
     }
 
-    fn is_permitted(&self, row: &ConversationRow, purpose: &str) -> ApiResult<bool> {
-        match self.permit_conversation(row.tenant, (row.profile, row.principal), purpose) {
-            Err(error) if Refusal::caused(&error) => Ok(false),
-            permitted => permitted.map(|()| true),
-        }
+    /// Returns the person whom a SUPPORT conversation is about, if the tenant has rules that depend on it.
+    fn served_by(&self, rules: &Rules, id: &ConversationId, row: &ConversationRow) -> ApiResult<Option<Kid>> {
+        let is_needed = rules.is_active && row.profile == Profile::Support;
+        Ok(is_needed
+            .then(|| served_person(&self.inner.groups, id, row.principal))
+            .transpose()?)
     }
 
     /// Decrypts a conversation without the references of restricted people, and without the title of one.
@@ -188,13 +194,14 @@ impl Edge {
             .iter()
             .map(|row| self.is_concealed(&rules, row.kid, purpose));
         let concealed = people.collect::<ApiResult<Vec<bool>>>()?;
-        let is_principal_concealed = self.is_concealed(&rules, rows.0.principal, purpose)?;
+        let served = self.served_by(&rules, id, &rows.0)?.unwrap_or(id.kid());
+        let is_served_concealed = self.is_concealed(&rules, served, purpose)?;
         let mut view = self.decrypt_conversation(id, rows)?;
         let people = view.participants.iter_mut().zip(concealed);
         people
             .filter(|(_, is_concealed)| *is_concealed)
             .for_each(|(person, _)| person.conceal());
-        if is_principal_concealed && matches!(view.naming, MaybeErased::Ok(_)) {
+        if is_served_concealed && matches!(view.naming, MaybeErased::Ok(_)) {
             (view.naming, view.withheld) = (MaybeErased::Erased, true);
         }
         Ok(view)
@@ -237,6 +244,14 @@ impl Edge {
             head: head.last_seq,
             withheld: false,
         })
+    }
+}
+
+/// Converts the result of a policy check into whether it passed.
+fn is_permitted(checked: ApiResult<()>) -> ApiResult<bool> {
+    match checked {
+        Err(error) if Refusal::caused(&error) => Ok(false),
+        checked => checked.map(|()| true),
     }
 }
 

@@ -89,7 +89,10 @@ impl Edge {
             self.store_origin(tenant_kid, origin, &id).await?;
             return Ok((self.view(&id).await.map_err(ApiError::after_the_effect)?, false));
         }
-        new.participants[..=found.first].rotate_right(1);
+        // During an upgrade, a retry may reach a node that expects the first participant to be the principal.
+        if found.first > 0 && (found.id.is_some() || self.records().are_supported().await?) {
+            new.participants[..=found.first].rotate_right(1);
+        }
         let subjects = new
             .participants
             .iter()

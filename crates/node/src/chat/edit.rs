@@ -166,7 +166,7 @@ impl Edge {
                 erased: self.is_erased_meanwhile(&sections).await?,
                 withheld: self.is_withheld_meanwhile(
                     &cached,
-                    (target.author, target.row.purpose),
+                    (target.author, target.is_by_visitor, target.row.purpose),
                     &sections,
                 )?,
             });

@@ -34,6 +34,9 @@ pub(crate) struct Ownership<'a> {
     first: Kid,
     /// The author in a SUPPORT conversation, if that is a visitor other than the principal.
     second: Option<Kid>,
+    /// The person served, if the principal is staff and the tenant has rules. Their purpose key is used instead of
+    /// the principal's.
+    served: Option<Kid>,
     /// The author's key, if there is one.
     pub(crate) author: Option<Kid>,
 }
@@ -90,6 +93,9 @@ impl Edge {
                 author = Some(self.inner.keys.subject(tenant, &person.subject).await?);
             }
         }
+        if let (Writer::Stored(..), false) = (writer, all_have_keys) {
+            self.check_before_new_keys(cached, None, false)?;
+        }
         let owning_author = author.filter(|_| author_owns);
         let (first, second) = match (cached.profile, owning_author) {
             (Profile::Peer, Some(author)) => (author, None),
@@ -99,12 +105,21 @@ impl Edge {
             ),
         };
         Ok(Ownership {
+            served: self.served_apart(&rules, cached)?,
             rules,
             purpose,
             first,
             second,
             author,
         })
+    }
+
+    /// Returns the person served if that is not the principal, and rules depend on it.
+    fn served_apart(&self, rules: &Rules, cached: &CachedConversation) -> ApiResult<Option<Kid>> {
+        match rules.is_active && cached.is_staff_led {
+            true => Ok(self.served(cached)?.filter(|kid| *kid != cached.principal)),
+            false => Ok(None),
+        }
     }
 
     /// Returns the rules, the author's key, and whether all of the people have keys.
@@ -127,10 +142,11 @@ impl Edge {
             Writer::Named(..) | Writer::Stored(..) => self.permit(&rules, kid, purpose, involvement),
         };
         let principal = (cached.profile == Profile::Support).then_some(cached.principal);
-        if principal.is_some() {
-            permit(principal, Involvement::Owner)?;
+        let served = self.served_apart(&rules, cached)?.or(principal);
+        if served.is_some() {
+            permit(served, Involvement::Owner)?;
         }
-        if author_owns && (author.is_none() || author != principal) {
+        if author_owns && (author.is_none() || author != served) {
             permit(author, Involvement::Owner)?;
         }
         let mut all_have_keys = author.is_some();
@@ -190,10 +206,12 @@ impl Edge {
             keys.push(second);
         }
         let mut purpose_keys = Vec::new();
-        for person in &keys {
-            let status = self.status(&ownership.rules, *person)?;
-            let entry = permit::entry(status.as_ref().map(|cached| &cached.status), ownership.purpose);
-            purpose_keys.extend(entry.and_then(permit::current_key));
+        for person in [ownership.served.unwrap_or(ownership.first)]
+            .iter()
+            .chain(&keys[1..])
+        {
+            let key = self.purpose_key(&ownership.rules, *person, ownership.purpose)?;
+            purpose_keys.extend(key.filter(|key| !purpose_keys.contains(key)));
         }
         keys.extend(&purpose_keys);
         keys.sort_unstable();
@@ -201,32 +219,35 @@ impl Edge {
         Ok(PartOwners { keys, purpose_keys })
     }
 
+    /// Returns the purpose key under which a person's new data is stored, if there is one. Fails if the purpose has
+    /// ended since it was checked, because the data would then be stored without its key.
+    pub(crate) fn purpose_key(&self, rules: &Rules, person: Kid, purpose: &str) -> ApiResult<Option<Kid>> {
+        let status = self.status(rules, person)?;
+        match permit::entry(status.as_ref().map(|cached| &cached.status), purpose) {
+            Some(entry) if permit::ends(permit::state(entry)) => Err(Refusal::PurposeEnded.into()),
+            entry => Ok(entry.and_then(permit::current_key)),
+        }
+    }
+
     /// Returns whether a change that overtook stored sections withholds them. Call this after
     /// [`is_erased_meanwhile`](Self::is_erased_meanwhile), which waits for all acknowledged changes.
     pub(crate) fn is_withheld_meanwhile(
         &self,
         cached: &CachedConversation,
-        (author, purpose): (Kid, u8),
+        (author, is_by_visitor, purpose): (Kid, bool, u8),
         sections: &[EncryptedSection],
     ) -> ApiResult<bool> {
         let check = || {
             let rules = self.rules(cached.tenant())?;
             let name = cached.purpose_name(purpose);
             for section in sections.iter().filter(|_| rules.is_active) {
-                let refs = &section.refs;
-                if self
-                    .refusal(
-                        &rules,
-                        cached,
-                        &Content {
-                            refs,
-                            author,
-                            purpose,
-                        },
-                        name,
-                    )?
-                    .is_some()
-                {
+                let content = Content {
+                    refs: &section.refs,
+                    author,
+                    is_by_visitor,
+                    purpose,
+                };
+                if self.refusal(&rules, cached, &content, name)?.is_some() {
                     return Ok(true);
                 }
             }

@@ -1,8 +1,9 @@
 //! Scans a key's conversations and their messages in batches, without decrypting anything. A scan sees this node's
 //! applied state.
 
+use eunoe_core::control;
 use eunoe_core::data::{
-    self, ConversationRow, MessageRow, Operation, ParticipantRow, Redact, RedactionReason,
+    self, ConversationRow, MessageRow, Operation, ParticipantKind, ParticipantRow, Redact, RedactionReason,
 };
 use eunoe_raft::GroupHandle;
 use eunoe_types::{ConversationId, Fault, KeyRefs, Kid, Seq};
@@ -11,6 +12,7 @@ use super::decrypt::EncryptedPage;
 use super::read::{ReadLimit, read_page};
 use crate::api_error::ApiResult;
 use crate::groups::Groups;
+use crate::rights::holds::held::legal_hold;
 
 /// Number of conversations read per batch.
 const CONVERSATIONS: usize = 256;
@@ -64,6 +66,21 @@ impl<'a> Conversations<'a> {
         }
         Ok(None)
     }
+}
+
+/// Returns the person whom a SUPPORT conversation is about: its first visitor, who is the principal unless the
+/// conversation was created without a visitor or by an earlier release.
+pub(crate) fn served_person(groups: &Groups, id: &ConversationId, principal: Kid) -> Result<Kid, Fault> {
+    groups.of(id).with_view(|view| {
+        let is_visitor = |row: &ParticipantRow| row.kind == ParticipantKind::Visitor;
+        if data::participant(view, id, 0)?.is_none_or(|first| is_visitor(&first)) {
+            return Ok(principal);
+        }
+        Ok(data::participants(view, id)?
+            .into_iter()
+            .find(is_visitor)
+            .map_or(principal, |row| row.kid))
+    })?
 }
 
 /// Returns the batch of a conversation's messages after `after`. It is empty after the last one.
@@ -128,7 +145,7 @@ pub(crate) async fn count(groups: &Groups, id: &ConversationId, filter: Filter<'
     Ok(count)
 }
 
-/// Redacts the selected messages of a conversation, and returns their number.
+/// Redacts the selected messages of a conversation, and returns their number. Fails once a legal hold pins it.
 pub(crate) async fn redact(groups: &Groups, id: &ConversationId, filter: Filter<'_>) -> ApiResult<u64> {
     let (mut after, mut count) = (Seq(0), 0);
     while let Some((selected, last)) = select(groups, id, after, filter)? {
@@ -145,6 +162,14 @@ pub(crate) async fn redact(groups: &Groups, id: &ConversationId, filter: Filter<
         if operations.is_empty() {
             tokio::task::yield_now().await;
             continue;
+        }
+        if groups
+            .control()
+            .with_view(|view| control::is_pinned(view, &id.kid()))??
+        {
+            return Err(legal_hold(
+                "a legal hold was placed on the conversation meanwhile",
+            ));
         }
         let command = data::encode_command(operations.iter().map(Vec::as_slice));
         groups.propose_data(groups.of(id), command.into()).await?;

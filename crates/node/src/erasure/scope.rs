@@ -7,19 +7,21 @@
 
 use std::time::Duration;
 
-use eunoe_core::control::{self, Command, Reply, RequestErasure, RightsAction, WriteRecords};
+use eunoe_core::control::{self, Command, Rejection, Reply, RequestErasure, RightsAction, WriteRecords};
 use eunoe_core::data::{self, ConversationRow, ParticipantKind, Profile};
 use eunoe_core::record::{Collection, Expected, RecordName};
+use eunoe_proto::erasure::ErasureReason;
 use eunoe_proto::record::ErasureNote;
 use eunoe_raft::GroupHandle;
-use eunoe_types::{ConversationId, ErasureId, Fault, Kid, limits};
+use eunoe_types::{ConversationId, ErasureId, Fault, Kid, RequesterMac, limits};
 
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Edge;
+use crate::chat::idempotency::random_id;
 use crate::chat::scan::{self, Conversations, SealedMessage};
 use crate::groups::Groups;
 use crate::records;
-use crate::rights::holds::pins;
+use crate::rights::holds::{held, pins};
 
 /// How long an erasure waits for the data groups. A fence needs only the control group, so it then continues with
 /// this node's state.
@@ -76,12 +78,50 @@ fn lacks_key(person: Kid, message: &SealedMessage<'_>) -> Result<bool, Fault> {
     Ok(message.author.kid == person && message.keys.iter().any(|refs| !refs.contains(person)))
 }
 
-/// Redacts the messages in one group that an erased visitor wrote and their key did not encrypt.
-pub(crate) async fn redact_unkeyed(groups: &Groups, group: &GroupHandle, person: Kid) -> ApiResult<()> {
+/// Fences a key on the cluster's own initiative, and returns the erasure. `None` if a legal hold pins the key.
+pub(crate) async fn erase_unasked(
+    groups: &Groups,
+    tenant: Kid,
+    target: Kid,
+    reason: ErasureReason,
+    urgent: bool,
+) -> ApiResult<Option<ErasureId>> {
+    let command = Command::RequestErasure(RequestErasure {
+        id: ErasureId(random_id()?),
+        target,
+        tenant,
+        requester: RequesterMac::default(),
+        two_people: false,
+        reason: reason as u8,
+        urgent,
+        hold_s: 0,
+        same_name_keys: Vec::new(),
+        nonce: None,
+        time: groups.clock().start_of_wait(),
+    });
+    let reply = groups.propose_control(command.encode().into()).await?;
+    match Reply::decode(&reply).map_err(Fault::from)? {
+        Reply::Erasure { id, .. } => Ok(Some(id)),
+        Reply::Rejected(Rejection::Held) => Ok(None),
+        // The key was erased meanwhile, which the caller's next attempt sees.
+        Reply::Rejected(_) | Reply::Done | Reply::Keys(_) => Err(ApiError::erased()),
+    }
+}
+
+/// Removes what an erased visitor's key did not encrypt in one group, unless a legal hold keeps it.
+pub(crate) async fn remove_unkeyed(groups: &Groups, group: &GroupHandle, person: Kid) -> ApiResult<()> {
     let mut conversations = Conversations::of(std::slice::from_ref(group), person);
     while let Some((id, row)) = conversations.next().await? {
-        if place(groups, person, &id, &row)?.is_some() {
-            scan::redact(groups, &id, &|message| lacks_key(person, message)).await?;
+        match place(groups, person, &id, &row)? {
+            None => {}
+            Some(_) if held::is_held(groups, row.tenant, &id)? => {}
+            // The erasure missed it, during an upgrade or without a majority of this group.
+            Some(Place::First) => {
+                erase_unasked(groups, row.tenant, id.kid(), ErasureReason::SubjectRequest, false).await?;
+            }
+            Some(Place::Second) => {
+                drop(scan::redact(groups, &id, &|message| lacks_key(person, message)).await?)
+            }
         }
     }
     Ok(())

@@ -65,7 +65,7 @@ async fn step(shared: &Arc<NodeContext>, group: &GroupHandle, redacted: &mut u64
         let key = control.with_view(|view| control::key_state(view, kid))??;
         if number > *redacted
             && key.is_some_and(|key| key.kind == KeyKind::Subject.tag())
-            && let Err(error) = scope::redact_unkeyed(&groups, group, *kid).await
+            && let Err(error) = scope::remove_unkeyed(&groups, group, *kid).await
         {
             tracing::debug!(group = %group.id(), reason = error.reason, "a redaction got no reply; retrying");
             return error.fault.map_or(Ok(true), |fault| Err(fault.into()));

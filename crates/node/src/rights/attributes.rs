@@ -116,9 +116,7 @@ impl Edge {
             day: self.inner.groups.clock().date()?.day(),
         };
         let mut keys = vec![subject.tenant, self.inner.keys.bucket(&tenant, bucket).await?];
-        let status = self.status(&*self.rules(subject.tenant)?, subject.kid()?)?;
-        let entry = permit::entry(status.as_ref().map(|cached| &cached.status), &purpose.name);
-        keys.extend(entry.and_then(permit::current_key));
+        keys.extend(self.purpose_key(&*self.rules(subject.tenant)?, subject.kid()?, &purpose.name)?);
         Ok(keys)
     }
 

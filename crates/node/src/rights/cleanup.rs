@@ -9,7 +9,7 @@ use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_proto::erasure::ErasureReason;
 use eunoe_proto::record::{Job, PurposeStatus, Status};
 use eunoe_proto::rights::Cleanup;
-use eunoe_types::{ConversationId, ErasureId, Fault, KeyRefs, Kid, RequesterMac, limits};
+use eunoe_types::{ConversationId, ErasureId, Fault, KeyRefs, Kid, limits};
 
 use super::attributes::attribute_id;
 use super::family::{Family, job_name, stored_kid};
@@ -19,6 +19,7 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Edge;
 use crate::chat::idempotency::random_id;
 use crate::chat::scan::{self, Conversations, SealedMessage};
+use crate::erasure::scope::erase_unasked;
 use crate::records::{conflict, retry_conflicts};
 use crate::wire::stored_time;
 
@@ -76,35 +77,47 @@ impl Edge {
         let is_done = match self.key_state(kid)? {
             Some(KeyState::Active) => {
                 pins::extend(&self.inner.groups, tenant).await?;
-                let is_clean = Box::pin(self.clean_person(target, cleanup)).await?;
-                Box::pin(self.start_deferred(&job.value)).await? && is_clean
+                match job.value.erasure.is_empty() {
+                    true => Box::pin(self.clean_person(target, cleanup)).await?,
+                    // The erasure includes everything else that the job would remove.
+                    false if Box::pin(self.start_deferred(&job.value)).await? => true,
+                    false => Box::pin(self.clean_person(target, cleanup))
+                        .await
+                        .map(|_| false)?,
+                }
             }
             // The erasure may still be cancelled.
             Some(KeyState::Fenced { .. }) => return Ok(()),
             Some(KeyState::Erased { .. }) | None => true,
         };
-        if !is_done {
-            cleanup.pending = true;
-            return Ok(());
-        }
-        let deletion = RecordWrite::delete(name, Expected::Version(job.version));
-        match self.records().write_control(tenant, vec![deletion]).await {
+        cleanup.pending |= !is_done;
+        let (expected, mut rest) = (Expected::Version(job.version), job.value.clone());
+        let write = match (is_done, std::mem::take(&mut rest.remove_unheld)) {
+            (true, _) => RecordWrite::delete(name, expected),
+            // What a later release frees belongs to the deferred erasure and its receipt.
+            (false, true) => self.records().put(name, &[tenant], expected, &rest)?,
+            (false, false) => return Ok(()),
+        };
+        match self.records().write_control(tenant, vec![write]).await {
             // Another node has deleted the job, or it has new work and stays.
             Err(error) if error.reason == conflict().reason => Ok(()),
-            deleted => deleted,
+            written => written,
         }
     }
 
-    /// Returns whether no deferred erasure is left.
+    /// Starts a job's erasure, and returns whether no hold prevents it any more.
     async fn start_deferred(&self, job: &Job) -> ApiResult<bool> {
-        if job.erasure.is_empty() {
-            return Ok(true);
-        }
         let Ok(Command::RequestErasure(mut request)) = Command::decode(&job.erasure) else {
             return Err(Fault::broken("a deferred erasure does not decode").into());
         };
         request.time = self.inner.groups.clock().start_of_wait();
-        Ok(self.start_erasure(request, &[]).await? != Reply::Rejected(Rejection::Held))
+        let mut reply = self.start_erasure(request.clone(), &[]).await?;
+        if reply == Reply::Rejected(Rejection::RequestIdReused) {
+            // Another erasure took the id meanwhile. The commitment to the nonce is bound to that id.
+            (request.id, request.nonce) = (ErasureId(random_id()?), None);
+            reply = self.start_erasure(request, &[]).await?;
+        }
+        Ok(reply != Reply::Rejected(Rejection::Held))
     }
 
     /// Removes what must go of a person's data, and returns whether a hold kept none of it.
@@ -122,15 +135,15 @@ impl Edge {
         while let Some((id, row)) = conversations.next().await? {
             let has_ended =
                 |purpose: &String| permit::entry(Some(&status), purpose).is_some_and(|it| it.has_ended);
-            let is_own = row.profile == Profile::Support && row.principal == target.kid;
-            let must_go = is_own && (status.erasure_deferred || all_purposes_ended(&status, &row));
-            if !(must_go || row.purposes.iter().any(has_ended))
-                || self.key_state(id.kid())? != Some(KeyState::Active)
-            {
+            let is_own = row.profile == Profile::Support
+                && scan::served_person(groups, &id, row.principal)? == target.kid;
+            let must_go = is_own && (target.job.remove_unheld || all_purposes_ended(&status, &row));
+            let has_obsolete = row.purposes.iter().any(has_ended);
+            if !(must_go || has_obsolete) || self.key_state(id.kid())? != Some(KeyState::Active) {
                 continue;
             }
             if held::is_held(groups, target.tenant, &id)? {
-                is_clean = false;
+                is_clean &= !has_obsolete;
             } else if must_go {
                 let erasure = self.erase_key(target, id.kid()).await?;
                 cleanup.erased_conversations += u64::from(erasure.is_some());
@@ -183,26 +196,8 @@ impl Edge {
 
     /// Fences a key whose purposes have ended, and returns the erasure. `None` if a hold pins the key.
     async fn erase_key(&self, target: Target<'_>, kid: Kid) -> ApiResult<Option<ErasureId>> {
-        let command = Command::RequestErasure(RequestErasure {
-            id: ErasureId(random_id()?),
-            target: kid,
-            tenant: target.tenant,
-            requester: RequesterMac::default(),
-            two_people: false,
-            reason: ErasureReason::PurposeEnded as u8,
-            urgent: target.job.urgent,
-            hold_s: 0,
-            same_name_keys: Vec::new(),
-            nonce: None,
-            time: self.inner.groups.clock().start_of_wait(),
-        });
-        let reply = self.inner.groups.propose_control(command.encode().into()).await?;
-        match Reply::decode(&reply).map_err(Fault::from)? {
-            Reply::Erasure { id, .. } => Ok(Some(id)),
-            Reply::Rejected(Rejection::Held) => Ok(None),
-            // The key was erased meanwhile, which the next run sees.
-            Reply::Rejected(_) | Reply::Done | Reply::Keys(_) => Err(ApiError::erased()),
-        }
+        let reason = ErasureReason::PurposeEnded;
+        erase_unasked(&self.inner.groups, target.tenant, kid, reason, target.job.urgent).await
     }
 
     /// Redacts a person's messages of ended purposes that no purpose key encrypts.
@@ -246,7 +241,7 @@ impl Edge {
         scan::redact(groups, id, &filter).await
     }
 
-    /// Deletes a person's attributes of ended purposes, or all of them if their erasure is deferred.
+    /// Deletes a person's attributes of ended purposes, or all of them ahead of a deferred erasure.
     async fn delete_attributes(&self, target: Target<'_>, status: &Status) -> ApiResult<u64> {
         let (records, prefix) = (
             self.records(),
@@ -268,7 +263,7 @@ impl Edge {
             };
             let doomed = page
                 .into_iter()
-                .filter(|(name, row)| status.erasure_deferred || is_obsolete(name, &row.sealed.refs));
+                .filter(|(name, row)| target.job.remove_unheld || is_obsolete(name, &row.sealed.refs));
             let writes: Vec<_> = doomed
                 .map(|(name, row)| RecordWrite::delete(name, Expected::Version(row.sealed.version)))
                 .collect();
@@ -315,6 +310,8 @@ impl Edge {
         for member in &mut family.members {
             member.status.erasure_deferred = !people.is_empty();
             let job = self.job_write(tenant, member.kid, |job| {
+                // Nothing is removed ahead of an erasure that must stay cancellable for a while.
+                job.remove_unheld = request.hold_s == 0 && !people.is_empty();
                 if member.kid == target {
                     job.erasure = erasure.clone().into();
                 }

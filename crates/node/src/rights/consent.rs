@@ -118,6 +118,17 @@ impl Edge {
         if let Some(known) = family.decision(&request.purpose).filter(is_retry) {
             return Ok(known);
         }
+        let own = family.first();
+        if !own.status.person.is_empty()
+            && own
+                .entry(&request.purpose)
+                .is_some_and(|it| permit::blocks(permit::state(it)))
+        {
+            // An anonymous browser may be shared, and must not reverse what the person has decided.
+            let message =
+                "the purpose has ended for the linked person, who must consent under their own reference";
+            return Err(ApiError::precondition("ALREADY_LINKED", message));
+        }
         check_retired_keys(&family, &request.purpose)?;
         self.store_evidence(&subject, &decision).await?;
         family.decide(&decision);

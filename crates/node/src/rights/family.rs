@@ -4,7 +4,7 @@
 use eunoe_core::control::{self, RightsAction, WriteRecords};
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite, Written};
 use eunoe_proto::record::{Job, PurposeStatus, Status};
-use eunoe_proto::rights::{PurposeDecision, PurposeState, SubjectStatus};
+use eunoe_proto::rights::{PurposeDecision, PurposeState, Restriction, SubjectStatus};
 use eunoe_types::{Fault, Kid, TenantId};
 
 use super::permit::{self, purpose_of};
@@ -250,7 +250,7 @@ impl Edge {
         let Member { status, written, .. } = family.first();
         let export = self.inner.groups.control().with_view(control::last_export)??;
         let is_visitor = |member: &&Member| member.status.person[..] == kid.0;
-        Ok(SubjectStatus {
+        let mut report = SubjectStatus {
             decisions: status
                 .purposes
                 .iter()
@@ -264,6 +264,19 @@ impl Edge {
                 .unwrap_or(u32::MAX),
             backed_up: export
                 .is_some_and(|export| written.is_none_or(|written| written.epoch < export.epoch)),
-        })
+        };
+        if report.linked {
+            // A visitor learns what binds it, and nothing else of the person.
+            for decision in &mut report.decisions {
+                *decision = PurposeDecision {
+                    purpose: std::mem::take(&mut decision.purpose),
+                    state: decision.state,
+                    ..PurposeDecision::default()
+                };
+            }
+            report.restriction = report.restriction.map(|_| Restriction::default());
+            report.review_case_id.clear();
+        }
+        Ok(report)
     }
 }

@@ -17,7 +17,7 @@ use crate::error::NodeError;
 
 /// Interval between rounds.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// Every this many rounds look at the days that holds pin.
+/// Number of rounds between checks of the day keys that holds pin.
 const HOLD_ROUNDS: u64 = 10;
 /// Number of jobs read per batch.
 const PAGE: usize = 256;

@@ -4,6 +4,7 @@ use eunoe_proto::rights::{
     LinkSubjectRequest, LinkSubjectResponse, PurposeDecision, PurposeState, SubjectStatus,
 };
 use eunoe_types::{ErrorCode, TenantId, limits};
+use prost_types::Timestamp;
 
 use super::family::{Family, stored_kid};
 use super::holds::pins;
@@ -24,7 +25,7 @@ fn strictness(decision: &PurposeDecision) -> Option<u8> {
 }
 
 /// Gives all members the strictest of their decisions, restrictions and reviews.
-fn merge(family: &mut Family) {
+fn merge(family: &mut Family, now: Option<Timestamp>) {
     let entries = family.members.iter().flat_map(|member| &member.status.purposes);
     let decisions: Vec<PurposeDecision> = entries.filter_map(|entry| entry.decision.clone()).collect();
     let restriction = family.members.iter().find_map(|member| member.status.restriction);
@@ -36,7 +37,16 @@ fn merge(family: &mut Family) {
             let is_completed = own.map(permit::state) == Some(PurposeState::Completed);
             let own = own.and_then(|entry| entry.decision.as_ref()).and_then(strictness);
             if strictness(decision) > own && (!is_completed || permit::ends(decision.state())) {
-                member.decide(decision);
+                // The cleanup erases conversations from before this time.
+                let time = if permit::ends(decision.state()) {
+                    now
+                } else {
+                    decision.time
+                };
+                member.decide(&PurposeDecision {
+                    time,
+                    ..decision.clone()
+                });
             }
         }
         member.status.restriction = member.status.restriction.or(restriction);
@@ -118,7 +128,7 @@ impl Edge {
         let listed = &mut family.members[0].status.visitors;
         listed.retain(|kid| stored_kid(kid).is_ok_and(|kid| self.inner.keys.is_fenced(&kid)));
         listed.extend(visitors);
-        merge(&mut family);
+        merge(&mut family, self.now());
         self.create_purpose_keys(tenant, &mut family).await?;
         let status = self.commit_and_report(&family).await?;
         pins::extend(&self.inner.groups, person.tenant)

@@ -74,7 +74,10 @@ impl Edge {
             time: self.now(),
             ..given.clone()
         };
-        let write = records.put(name, &[subject.tenant], Expected::Absent, &decision)?;
+        let mut keys = vec![subject.tenant];
+        keys.extend(self.purpose_key(&rules, name.owner, &purpose.name)?);
+        // A record whose purpose key is erased exists until it is purged.
+        let write = records.put(name, &keys, Expected::Any, &decision)?;
         records.write_data(vec![write]).await?;
         Ok(decision)
     }

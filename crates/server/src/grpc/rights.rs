@@ -82,12 +82,11 @@ impl Rights {
 
 fn export_item(item: ExportItem) -> proto::ExportSubjectResponse {
     let item = match item {
-        ExportItem::Record(item) => Some(*item),
-        ExportItem::Conversation(view) => Some(Item::Conversation(convert::conversation(*view))),
-        ExportItem::Message(view) => Some(Item::Message(convert::message(*view))),
-        ExportItem::Heartbeat => None,
+        ExportItem::Record(item) => *item,
+        ExportItem::Conversation(view) => Item::Conversation(convert::conversation(*view)),
+        ExportItem::Message(view) => Item::Message(convert::message(*view)),
     };
-    proto::ExportSubjectResponse { item }
+    proto::ExportSubjectResponse { item: Some(item) }
 }
 
 delegate! {

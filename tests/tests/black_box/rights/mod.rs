@@ -1,11 +1,15 @@
 //! Policies, consent and the rights of data subjects, checked on every node.
 
 mod attributes;
+mod cases;
 mod consent;
+mod export;
+mod holds;
 mod linking;
 mod policy;
 mod restore;
 mod restriction;
+mod scenario;
 pub(crate) mod tenant;
 
 use std::panic::AssertUnwindSafe;
@@ -43,9 +47,3 @@ async fn policies_consent_and_rights_bind_every_node() {
     }
     assert!(failed.is_empty(), "failed scenarios: {failed:?}");
 }
-//! Consent and the rights of data subjects.
-
-mod cases;
-mod export;
-mod holds;
-mod scenario;

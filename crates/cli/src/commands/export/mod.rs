@@ -81,10 +81,10 @@ async fn receive(global: &Global, request: ExportSubjectRequest, writer: &mut Wr
     let client = tenant_client(global).await?;
     let mut stream = client.export_subject(request).await?;
     while let Some(response) = stream.next().await? {
-        // A response without an item is a heartbeat: the node is still searching.
-        if let Some(item) = &response.item {
-            writer.add(item)?;
-        }
+        // Dropping an item of a newer cluster would make the export incomplete.
+        let unknown =
+            || Failure::local("the export has an item that this version cannot read: upgrade eunoe");
+        writer.add(&response.item.ok_or_else(unknown)?)?;
     }
     Ok(())
 }

@@ -126,6 +126,7 @@ impl Writer {
             }
             Item::Message(message) => self.message(message),
             Item::Attachment(piece) => self.piece(piece),
+            Item::Heartbeat(_) => Ok(()),
             Item::Summary(summary) => self.summary(summary.omitted_parts),
         }
     }

@@ -109,6 +109,7 @@ impl Edge {
         let content = Content {
             refs: &stored.keys.refs,
             author: author.kid,
+            is_by_visitor: author.kind == ParticipantKind::Visitor,
             purpose: message.purpose,
         };
         let refusal = self.refusal(&*self.rules(cached.tenant())?, cached, &content, purpose)?;

@@ -72,7 +72,7 @@ impl Edge {
         };
         let mut writes = Vec::new();
         let case = self.new_case(&subject, id, case, &mut writes)?;
-        self.records().write_control(subject.tenant, writes).await?;
+        self.records().write_binding(subject.tenant, writes).await?;
         Ok(case)
     }
 
@@ -109,7 +109,7 @@ impl Edge {
         (case.extend_time, case.extension_reason) = (self.now(), request.reason.trim().to_owned());
         case.due_time = months_after(stored_time(case.receive_time), 3).map(timestamp);
         self.records()
-            .write_control(tenant, self.case_writes(&stored)?)
+            .write_binding(tenant, self.case_writes(&stored)?)
             .await?;
         Ok(stored.case)
     }
@@ -178,7 +178,7 @@ impl Edge {
     async fn store_closed(&self, tenant_id: &TenantId, tenant: Kid, stored: &StoredCase) -> ApiResult<()> {
         let (case, writes) = (&stored.case, self.case_writes(stored)?);
         if case.subject.is_empty() || !matches!(case.kind(), CaseKind::Objection | CaseKind::Review) {
-            return self.records().write_control(tenant, writes).await;
+            return self.records().write_binding(tenant, writes).await;
         }
         let mut family = self.family(tenant, &[stored.subject])?;
         family.batch.writes = writes;

@@ -4,17 +4,18 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use eunoe_core::control;
-use eunoe_core::data::{self, ConversationRow, ParticipantKind, ParticipantRow};
-use eunoe_proto::chat::Attachment;
+use eunoe_core::data::{self, ConversationRow, MessageRow, ParticipantKind, ParticipantRow};
+use eunoe_proto::chat::{Attachment, Heartbeat};
 use eunoe_proto::rights::AttachmentPiece;
 use eunoe_proto::rights::export_subject_response::Item;
-use eunoe_types::{AttachmentId, ConversationId, Fault, Kid, Seq};
+use eunoe_types::{AttachmentId, ConversationId, Fault, KeyRefs, Kid, Seq};
 
 use super::scope::{Scope, Share};
 use super::stream::{Export, ExportItem};
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::attachment::send::{self, CHUNK_BYTES};
 use crate::chat::{MaybeErased, MessageView, PartContent, PartView, ParticipantView, scan};
+use crate::rights::permit;
 
 /// Number of uploads read per batch.
 const UPLOADS: usize = 64;
@@ -95,12 +96,23 @@ impl Export {
             return Ok(None);
         };
         let (last, authors) = (*last, page.participants.clone());
-        let numbers: Vec<(u32, u8)> = page
-            .messages
-            .iter()
-            .map(|(_, row)| (row.participant, row.purpose))
-            .collect();
         edge.inner.keys.barrier().await?;
+        let facts = |(_, message): &(Seq, MessageRow)| {
+            let purpose = row
+                .purposes
+                .get(usize::from(message.purpose))
+                .map_or("", String::as_str);
+            let mut is_blocked = false;
+            for set in message
+                .sections
+                .iter()
+                .filter_map(|section| page.key_sets.get(&section.key_set))
+            {
+                is_blocked |= self.is_blocked_by_another(&set.refs, purpose)?;
+            }
+            Ok((message.participant, self.covers(purpose), is_blocked))
+        };
+        let facts = page.messages.iter().map(facts).collect::<ApiResult<Vec<_>>>()?;
         let mut keys = BTreeSet::from([id.kid()]);
         for set in page.key_sets.values() {
             if edge.inner.keys.content_key(&set.refs)?.is_some() {
@@ -108,18 +120,21 @@ impl Export {
             }
         }
         let (keys, sent): (Arc<[Kid]>, u64) = (keys.into_iter().collect(), self.summary.messages);
-        for (mut message, (number, purpose)) in edge.decrypt_page(id, page)?.into_iter().zip(numbers) {
+        for (mut message, (number, is_covered, is_blocked)) in
+            edge.decrypt_page(id, page)?.into_iter().zip(facts)
+        {
             let author = authors
                 .get(&number)
                 .ok_or_else(|| Fault::broken("a message's author is missing"))?;
-            let is_covered = row
-                .purposes
-                .get(usize::from(purpose))
-                .is_some_and(|name| self.covers(name));
-            if !is_covered || !self.select_parts(scope, author, &mut message).await? {
+            if !is_covered
+                || !self
+                    .select_parts(scope, (author, is_blocked), &mut message)
+                    .await?
+            {
                 continue;
             }
             anonymise(&mut message.author, scope.own, (number as usize, author.kid));
+            self.drop_expired_attachments(id, &mut message)?;
             let attachments = attachments_of(&message);
             self.summary.messages += 1;
             self.send(ExportItem::Message(Box::new(message)), &keys).await?;
@@ -128,16 +143,52 @@ impl Export {
             }
         }
         if self.summary.messages == sent {
-            self.send(ExportItem::Heartbeat, &Arc::default()).await?;
+            self.send_record(Item::Heartbeat(Heartbeat {})).await?;
         }
         Ok(Some(last))
+    }
+
+    /// Returns whether another owner of content is restricted, or has ended the purpose for which it was stored.
+    fn is_blocked_by_another(&self, refs: &KeyRefs, purpose: &str) -> ApiResult<bool> {
+        let rules = self.edge.rules(self.subject.tenant)?;
+        for other in refs.owners().filter(|key| !self.own.contains(&key.kid)) {
+            let cached = self.edge.status(&rules, other.kid)?;
+            let status = cached.as_ref().map(|cached| &cached.status);
+            if permit::is_restricted(status) || permit::is_obsolete(status, purpose, refs) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Marks the parts whose attachment is gone as erased. An attachment expires with the day of its upload, which
+    /// may be before its message's.
+    fn drop_expired_attachments(
+        &self,
+        conversation: &ConversationId,
+        message: &mut MessageView,
+    ) -> ApiResult<()> {
+        for part in &mut message.parts {
+            let MaybeErased::Ok(PartContent::Attachment { id, .. }) = &part.content else {
+                continue;
+            };
+            let group = self.edge.inner.groups.of(conversation);
+            let stored = group.with_view(|view| send::stored(view, conversation, id))??;
+            let key = stored.map_or(Ok(None), |stored| {
+                self.edge.inner.keys.content_key(&stored.keys.refs)
+            })?;
+            if key.is_none() {
+                *part = PartView::missing(false);
+            }
+        }
+        Ok(())
     }
 
     /// Removes the parts that are not the person's data, and returns whether the message is exported.
     async fn select_parts(
         &mut self,
         scope: &Scope<'_>,
-        author: &ParticipantRow,
+        (author, is_blocked): (&ParticipantRow, bool),
         message: &mut MessageView,
     ) -> ApiResult<bool> {
         let mut is_exported = message.parts.is_empty() && scope.share(author, &[]) != Share::Unrelated;
@@ -151,6 +202,10 @@ impl Export {
                         .iter()
                         .any(|kid| scope.own.contains(kid)),
                 );
+            }
+            if is_blocked && !about.is_empty() && !scope.own.contains(&author.kid) {
+                // The part is also the data of the person who blocks it.
+                about.push(false);
             }
             let share = scope.share(author, &about);
             is_exported |= share != Share::Unrelated;

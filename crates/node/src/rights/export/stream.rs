@@ -27,8 +27,6 @@ pub enum ExportItem {
     Conversation(Box<ConversationView>),
     /// A message.
     Message(Box<MessageView>),
-    /// Shows that the export is still searching.
-    Heartbeat,
 }
 
 /// An item with the keys that decrypted it.

@@ -1,6 +1,8 @@
 //! Whether a legal hold covers a conversation.
 
-use eunoe_core::{control, data};
+use std::collections::BTreeSet;
+
+use eunoe_core::{StateView, control, data};
 use eunoe_types::{ConversationId, Fault, Kid};
 
 use crate::api_error::{ApiError, ApiResult};
@@ -24,10 +26,10 @@ pub(crate) fn is_held(groups: &Groups, tenant: Kid, id: &ConversationId) -> Resu
     if is_pinned(id.kid())? {
         return Ok(true);
     }
-    for person in groups.of(id).with_view(|view| data::participants(view, id))?? {
+    for kid in groups.of(id).with_view(|view| keys_of(view, id))?? {
         if !groups
             .control()
-            .with_view(|view| control::holds_of_person(view, &person.kid))??
+            .with_view(|view| control::holds_of_person(view, &kid))??
             .is_empty()
         {
             return Ok(true);
@@ -44,4 +46,16 @@ pub(crate) fn require_not_held(groups: &Groups, tenant: Kid, id: &ConversationId
         )),
         false => Ok(()),
     }
+}
+
+/// Returns a conversation's own key, its participants' and those of its content.
+pub(super) fn keys_of(view: &dyn StateView, id: &ConversationId) -> Result<BTreeSet<Kid>, Fault> {
+    let mut keys: BTreeSet<Kid> = data::participants(view, id)?.iter().map(|row| row.kid).collect();
+    keys.insert(id.kid());
+    for number in 0..data::head(view, id)?.map_or(0, |head| head.key_sets) {
+        if let Some(set) = data::key_set(view, id, number)?.filter(|set| !set.erased) {
+            keys.extend(set.refs.as_slice().iter().map(|key| key.kid));
+        }
+    }
+    Ok(keys)
 }

@@ -3,10 +3,11 @@
 
 use std::collections::BTreeSet;
 
+use eunoe_core::StateView;
 use eunoe_core::control::{self, RightsAction};
-use eunoe_core::{StateView, data};
 use eunoe_types::{ConversationId, ErrorCode, Fault, HoldId, KeyKind, Kid, limits};
 
+use super::held::keys_of;
 use crate::api_error::ApiResult;
 use crate::chat::scan::Conversations;
 use crate::custody::keys::BARRIER_TIMEOUT;
@@ -142,16 +143,4 @@ impl Pins<'_> {
         )
         .await
     }
-}
-
-/// Returns a conversation's own key, its participants' and those of its content.
-fn keys_of(view: &dyn StateView, id: &ConversationId) -> Result<BTreeSet<Kid>, Fault> {
-    let mut keys: BTreeSet<Kid> = data::participants(view, id)?.iter().map(|row| row.kid).collect();
-    keys.insert(id.kid());
-    for number in 0..data::head(view, id)?.map_or(0, |head| head.key_sets) {
-        if let Some(set) = data::key_set(view, id, number)?.filter(|set| !set.erased) {
-            keys.extend(set.refs.as_slice().iter().map(|key| key.kid));
-        }
-    }
-    Ok(keys)
 }

@@ -5,13 +5,14 @@ use eunoe_core::control::RightsAction;
 use eunoe_core::record::Collection;
 use eunoe_proto::policy::{ConfirmRestoreRequest, ConfirmRestoreResponse};
 use eunoe_proto::record::Status;
-use eunoe_proto::rights::{PurposeDecision, PurposeState};
+use eunoe_proto::rights::PurposeState;
 use eunoe_types::{Kid, TenantId};
 
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Edge;
 use crate::records::{self, retry_conflicts};
 use crate::rights::permit;
+use crate::rights::subject::Subject;
 
 /// Number of statuses read per batch.
 const PAGE: usize = 128;
@@ -23,7 +24,7 @@ impl Edge {
         tenant: &TenantId,
         request: ConfirmRestoreRequest,
     ) -> ApiResult<ConfirmRestoreResponse> {
-        let tenant = self.start_call(tenant).await?;
+        let (tenant_id, tenant) = (tenant, self.start_call(tenant).await?);
         let mut response = ConfirmRestoreResponse::default();
         if self.rules(tenant)?.unconfirmed_since.is_none() {
             return Ok(response);
@@ -36,7 +37,7 @@ impl Edge {
             let own = page.into_iter().filter(|status| status.refs.contains(tenant));
             let repairs = own.map(|status| {
                 let kid = status.name.owner;
-                retry_conflicts(move || self.repair(tenant, kid, request.void_consents))
+                retry_conflicts(move || self.repair((tenant_id, tenant), kid, request.void_consents))
             });
             let voided = futures::future::try_join_all(repairs).await?;
             response.voided_consents += voided.into_iter().sum::<u64>();
@@ -54,31 +55,40 @@ impl Edge {
     }
 
     /// Schedules the cleanup of one key, and returns the number of consents that it voided.
-    async fn repair(&self, tenant: Kid, kid: Kid, void_consents: bool) -> ApiResult<u64> {
+    async fn repair(
+        &self,
+        (tenant_id, tenant): (&TenantId, Kid),
+        kid: Kid,
+        void_consents: bool,
+    ) -> ApiResult<u64> {
         self.inner.keys.barrier().await?;
         let mut family = self.family(tenant, &[kid])?;
         // Linked keys have statuses of their own, which the scan reaches too. The confirmation binds them all.
         family.members.truncate(1);
         family.batch.is_binding = false;
         let entries = family.first().status.purposes.clone();
-        let mut voided = 0;
+        let mut voided = Vec::new();
         for entry in entries
             .iter()
             .filter(|entry| void_consents && permit::state(entry) == PurposeState::Consented)
         {
-            family.decide(&PurposeDecision {
-                purpose: permit::purpose_of(entry).to_owned(),
-                state: PurposeState::Withdrawn.into(),
-                time: self.now(),
-                ..PurposeDecision::default()
-            });
-            voided += 1;
+            let decision = self.decision(permit::purpose_of(entry), PurposeState::Withdrawn);
+            family.decide(&decision);
+            voided.push(decision);
         }
-        let status = &family.first().status;
-        if voided == 0 && (status.erasure_deferred || entries.iter().any(|entry| entry.has_ended)) {
+        if voided.is_empty() && entries.iter().any(|entry| entry.has_ended) {
             family.batch.writes.push(self.job_write(tenant, kid, |_| ())?);
         }
         self.commit(&family, false).await?;
-        Ok(voided)
+        let subject = Subject {
+            tenant_id: tenant_id.clone(),
+            tenant,
+            reference: String::new(),
+            kids: vec![kid],
+        };
+        for decision in &voided {
+            self.store_evidence(&subject, decision).await?;
+        }
+        Ok(voided.len() as u64)
     }
 }

@@ -1,6 +1,5 @@
 //! Stores and returns the versions of a tenant's policy, and its reference rule.
 
-use eunoe_core::control::{RightsAction, WriteRecords};
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_proto::policy::{
     GetProcessingPolicyRequest, GetProcessingPolicyResponse, Notice, ProcessingPolicy, Purpose,
@@ -13,7 +12,7 @@ use eunoe_types::{ErrorCode, Kid, TenantId};
 use super::validate::validate;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Edge;
-use crate::records::{self, retry_conflicts, unchanged};
+use crate::records::{retry_conflicts, unchanged};
 use crate::wire::timestamp;
 
 /// Maximum versions of a policy.
@@ -150,7 +149,7 @@ impl Edge {
             writes.push(self.records().put(name, &[tenant], Expected::Absent, policy)?);
             writes.push(self.settings_write(tenant, expected, &settings)?);
         }
-        self.bind(tenant, writes, true).await?;
+        self.bind(tenant, writes).await?;
         Ok(PutProcessingPolicyResponse {
             policy: settings.policy,
             changed,
@@ -207,12 +206,8 @@ impl Edge {
             return Err(ApiError::invalid("rule", problem));
         }
         settings.set_reference_rule(rule);
-        self.bind(
-            tenant,
-            vec![self.settings_write(tenant, expected, &settings)?],
-            false,
-        )
-        .await
+        self.bind(tenant, vec![self.settings_write(tenant, expected, &settings)?])
+            .await
     }
 
     async fn read_settings(&self, tenant: &TenantId) -> ApiResult<(Kid, Expected, Settings)> {
@@ -233,14 +228,9 @@ impl Edge {
     }
 
     /// Writes records, and waits until every node obeys them.
-    async fn bind(&self, tenant: Kid, writes: Vec<RecordWrite>, is_binding: bool) -> ApiResult<()> {
+    async fn bind(&self, tenant: Kid, writes: Vec<RecordWrite>) -> ApiResult<()> {
         if !writes.is_empty() {
-            let batch = WriteRecords {
-                writes,
-                is_binding,
-                adoptions: Vec::new(),
-            };
-            records::propose(&self.inner.groups, tenant, RightsAction::Write(batch)).await?;
+            self.records().write_binding(tenant, writes).await?;
         }
         self.propagate_fences().await.map_err(ApiError::after_the_effect)
     }
