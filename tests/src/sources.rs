@@ -120,7 +120,8 @@ const ATTRIBUTE_CONSTRUCTORS: &[&str] = &[
     "StringValue::",
     ".set_attributes(",
     ".add_event(",
-    "baggage",
+    "baggage::",
+    "baggage(",
 ];
 
 /// Whether `line` of a crate's Rust file uses OpenTelemetry outside the telemetry module, or creates an
@@ -134,7 +135,10 @@ fn is_telemetry(path: &str, line: &str) -> bool {
         !TELEMETRY.iter().any(|directory| path.starts_with(directory)) && code.contains("opentelemetry");
     // The only permitted call that adds an attribute to a span passes one that the allow-list created.
     let unlisted = code.contains(".set_attribute(") && !code.contains("attribute.into_key_value()");
+    // The SDK and the CLI may not depend on OpenTelemetry, and their `set_attributes` is an RPC.
+    let is_client = path.starts_with("crates/client/") || path.starts_with("crates/cli/");
     let creates_attribute = path != ATTRIBUTES
+        && !is_client
         && ATTRIBUTE_CONSTRUCTORS
             .iter()
             .any(|pattern| code.contains(pattern));

@@ -120,7 +120,7 @@ pub(crate) async fn remove_unkeyed(groups: &Groups, group: &GroupHandle, person:
                 erase_unasked(groups, row.tenant, id.kid(), ErasureReason::SubjectRequest, false).await?;
             }
             Some(Place::Second) => {
-                drop(scan::redact(groups, &id, &|message| lacks_key(person, message)).await?)
+                scan::redact(groups, &id, &|message| lacks_key(person, message)).await?;
             }
         }
     }

@@ -15,7 +15,7 @@ use super::attributes::attribute_id;
 use super::family::{Family, job_name, stored_kid};
 use super::holds::{held, pins};
 use super::permit;
-use crate::api_error::{ApiError, ApiResult};
+use crate::api_error::ApiResult;
 use crate::chat::Edge;
 use crate::chat::idempotency::random_id;
 use crate::chat::scan::{self, Conversations, SealedMessage};

@@ -179,5 +179,6 @@ fn members(mut status: GetStatusResponse) -> Vec<u8> {
         node.lease_left_ms = None;
     }
     (status.log_disk_bytes, status.log_syncs, status.log_records) = (0, 0, 0);
+    status.clock = None;
     status.encode_to_vec()
 }
