@@ -31,7 +31,8 @@ impl Client {
         Ok(self.import_conversation(request).await?.0)
     }
 
-    /// Like [`Self::create_conversation`], and also returns whether the cluster stored the request's `origin`.
+    /// Like [`Self::create_conversation`], and also returns whether the cluster stored the request's
+    /// `origin`.
     pub async fn import_conversation(
         &self,
         mut request: CreateConversationRequest,

@@ -116,8 +116,8 @@ impl Unsealed {
         self.prepare(view, Some(slots), spec, now, entropy)
     }
 
-    /// Prepares a key for one purpose of a subject. It has the kind of a subject's key, which all verifiers know,
-    /// and is erased with that subject's key.
+    /// Prepares a key for one purpose of a subject. It has the kind of a subject's key, which all verifiers
+    /// know, and is erased with that subject's key.
     pub fn new_purpose(
         &self,
         view: &dyn StateView,

@@ -1,4 +1,5 @@
-//! Reads and writes encrypted records (docs/design/rights.md#records). The content of each is a protocol message.
+//! Reads and writes encrypted records (docs/design/rights.md#records). The content of each is a protocol
+//! message.
 //!
 //! Reads use this node's applied state. Pass the barriers before returning anything to a caller.
 

@@ -94,8 +94,8 @@ impl KeyRefs {
     pub const MIN: usize = 1;
     /// Maximum number of keys in a list.
     pub const MAX: usize = 13;
-    /// Maximum number of subject keys in a list: the principal, the author and three people whom the content is
-    /// about, each with a purpose key.
+    /// Maximum number of subject keys in a list: the principal, the author and three people whom the content
+    /// is about, each with a purpose key.
     pub const OWNERS_MAX: usize = 10;
     /// Maximum number of subject keys that nodes before cluster version 7 can decode.
     pub const OWNERS_MAX_BEFORE_V7: usize = 4;

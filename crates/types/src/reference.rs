@@ -3,8 +3,8 @@
 use unicode_normalization::UnicodeNormalization as _;
 use unicode_properties::{GeneralCategory, UnicodeGeneralCategory as _};
 
-/// Returns a reference in Unicode normalization form C, without invisible characters and without white space at
-/// either end. Keys are stored under the result, so it must never change for assigned characters.
+/// Returns a reference in Unicode normalization form C, without invisible characters and without white space
+/// at either end. Keys are stored under the result, so it must never change for assigned characters.
 pub fn canonical(reference: &str) -> String {
     let visible: String = reference.chars().filter(|c| !is_invisible(*c)).collect();
     visible.trim().nfc().collect()

@@ -1,7 +1,7 @@
 //! Encrypted records, which both state machines store (docs/design/rights.md#records).
 //!
-//! A record is a small ciphertext under a name. `apply` checks versions and keys and never sees the content. The
-//! records of an erased key are deleted.
+//! A record is a small ciphertext under a name. `apply` checks versions and keys and never sees the content.
+//! The records of an erased key are deleted.
 
 pub(crate) mod apply;
 #[cfg(feature = "fuzzing")]

@@ -97,8 +97,8 @@ impl RecordName {
         }
     }
 
-    /// The shard of a record that a data group stores. Imported lines all belong to the tenant, so their random
-    /// ids spread them.
+    /// The shard of a record that a data group stores. Imported lines all belong to the tenant, so their
+    /// random ids spread them.
     pub fn shard(&self) -> VirtualShard {
         match self.id.first() {
             Some(first) if self.collection == Collection::ImportedLine => VirtualShard(*first),

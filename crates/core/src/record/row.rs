@@ -34,8 +34,8 @@ pub struct StoredRecord {
 }
 
 impl Sealed {
-    /// The keys whose erasure deletes the record. A tenant's key counts only if it is the only one, because its
-    /// erasure includes the others.
+    /// The keys whose erasure deletes the record. A tenant's key counts only if it is the only one, because
+    /// its erasure includes the others.
     pub(super) fn indexed_keys(&self) -> impl Iterator<Item = Kid> {
         let refs = self.refs.as_slice();
         let indexed = refs

@@ -1,5 +1,5 @@
-//! Applies the policy check to reads. A refusal for the principal fails the call, and a refusal for any other owner
-//! withholds that owner's parts.
+//! Applies the policy check to reads. A refusal for the principal fails the call, and a refusal for any other
+//! owner withholds that owner's parts.
 
 use std::sync::Arc;
 
@@ -85,7 +85,8 @@ impl Edge {
         }
     }
 
-    /// Returns why content must not be served for a purpose, if it must not. Content that is erased is not withheld.
+    /// Returns why content must not be served for a purpose, if it must not. Content that is erased is not
+    /// withheld.
     pub(crate) fn refusal(
         &self,
         rules: &Rules,

@@ -215,7 +215,8 @@ impl Edge {
     }
 }
 
-/// Decrypts the parts of a message, with placeholders for missing parts. Also returns whether any is withheld.
+/// Decrypts the parts of a message, with placeholders for missing parts. Also returns whether any is
+/// withheld.
 fn decrypt_parts(
     realm: Realm,
     id: &ConversationId,

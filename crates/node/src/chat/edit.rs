@@ -233,7 +233,8 @@ impl Edge {
             seq,
             row,
             author: author.kid,
-            // A participant's role is that of their first appearance, but a later message may have named another.
+            // A participant's role is that of their first appearance, but a later message may have named
+            // another.
             is_by_visitor: author.kind == ParticipantKind::Visitor
                 || sets.iter().all(|set| set.refs.contains(author.kid)),
             keys: sets.into_iter().map(|set| (set.day, set.refs)).collect(),

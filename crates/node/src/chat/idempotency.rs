@@ -35,9 +35,9 @@ pub(crate) fn random_id() -> ApiResult<[u8; 16]> {
 }
 
 impl Edge {
-    /// Handles a message that cannot be encrypted because one of its keys is erased, or that the policy refuses. Returns its ack if an
-    /// earlier call with the same request id stored it. Otherwise returns `error`, because only then did the
-    /// request have no effect.
+    /// Handles a message that cannot be encrypted because one of its keys is erased, or that the policy
+    /// refuses. Returns its ack if an earlier call with the same request id stored it. Otherwise returns
+    /// `error`, because only then did the request have no effect.
     pub(crate) async fn ack_if_already_stored(
         &self,
         message: &MessageInput,

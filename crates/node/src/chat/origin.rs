@@ -1,5 +1,5 @@
-//! Remembers which conversation each record of an import file became, so that importing the file again does not
-//! bring back what was erased. Only a keyed hash of the origin is stored.
+//! Remembers which conversation each record of an import file became, so that importing the file again does
+//! not bring back what was erased. Only a keyed hash of the origin is stored.
 
 use eunoe_core::control;
 use eunoe_core::record::{Collection, Expected, RecordName};
@@ -16,8 +16,8 @@ impl Edge {
         self.records().are_supported().await
     }
 
-    /// Returns the name of the record for an origin that must be stored. Fails if the origin's conversation is
-    /// erased.
+    /// Returns the name of the record for an origin that must be stored. Fails if the origin's conversation
+    /// is erased.
     pub(super) async fn new_origin(&self, tenant: &Tenant, origin: &[u8]) -> ApiResult<Option<RecordName>> {
         let records = self.records();
         if origin.is_empty() || !records.are_supported().await? {

@@ -1,5 +1,5 @@
-//! Decides whose keys encrypt new content (docs/design/erasure.md, rule R7), and whether it may be stored. No key is
-//! created for a write that is refused.
+//! Decides whose keys encrypt new content (docs/design/erasure.md, rule R7), and whether it may be stored. No
+//! key is created for a write that is refused.
 
 use std::sync::Arc;
 
@@ -34,8 +34,8 @@ pub(crate) struct Ownership<'a> {
     first: Kid,
     /// The author in a SUPPORT conversation, if that is a visitor other than the principal.
     second: Option<Kid>,
-    /// The person served, if the principal is staff and the tenant has rules. Their purpose key is used instead of
-    /// the principal's.
+    /// The person served, if the principal is staff and the tenant has rules. Their purpose key is used
+    /// instead of the principal's.
     served: Option<Kid>,
     /// The author's key, if there is one.
     pub(crate) author: Option<Kid>,
@@ -51,8 +51,9 @@ pub(crate) struct PartOwners {
 }
 
 impl PartOwners {
-    /// Whether the part may refer to an attachment that is encrypted under `stored`. An earlier release did not
-    /// add a second visitor's key, and an attachment that the message already has may be older than a purpose key.
+    /// Whether the part may refer to an attachment that is encrypted under `stored`. An earlier release did
+    /// not add a second visitor's key, and an attachment that the message already has may be older than a
+    /// purpose key.
     pub(crate) fn admit(&self, ownership: &Ownership<'_>, stored: &[Kid], is_linked: bool) -> bool {
         let may_lack =
             |kid: &Kid| ownership.second == Some(*kid) || (is_linked && self.purpose_keys.contains(kid));
@@ -62,7 +63,8 @@ impl PartOwners {
 }
 
 impl Edge {
-    /// Checks a write against the policy, and returns its owners. `about` are the other people whom it concerns.
+    /// Checks a write against the policy, and returns its owners. `about` are the other people whom it
+    /// concerns.
     pub(crate) async fn authorise<'a>(
         &self,
         tenant: &Tenant,
@@ -158,7 +160,8 @@ impl Edge {
         Ok((rules, author, all_have_keys))
     }
 
-    /// Fails for a write that the data group would not store, so that it leaves no key of a new person behind.
+    /// Fails for a write that the data group would not store, so that it leaves no key of a new person
+    /// behind.
     fn check_before_new_keys(
         &self,
         cached: &CachedConversation,
@@ -219,8 +222,8 @@ impl Edge {
         Ok(PartOwners { keys, purpose_keys })
     }
 
-    /// Returns the purpose key under which a person's new data is stored, if there is one. Fails if the purpose has
-    /// ended since it was checked, because the data would then be stored without its key.
+    /// Returns the purpose key under which a person's new data is stored, if there is one. Fails if the
+    /// purpose has ended since it was checked, because the data would then be stored without its key.
     pub(crate) fn purpose_key(&self, rules: &Rules, person: Kid, purpose: &str) -> ApiResult<Option<Kid>> {
         let status = self.status(rules, person)?;
         match permit::entry(status.as_ref().map(|cached| &cached.status), purpose) {

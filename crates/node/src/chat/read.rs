@@ -219,7 +219,8 @@ impl Edge {
         Ok(cached)
     }
 
-    /// Like [`readable`](Self::readable) without the policy check, for calls that neither serve nor add content.
+    /// Like [`readable`](Self::readable) without the policy check, for calls that neither serve nor add
+    /// content.
     pub(crate) async fn accessible(
         &self,
         tenant: &TenantId,

@@ -21,8 +21,8 @@ fn other_spellings(rules: &Rules, given: &str) -> Vec<String> {
 }
 
 impl Edge {
-    /// Replaces a reference with the spelling under which the person is stored, or will be. A person who was stored
-    /// before the rule keeps their spelling.
+    /// Replaces a reference with the spelling under which the person is stored, or will be. A person who was
+    /// stored before the rule keeps their spelling.
     pub(crate) fn respell(
         &self,
         tenant: &Tenant,

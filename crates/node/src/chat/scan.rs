@@ -1,5 +1,5 @@
-//! Scans a key's conversations and their messages in batches, without decrypting anything. A scan sees this node's
-//! applied state.
+//! Scans a key's conversations and their messages in batches, without decrypting anything. A scan sees this
+//! node's applied state.
 
 use eunoe_core::control;
 use eunoe_core::data::{
@@ -68,8 +68,8 @@ impl<'a> Conversations<'a> {
     }
 }
 
-/// Returns the person whom a SUPPORT conversation is about: its first visitor, who is the principal unless the
-/// conversation was created without a visitor or by an earlier release.
+/// Returns the person whom a SUPPORT conversation is about: its first visitor, who is the principal unless
+/// the conversation was created without a visitor or by an earlier release.
 pub(crate) fn served_person(groups: &Groups, id: &ConversationId, principal: Kid) -> Result<Kid, Fault> {
     groups.of(id).with_view(|view| {
         let is_visitor = |row: &ParticipantRow| row.kind == ParticipantKind::Visitor;
@@ -145,7 +145,8 @@ pub(crate) async fn count(groups: &Groups, id: &ConversationId, filter: Filter<'
     Ok(count)
 }
 
-/// Redacts the selected messages of a conversation, and returns their number. Fails once a legal hold pins it.
+/// Redacts the selected messages of a conversation, and returns their number. Fails once a legal hold pins
+/// it.
 pub(crate) async fn redact(groups: &Groups, id: &ConversationId, filter: Filter<'_>) -> ApiResult<u64> {
     let (mut after, mut count) = (Seq(0), 0);
     while let Some((selected, last)) = select(groups, id, after, filter)? {

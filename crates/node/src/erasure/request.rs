@@ -72,7 +72,8 @@ pub struct ErasureView {
     pub unexported: bool,
     /// Nodes whose files may still contain unpurged ciphertext.
     pub unpurged: Vec<NodeId>,
-    /// The number of the person's messages that are not encrypted under the erased key and are redacted instead.
+    /// The number of the person's messages that are not encrypted under the erased key and are redacted
+    /// instead.
     pub redacted_messages: u64,
 }
 
@@ -158,7 +159,8 @@ impl Edge {
         }
     }
 
-    /// Defers an erasure that a legal hold prevents, and returns the error for the caller: OK would mean FENCED.
+    /// Defers an erasure that a legal hold prevents, and returns the error for the caller: OK would mean
+    /// FENCED.
     async fn defer(&self, request: &RequestErasure) -> ApiError {
         let message =
             "a legal hold keeps this data; the erasure is recorded and starts when the last hold is released";

@@ -2,8 +2,8 @@
 //!
 //! * Their linked visitors, and their keys under other spellings.
 //! * SUPPORT conversations whose principal is staff and in which they are the first visitor.
-//! * Their messages as a second visitor that an earlier release stored without their key. Reads return none of
-//!   these once the key is fenced, and the purge redacts them.
+//! * Their messages as a second visitor that an earlier release stored without their key. Reads return none
+//!   of these once the key is fenced, and the purge redacts them.
 
 use std::time::Duration;
 
@@ -23,8 +23,8 @@ use crate::groups::Groups;
 use crate::records;
 use crate::rights::holds::{held, pins};
 
-/// How long an erasure waits for the data groups. A fence needs only the control group, so it then continues with
-/// this node's state.
+/// How long an erasure waits for the data groups. A fence needs only the control group, so it then continues
+/// with this node's state.
 const DATA_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A visitor's place in a SUPPORT conversation of which they are not the principal.
@@ -78,7 +78,8 @@ fn lacks_key(person: Kid, message: &SealedMessage<'_>) -> Result<bool, Fault> {
     Ok(message.author.kid == person && message.keys.iter().any(|refs| !refs.contains(person)))
 }
 
-/// Fences a key on the cluster's own initiative, and returns the erasure. `None` if a legal hold pins the key.
+/// Fences a key on the cluster's own initiative, and returns the erasure. `None` if a legal hold pins the
+/// key.
 pub(crate) async fn erase_unasked(
     groups: &Groups,
     tenant: Kid,
@@ -128,8 +129,9 @@ pub(crate) async fn remove_unkeyed(groups: &Groups, group: &GroupHandle, person:
 }
 
 impl Edge {
-    /// Proposes an erasure with its whole scope. `others` are keys of the same person under other spellings. If the
-    /// reply names an erasure, everything that it covers is unreadable once the fences have propagated.
+    /// Proposes an erasure with its whole scope. `others` are keys of the same person under other spellings.
+    /// If the reply names an erasure, everything that it covers is unreadable once the fences have
+    /// propagated.
     pub(crate) async fn start_erasure(&self, request: RequestErasure, others: &[Kid]) -> ApiResult<Reply> {
         let groups = &self.inner.groups;
         pins::extend(groups, request.tenant).await?;
@@ -144,8 +146,8 @@ impl Edge {
         Ok(reply)
     }
 
-    /// Makes the target adopt what its erasure must cover, and records the messages that it will redact. Returns
-    /// whether it covers any key other than its descendants.
+    /// Makes the target adopt what its erasure must cover, and records the messages that it will redact.
+    /// Returns whether it covers any key other than its descendants.
     async fn widen(&self, request: &RequestErasure, others: &[Kid]) -> ApiResult<bool> {
         let (groups, target) = (&*self.inner.groups, request.target);
         let (people, mut has_dependents) = groups.control().with_view(|view| {
@@ -207,7 +209,8 @@ impl Edge {
         Ok(has_dependents)
     }
 
-    /// Fences all keys of an erasure now. The leader would do so shortly, but a dependent is readable until then.
+    /// Fences all keys of an erasure now. The leader would do so shortly, but a dependent is readable until
+    /// then.
     async fn fence_all(&self, id: &ErasureId) -> ApiResult<()> {
         loop {
             self.inner.keys.barrier().await?;

@@ -1,5 +1,6 @@
-//! Schedules the re-key that saves withdrawals, restrictions and holds. Key trees are exported once per epoch, and
-//! a new epoch also makes older exports unusable, so no restore can then bring back an earlier status.
+//! Schedules the re-key that saves withdrawals, restrictions and holds. Key trees are exported once per
+//! epoch, and a new epoch also makes older exports unusable, so no restore can then bring back an earlier
+//! status.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Stores and returns a visitor's attributes. Each is a record under the person's key, the purpose key if there is
-//! one, and the day key of the purpose's retention class.
+//! Stores and returns a visitor's attributes. Each is a record under the person's key, the purpose key if
+//! there is one, and the day key of the purpose's retention class.
 
 use eunoe_core::control;
 use eunoe_core::record::{Collection, Expected, RecordWrite};

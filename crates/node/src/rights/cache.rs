@@ -1,5 +1,5 @@
-//! Caches what the policy check reads. Entries are invalidated when the control group applies a change, before
-//! its position is published, so a read after the control barrier sees every acknowledged change.
+//! Caches what the policy check reads. Entries are invalidated when the control group applies a change,
+//! before its position is published, so a read after the control barrier sees every acknowledged change.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -25,7 +25,8 @@ pub(crate) struct CachedStatus {
 
 /// The rules of tenants and the statuses of subjects. It holds no reference.
 pub struct RuleCache {
-    /// The number of the last change that was applied to the entries. Held while entries are added or removed.
+    /// The number of the last change that was applied to the entries. Held while entries are added or
+    /// removed.
     last_change: Mutex<u64>,
     rules: Cache<Kid, Arc<Rules>>,
     /// `None` for a key without a status.

@@ -1,5 +1,5 @@
-//! Runs the job of one key: removes the data of purposes that have ended, and starts an erasure that a legal hold
-//! deferred. A job acts on the stored status, so it can be repeated after any failure.
+//! Runs the job of one key: removes the data of purposes that have ended, and starts an erasure that a legal
+//! hold deferred. A job acts on the stored status, so it can be repeated after any failure.
 
 use std::time::Duration;
 
@@ -35,8 +35,8 @@ struct Target<'a> {
 }
 
 impl Edge {
-    /// Runs the jobs of a person's keys for a caller. The decision is in effect whatever happens here, so a failure
-    /// is only reported as pending work.
+    /// Runs the jobs of a person's keys for a caller. The decision is in effect whatever happens here, so a
+    /// failure is only reported as pending work.
     pub(super) async fn clean_now(&self, family: &Family) -> ApiResult<Cleanup> {
         let mut cleanup = Cleanup::default();
         let work = async {

@@ -1,7 +1,7 @@
 //! Gives and withdraws consent.
 //!
-//! A status is in the control group and its evidence in a data group. The evidence of a consent is written first
-//! and that of a withdrawal last, so a crash never leaves processing permitted without evidence.
+//! A status is in the control group and its evidence in a data group. The evidence of a consent is written
+//! first and that of a withdrawal last, so a crash never leaves processing permitted without evidence.
 
 use eunoe_core::record::{Collection, Expected};
 use eunoe_proto::rights::{
@@ -133,7 +133,8 @@ impl Edge {
         self.store_evidence(&subject, &decision).await?;
         family.decide(&decision);
         self.create_purpose_keys(tenant, &mut family).await?;
-        // A node that has not applied a consent passes a barrier before it refuses, and a restore may lose one.
+        // A node that has not applied a consent passes a barrier before it refuses, and a restore may lose
+        // one.
         family.batch.is_binding = false;
         self.commit(&family, false).await?;
         Ok(decision)

@@ -1,5 +1,5 @@
-//! The statuses of all keys of one person: their own and their linked visitors'. A decision is written to each, in
-//! one command, so that the policy check needs one lookup.
+//! The statuses of all keys of one person: their own and their linked visitors'. A decision is written to
+//! each, in one command, so that the policy check needs one lookup.
 
 use eunoe_core::control::{self, RightsAction, WriteRecords};
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite, Written};
@@ -110,8 +110,8 @@ pub(super) fn job_name(tenant: Kid, kid: Kid) -> RecordName {
 }
 
 impl Edge {
-    /// Reads the statuses of these keys and of the keys that are linked to them, from this node's state. Fails if
-    /// the first key is not in use.
+    /// Reads the statuses of these keys and of the keys that are linked to them, from this node's state.
+    /// Fails if the first key is not in use.
     pub(super) fn family(&self, tenant: Kid, kids: &[Kid]) -> ApiResult<Family> {
         let (mut kids, mut members) = (kids.to_vec(), Vec::<Member>::new());
         let mut at = 0;
@@ -163,8 +163,8 @@ impl Edge {
         })
     }
 
-    /// Creates the purpose keys that the members' decisions need. A consent needs one so that its withdrawal can
-    /// destroy a key, and a purpose that starts again needs one to distinguish new data from old.
+    /// Creates the purpose keys that the members' decisions need. A consent needs one so that its withdrawal
+    /// can destroy a key, and a purpose that starts again needs one to distinguish new data from old.
     pub(super) async fn create_purpose_keys(&self, tenant: &TenantId, family: &mut Family) -> ApiResult<()> {
         let tenant = self.known_tenant(tenant).await?;
         for member in &mut family.members {
@@ -212,8 +212,8 @@ impl Edge {
         self.records().put(name, &[tenant], expected, &job)
     }
 
-    /// Stores the changed statuses, with a job for each purpose that has ended. They bind every node when this
-    /// returns, even if nothing has changed: an earlier attempt may have stored them without waiting.
+    /// Stores the changed statuses, with a job for each purpose that has ended. They bind every node when
+    /// this returns, even if nothing has changed: an earlier attempt may have stored them without waiting.
     pub(super) async fn commit(&self, family: &Family, urgent: bool) -> ApiResult<()> {
         let (tenant, mut batch) = (family.tenant, family.batch.clone());
         for member in family

@@ -1,5 +1,5 @@
-//! The background work for rights. The control group's leader completes the jobs that calls left, and the releases
-//! of holds. It acts on stored state, so a crash or a new leader loses nothing.
+//! The background work for rights. The control group's leader completes the jobs that calls left, and the
+//! releases of holds. It acts on stored state, so a crash or a new leader loses nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

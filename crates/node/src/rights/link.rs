@@ -138,7 +138,8 @@ impl Edge {
         Ok(status)
     }
 
-    /// Fails unless a purpose that allows linking is permitted for both. One consent is enough, as the link shares it.
+    /// Fails unless a purpose that allows linking is permitted for both. One consent is enough, as the link
+    /// shares it.
     fn permit_link(&self, visitor: &Subject, person: &Subject) -> ApiResult<()> {
         let rules = self.rules(visitor.tenant)?;
         let purposes = rules.settings.policy.iter().flat_map(|policy| &policy.purposes);

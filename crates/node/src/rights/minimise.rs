@@ -5,7 +5,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use eunoe_core::placement::Country;
 use url::Url;
 
-/// Words in a user agent and the family that each implies. Browsers name their ancestors too, so order matters.
+/// Words in a user agent and the family that each implies. Browsers name their ancestors too, so order
+/// matters.
 const FAMILIES: [(&str, &str); 14] = [
     ("bot", "Bot"),
     ("edg", "Edge"),

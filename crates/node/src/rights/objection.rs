@@ -72,7 +72,8 @@ impl Edge {
         Ok((decision, cleanup))
     }
 
-    /// Applies the outcome of an objection's case to the person's statuses. Returns the decision, if it makes one.
+    /// Applies the outcome of an objection's case to the person's statuses. Returns the decision, if it makes
+    /// one.
     pub(super) fn settle_objection(
         &self,
         family: &mut Family,

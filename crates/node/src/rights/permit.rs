@@ -1,5 +1,5 @@
-//! The policy check: whether a person's data may be processed for a purpose (docs/design/rights.md#the-policy-check).
-//! It is pure.
+//! The policy check: whether a person's data may be processed for a purpose
+//! (docs/design/rights.md#the-policy-check). It is pure.
 
 use eunoe_proto::policy::{LegalBasis, Purpose};
 use eunoe_proto::record::{PurposeStatus, Settings, Status};
@@ -67,7 +67,7 @@ impl From<Refusal> for ApiError {
         match refusal {
             Refusal::RestoreUnconfirmed => Self::precondition(
                 "RESTORE_UNCONFIRMED",
-                "the cluster was restored, and the tenant's DPO has not confirmed its consents and restrictions",
+                "the cluster was restored, and the tenant's DPO has not confirmed the restore",
             ),
             Refusal::Restricted => {
                 Self::precondition("RESTRICTED", "processing of a person's data is restricted")
@@ -81,7 +81,7 @@ impl From<Refusal> for ApiError {
             },
             Refusal::PurposeEnded => Self::precondition(
                 "PURPOSE_ENDED",
-                "the purpose has ended for a person: consent was withdrawn, they objected, or it is completed",
+                "the purpose has ended for a person by withdrawal, objection or completion",
             ),
             Refusal::ConsentRequired => Self::precondition(
                 "CONSENT_REQUIRED",

@@ -21,7 +21,8 @@ const WRITERS: &[Role] = &[Role::Platform];
 /// Roles that read content: a platform for its purposes, and people in the conversations that they
 /// participate in.
 const READERS: &[Role] = &[Role::Platform, Role::Agent, Role::Subject];
-/// Roles that may request and follow an erasure, or another limit on processing. The service decides which role may erase which target.
+/// Roles that may request and follow an erasure, or another limit on processing. The service decides which
+/// role may erase which target.
 const ERASERS: &[Role] = &[Role::Dpo, Role::Platform, Role::Subject];
 /// Roles that give consent and obtain a person's data: the person, or a platform on their behalf.
 const SELF_SERVICE: &[Role] = &[Role::Platform, Role::Subject];
@@ -35,8 +36,8 @@ const NOTICE_READERS: &[Role] = &[
 ];
 /// Roles that see erasures and other requests made by others.
 const CASE_WORKERS: &[Role] = &[Role::Dpo, Role::Platform];
-/// Roles that set rules and take decisions for the controller. A short retention period erases a lot of data, so a
-/// role that only writes must not be able to set one.
+/// Roles that set rules and take decisions for the controller. A short retention period erases a lot of data,
+/// so a role that only writes must not be able to set one.
 const RULE_WRITERS: &[Role] = &[Role::Dpo];
 /// Roles that read retention rules.
 const RULE_READERS: &[Role] = &[Role::Dpo, Role::Platform, Role::Auditor];

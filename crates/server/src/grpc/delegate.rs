@@ -6,7 +6,8 @@ use eunoe_types::{Role, TenantId};
 use super::auth;
 use crate::tls::ClientIdentity;
 
-/// Returns the tenant that a request names, if the caller may act for it. The role subject may name only itself.
+/// Returns the tenant that a request names, if the caller may act for it. The role subject may name only
+/// itself.
 pub(super) fn tenant_for(
     caller: &ClientIdentity,
     tenant: &str,
@@ -19,9 +20,9 @@ pub(super) fn tenant_for(
     Ok(tenant)
 }
 
-/// Implements a service for a type with the fields `edge` and `faults`. Each listed method calls the edge's method
-/// of the same name, with messages from the module `proto`. `Request.field` marks the field that names a person.
-/// Other items of the implementation follow the list.
+/// Implements a service for a type with the fields `edge` and `faults`. Each listed method calls the edge's
+/// method of the same name, with messages from the module `proto`. `Request.field` marks the field that names
+/// a person. Other items of the implementation follow the list.
 macro_rules! delegate {
     (
         $service:ident for $type:ty { $($method:ident($request:ident $(.$subject:ident)?) -> $response:ident;)* }

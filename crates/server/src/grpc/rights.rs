@@ -1,5 +1,5 @@
-//! `eunoe.rights.v1`: `ConsentService`, `SubjectService`, `CaseService` and `HoldService`. This layer checks whom the
-//! caller may act for. The node validates the rest, because it stores the same messages.
+//! `eunoe.rights.v1`: `ConsentService`, `SubjectService`, `CaseService` and `HoldService`. This layer checks
+//! whom the caller may act for. The node validates the rest, because it stores the same messages.
 
 use eunoe_node::api_error::ApiResult;
 use eunoe_node::chat::Edge;

@@ -1,7 +1,7 @@
 //! What the clients of the rights workload observed.
 //!
-//! Each person has one conversation and one client. That client sends a change only after its previous call has
-//! returned or timed out, so the order of a person's entries is their order in real time.
+//! Each person has one conversation and one client. That client sends a change only after its previous call
+//! has returned or timed out, so the order of a person's entries is their order in real time.
 
 use super::{Node, Person, Text};
 

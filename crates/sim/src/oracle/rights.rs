@@ -1,5 +1,5 @@
-//! Checks that withdrawals, restrictions and legal holds bind every node from their acknowledgement on, and that
-//! they hide nothing else.
+//! Checks that withdrawals, restrictions and legal holds bind every node from their acknowledgement on, and
+//! that they hide nothing else.
 
 use std::collections::BTreeMap;
 

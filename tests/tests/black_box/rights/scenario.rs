@@ -143,8 +143,8 @@ impl<'a> Scenario<'a> {
         self.run("policy apply sample-policy.toml").await;
     }
 
-    /// Creates a conversation of a visitor with the agent `staff/olga`, and returns its id. `options` is empty
-    /// or starts with a space.
+    /// Creates a conversation of a visitor with the agent `staff/olga`, and returns its id. `options` is
+    /// empty or starts with a space.
     pub(super) async fn create(&self, visitor: &str, options: &str) -> String {
         let line = format!("conversation create --visitor {visitor} --agent staff/olga{options}");
         string(&self.one(&line).await, "id")

@@ -180,8 +180,8 @@ pub fn is_sink_recorded(view: &dyn StateView, kind: SinkKind, site: &str) -> Res
     Ok(view.get(&sink_key(kind.name(), site))?.is_some())
 }
 
-/// Returns the sites where ciphertext is stored: those of the admitted nodes and of all backup destinations that
-/// were ever used.
+/// Returns the sites where ciphertext is stored: those of the admitted nodes and of all backup destinations
+/// that were ever used.
 pub fn storage_sites(view: &dyn StateView) -> Result<Vec<String>, Fault> {
     let nodes = crate::control::query::nodes(view)?.into_iter();
     let mut sites: Vec<String> = nodes

@@ -21,8 +21,8 @@ pub fn last_rule_change(view: &dyn StateView) -> Result<u64, Fault> {
     Ok(last.transpose()?.unwrap_or(0))
 }
 
-/// Returns the keys of the tenants and subjects whose rules changed after the change `after`, or `None` if some
-/// of those changes are no longer listed.
+/// Returns the keys of the tenants and subjects whose rules changed after the change `after`, or `None` if
+/// some of those changes are no longer listed.
 pub fn rule_changes(view: &dyn StateView, after: u64) -> Result<Option<Vec<Kid>>, Fault> {
     let (from, to) = (key(after + 1), table::after_prefix(&[table::RULE_CHANGE]));
     let rows = range(view, (&from, &to), false, CHANGES_KEPT as usize)?;

@@ -52,8 +52,8 @@ pub fn rights(view: &dyn StateView, tenant: &Kid) -> Result<Option<RightsRow>, F
     decoded(view, &RightsRow::key(tenant), RightsRow::decode)
 }
 
-/// If a restore may have lost binding writes of a tenant and its DPO has not confirmed it, returns the time of the
-/// last one that was kept.
+/// If a restore may have lost binding writes of a tenant and its DPO has not confirmed it, returns the time
+/// of the last one that was kept.
 pub fn unconfirmed_since(view: &dyn StateView, tenant: &Kid) -> Result<Option<TimeMs>, Fault> {
     let Some(row) = rights(view, tenant)? else {
         return Ok(None);
@@ -70,8 +70,8 @@ pub fn unconfirmed_tenants(view: &dyn StateView) -> Result<u64, Fault> {
     Ok(count)
 }
 
-/// Whether the cluster has backups and a binding write is not in them yet. Only a new epoch makes sure that no
-/// older backup of the key trees can be restored instead.
+/// Whether the cluster has backups and a binding write is not in them yet. Only a new epoch makes sure that
+/// no older backup of the key trees can be restored instead.
 pub fn has_unsaved_rights(view: &dyn StateView) -> Result<bool, Fault> {
     let Some(written) = decoded(view, &[table::UNSAVED], index_of)? else {
         return Ok(false);

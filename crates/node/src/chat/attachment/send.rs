@@ -91,8 +91,8 @@ impl Edge {
             *size = self.size(&cached.id, id, &stored)?;
             let owners = self.owners(tenant, ownership, &part.about).await?;
             if !owners.admit(ownership, &stored.keys.owners(), stored.row.message.is_some()) {
-                let rule = "must be the same as when the attachment was uploaded, and so must the author and any \
-                            consent";
+                let rule = "must be the same as when the attachment was uploaded, and so must the author \
+                            and any consent";
                 return Err(ApiError::invalid(format!("parts[{at}].about"), rule));
             }
             if let Some((seq, bucket)) = edited

@@ -1,6 +1,7 @@
 //! Ends a stream of a conversation's content as soon as this node fences a key that encrypts any of that
 //! conversation. Content that was decrypted but not yet delivered is dropped (docs/design/erasure.md, rule
-//! R5). The caller resumes after the fence. A restriction or the end of a purpose ends the stream in the same way.
+//! R5). The caller resumes after the fence. A restriction or the end of a purpose ends the stream in the same
+//! way.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -110,7 +111,8 @@ impl ErasureGuard {
         }
     }
 
-    /// Returns whether the status of any of these people withholds data and was written after a control group index.
+    /// Returns whether the status of any of these people withholds data and was written after a control group
+    /// index.
     fn any_withholds(&self, kids: impl IntoIterator<Item = Kid>, control_index: u64) -> ApiResult<bool> {
         let rules = self.edge.rules(self.conversation.tenant())?;
         for kid in kids {
@@ -249,7 +251,8 @@ impl ErasureGuard {
         if !changed {
             return None;
         }
-        // Mark only an observed change, and before the check, so that a fence in between counts as a new change.
+        // Mark only an observed change, and before the check, so that a fence in between counts as a new
+        // change.
         self.keys.mark_unchanged();
         self.check().err()
     }

@@ -215,8 +215,8 @@ impl Keys {
         }
     }
 
-    /// Returns the kid of the purpose key that `grant` names, creating the key on first use. It is erased with the
-    /// subject's key.
+    /// Returns the kid of the purpose key that `grant` names, creating the key on first use. It is erased
+    /// with the subject's key.
     pub(crate) async fn purpose_key(&self, tenant: &Tenant, subject: Kid, grant: &[u8]) -> ApiResult<Kid> {
         self.ensure(&Name::Purpose(tenant, subject, grant)).await
     }

@@ -148,7 +148,8 @@ impl Export {
         Ok(Some(last))
     }
 
-    /// Returns whether another owner of content is restricted, or has ended the purpose for which it was stored.
+    /// Returns whether another owner of content is restricted, or has ended the purpose for which it was
+    /// stored.
     fn is_blocked_by_another(&self, refs: &KeyRefs, purpose: &str) -> ApiResult<bool> {
         let rules = self.edge.rules(self.subject.tenant)?;
         for other in refs.owners().filter(|key| !self.own.contains(&key.kid)) {
@@ -161,8 +162,8 @@ impl Export {
         Ok(false)
     }
 
-    /// Marks the parts whose attachment is gone as erased. An attachment expires with the day of its upload, which
-    /// may be before its message's.
+    /// Marks the parts whose attachment is gone as erased. An attachment expires with the day of its upload,
+    /// which may be before its message's.
     fn drop_expired_attachments(
         &self,
         conversation: &ConversationId,

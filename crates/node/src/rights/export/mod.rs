@@ -1,5 +1,5 @@
-//! Exports a person's data (GDPR Art. 15 and 20). An export is a stream that holds one batch in memory and stores
-//! nothing.
+//! Exports a person's data (GDPR Art. 15 and 20). An export is a stream that holds one batch in memory and
+//! stores nothing.
 
 mod conversations;
 mod records;

@@ -28,8 +28,8 @@ pub(super) struct Scope<'a> {
 }
 
 impl Scope<'_> {
-    /// Returns whether a conversation is about one of these keys: the principal's, or the first visitor's if the
-    /// principal is staff.
+    /// Returns whether a conversation is about one of these keys: the principal's, or the first visitor's if
+    /// the principal is staff.
     pub(super) fn is_about(own: &[Kid], profile: Profile, participants: &[ParticipantRow]) -> bool {
         let visitor = participants
             .iter()

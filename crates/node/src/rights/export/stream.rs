@@ -154,8 +154,8 @@ impl Export {
             .await
     }
 
-    /// Whether data that is stored for a purpose belongs in the export. A portable export has only purposes that are
-    /// based on consent or a contract. One that the policy does not declare may be either.
+    /// Whether data that is stored for a purpose belongs in the export. A portable export has only purposes
+    /// that are based on consent or a contract. One that the policy does not declare may be either.
     pub(super) fn covers(&self, purpose: &str) -> bool {
         let is_portable = |basis| matches!(basis, LegalBasis::Consent | LegalBasis::Contract);
         !self.is_portable

@@ -1,5 +1,5 @@
-//! Removes what has expired under a day key that a legal hold pins. A day key is shared by a whole retention class,
-//! so it outlives its period, and the content that is not held is redacted instead.
+//! Removes what has expired under a day key that a legal hold pins. A day key is shared by a whole retention
+//! class, so it outlives its period, and the content that is not held is redacted instead.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
-//! Pins the keys that held content needs. Held conversations keep growing, so this runs again before anything of
-//! the tenant is fenced.
+//! Pins the keys that held content needs. Held conversations keep growing, so this runs again before anything
+//! of the tenant is fenced.
 
 use std::collections::BTreeSet;
 

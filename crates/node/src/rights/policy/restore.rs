@@ -1,5 +1,5 @@
-//! Confirms a restore. The restored data may be older than the statuses, so the cleanup of every ended purpose runs
-//! again.
+//! Confirms a restore. The restored data may be older than the statuses, so the cleanup of every ended
+//! purpose runs again.
 
 use eunoe_core::control::RightsAction;
 use eunoe_core::record::Collection;
@@ -63,7 +63,8 @@ impl Edge {
     ) -> ApiResult<u64> {
         self.inner.keys.barrier().await?;
         let mut family = self.family(tenant, &[kid])?;
-        // Linked keys have statuses of their own, which the scan reaches too. The confirmation binds them all.
+        // Linked keys have statuses of their own, which the scan reaches too. The confirmation binds them
+        // all.
         family.members.truncate(1);
         family.batch.is_binding = false;
         let entries = family.first().status.purposes.clone();

@@ -41,7 +41,8 @@ fn substance<'a>(
     (notice, purposes, recipients)
 }
 
-/// Makes `new` the policy of `settings`, and numbers its notices. Its own version and time stay the previous ones.
+/// Makes `new` the policy of `settings`, and numbers its notices. Its own version and time stay the previous
+/// ones.
 fn replace(settings: &mut Settings, mut new: ProcessingPolicy) -> ApiResult<()> {
     let old = settings.policy.take().unwrap_or_default();
     for (at, purpose) in new.purposes.iter().enumerate() {

@@ -266,8 +266,8 @@ fn fence_more(txn: &mut Txn<'_>, at: LogPosition, id: &ErasureId, row: &mut Eras
             && own != *id
             && !adopters(txn, &child)?.is_empty()
         {
-            // The check of ancestors does not prevent cancelling that erasure, because it may have reached the
-            // key through another owner.
+            // The check of ancestors does not prevent cancelling that erasure, because it may have reached
+            // the key through another owner.
             cancel::mark_superseded(txn, &own, (id, named_erasure(txn, &own)?.kind))?;
         }
     }

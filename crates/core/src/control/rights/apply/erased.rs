@@ -9,7 +9,8 @@ use crate::control::rights::tenant::RightsRow;
 use crate::record::{self, Collection, RecordName};
 use crate::{Txn, table};
 
-/// Removes what refers to a key that a re-key has just erased. Records that can be many are left to [`sweep`].
+/// Removes what refers to a key that a re-key has just erased. Records that can be many are left to
+/// [`sweep`].
 pub(in crate::control) fn forget(txn: &mut Txn<'_>, kid: &Kid) -> Result<(), Fault> {
     for adopter in adopters(txn, kid)? {
         txn.delete(child_key(&adopter, kid));

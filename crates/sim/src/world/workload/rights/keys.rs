@@ -13,7 +13,8 @@ pub(super) struct Keys {
     pub(super) purposes: Vec<Kid>,
 }
 
-/// Returns the keys of a conversation in which only its principal writes. `None` if the node cannot read them.
+/// Returns the keys of a conversation in which only its principal writes. `None` if the node cannot read
+/// them.
 pub(super) fn find(node: &Node, id: ConversationId) -> Option<Keys> {
     let control = node.raft().group(GroupId::CONTROL)?;
     let row = control

@@ -1,4 +1,5 @@
-//! The rights workload: consents, withdrawals, restrictions and legal holds, in a tenant and a log of their own.
+//! The rights workload: consents, withdrawals, restrictions and legal holds, in a tenant and a log of their
+//! own.
 
 mod calls;
 mod keys;
@@ -55,8 +56,8 @@ impl World {
         }
     }
 
-    /// After all faults are healed, waits until every scenario is complete, which includes the erasure of withdrawn
-    /// purpose keys and of released data. Returns the violations.
+    /// After all faults are healed, waits until every scenario is complete, which includes the erasure of
+    /// withdrawn purpose keys and of released data. Returns the violations.
     pub(crate) fn await_rights(&mut self) -> Vec<String> {
         let clients = self
             .rights

@@ -188,7 +188,8 @@ impl Client {
         false
     }
 
-    /// Reads on all nodes concurrently and without a pause, so that the reads race the spread of the last change.
+    /// Reads on all nodes concurrently and without a pause, so that the reads race the spread of the last
+    /// change.
     async fn read_on_all(&self, purpose: Purpose) {
         let read = |node: Node| self.send(node, Act::Read(purpose));
         let reads: Vec<_> = self.nodes.iter().copied().map(read).collect();
