@@ -48,14 +48,15 @@ pub(crate) fn run(edge: &Edge) -> impl Future<Output = Result<(), NodeError>> + 
                 return Ok(());
             };
             let edge = Edge { inner };
-            if edge.inner.groups.control().leadership().is_leader && edge.inner.keys.unsealed().is_ok() {
-                if let Err(error) = runner.run_round(&edge).await {
-                    tracing::warn!(
-                        reason = error.reason,
-                        "background work for rights failed; retrying"
-                    );
-                    error.fault.map_or(Ok(()), Err)?;
-                }
+            if edge.inner.groups.control().leadership().is_leader
+                && edge.inner.keys.unsealed().is_ok()
+                && let Err(error) = runner.run_round(&edge).await
+            {
+                tracing::warn!(
+                    reason = error.reason,
+                    "background work for rights failed; retrying"
+                );
+                error.fault.map_or(Ok(()), Err)?;
             }
         }
     };

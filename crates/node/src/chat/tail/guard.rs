@@ -69,10 +69,11 @@ impl ErasureGuard {
     fn check(&mut self) -> ApiResult<()> {
         self.check_rules()?;
         match self.is_affected()? {
-            true => Err(reset(
+            true => Err(resumable(ApiError::new(
+                ErrorCode::Aborted,
                 "ERASED_MEANWHILE",
                 "part of the conversation was erased; resume from the last position",
-            )),
+            ))),
             false => Ok(()),
         }
     }
@@ -103,10 +104,11 @@ impl ErasureGuard {
             None => self.withheld_after(0)?,
         };
         match is_affected {
-            true => Err(reset(
+            true => Err(resumable(ApiError::new(
+                ErrorCode::Aborted,
                 "POLICY_CHANGED",
                 "part of the conversation is withheld now; resume from the last position",
-            )),
+            ))),
             false => Ok(()),
         }
     }
@@ -295,9 +297,9 @@ fn conversation_keys(view: &dyn StateView, id: &ConversationId) -> Result<Option
     Ok(Some(kids))
 }
 
-fn reset(reason: &'static str, message: &'static str) -> ApiError {
+fn resumable(error: ApiError) -> ApiError {
     ApiError {
         retry: Retry::AfterMs(RESUME_AFTER_MS),
-        ..ApiError::new(ErrorCode::Aborted, reason, message)
+        ..error
     }
 }

@@ -49,11 +49,7 @@ impl ExposureModel {
                     self.record_grant(process.node, current);
                 }
             }
-            Command::SwitchEpoch(switch) => {
-                let root_id = (current + 1, switch.attempt.into());
-                let root = self.roots.get_mut(&root_id).expect("the attempt was started");
-                root.unwraps_epoch = current + 1;
-            }
+            Command::SwitchEpoch(switch) => self.record_switch((current + 1, switch.attempt.into())),
             Command::GrantRoot { process, .. } => self.record_grant(process.node, current),
             Command::AttestDestroyed(payload) => self.record_attestation(payload.node, payload.epoch),
             Command::Decommission(payload) => self.record_attestation(payload.node, HOLDS_NONE),
@@ -106,6 +102,11 @@ impl ExposureModel {
             | Command::Rights(_)
             | Command::Egress(_) => {}
         }
+    }
+
+    fn record_switch(&mut self, root_id: RootId) {
+        let root = self.roots.get_mut(&root_id).expect("the attempt was started");
+        root.unwraps_epoch = root_id.0;
     }
 
     fn record_sharing(&mut self, root_id: RootId, unwraps_epoch: u64, sharing: &Sharing) {
