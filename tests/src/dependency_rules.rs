@@ -238,6 +238,8 @@ const PURE_MAY_USE: &[&str] = &[
     "quick_cache",
     "sha2",
     "thiserror",
+    "unicode-normalization",
+    "unicode-properties",
 ];
 
 /// Libraries that must be pinned exactly, because a version change can alter their behaviour and needs

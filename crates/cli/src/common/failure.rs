@@ -179,10 +179,7 @@ fn describe(error: &ClientError) -> String {
 /// Returns a suffix that names the command that resolves a rejection, or nothing.
 fn hint(reason: &str) -> &'static str {
     match reason {
-        "LEGAL_HOLD" => {
-            "; see `eunoe hold list` and `eunoe hold release` (role dpo). A deferred erasure starts by itself \
-             when its last hold is released"
-        }
+        "LEGAL_HOLD" => "; see `eunoe hold list` and `eunoe hold release` (role dpo)",
         "RESTORE_UNCONFIRMED" => "; see `eunoe policy show` and `eunoe policy confirm-restore` (role dpo)",
         "NOTICE_NOT_SHOWN" => "; after showing the notice, record that with `eunoe notice shown`",
         "PURPOSE_UNDECLARED" => "; `eunoe policy show` lists the purposes that --purpose accepts",

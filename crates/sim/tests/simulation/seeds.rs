@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use eunoe_sim::world::coverage::Coverage;
+use eunoe_sim::world::coverage::{Coverage, Event};
 use eunoe_sim::world::faults::scenarios::half_removed;
 use eunoe_sim::world::{InjectedBug, Options, run};
 
@@ -92,8 +92,9 @@ const REGRESSIONS_WIDE: &[(u64, &str)] = &[
 
 /// Seeds that always run, in addition to the regression seeds.
 const ALWAYS: std::ops::Range<u64> = 1_000..1_030;
-/// Seeds in which a node's removal completes, which happens in one seed in fifteen.
-const REMOVING: [u64; 2] = [78, 106];
+/// Seeds that run until a node's removal has completed. That is rare, and any change to the node can alter in
+/// which seed it happens, so the range starts at one that is known to do it.
+const REMOVING: std::ops::Range<u64> = 89..400;
 /// An injected bug must be detected within these seeds.
 const DETECTION_SEEDS: std::ops::Range<u64> = 1..41;
 
@@ -126,7 +127,10 @@ fn assert_no_violations(seeds: impl Iterator<Item = u64>, options: Options) -> C
 #[test]
 fn guarantees_hold_under_all_faults() {
     let coverage = assert_no_violations(ALWAYS, Options::default());
-    coverage.add(&assert_no_violations(REMOVING.into_iter(), narrow()));
+    let removing = REMOVING.take_while(|_| coverage.times(Event::NodeRemoved) == 0);
+    for seed in removing {
+        coverage.add(&assert_no_violations(seed..=seed, narrow()));
+    }
     let missing = coverage.missing();
     assert!(missing.is_empty(), "never happened: {missing:?}\n{coverage}");
 }

@@ -47,7 +47,7 @@ fn hold_placed_between_two_requesters_refuses_the_second() {
     let mut group = upgraded(1);
     group.propose(&request(erasure_id(0), kid(0), 1, true));
     assert_eq!(group.propose(&place(HOLD, kid(0))), Reply::Done);
-    assert_eq!(group.propose(&request(erasure_id(0), kid(0), 2, true)), HELD);
+    assert_eq!(group.propose(&request(erasure_id(0), kid(0), 3, true)), HELD);
 }
 
 #[test]
