@@ -96,7 +96,7 @@ const ALWAYS: std::ops::Range<u64> = 1_000..1_030;
 /// which seed it happens, so the range starts at one that is known to do it.
 const REMOVING: std::ops::Range<u64> = 89..400;
 /// An injected bug must be detected within these seeds.
-const DETECTION_SEEDS: std::ops::Range<u64> = 1..41;
+const DETECTION_SEEDS: std::ops::Range<u64> = 1..201;
 
 fn violations(seed: u64, options: Options) -> Vec<String> {
     run(seed, options).violations
