@@ -12,6 +12,7 @@ use futures::stream::{self, Stream, StreamExt as _, TryStreamExt as _};
 use crate::channels::Connection;
 use crate::chat::present;
 use crate::erasure_watch::ErasureWatch;
+use crate::pages::advance;
 use crate::retry::Repeat;
 use crate::{Client, ClientError, request_id};
 
@@ -181,16 +182,12 @@ impl ErasurePages {
     /// Returns the next page, or `None` after the last one. After an error, the next call requests the same
     /// page again.
     pub async fn next_page(&mut self) -> Result<Option<Vec<Erasure>>, ClientError> {
-        let Some(request) = &mut self.request else {
+        let Some(request) = &self.request else {
             return Ok(None);
         };
         let rpc = |channel, request| async move { stub(channel).list_erasures(request).await };
         let page = self.client.call(Repeat::Safe, request.clone(), rpc).await?;
-        if page.next_page_token.is_empty() {
-            self.request = None;
-        } else {
-            request.page_token = page.next_page_token;
-        }
+        advance(&mut self.request, &page.next_page_token, |it| &mut it.page_token);
         Ok(Some(page.erasures))
     }
 

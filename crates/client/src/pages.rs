@@ -95,6 +95,14 @@ impl Client {
     }
 }
 
+/// Points a request at the next page, or removes it after the last one. `token_of` selects its page token.
+pub(crate) fn advance<R>(request: &mut Option<R>, next_token: &str, token_of: fn(&mut R) -> &mut String) {
+    match request {
+        Some(request) if !next_token.is_empty() => next_token.clone_into(token_of(request)),
+        Some(_) | None => *request = None,
+    }
+}
+
 /// Pages of messages. See [`Client::list_messages`].
 pub struct MessagePages {
     client: Client,
@@ -105,7 +113,7 @@ impl MessagePages {
     /// Returns the next page, or `None` after the last one. After an error, the next call requests the same
     /// page again.
     pub async fn next_page(&mut self) -> Result<Option<ListMessagesResponse>, ClientError> {
-        let Some(request) = &mut self.request else {
+        let Some(request) = &self.request else {
             return Ok(None);
         };
         let rpc = |channel, request| async move { chat(channel).list_messages(request).await };
@@ -113,11 +121,7 @@ impl MessagePages {
         let page = client
             .call_at(hint_key, Repeat::Safe, request.clone(), rpc)
             .await?;
-        if page.next_page_token.is_empty() {
-            self.request = None;
-        } else {
-            request.page_token.clone_from(&page.next_page_token);
-        }
+        advance(&mut self.request, &page.next_page_token, |it| &mut it.page_token);
         Ok(Some(page))
     }
 
@@ -150,16 +154,12 @@ impl ConversationPages {
     /// Returns the next page, or `None` after the last one. After an error, the next call requests the same
     /// page again.
     pub async fn next_page(&mut self) -> Result<Option<ListConversationsResponse>, ClientError> {
-        let Some(request) = &mut self.request else {
+        let Some(request) = &self.request else {
             return Ok(None);
         };
         let rpc = |channel, request| async move { chat(channel).list_conversations(request).await };
         let page = self.client.call(Repeat::Safe, request.clone(), rpc).await?;
-        if page.next_page_token.is_empty() {
-            self.request = None;
-        } else {
-            request.page_token.clone_from(&page.next_page_token);
-        }
+        advance(&mut self.request, &page.next_page_token, |it| &mut it.page_token);
         Ok(Some(page))
     }
 

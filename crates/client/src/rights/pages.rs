@@ -5,6 +5,7 @@ use eunoe_proto::rights::{
 };
 use futures::stream::{self, Stream, StreamExt as _, TryStreamExt as _};
 
+use crate::pages::advance;
 use crate::{Client, ClientError};
 
 impl Client {
@@ -47,15 +48,11 @@ impl CasePages {
     /// Returns the next page, or `None` after the last one. After an error, the next call requests the same
     /// page again.
     pub async fn next_page(&mut self) -> Result<Option<Vec<Case>>, ClientError> {
-        let Some(request) = &mut self.request else {
+        let Some(request) = &self.request else {
             return Ok(None);
         };
         let page = self.client.list_cases(request.clone()).await?;
-        if page.next_page_token.is_empty() {
-            self.request = None;
-        } else {
-            request.page_token.clone_from(&page.next_page_token);
-        }
+        advance(&mut self.request, &page.next_page_token, |it| &mut it.page_token);
         Ok(Some(page.cases))
     }
 
@@ -79,15 +76,11 @@ impl ConsentPages {
     /// Returns the next page, or `None` after the last one. After an error, the next call requests the same
     /// page again.
     pub async fn next_page(&mut self) -> Result<Option<ListConsentsResponse>, ClientError> {
-        let Some(request) = &mut self.request else {
+        let Some(request) = &self.request else {
             return Ok(None);
         };
         let page = self.client.list_consents(request.clone()).await?;
-        if page.next_page_token.is_empty() {
-            self.request = None;
-        } else {
-            request.page_token.clone_from(&page.next_page_token);
-        }
+        advance(&mut self.request, &page.next_page_token, |it| &mut it.page_token);
         Ok(Some(page))
     }
 
