@@ -1,6 +1,5 @@
 //! Creates a conversation, once per name. A creation that is refused leaves no key of a person behind.
 
-use eunoe_core::control;
 use eunoe_core::data::{
     self, ConversationState, CreateConversation, NewParticipant, Operation, ParticipantKind, Profile, Reply,
 };
@@ -149,13 +148,8 @@ impl Edge {
         let id = keys
             .known_conversation(tenant, name)?
             .filter(|id| !keys.is_fenced(&id.kid()));
-        let key = id.map(|id| {
-            self.inner
-                .groups
-                .control()
-                .with_view(|view| control::key_state(view, &id.kid()))
-        });
-        let parent = key.transpose()?.transpose()?.flatten().and_then(|key| key.parent);
+        let key = id.map_or(Ok(None), |id| self.inner.groups.key_state(&id.kid()))?;
+        let parent = key.and_then(|key| key.parent);
         match parent {
             None => {}
             Some(_) if is_support && parent == kids[first] => {}

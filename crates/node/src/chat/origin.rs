@@ -1,7 +1,6 @@
 //! Remembers which conversation each record of an import file became, so that importing the file again does
 //! not bring back what was erased. Only a keyed hash of the origin is stored.
 
-use eunoe_core::control;
 use eunoe_core::record::{Collection, Expected, RecordName};
 use eunoe_custody::Tenant;
 use eunoe_proto::record::ImportedLine;
@@ -32,13 +31,12 @@ impl Edge {
         };
         let kid = Kid::try_from(&line.value.conversation[..]);
         let kid = kid.map_err(|_| Fault::broken("an imported line names no conversation"))?;
-        let control = self.inner.groups.control();
-        let is_in_use = || control.with_view(|view| control::is_in_use(view, kid));
-        if !is_in_use()?? {
-            // The two barriers ran in parallel, so the record may be newer than this node's keys.
-            self.inner.keys.barrier().await?;
+        if self.inner.groups.is_in_use(kid)? {
+            return Ok(None);
         }
-        if is_in_use()?? {
+        // The two barriers ran in parallel, so the record may be newer than this node's keys.
+        self.inner.keys.barrier().await?;
+        if self.inner.groups.is_in_use(kid)? {
             return Ok(None);
         }
         let message = "a conversation was imported from this origin and has since been erased";

@@ -41,10 +41,9 @@ pub(crate) struct Ownership<'a> {
     pub(crate) author: Option<Kid>,
 }
 
-/// The subject keys of a part, sorted.
-#[derive(PartialEq, Eq)]
+/// The subject keys of a part.
 pub(crate) struct PartOwners {
-    /// The people's own keys and their purpose keys.
+    /// The people's own keys and their purpose keys, sorted.
     pub(crate) keys: Vec<Kid>,
     /// The purpose keys alone.
     purpose_keys: Vec<Kid>,
@@ -218,7 +217,6 @@ impl Edge {
         }
         keys.extend(&purpose_keys);
         keys.sort_unstable();
-        purpose_keys.sort_unstable();
         Ok(PartOwners { keys, purpose_keys })
     }
 

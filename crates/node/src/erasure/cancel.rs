@@ -92,11 +92,7 @@ impl Edge {
             return Err(erasure_rejection(Rejection::TooLate));
         }
         let parent = |kid| {
-            let key = self
-                .inner
-                .groups
-                .control()
-                .with_view(|view| control::key_state(view, &kid))??;
+            let key = self.inner.groups.key_state(&kid)?;
             ApiResult::Ok(key.and_then(|key| key.parent))
         };
         if erasure.kind == KeyKind::Subject.tag()

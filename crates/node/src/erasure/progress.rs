@@ -76,8 +76,7 @@ impl Edge {
     }
 
     fn is_erased(&self, kid: &Kid) -> ApiResult<bool> {
-        let control = self.inner.groups.control();
-        let row = control.with_view(|view| control::key_state(view, kid))??;
+        let row = self.inner.groups.key_state(kid)?;
         Ok(row.is_some_and(|row| matches!(row.state, KeyState::Erased { .. })))
     }
 

@@ -46,31 +46,15 @@ fn place(
     if row.profile != Profile::Support || row.principal == person {
         return Ok(None);
     }
-    let place = groups.of(id).with_view(|view| {
+    let own = groups.of(id).with_view(|view| {
         let number = data::participant_number(view, id, &person)?;
-        let own = number.map_or(Ok(None), |number| data::participant(view, id, number))?;
-        if own.is_none_or(|own| own.kind != ParticipantKind::Visitor) {
-            return Ok(None);
-        }
-        let first = data::participants(view, id)?
-            .into_iter()
-            .find(|it| it.kind == ParticipantKind::Visitor);
-        Ok::<_, Fault>(first.map(|first| {
-            if first.kid == person {
-                Place::First
-            } else {
-                Place::Second
-            }
-        }))
+        number.map_or(Ok(None), |number| data::participant(view, id, number))
     })??;
-    if place.is_some()
-        && !groups
-            .control()
-            .with_view(|view| control::is_in_use(view, id.kid()))??
-    {
+    if own.is_none_or(|own| own.kind != ParticipantKind::Visitor) || !groups.is_in_use(id.kid())? {
         return Ok(None);
     }
-    Ok(place)
+    let is_served = scan::served_person(groups, id, row.principal)? == person;
+    Ok(Some(if is_served { Place::First } else { Place::Second }))
 }
 
 /// Whether a person wrote a message and their key does not encrypt all of it.

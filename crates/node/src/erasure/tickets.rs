@@ -1,7 +1,6 @@
 //! Tickets, which open a receipt's commitment. Only the requester of the erasure gets one, and the cluster
 //! loses the data for it when the key is erased (docs/design/erasure.md#receipts).
 
-use eunoe_core::control;
 use eunoe_crypto::SecretKey;
 use eunoe_custody::Tenant;
 use eunoe_evidence::{Ticket, subject_commitment};
@@ -43,8 +42,7 @@ impl Edge {
         let Some(blind) = self.inner.keys.blind(kid)? else {
             return Ok(None);
         };
-        let row = self.inner.groups.control();
-        let row = row.with_view(|view| control::key_state(view, &kid))??;
+        let row = self.inner.groups.key_state(&kid)?;
         Ok(row.map(|row| CommitmentOpening {
             realm,
             commit: row.commit,

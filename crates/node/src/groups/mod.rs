@@ -11,9 +11,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use eunoe_core::data;
+use eunoe_core::{control, data};
 use eunoe_raft::{GroupHandle, watch};
-use eunoe_types::{ConversationId, GroupId, VirtualShard};
+use eunoe_types::{ConversationId, Fault, GroupId, Kid, VirtualShard};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
@@ -102,6 +102,16 @@ impl Groups {
     /// The control group.
     pub fn control(&self) -> &GroupHandle {
         &self.control
+    }
+
+    /// Returns a key's state, as far as this node has applied it.
+    pub(crate) fn key_state(&self, kid: &Kid) -> Result<Option<control::KeyStateRow>, Fault> {
+        self.control.with_view(|view| control::key_state(view, kid))?
+    }
+
+    /// Returns whether a key is in use, as far as this node has applied it.
+    pub(crate) fn is_in_use(&self, kid: Kid) -> Result<bool, Fault> {
+        self.control.with_view(|view| control::is_in_use(view, kid))?
     }
 
     /// The cluster's time, which continues from the time that the control group stores.

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use eunoe_core::control::{self, Command, KeyState, Rejection, Reply, RequestErasure};
+use eunoe_core::control::{Command, KeyState, Rejection, Reply, RequestErasure};
 use eunoe_core::data::{ConversationRow, ParticipantKind, Profile};
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_proto::erasure::ErasureReason;
@@ -212,9 +212,7 @@ impl Edge {
         // A purpose key is either retired, and its erasure removes the content, or newer than the end.
         let has_purpose_key = |refs: &KeyRefs| {
             for key in refs.owners().filter(|key| key.kid != person) {
-                let row = groups
-                    .control()
-                    .with_view(|view| control::key_state(view, &key.kid))??;
+                let row = groups.key_state(&key.kid)?;
                 // A key that this node does not know is newer, and an erased one leaves nothing to redact.
                 if row.is_none_or(|row| row.parent.is_none_or(|parent| parent == person)) {
                     return Ok(true);
@@ -273,11 +271,7 @@ impl Edge {
     }
 
     fn key_state(&self, kid: Kid) -> ApiResult<Option<KeyState>> {
-        let row = self
-            .inner
-            .groups
-            .control()
-            .with_view(|view| control::key_state(view, &kid))??;
+        let row = self.inner.groups.key_state(&kid)?;
         Ok(row.map(|row| row.state))
     }
 

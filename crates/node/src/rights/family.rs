@@ -117,11 +117,7 @@ impl Edge {
         let mut at = 0;
         while let Some(kid) = kids.get(at).copied() {
             at += 1;
-            let is_in_use = self
-                .inner
-                .groups
-                .control()
-                .with_view(|view| control::is_in_use(view, kid))??;
+            let is_in_use = self.inner.groups.is_in_use(kid)?;
             if !is_in_use && members.is_empty() {
                 break;
             }

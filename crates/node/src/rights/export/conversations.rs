@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use eunoe_core::control;
 use eunoe_core::data::{self, ConversationRow, MessageRow, ParticipantKind, ParticipantRow};
 use eunoe_proto::chat::{Attachment, Heartbeat};
 use eunoe_proto::rights::AttachmentPiece;
@@ -238,9 +237,7 @@ impl Export {
                 };
                 let mut own = Vec::new();
                 for kid in stored.keys.owners() {
-                    let key = groups
-                        .control()
-                        .with_view(|view| control::key_state(view, &kid))??;
+                    let key = groups.key_state(&kid)?;
                     own.push(
                         self.own
                             .iter()

@@ -59,9 +59,7 @@ pub(crate) async fn remove_unheld(
         let is_of_day = |message: &SealedMessage<'_>| Ok(message.keys.iter().any(|refs| refs.contains(*day)));
         let mut conversations = Conversations::of(groups.data(), *day);
         while let Some((id, _)) = conversations.next().await? {
-            let is_in_use = groups
-                .control()
-                .with_view(|view| control::is_in_use(view, id.kid()))??;
+            let is_in_use = groups.is_in_use(id.kid())?;
             if is_in_use && !held::is_held(groups, tenant, &id)? {
                 scan::redact(groups, &id, &is_of_day).await?;
             }

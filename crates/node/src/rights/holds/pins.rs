@@ -104,7 +104,7 @@ impl Pins<'_> {
     async fn add(&mut self, conversation: &ConversationId) -> ApiResult<()> {
         let control = self.groups.control();
         // Nothing of an erased conversation can be kept.
-        if !control.with_view(|view| control::is_in_use(view, conversation.kid()))?? {
+        if !self.groups.is_in_use(conversation.kid())? {
             return Ok(());
         }
         let keys = self
