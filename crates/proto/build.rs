@@ -5,7 +5,13 @@ use std::{env, fs};
 
 use prost::Message as _;
 
-const FILES: [&str; 12] = [
+const FILES: [&str; 18] = [
+    "eunoe/accountability/v1/breach.proto",
+    "eunoe/accountability/v1/document.proto",
+    "eunoe/accountability/v1/finding.proto",
+    "eunoe/accountability/v1/ledger.proto",
+    "eunoe/accountability/v1/recipient.proto",
+    "eunoe/accountability/v1/report.proto",
     "eunoe/audit/v1/audit.proto",
     "eunoe/chat/v1/chat.proto",
     "eunoe/cluster/v1/cluster.proto",
@@ -28,6 +34,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     fs::write(out.join("descriptors.bin"), descriptors.encode_to_vec())?;
     tonic_prost_build::configure()
         .bytes(".")
+        .btree_map(".")
         .codec_path("crate::codec::SizedCodec")
         .extern_path(".google.rpc.Status", "::tonic_types::Status")
         // Skip the derived `Debug`, which could leak content into log output. See lib.rs.

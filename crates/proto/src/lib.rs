@@ -17,11 +17,6 @@ pub mod chat {
     tonic::include_proto!("eunoe.chat.v1");
 }
 
-/// Package `eunoe.cluster.v1`.
-pub mod cluster {
-    tonic::include_proto!("eunoe.cluster.v1");
-}
-
 /// Package `eunoe.erasure.v1`.
 pub mod erasure {
     tonic::include_proto!("eunoe.erasure.v1");
@@ -37,6 +32,10 @@ pub mod policy {
     tonic::include_proto!("eunoe.policy.v1");
 }
 
+/// Package `eunoe.accountability.v1`.
+pub use packages::accountability::v1 as accountability;
+/// Package `eunoe.cluster.v1`.
+pub use packages::cluster::v1 as cluster;
 /// Package `eunoe.record.v1`.
 pub use packages::record::v1 as record;
 /// Package `eunoe.rights.v1`.
@@ -44,8 +43,18 @@ pub use packages::rights::v1 as rights;
 
 /// Generated code refers to another package by a relative path that includes its version.
 mod packages {
+    pub mod accountability {
+        pub mod v1 {
+            tonic::include_proto!("eunoe.accountability.v1");
+        }
+    }
     pub mod chat {
         pub use crate::chat as v1;
+    }
+    pub mod cluster {
+        pub mod v1 {
+            tonic::include_proto!("eunoe.cluster.v1");
+        }
     }
     pub mod policy {
         pub use crate::policy as v1;

@@ -13,21 +13,24 @@ pub enum Role {
     Subject,
     /// Accesses cases and evidence, never content.
     Dpo,
-    /// Accesses only the audit service.
+    /// Accesses the audit service and reports, never personal data.
     Auditor,
     /// Accesses the cluster service, never content.
     Operator,
+    /// Pulls and acknowledges the notifications of one recipient.
+    Recipient,
 }
 
 impl Role {
     /// All roles.
-    pub const ALL: [Role; 6] = [
+    pub const ALL: [Role; 7] = [
         Role::Platform,
         Role::Agent,
         Role::Subject,
         Role::Dpo,
         Role::Auditor,
         Role::Operator,
+        Role::Recipient,
     ];
 
     /// The role's name in certificates, tokens and contexts. It is lower case and never changes.
@@ -39,6 +42,7 @@ impl Role {
             Role::Dpo => "dpo",
             Role::Auditor => "auditor",
             Role::Operator => "operator",
+            Role::Recipient => "recipient",
         }
     }
 
@@ -54,8 +58,9 @@ impl Role {
             Role::Agent => "Reads conversations assigned to it",
             Role::Subject => "Its own data only",
             Role::Dpo => "Cases and evidence, never content",
-            Role::Auditor => "The audit service only",
+            Role::Auditor => "The audit service and reports, never personal data",
             Role::Operator => "The cluster service, never content",
+            Role::Recipient => "The notifications of one recipient",
         }
     }
 }
