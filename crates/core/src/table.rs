@@ -201,6 +201,8 @@ pub(crate) const HOLD: u8 = 0x97;
 pub(crate) const PIN: u8 = 0x98;
 /// Control group: the keys that a legal hold pins.
 pub(crate) const PIN_OF_HOLD: u8 = 0x99;
+/// Control group: the transparency log leaf that commits to a statement, by the statement's digest.
+pub(crate) const LOGGED: u8 = 0x9a;
 
 /// Builds a key of `table` from its parts.
 pub(crate) fn key(table: u8, parts: &[&[u8]]) -> Vec<u8> {

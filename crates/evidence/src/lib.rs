@@ -13,6 +13,7 @@ mod json;
 mod key;
 mod leaf;
 mod log_keys;
+mod logged;
 mod monitor;
 mod node_keys;
 mod note;
@@ -42,6 +43,10 @@ pub use leaf::{
     dark_after_ms,
 };
 pub use log_keys::{LOG_KEYS_MAX, LogKeyError, LogKeys};
+pub use logged::{
+    Annex, AnnexRecipient, Delivery, DocumentRecord, LOGGED_BYTES_MAX, Logged, LoggedError, LoggedStatement,
+    record_entry,
+};
 pub use monitor::{
     Alarm, MONITOR_EPOCHS_MAX, MONITOR_ERASED_MAX, MONITOR_KEYS_MAX, MONITOR_NODES_MAX,
     MONITOR_PROCESSES_MAX, MONITOR_ROOTS_MAX, MONITOR_TREES_MAX, Monitor, MonitorError, MonitorSummary,

@@ -56,7 +56,7 @@ pub use erasure::purge::{
 pub use erasure::query::{
     FencedKey, LeafRow, current_root, destruction_is_due, erasure, erasures_in_progress, erasures_of,
     expanding, fenced, holder, holders, keys_of_erasure, leaf_rows, missing_holders, newest_tenant,
-    pending_epoch, pending_root, reinstated, root, roots, shares_root, sweep_is_due,
+    oldest_fence, pending_epoch, pending_root, reinstated, root, roots, shares_root, sweep_is_due,
 };
 pub use erasure::row::{EpochRow, ErasureRow, ErasureState, PendingEpoch, PendingRow, ReinstatedRow, Stage};
 pub(crate) use invariant::check_row;
@@ -73,8 +73,8 @@ pub use reply::{KeyOutcome, Rejection, Reply};
 pub use residency::distance_limit::{LimitDistance, distance_limit};
 pub use residency::documents::{DocumentKind, RecordDocument};
 pub use residency::egress::{
-    CountReads, EgressCommand, Instrument, RecordSink, RecordTransfer, SinkKind, is_sink_recorded,
-    storage_sites, transfers,
+    CountReads, EgressCommand, Instrument, RecordSink, RecordTransfer, SinkKind, backup_sites,
+    is_sink_recorded, storage_sites, transfers,
 };
 pub use residency::entries::{
     Declare, RESIDENCY_REPORT_ENTRIES_MAX, ResidencyEntries, residency_entry_count, summarised_residency,
@@ -89,10 +89,11 @@ pub use retention::{
     newest_time, next_bucket_class, retention, retention_class, retention_periods, retentions,
 };
 pub use retention::{ConfirmTime, time_confirmations};
-pub use rights::adoption::{adopters, dependents};
+pub use rights::adoption::{adopters, children, dependents};
 pub use rights::changes::{last_rule_change, rule_changes};
 pub use rights::command::{RightsAction, RightsCommand, WriteRecords};
 pub use rights::hold::{HoldRow, ListedHold, hold, holds, holds_of_person, is_pinned, is_pinned_by};
+pub use rights::logged::logged;
 pub use rights::tenant::{RightsRow, has_unsaved_rights, rights, unconfirmed_since, unconfirmed_tenants};
 pub use row::PageName;
 pub use row::{GenesisRow, KeyState, KeyStateRow, NodeRow, NodeState, PastIncarnation};

@@ -12,7 +12,7 @@ mod query;
 mod row;
 mod write;
 
-pub use name::{Collection, RecordName};
+pub use name::{Collection, RECIPIENT_TAG_BYTES, RecordName};
 pub use query::{get, names_under_key, scan, scan_all};
 pub use row::{Sealed, StoredRecord, Written};
 pub use write::{Expected, RecordWrite};

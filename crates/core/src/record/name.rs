@@ -4,6 +4,9 @@ use eunoe_types::{DecodeError, Decoder, Encoder, Kid, VirtualShard, limits};
 
 use crate::table;
 
+/// Bytes at the start of a notification's id that identify its recipient.
+pub const RECIPIENT_TAG_BYTES: usize = 8;
+
 /// The kind of a record. The numbers are part of the on-disk format and never change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
@@ -26,6 +29,16 @@ pub enum Collection {
     HoldText = 8,
     /// What a tenant's erasure reports in addition to its keys.
     ErasureNote = 9,
+    /// A tenant's notification for a recipient, other than an update.
+    Outbox = 10,
+    /// Which recipients have acknowledged an erasure of a tenant.
+    Deliveries = 11,
+    /// A tenant's personal data breach.
+    Breach = 12,
+    /// A tenant's unreported breach, by deadline and breach id. It has no content.
+    BreachDeadline = 13,
+    /// The hash and dates of a tenant's compliance document.
+    Document = 14,
     /// A subject's past or current decision about a purpose.
     Decision = 32,
     /// A notice that a subject was shown.
@@ -38,6 +51,14 @@ pub enum Collection {
     Restriction = 36,
     /// The conversation that a line of a tenant's import file became.
     ImportedLine = 37,
+    /// A tenant's notification that a subject's attributes have changed.
+    Update = 38,
+    /// An entry of a subject's access ledger.
+    Access = 39,
+    /// How many people's data a reader reads. The tenant owns those of credentials that name no person.
+    ReaderProfile = 40,
+    /// A subject's reference.
+    Reference = 41,
 }
 
 impl Collection {
@@ -52,12 +73,21 @@ impl Collection {
         Self::CaseText,
         Self::HoldText,
         Self::ErasureNote,
+        Self::Outbox,
+        Self::Deliveries,
+        Self::Breach,
+        Self::BreachDeadline,
+        Self::Document,
         Self::Decision,
         Self::NoticeShown,
         Self::Attribute,
         Self::AutomatedDecision,
         Self::Restriction,
         Self::ImportedLine,
+        Self::Update,
+        Self::Access,
+        Self::ReaderProfile,
+        Self::Reference,
     ];
 
     /// Whether the control group stores the collection. Data groups store the others.
@@ -97,13 +127,16 @@ impl RecordName {
         }
     }
 
-    /// The shard of a record that a data group stores. Imported lines all belong to the tenant, so their
-    /// random ids spread them.
+    /// The shard of a record that a data group stores. Imported lines and updates all belong to the tenant,
+    /// so a byte of the id is their shard: a random one, or that of the subject after the recipient's tag.
     pub fn shard(&self) -> VirtualShard {
-        match self.id.first() {
-            Some(first) if self.collection == Collection::ImportedLine => VirtualShard(*first),
-            Some(_) | None => self.owner.shard(),
-        }
+        let at = [
+            (Collection::ImportedLine, 0),
+            (Collection::Update, RECIPIENT_TAG_BYTES),
+        ];
+        let at = at.iter().find(|(collection, _)| *collection == self.collection);
+        let byte = at.and_then(|(_, at)| self.id.get(*at));
+        byte.map_or(self.owner.shard(), |byte| VirtualShard(*byte))
     }
 
     /// The row key, to which the record's ciphertext is bound.

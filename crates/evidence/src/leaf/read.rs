@@ -251,6 +251,7 @@ fn parse_other_leaf(role: &str, leaf: &Object<'_>) -> Result<Leaf, JsonError> {
         | "node-readmitted"
         | "node-suspended"
         | "policy"
+        | "record"
         | "residency"
         | "root-rotation-requested"
         | "sealed"

@@ -11,6 +11,7 @@ mod json;
 mod limits;
 mod log_fixture;
 mod log_keys;
+mod logged;
 mod monitors;
 mod notes;
 mod policies;

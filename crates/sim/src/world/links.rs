@@ -284,6 +284,12 @@ impl PeerCalls for Links {
         applied.then_some(()).ok_or(TransportError::Refused)
     }
 
+    async fn flush_ledger(&self, to: NodeId, timeout: Duration) -> Result<(), TransportError> {
+        let serve = move |core: Node| boxed(async move { core.handler().flush_ledger().await });
+        let flushed = self.call_node(to, timeout, false, serve).await?;
+        flushed.then_some(()).ok_or(TransportError::Refused)
+    }
+
     async fn relay_typing(
         &self,
         to: NodeId,

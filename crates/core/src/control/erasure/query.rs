@@ -1,6 +1,6 @@
 //! Queries about erasures, the pending epoch, roots and their holders.
 
-use eunoe_types::{ErasureId, Fault, Kid, NodeId, limits};
+use eunoe_types::{ErasureId, Fault, Kid, NodeId, TimeMs, limits};
 
 use super::row::{
     EpochRow, ErasureRow, ErasureState, PendingRow, ReinstatedRow, Stage, erasure_of_key, in_progress_key,
@@ -115,6 +115,14 @@ pub fn erasures_in_progress(
         Ok((fence, ErasureId(kid_of(key)?.0)))
     };
     rows.iter().map(read).collect()
+}
+
+/// Returns when the oldest erasure that waits for a re-key was fenced. Those on hold do not count.
+pub fn oldest_fence(view: &dyn StateView) -> Result<Option<TimeMs>, Fault> {
+    let Some((_, id)) = erasures_in_progress(view, Stage::Due, None, 1)?.pop() else {
+        return Ok(None);
+    };
+    Ok(erasure(view, &id)?.map(|row| row.fenced.0))
 }
 
 /// Returns the keys that an erasure fenced and that are neither erased nor reinstated.

@@ -97,7 +97,7 @@ pub(crate) fn check_row(
         table::UNPURGED => purging::unpurged(pass, view, key)?,
         table::PURGE_STATUS => purging::files(pass, view, key, value)?,
         table::PURGE_ROUND => drop(index_of(value)?),
-        table::RECORD..=table::PIN_OF_HOLD => rights::check_row(pass, view, key, value)?,
+        table::RECORD..=table::LOGGED => rights::check_row(pass, view, key, value)?,
         // Encrypted pages cannot be checked. The other tables have empty or unstructured values.
         table::PAGE | table::SEAL | table::DOCUMENT | table::SINK | table::CLAIMS | table::TRANSFER => {}
         _ => return Err(Unchecked::Malformed),

@@ -1,17 +1,18 @@
 //! Invariants of records, adoptions and legal holds.
 
+use eunoe_evidence::record_entry;
 use eunoe_types::{HoldId, Kid};
 
 use crate::control::query::index_of;
 use crate::control::rights::adoption::is_listed;
 use crate::control::rights::hold::{HoldRow, pin_key, pin_of_hold_key};
 use crate::control::rights::tenant::RightsRow;
-use crate::control::row::{KeyState, KeyStateRow};
+use crate::control::row::{KeyState, KeyStateRow, event_key};
 use crate::invariant::Invariant as Rule;
 use crate::invariant::checks::{Pass, Unchecked, part, related_row, row_exists};
 use crate::{StateView, record, table};
 
-/// Checks one row of the tables from `RECORD` to `PIN_OF_HOLD`.
+/// Checks one row of the tables from `RECORD` to `LOGGED`.
 pub(super) fn check_row(
     pass: &mut Pass,
     view: &dyn StateView,
@@ -52,6 +53,10 @@ pub(super) fn check_row(
         table::PIN_OF_HOLD => {
             let (id, kid) = (HoldId(part(key, 0)?), Kid(part(key, 16)?));
             pass.expect(row_exists(view, &pin_key(&kid, &id))?, Rule::PinsKept);
+        }
+        table::LOGGED => {
+            let leaf = view.get(&event_key(index_of(value)?))?;
+            pass.expect(leaf == Some(record_entry(&part(key, 0)?)), Rule::TransparencyLog);
         }
         _ => return Err(Unchecked::Malformed),
     }

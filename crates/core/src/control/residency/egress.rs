@@ -188,11 +188,17 @@ pub fn storage_sites(view: &dyn StateView) -> Result<Vec<String>, Fault> {
         .filter(|node| node.state.is_admitted())
         .map(|node| node.site)
         .collect();
-    let prefix = sink_key("backup", "");
-    for (key, _) in prefixed(view, &prefix, COUNTRIES_MAX)? {
-        sites.push(String::from_utf8_lossy(&key[prefix.len()..]).into_owned());
-    }
+    sites.extend(backup_sites(view)?);
     Ok(sites)
+}
+
+/// Returns the sites at which a backup destination was ever recorded.
+pub fn backup_sites(view: &dyn StateView) -> Result<Vec<String>, Fault> {
+    let prefix = sink_key("backup", "");
+    let rows = prefixed(view, &prefix, COUNTRIES_MAX)?.into_iter();
+    Ok(rows
+        .map(|(key, _)| String::from_utf8_lossy(&key[prefix.len()..]).into_owned())
+        .collect())
 }
 
 /// Returns the countries for which an operator has recorded a transfer instrument.

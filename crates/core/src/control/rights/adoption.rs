@@ -30,18 +30,33 @@ pub fn adopters(view: &dyn StateView, dependent: &Kid) -> Result<Vec<Kid>, Fault
 
 /// Returns the keys that a subject has adopted. The cost grows with the subject's conversations.
 pub fn dependents(view: &dyn StateView, adopter: &Kid) -> Result<Vec<Kid>, Fault> {
-    let prefix = children_prefix(adopter);
-    let (mut from, to, mut found) = (prefix.clone(), table::after_prefix(&prefix), Vec::new());
+    let (mut after, mut found) = (None, Vec::new());
     loop {
-        let rows = range(view, (&from, &to), false, PAGE)?;
-        for (key, _) in rows.iter().filter(|(_, value)| value == ADOPTED) {
-            found.push(kid_of(key)?);
+        let page = children(view, adopter, after.as_ref())?;
+        found.extend(
+            page.iter()
+                .filter(|(_, is_adopted)| *is_adopted)
+                .map(|(kid, _)| *kid),
+        );
+        if page.len() < PAGE {
+            return Ok(found);
         }
-        match rows.last() {
-            Some((last, _)) if rows.len() == PAGE => from = [&last[..], &[0]].concat(),
-            Some(_) | None => return Ok(found),
-        }
+        after = page.last().map(|(kid, _)| *kid);
     }
+}
+
+/// Returns a page of the keys whose parent is `parent`, starting after `after`. Only an empty page is the
+/// last. The flag marks a dependent, which has another parent.
+pub fn children(view: &dyn StateView, parent: &Kid, after: Option<&Kid>) -> Result<Vec<(Kid, bool)>, Fault> {
+    let prefix = children_prefix(parent);
+    let from = after.map_or_else(
+        || prefix.clone(),
+        |kid| [&child_key(parent, kid)[..], &[0]].concat(),
+    );
+    let rows = range(view, (&from, &table::after_prefix(&prefix)), false, PAGE)?;
+    rows.iter()
+        .map(|(key, value)| Ok((kid_of(key)?, value == ADOPTED)))
+        .collect()
 }
 
 /// Whether an adopter lists a dependent.

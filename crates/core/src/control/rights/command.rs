@@ -54,6 +54,8 @@ pub struct WriteRecords {
     pub adoptions: Vec<(Kid, Kid)>,
     /// Whether processing depends on this write, so that a restore must not lose it unnoticed.
     pub is_binding: bool,
+    /// Salted digests of statements, to which the transparency log commits.
+    pub logged: Vec<[u8; 32]>,
 }
 
 impl RightsCommand {
@@ -61,10 +63,15 @@ impl RightsCommand {
         e.fixed(self.tenant.as_bytes()).varint(self.time.0);
         match &self.action {
             RightsAction::Write(batch) => {
-                RecordWrite::encode_all(&batch.writes, e.u8(1).u8(u8::from(batch.is_binding)));
+                let tag = if batch.logged.is_empty() { 1 } else { 6 };
+                RecordWrite::encode_all(&batch.writes, e.u8(tag).u8(u8::from(batch.is_binding)));
                 e.varint(batch.adoptions.len() as u64);
                 for (adopter, dependent) in &batch.adoptions {
                     e.fixed(adopter.as_bytes()).fixed(dependent.as_bytes());
+                }
+                if !batch.logged.is_empty() {
+                    e.varint(batch.logged.len() as u64)
+                        .fixed(batch.logged.as_flattened());
                 }
             }
             RightsAction::PlaceHold { id, hold, writes } => {
@@ -86,10 +93,16 @@ impl RightsCommand {
     pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
         let (tenant, time) = (Kid(d.array()?), TimeMs(d.varint()?));
         let action = match d.u8()? {
-            1 => RightsAction::Write(WriteRecords {
+            tag @ (1 | 6) => RightsAction::Write(WriteRecords {
                 is_binding: d.flag()?,
                 writes: RecordWrite::decode_all(d, true)?,
                 adoptions: d.list(limits::PIN_KEYS_MAX, |d| Ok((Kid(d.array()?), Kid(d.array()?))))?,
+                logged: match tag {
+                    1 => Vec::new(),
+                    _ => Some(d.list(limits::RECORD_WRITES_MAX, Decoder::array)?)
+                        .filter(|digests| !digests.is_empty())
+                        .ok_or(DecodeError::Range)?,
+                },
             }),
             2 => RightsAction::PlaceHold {
                 id: HoldId(d.array()?),

@@ -8,4 +8,5 @@ pub(super) mod command;
 #[cfg(feature = "fuzzing")]
 pub(super) mod fuzzing;
 pub(super) mod hold;
+pub(super) mod logged;
 pub(super) mod tenant;

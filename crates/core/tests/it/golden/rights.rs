@@ -113,6 +113,7 @@ fn commands() -> Vec<(&'static str, Command<'static>)> {
         writes: vec![put(&status, Expected::Absent, 0x0102)],
         adoptions: vec![(kid(0), kid(1))],
         is_binding: true,
+        logged: Vec::new(),
     };
     let pin = RightsAction::Pin {
         id: HOLD,
@@ -199,5 +200,5 @@ fn rejections_and_collections_keep_their_numbers() {
         );
     }
     let tags: Vec<u8> = Collection::ALL.iter().map(|known| *known as u8).collect();
-    assert_eq!(tags, (1..=9).chain(32..=37).collect::<Vec<u8>>());
+    assert_eq!(tags, (1..=14).chain(32..=41).collect::<Vec<u8>>());
 }

@@ -5,7 +5,8 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::chat::{ConversationName, Edge, Reader, UploadInput};
+use eunoe_node::chat::{ConversationName, Edge, UploadInput};
+use eunoe_node::identity::caller;
 use eunoe_raft::TransportError;
 use eunoe_types::{AttachmentId, TenantId};
 use futures::stream::{self, BoxStream, StreamExt as _};
@@ -49,7 +50,7 @@ async fn serve_download(
     id: AttachmentId,
 ) -> ApiResult<Download> {
     let mut pieces = edge
-        .download(&tenant, &Reader::Tenant, &name, id, names::PURPOSE, 0)
+        .download(&tenant, &caller::Caller::PLATFORM, &name, id, names::PURPOSE, 0)
         .await?;
     let mut read = Vec::new();
     while let Some(piece) = pieces.next().await {

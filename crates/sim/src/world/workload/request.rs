@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_node::chat::{
-    Ack, ConversationName, Edge, MessageInput, MessagePage, PageRequest, PageStart, Reader,
-    TailStart as Start,
+    Ack, ConversationName, Edge, MessageInput, MessagePage, PageRequest, PageStart, TailStart as Start,
 };
+use eunoe_node::identity::caller;
 use eunoe_raft::TransportError;
 use eunoe_types::AttachmentId;
 use futures::future::BoxFuture;
@@ -227,7 +227,7 @@ impl Caller {
         let result = self
             .call_edge(node, move |edge| {
                 boxed(async move {
-                    edge.messages(&tenant, &Reader::Tenant, &name, names::PURPOSE, request)
+                    edge.messages(&tenant, &caller::Caller::PLATFORM, &name, names::PURPOSE, request)
                         .await
                 })
             })
@@ -287,7 +287,7 @@ impl Caller {
             boxed(async move {
                 let edge = edge.ok_or(Outcome::Refused(Refusal::Unavailable))?;
                 let opened = edge
-                    .tail(&tenant, &Reader::Tenant, &name, names::PURPOSE, start)
+                    .tail(&tenant, &caller::Caller::PLATFORM, &name, names::PURPOSE, start)
                     .await;
                 opened.map_err(|error| error_outcome(&error))
             })

@@ -8,9 +8,9 @@ use crate::control::erasure::row::child_key;
 use crate::control::query::epoch;
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::rights::adoption::{ADOPTED, ADOPTERS_MAX, adopter_key, adopters};
-use crate::control::rights::changes;
 use crate::control::rights::command::{RightsCommand, WriteRecords};
 use crate::control::rights::tenant::{RightsRow, incarnation, rights};
+use crate::control::rights::{changes, logged};
 use crate::record::apply::{self, Verdict};
 use crate::record::{RecordWrite, Written};
 use crate::{Txn, table};
@@ -27,6 +27,7 @@ pub(super) fn write(
     for (adopter, dependent) in &batch.adoptions {
         adopt(txn, adopter, dependent)?;
     }
+    logged::append(txn, &batch.logged)?;
     if batch.is_binding {
         note_binding(txn, command)?;
     }

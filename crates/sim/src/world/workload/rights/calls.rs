@@ -3,10 +3,9 @@
 use eunoe_core::control::DEFAULT_CLASS;
 use eunoe_core::data::Profile;
 use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::chat::{
-    ConversationName, Edge, MessageInput, NewConversation, PageRequest, PageStart, Reader,
-};
+use eunoe_node::chat::{ConversationName, Edge, MessageInput, NewConversation, PageRequest, PageStart};
 use eunoe_node::erasure::request::{ErasureRequest, ErasureTarget};
+use eunoe_node::identity::caller;
 use eunoe_node::wire::timestamp;
 use eunoe_proto::chat::conversation_name::Name;
 use eunoe_proto::policy::{
@@ -250,7 +249,7 @@ impl Case {
         };
         let (chat, purpose) = (ConversationName::Id(self.id()), name(purpose));
         let page = edge
-            .messages(tenant, &Reader::Tenant, &chat, &purpose, request)
+            .messages(tenant, &caller::Caller::PLATFORM, &chat, &purpose, request)
             .await?;
         let texts = page
             .messages
