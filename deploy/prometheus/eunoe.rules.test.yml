@@ -412,3 +412,51 @@ tests:
               summary: "A tenant's calls are refused until its DPO confirms the restore. Tenants waiting: 2."
       - alertname: EunoeRestoreUnconfirmed
         eval_time: 45m
+
+  - interval: 1h
+    input_series:
+      - series: 'eunoe_breach_deadline_left_seconds{job="eunoe", instance="one"}'
+        values: '259200-3600x74'
+    alert_rule_test:
+      - alertname: EunoeBreachDeadlineNear
+        eval_time: 48h
+      - alertname: EunoeBreachDeadlineNear
+        eval_time: 49h
+        exp_alerts:
+          - exp_labels: {severity: warning, job: eunoe}
+            exp_annotations:
+              summary: "Less than a day is left to notify the authority of a personal data breach."
+      - alertname: EunoeBreachDeadlinePassed
+        eval_time: 72h
+      - alertname: EunoeBreachDeadlineNear
+        eval_time: 73h
+      - alertname: EunoeBreachDeadlinePassed
+        eval_time: 73h
+        exp_alerts:
+          - exp_labels: {severity: critical, job: eunoe}
+            exp_annotations:
+              summary: "The authority was not notified of a personal data breach within 72 hours."
+
+  - interval: 1m
+    input_series:
+      - series: 'eunoe_unusual_readers{job="eunoe", instance="one"}'
+        values: '0x10 1x10'
+      - series: 'eunoe_ledger_pending_entries{job="eunoe", instance="one"}'
+        values: '100x10 40000x10'
+    alert_rule_test:
+      - alertname: EunoeUnusualReader
+        eval_time: 10m
+      - alertname: EunoeUnusualReader
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: eunoe}
+            exp_annotations:
+              summary: "A reader has read the data of far more people than usual."
+      - alertname: EunoeLedgerBacklog
+        eval_time: 12m
+      - alertname: EunoeLedgerBacklog
+        eval_time: 18m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: eunoe, instance: one}
+            exp_annotations:
+              summary: "one cannot store its access ledger fast enough. Reads wait at 65,536 entries."

@@ -90,6 +90,27 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The review date of a legal hold has passed. Holds to review: {{ $value }}."
+      - alert: EunoeBreachDeadlineNear
+        expr: min by (job) (eunoe_breach_deadline_left_seconds) < 24 * 3600 >= 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Less than a day is left to notify the authority of a personal data breach."
+      - alert: EunoeBreachDeadlinePassed
+        expr: min by (job) (eunoe_breach_deadline_left_seconds) < 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The authority was not notified of a personal data breach within 72 hours."
+      - alert: EunoeUnusualReader
+        expr: max by (job) (eunoe_unusual_readers) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A reader has read the data of far more people than usual."
+      - alert: EunoeLedgerBacklog
+        expr: eunoe_ledger_pending_entries > 32768
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot store its access ledger fast enough. Reads wait at 65,536 entries."
       - alert: EunoeRestoreUnconfirmed
         expr: max by (job) (eunoe_restores_unconfirmed) > 0
         for: 1m

@@ -11,6 +11,7 @@ use eunoe_types::{BootId, GroupId};
 use eunoe_vault::ErasableVault;
 use tokio::sync::{Mutex, mpsc};
 
+use crate::accountability::ledger::buffer::Ledger;
 use crate::chat::Hub;
 use crate::config::Config;
 use crate::custody::attester::{Signer, SigningParts};
@@ -52,6 +53,8 @@ pub struct NodeContext {
     pub keyring: Arc<Keyring>,
     pub(crate) hub: Arc<Hub>,
     pub(crate) rules: Arc<RuleCache>,
+    /// The reads that this node has served.
+    pub ledger: Arc<Ledger>,
     pub(crate) custodian: Arc<Custodian>,
     /// Whether the node serves.
     pub health: Health,
@@ -108,6 +111,7 @@ impl NodeContext {
             keyring: Arc::new(Keyring::new(arena, cached, Arc::new(BootClock))),
             hub: Arc::new(Hub::default()),
             rules: Arc::new(RuleCache::new(config.limits.cached_conversations)),
+            ledger: Arc::new(Ledger::new(boot)),
             custodian: Arc::new(Custodian::default()),
             health: Health::default(),
             faults: Faults::default(),

@@ -12,6 +12,14 @@ pub fn bytes<const N: usize>(text: &str) -> Option<[u8; N]> {
     Some(bytes)
 }
 
+/// Formats bytes as lower-case hex digits.
+pub(crate) fn text(bytes: &[u8]) -> String {
+    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
+    digits
+        .filter_map(|digit| char::from_digit(digit.into(), 16))
+        .collect()
+}
+
 fn value(digit: u8) -> Option<u8> {
     char::from(digit)
         .to_digit(16)

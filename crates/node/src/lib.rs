@@ -8,6 +8,7 @@
 //! Each capability has a directory. Capabilities share state through [`context`], and no import cycle between
 //! files crosses their directories.
 
+pub mod accountability;
 pub mod api_error;
 mod backoff;
 pub mod backup;

@@ -12,6 +12,7 @@ use eunoe_vault::ErasableVault;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use crate::accountability::ledger::flush;
 use crate::backup::report;
 use crate::chat::Edge;
 use crate::clock::keeper;
@@ -236,14 +237,22 @@ impl Node {
     pub fn edge(&self, stopping: CancellationToken) -> Result<Edge, NodeError> {
         let (shared, groups) = (&self.shared, self.shared.groups()?);
         let keys = Keys::new(Arc::clone(&shared.keyring), Arc::clone(&groups), &self.tasks);
-        let (peers, hub, rules) = (
-            shared.peers.clone(),
+        let state = (
             Arc::clone(&shared.hub),
             Arc::clone(&shared.rules),
+            Arc::clone(&shared.ledger),
         );
-        let edge = Edge::new(groups, keys, peers, hub, rules, &shared.config.limits, stopping);
+        let edge = Edge::new(
+            groups,
+            keys,
+            shared.peers.clone(),
+            state,
+            &shared.config.limits,
+            stopping,
+        );
         if !shared.config.recovery {
             shared.spawn(jobs::run(&edge));
+            shared.spawn(flush::run(&edge));
         }
         Ok(edge)
     }

@@ -105,6 +105,10 @@ impl PeerHandler for Handler {
         }
     }
 
+    async fn flush_ledger(&self) -> bool {
+        self.shared.ledger.flushed().await
+    }
+
     async fn relay_typing(&self, conversation: ConversationId, participant: u32, active: bool) {
         self.shared
             .hub

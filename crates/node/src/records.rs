@@ -75,7 +75,7 @@ impl<'a> Records<'a> {
     }
 
     /// The group that stores a record.
-    fn group(self, name: &RecordName) -> &'a GroupHandle {
+    pub(crate) fn group(self, name: &RecordName) -> &'a GroupHandle {
         match name.collection.is_control() {
             true => self.groups.control(),
             false => self.groups.of_shard(name.shard()),
@@ -117,9 +117,20 @@ impl<'a> Records<'a> {
         after: Option<&RecordName>,
         size: usize,
     ) -> ApiResult<Vec<(RecordName, StoredRecord)>> {
-        Ok(self
-            .group(prefix)
-            .with_view(|view| record::scan(view, prefix, after, size))??)
+        rows_in(self.group(prefix), prefix, after, size)
+    }
+
+    /// Returns all records whose names start with `prefix`, in a collection whose size is limited.
+    pub(crate) fn all<T: Message + Default>(self, prefix: &RecordName) -> ApiResult<Vec<Opened<T>>> {
+        let (mut found, mut after) = (Vec::new(), None);
+        loop {
+            let (page, last) = self.page(prefix, after.as_ref(), limits::PAGE_MAX)?;
+            found.extend(page);
+            after = last;
+            if after.is_none() {
+                return Ok(found);
+            }
+        }
     }
 
     /// Like [`page`](Self::page), for all owners of a collection of the control group.
@@ -230,8 +241,8 @@ impl<'a> Records<'a> {
     pub(crate) async fn write_binding(self, tenant: Kid, writes: Vec<RecordWrite>) -> ApiResult<()> {
         let batch = WriteRecords {
             writes,
-            adoptions: Vec::new(),
             is_binding: true,
+            ..WriteRecords::default()
         };
         propose(self.groups, tenant, RightsAction::Write(batch)).await
     }
@@ -244,6 +255,16 @@ impl<'a> Records<'a> {
         };
         propose(self.groups, tenant, RightsAction::Write(batch)).await
     }
+}
+
+/// Returns a page of the encrypted records of one group whose names start with `prefix`.
+pub(crate) fn rows_in(
+    group: &GroupHandle,
+    prefix: &RecordName,
+    after: Option<&RecordName>,
+    size: usize,
+) -> ApiResult<Vec<(RecordName, StoredRecord)>> {
+    Ok(group.with_view(|view| record::scan(view, prefix, after, size))??)
 }
 
 /// Proposes an action to the control group.

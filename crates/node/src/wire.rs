@@ -17,6 +17,15 @@ pub fn bounded(field: &str, value: &str, min: usize, max: usize) -> ApiResult<()
     ))
 }
 
+/// Checks that a string is not blank and has at most `max` bytes.
+pub(crate) fn required(field: &str, value: &str, max: usize) -> ApiResult<()> {
+    bounded(field, value, 1, max)?;
+    match value.trim().is_empty() {
+        true => Err(ApiError::invalid(field, "must not be blank")),
+        false => Ok(()),
+    }
+}
+
 /// 32 lower-case hex digits.
 pub fn id16(field: &str, value: &str) -> ApiResult<[u8; 16]> {
     let id = hex::bytes(value).filter(|_| !value.bytes().any(|digit| digit.is_ascii_uppercase()));
@@ -45,6 +54,14 @@ pub fn time(field: &str, at: Timestamp) -> ApiResult<TimeMs> {
         .and_then(|ms| ms.checked_add(nanos / 1_000_000))
         .map(TimeMs)
         .ok_or_else(invalid)
+}
+
+/// Parses a timestamp that may be absent, and that must be before the year 10000.
+pub(crate) fn optional_time(field: &str, at: Option<Timestamp>) -> ApiResult<Option<TimeMs>> {
+    match at.map(|at| time(field, at)).transpose()? {
+        Some(TimeMs(253_402_300_800_000..)) => Err(ApiError::invalid(field, "must be before the year 10000")),
+        parsed => Ok(parsed),
+    }
 }
 
 /// Returns a time that the cluster stored itself, or the start of 1970 if there is none.

@@ -10,7 +10,8 @@ use super::content::{Naming, ROW_CONVERSATION};
 use super::rejection::rejection_error;
 use super::scan::served_person;
 use super::tokens::{decode_conversation, encode_conversation};
-use super::{ConversationName, Edge, MaybeErased, ParticipantView, Reader, page_size};
+use super::{Caller, ConversationName, Edge, MaybeErased, ParticipantView, Reader, page_size};
+use crate::accountability::ledger::buffer::Object;
 use crate::api_error::{ApiError, ApiResult};
 use crate::groups::SubmitError;
 use crate::rights::permit::{Involvement, Refusal, Rules};
@@ -61,12 +62,18 @@ impl Edge {
     pub async fn get_conversation(
         &self,
         tenant: &TenantId,
-        reader: &Reader,
+        caller: &Caller,
         name: &ConversationName,
         purpose: &str,
     ) -> ApiResult<ConversationView> {
+        let reader = &caller.reader()?;
         let cached = self.readable(tenant, reader, name, purpose).await?;
-        self.permitted_view(&cached.id, self.rows(&cached.id)?, Some(purpose))
+        let visit = self
+            .visit(tenant, caller, Object::Conversation(cached.id), purpose)
+            .await?;
+        let rows = self.rows(&cached.id)?;
+        self.note_participants(visit.as_ref(), &rows.0, &rows.2)?;
+        self.permitted_view(&cached.id, rows, Some(purpose))
     }
 
     /// Closes a conversation.
@@ -102,12 +109,13 @@ impl Edge {
     pub async fn list_conversations(
         &self,
         tenant: &TenantId,
-        reader: &Reader,
+        caller: &Caller,
         subject: &str,
         purpose: &str,
         size: usize,
         token: Option<&str>,
     ) -> ApiResult<(Vec<ConversationView>, Option<String>)> {
+        let reader = &caller.reader()?;
         let after = token.map(decode_conversation).transpose()?;
         let tenant = self.known_tenant(tenant).await?;
         self.barrier_of_all().await?;
@@ -133,6 +141,10 @@ impl Edge {
                 && self.may_read(&tenant, reader, &id)?
                 && is_permitted(self.permit_served(&rules, self.served_by(&rules, &id, &rows.0)?, purpose))?
             {
+                let visit = self
+                    .visit(tenant.id(), caller, Object::Conversation(id), purpose)
+                    .await?;
+                self.note_participants(visit.as_ref(), &rows.0, &rows.2)?;
                 let view = self.permitted_view(&id, rows, Some(purpose))?;
                 bytes += view.response_bytes();
                 // The next page starts with this conversation: the cursor is still at the previous one.

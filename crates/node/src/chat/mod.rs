@@ -4,7 +4,7 @@
 mod access;
 mod append;
 pub(crate) mod attachment;
-mod cache;
+pub(crate) mod cache;
 mod content;
 pub(crate) mod conversations;
 mod create;
@@ -45,6 +45,7 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use crate::accountability::ledger::buffer::Ledger;
 use crate::api_error::{ApiError, ApiResult};
 use crate::config::Limits;
 use crate::config::permits::CallLimits;
@@ -58,6 +59,7 @@ use crate::telemetry::metrics;
 use crate::telemetry::trace::{self, Stage};
 use permits::{CallLimiter, Kind};
 
+pub use crate::identity::caller::{Caller, Reader};
 pub use append::{Ack, MessageInput};
 pub use attachment::download::Piece;
 pub use attachment::upload::{Upload, UploadInput};
@@ -99,18 +101,6 @@ pub struct Person {
     pub kind: ParticipantKind,
 }
 
-/// Which conversations of a tenant a caller may read.
-#[derive(Clone, PartialEq, Eq)]
-pub enum Reader {
-    /// All of them.
-    Tenant,
-    /// Those in which this person is a participant.
-    Participant(String),
-    /// Those in which this person participates as the visitor: the one served, or one who writes on their own
-    /// behalf.
-    Visitor(String),
-}
-
 /// How a caller identifies a conversation.
 pub enum ConversationName {
     /// By the server's id.
@@ -131,6 +121,7 @@ pub(crate) struct Inner {
     pub(crate) peers: Peers,
     hub: Arc<Hub>,
     pub(crate) rules: Arc<RuleCache>,
+    pub(crate) ledger: Arc<Ledger>,
     pub(crate) quota: Quota,
     tails: Arc<CallLimiter>,
     pub(crate) transfers: Arc<CallLimiter>,
@@ -149,8 +140,7 @@ impl Edge {
         groups: Arc<Groups>,
         keys: Keys,
         peers: Peers,
-        hub: Arc<Hub>,
-        rules: Arc<RuleCache>,
+        (hub, rules, ledger): (Arc<Hub>, Arc<RuleCache>, Arc<Ledger>),
         limits: &Limits,
         stopping: CancellationToken,
     ) -> Self {
@@ -160,6 +150,7 @@ impl Edge {
             peers,
             hub,
             rules,
+            ledger,
             quota: Quota::new(NonZeroU32::new(limits.tenant_messages_per_second)),
             tails: Arc::new(CallLimiter::new(Kind::Tails, limits.tails)),
             transfers: Arc::new(CallLimiter::new(Kind::Transfers, TRANSFERS)),
@@ -221,7 +212,7 @@ impl Edge {
     }
 
     /// Passes the barrier of one group.
-    async fn barrier_of(&self, group: &GroupHandle) -> ApiResult<()> {
+    pub(crate) async fn barrier_of(&self, group: &GroupHandle) -> ApiResult<()> {
         let barrier = group.read_barrier(BARRIER_TIMEOUT);
         // Boxed, like the control group's barrier.
         Box::pin(self.inner.keys.while_held(barrier)).await??;

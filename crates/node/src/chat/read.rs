@@ -13,7 +13,8 @@ use super::cache::{CachedConversation, conversation_not_found};
 use super::decrypt::EncryptedPage;
 use super::rejection::no_such_message;
 use super::tokens::MessagesPage;
-use super::{ConversationName, Edge, MessageView, Position, Reader, page_size};
+use super::{Caller, ConversationName, Edge, MessageView, Position, Reader, page_size};
+use crate::accountability::ledger::buffer::Object;
 use crate::api_error::{ApiError, ApiResult};
 
 /// How a caller identifies a message.
@@ -63,12 +64,16 @@ impl Edge {
     pub async fn message(
         &self,
         tenant: &TenantId,
-        reader: &Reader,
+        caller: &Caller,
         name: &ConversationName,
         message: &MessageRef,
         purpose: &str,
     ) -> ApiResult<MessageView> {
+        let reader = &caller.reader()?;
         let cached = self.readable(tenant, reader, name, purpose).await?;
+        let visit = self
+            .visit(tenant, caller, Object::Conversation(cached.id), purpose)
+            .await?;
         let id = cached.id;
         let mut page = self.inner.groups.of(&id).with_view(|view| {
             let seq = match message {
@@ -79,7 +84,11 @@ impl Edge {
                 read_page(view, &id, (seq, seq), false, ReadLimit::page(1))
             })
         })??;
+        if page.messages.is_empty() {
+            return Err(no_such_message());
+        }
         self.withhold(&cached, purpose, &mut page)?;
+        self.note_page(visit.as_ref(), &cached, &page)?;
         let message = self.decrypt_page(&id, page)?.pop();
         message.ok_or_else(no_such_message)
     }
@@ -88,16 +97,20 @@ impl Edge {
     pub async fn messages(
         &self,
         tenant: &TenantId,
-        reader: &Reader,
+        caller: &Caller,
         name: &ConversationName,
         purpose: &str,
         request: PageRequest,
     ) -> ApiResult<MessagePage> {
+        let reader = &caller.reader()?;
         let token = match &request.start {
             PageStart::Token(token) => Some(MessagesPage::decode(token)?),
             PageStart::End | PageStart::Seq(_) | PageStart::Time(_) => None,
         };
         let cached = self.readable(tenant, reader, name, purpose).await?;
+        let visit = self
+            .visit(tenant, caller, Object::Conversation(cached.id), purpose)
+            .await?;
         let id = cached.id;
         if let Some(token) = token {
             self.check_incarnation(token.incarnation)?;
@@ -139,6 +152,7 @@ impl Edge {
             Ok::<_, Fault>((end, page))
         })??;
         self.withhold(&cached, purpose, &mut encrypted)?;
+        self.note_page(visit.as_ref(), &cached, &encrypted)?;
         self.page(&id, end, encrypted, request.backward)
     }
 

@@ -20,7 +20,7 @@ use crate::chat::Edge;
 use crate::chat::idempotency::random_id;
 use crate::chat::scan::{self, Conversations, SealedMessage};
 use crate::groups::Groups;
-use crate::records;
+use crate::records::{self, retry_conflicts};
 use crate::rights::holds::{held, pins};
 
 /// How long an erasure waits for the data groups. A fence needs only the control group, so it then continues
@@ -112,6 +112,26 @@ pub(crate) async fn remove_unkeyed(groups: &Groups, group: &GroupHandle, person:
     Ok(())
 }
 
+/// Returns the keys in use of the person whom an erasure targets, and whether any of them has dependents.
+fn people_of(groups: &Groups, request: &RequestErasure, others: &[Kid]) -> Result<(Vec<Kid>, bool), Fault> {
+    groups.control().with_view(|view| {
+        let (mut people, mut has_dependents) = (Vec::new(), false);
+        for kid in [request.target]
+            .iter()
+            .chain(&request.same_name_keys)
+            .chain(others)
+        {
+            for person in pins::people(view, *kid)? {
+                has_dependents |= !control::dependents(view, &person)?.is_empty();
+                if control::is_in_use(view, person)? && !people.contains(&person) {
+                    people.push(person);
+                }
+            }
+        }
+        Ok((people, has_dependents))
+    })?
+}
+
 impl Edge {
     /// Proposes an erasure with its whole scope. `others` are keys of the same person under other spellings.
     /// If the reply names an erasure, everything that it covers is unreadable once the fences have
@@ -119,7 +139,12 @@ impl Edge {
     pub(crate) async fn start_erasure(&self, request: RequestErasure, others: &[Kid]) -> ApiResult<Reply> {
         let groups = &self.inner.groups;
         pins::extend(groups, request.tenant).await?;
-        let has_dependents = self.widen(&request, others).await?;
+        let (people, had_dependents) = people_of(groups, &request, others)?;
+        let has_dependents = self.widen(&request, people.clone(), others).await? || had_dependents;
+        Box::pin(retry_conflicts(|| {
+            self.prepare_erasure_notifications(&request, &people)
+        }))
+        .await?;
         let reply = groups
             .propose_control(Command::RequestErasure(request).encode().into())
             .await?;
@@ -131,23 +156,11 @@ impl Edge {
     }
 
     /// Makes the target adopt what its erasure must cover, and records the messages that it will redact.
-    /// Returns whether it covers any key other than its descendants.
-    async fn widen(&self, request: &RequestErasure, others: &[Kid]) -> ApiResult<bool> {
+    /// Returns whether the target has adopted anything.
+    async fn widen(&self, request: &RequestErasure, people: Vec<Kid>, others: &[Kid]) -> ApiResult<bool> {
         let (groups, target) = (&*self.inner.groups, request.target);
-        let (people, mut has_dependents) = groups.control().with_view(|view| {
-            let (mut people, mut has_dependents) = (Vec::new(), false);
-            for kid in [target].iter().chain(&request.same_name_keys).chain(others) {
-                for person in pins::people(view, *kid)? {
-                    has_dependents |= !control::dependents(view, &person)?.is_empty();
-                    if control::is_in_use(view, person)? && !people.contains(&person) {
-                        people.push(person);
-                    }
-                }
-            }
-            Ok::<_, Fault>((people, has_dependents))
-        })??;
         if !people.contains(&target) {
-            return Ok(has_dependents);
+            return Ok(false);
         }
         let _current_or_not =
             futures::future::join_all(groups.data().iter().map(|it| it.read_barrier(DATA_TIMEOUT))).await;
@@ -173,7 +186,7 @@ impl Edge {
         }
         // During an upgrade, the visitor's own messages still become unreadable on upgraded nodes.
         if (adoptions.is_empty() && note.redacted_messages == 0) || !self.records().are_supported().await? {
-            return Ok(has_dependents);
+            return Ok(false);
         }
         for adoptions in adoptions.chunks(limits::PIN_KEYS_MAX) {
             let batch = WriteRecords {
@@ -181,7 +194,6 @@ impl Edge {
                 ..WriteRecords::default()
             };
             records::propose(groups, request.tenant, RightsAction::Write(batch)).await?;
-            has_dependents = true;
         }
         if note.redacted_messages > 0 {
             let name = RecordName::new(Collection::ErasureNote, request.tenant, request.id.0);
@@ -190,7 +202,7 @@ impl Edge {
                 .put(name, &[request.tenant], Expected::Any, &note)?;
             self.records().write_control(request.tenant, vec![write]).await?;
         }
-        Ok(has_dependents)
+        Ok(!adoptions.is_empty())
     }
 
     /// Fences all keys of an erasure now. The leader would do so shortly, but a dependent is readable until

@@ -1,6 +1,7 @@
 //! The identities of peers and requesters, which the server reads from their credentials, and the directory
 //! of admitted nodes.
 
+pub mod caller;
 pub mod candidate;
 pub mod directory;
 pub mod peer;

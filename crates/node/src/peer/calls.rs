@@ -82,6 +82,9 @@ pub trait PeerCalls: Send + Sync + 'static {
         timeout: Duration,
     ) -> Result<(), TransportError>;
 
+    /// Waits until `to` has stored the reads that it has served in the access ledger.
+    async fn flush_ledger(&self, to: NodeId, timeout: Duration) -> Result<(), TransportError>;
+
     /// Relays a typing notice to the tails on `to`.
     async fn relay_typing(
         &self,

@@ -60,6 +60,9 @@ pub trait PeerHandler: TransferSigner + 'static {
     /// Waits until the control group entry is applied locally. Returns false on timeout.
     async fn await_applied(&self, control_index: u64) -> bool;
 
+    /// Stores the reads that this node has served in the access ledger. Returns whether all were stored.
+    async fn flush_ledger(&self) -> bool;
+
     /// Relays a typing notice to the tails on this node. Must not wait for a slow tail.
     async fn relay_typing(&self, conversation: ConversationId, participant: u32, active: bool);
 

@@ -87,12 +87,17 @@ impl Edge {
 
     async fn retention_rules(&self, tenant: &Kid) -> ApiResult<Vec<RetentionView>> {
         self.inner.keys.barrier().await?;
+        self.applied_retentions(*tenant)
+    }
+
+    /// Like [`retentions`](Self::retentions), from this node's state.
+    pub(crate) fn applied_retentions<T: From<RetentionView>>(&self, tenant: Kid) -> ApiResult<Vec<T>> {
         let control = self.inner.groups.control();
-        let rules = control.with_view(|view| control::retentions(view, tenant))??;
-        Ok(rules
+        let rules = control.with_view(|view| control::retentions(view, &tenant))??;
+        let views = rules
             .into_iter()
-            .map(|(_, version, rule)| RetentionView { version, rule })
-            .collect())
+            .map(|(_, version, rule)| RetentionView { version, rule });
+        Ok(views.map(T::from).collect())
     }
 
     /// Returns the number of a class. The class may have just been created on another node.

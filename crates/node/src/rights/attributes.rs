@@ -2,7 +2,7 @@
 //! there is one, and the day key of the purpose's retention class.
 
 use eunoe_core::control;
-use eunoe_core::record::{Collection, Expected, RecordWrite};
+use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_proto::policy::Purpose;
 use eunoe_proto::rights::{
     Attribute, GetAttributesRequest, GetAttributesResponse, SetAttributesRequest, SetAttributesResponse,
@@ -12,8 +12,10 @@ use eunoe_types::{Bucket, Kid, TenantId, limits};
 use super::minimise::{is_form_text, minimise};
 use super::permit::{self, Involvement};
 use super::subject::{Subject, TEXT_BYTES_MAX};
+use crate::accountability::ledger::buffer::Object;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Edge;
+use crate::identity::caller::Caller;
 use crate::wire::bounded;
 
 /// Maximum attributes per call.
@@ -22,6 +24,17 @@ const ATTRIBUTES_MAX: usize = 32;
 /// Returns the id of an attribute's record. With an empty name, it is the prefix of all ids of the purpose.
 pub(super) fn attribute_id(purpose: &str, name: &str) -> Vec<u8> {
     [purpose.as_bytes(), &[0], name.as_bytes()].concat()
+}
+
+/// Checks the number of attributes in a call.
+pub(crate) fn check_count(count: usize) -> ApiResult<()> {
+    match (1..=ATTRIBUTES_MAX).contains(&count) {
+        true => Ok(()),
+        false => Err(ApiError::invalid(
+            "attributes",
+            format!("must be 1 to {ATTRIBUTES_MAX}"),
+        )),
+    }
 }
 
 /// Checks an attribute, and returns what is stored of it. An empty value deletes it.
@@ -61,14 +74,24 @@ impl Edge {
         tenant: &TenantId,
         request: SetAttributesRequest,
     ) -> ApiResult<SetAttributesResponse> {
-        if !(1..=ATTRIBUTES_MAX).contains(&request.attributes.len()) {
-            return Err(ApiError::invalid(
-                "attributes",
-                format!("must be 1 to {ATTRIBUTES_MAX}"),
-            ));
-        }
-        let mut subject = self.subject(tenant, "subject", &request.subject).await?;
+        check_count(request.attributes.len())?;
+        let subject = self.subject(tenant, "subject", &request.subject).await?;
         let purpose = self.declared(subject.tenant, &request.purpose)?;
+        let attributes = self
+            .store_attributes(subject, &purpose, &request.attributes, None)
+            .await?;
+        Ok(SetAttributesResponse { attributes })
+    }
+
+    /// Stores attributes with an update for each recipient of the purpose, except the one that is their
+    /// `source`. Returns what was stored.
+    pub(crate) async fn store_attributes(
+        &self,
+        mut subject: Subject,
+        purpose: &Purpose,
+        given: &[Attribute],
+        source: Option<&str>,
+    ) -> ApiResult<Vec<Attribute>> {
         let rules = self.rules(subject.tenant)?;
         self.permit(
             &rules,
@@ -77,17 +100,17 @@ impl Edge {
             Involvement::Owner,
         )?;
         let mut attributes: Vec<Attribute> = Vec::new();
-        for (at, given) in request.attributes.iter().enumerate() {
+        for (at, given) in given.iter().enumerate() {
             let attribute = match attributes.iter().any(|earlier| earlier.name == given.name) {
                 true => Err(ApiError::invalid("name", "must not be named twice")),
-                false => minimised(&purpose, given),
+                false => minimised(purpose, given),
             };
             attributes.push(attribute.map_err(|error| error.within(&format!("attributes[{at}]")))?);
         }
         if attributes.iter().any(|attribute| !attribute.value.is_empty()) {
             self.ensure_key(&mut subject).await?;
         }
-        let keys = self.attribute_keys(&subject, &purpose).await?;
+        let keys = self.attribute_keys(&subject, purpose).await?;
         let mut writes = Vec::new();
         for attribute in &mut attributes {
             attribute.time = self.now();
@@ -100,9 +123,14 @@ impl Edge {
                 false => self.records().put(name, &keys, Expected::Any, attribute)?,
             });
         }
+        writes.extend(self.reference_write(&subject, &purpose.name, &keys)?);
+        writes.extend(
+            self.update_notifications(&subject, purpose, &keys, source)
+                .await?,
+        );
         self.records().write_data(writes).await?;
         attributes.retain(|attribute| !attribute.value.is_empty());
-        Ok(SetAttributesResponse { attributes })
+        Ok(attributes)
     }
 
     /// Returns the keys of a new attribute, other than the person's own.
@@ -125,15 +153,35 @@ impl Edge {
         &self,
         tenant: &TenantId,
         request: GetAttributesRequest,
+        caller: &Caller,
     ) -> ApiResult<GetAttributesResponse> {
         let subject = self.known_subject(tenant, &request.subject).await?;
         let purpose = self.declared(subject.tenant, &request.purpose)?;
-        let prefix = subject.record(Collection::Attribute, attribute_id(&purpose.name, ""))?;
-        self.records().barriers(&prefix).await?;
-        let rules = self.rules(subject.tenant)?;
-        self.permit(&rules, Some(prefix.owner), &purpose.name, Involvement::Owner)?;
-        let cached = self.status(&rules, prefix.owner)?;
+        let visit = self
+            .visit(tenant, caller, Object::Attributes, &purpose.name)
+            .await?;
+        self.records()
+            .barriers(&subject.record(Collection::Attribute, [])?)
+            .await?;
+        let attributes = self.permitted_attributes(subject.tenant, subject.kid()?, &purpose)?;
+        if let Some(visit) = visit.filter(|_| !attributes.is_empty()) {
+            self.note_reads(&visit, [subject.kid()?], &[purpose.name]);
+        }
+        Ok(GetAttributesResponse { attributes })
+    }
+
+    /// Returns a person's attributes for a purpose from this node's state, if the policy check passes.
+    pub(crate) fn permitted_attributes(
+        &self,
+        tenant: Kid,
+        kid: Kid,
+        purpose: &Purpose,
+    ) -> ApiResult<Vec<Attribute>> {
+        let rules = self.rules(tenant)?;
+        self.permit(&rules, Some(kid), &purpose.name, Involvement::Owner)?;
+        let cached = self.status(&rules, kid)?;
         let status = cached.as_ref().map(|cached| &cached.status);
+        let prefix = RecordName::new(Collection::Attribute, kid, attribute_id(&purpose.name, ""));
         let (mut page, _) = self
             .records()
             .page::<Attribute>(&prefix, None, limits::PAGE_MAX)?;
@@ -141,8 +189,6 @@ impl Edge {
             purpose.attributes.contains(&it.value.name)
                 && !permit::is_obsolete(status, &purpose.name, &it.refs)
         });
-        Ok(GetAttributesResponse {
-            attributes: page.into_iter().map(|attribute| attribute.value).collect(),
-        })
+        Ok(page.into_iter().map(|attribute| attribute.value).collect())
     }
 }

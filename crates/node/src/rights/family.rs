@@ -100,7 +100,7 @@ impl Family {
 }
 
 /// Parses a key id in a record.
-pub(super) fn stored_kid(bytes: &[u8]) -> Result<Kid, Fault> {
+pub(crate) fn stored_kid(bytes: &[u8]) -> Result<Kid, Fault> {
     Kid::try_from(bytes).map_err(|_| Fault::broken("a key id in a record is malformed"))
 }
 
@@ -208,8 +208,9 @@ impl Edge {
         self.records().put(name, &[tenant], expected, &job)
     }
 
-    /// Stores the changed statuses, with a job for each purpose that has ended. They bind every node when
-    /// this returns, even if nothing has changed: an earlier attempt may have stored them without waiting.
+    /// Stores the changed statuses, with a job for each purpose that has ended and the notifications for
+    /// recipients. They bind every node when this returns, even if nothing has changed: an earlier attempt may
+    /// have stored them without waiting.
     pub(super) async fn commit(&self, family: &Family, urgent: bool) -> ApiResult<()> {
         let (tenant, mut batch) = (family.tenant, family.batch.clone());
         for member in family
@@ -228,6 +229,10 @@ impl Edge {
                     .push(self.job_write(tenant, member.kid, |job| job.urgent |= urgent)?);
             }
         }
+        let changes = family.members.iter().map(|it| (it.kid, &it.stored, &it.status));
+        batch
+            .writes
+            .extend(self.status_notifications(tenant, &changes.collect::<Vec<_>>())?);
         let is_binding = batch.is_binding;
         if !batch.writes.is_empty() {
             records::propose(&self.inner.groups, tenant, RightsAction::Write(batch)).await?;
@@ -238,6 +243,17 @@ impl Edge {
                 .map_err(ApiError::after_the_effect)?;
         }
         Ok(())
+    }
+
+    /// Returns a person's own keys and those of their linked visitors. A visitor's do not include the person's.
+    pub(crate) fn own_keys(&self, tenant: Kid, kids: &[Kid]) -> ApiResult<Vec<Kid>> {
+        let members = self.family(tenant, kids)?.members.into_iter();
+        let is_visitor = |it: &Member| kids.iter().any(|kid| it.status.person[..] == kid.0);
+        Ok(kids
+            .iter()
+            .copied()
+            .chain(members.filter(is_visitor).map(|it| it.kid))
+            .collect())
     }
 
     /// Returns the status of a key as the API reports it.

@@ -3,13 +3,13 @@
 //! Two mechanisms carry every feature: encrypted records and the policy check in [`permit`]. The records hold
 //! protocol messages, so the calls here take and return those, and validate them themselves.
 
-mod attributes;
+pub(crate) mod attributes;
 pub mod cache;
 pub mod cases;
 mod cleanup;
 mod consent;
 pub mod export;
-mod family;
+pub(crate) mod family;
 pub(crate) mod holds;
 pub(crate) mod jobs;
 mod link;
@@ -21,4 +21,4 @@ mod policy;
 pub mod rectify;
 mod restriction;
 mod review;
-mod subject;
+pub(crate) mod subject;

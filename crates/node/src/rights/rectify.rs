@@ -44,6 +44,10 @@ impl Edge {
                 revision,
             )
             .await?;
+        let notified = self
+            .notify_rectification(tenant_id, &input.conversation, ack.seq)
+            .await;
+        notified.map_err(ApiError::after_the_effect)?;
         let noted = retry_conflicts(|| self.note_action(tenant, &input.case_id)).await;
         noted.map_err(ApiError::after_the_effect)?;
         Ok(ack)

@@ -3,7 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use eunoe_core::record::{Collection, RecordName};
-use eunoe_proto::policy::Purpose;
+use eunoe_proto::policy::{ProcessingPolicy, Purpose};
 use eunoe_types::{Kid, TenantId, limits};
 use prost_types::Timestamp;
 
@@ -14,34 +14,44 @@ use crate::chat::idempotency::random_id;
 use crate::wire::{bounded, timestamp};
 
 /// Maximum bytes of a note, reason or other free text.
-pub(super) const TEXT_BYTES_MAX: usize = 4 * 1024;
+pub(crate) const TEXT_BYTES_MAX: usize = 4 * 1024;
 
 /// A person. It holds no key, so a call may keep it while it waits for a quorum.
-pub(super) struct Subject {
-    pub(super) tenant_id: TenantId,
-    pub(super) tenant: Kid,
+pub(crate) struct Subject {
+    pub(crate) tenant_id: TenantId,
+    pub(crate) tenant: Kid,
     /// The reference, spelled as it is stored.
-    pub(super) reference: String,
+    pub(crate) reference: String,
     /// The keys in use under the reference, the one for new data first. Empty if nothing is stored.
-    pub(super) kids: Vec<Kid>,
+    pub(crate) kids: Vec<Kid>,
 }
 
 impl Subject {
+    /// A person who is known only by a key in use.
+    pub(crate) fn of_key(tenant_id: &TenantId, tenant: Kid, kid: Kid) -> Self {
+        Self {
+            tenant_id: tenant_id.clone(),
+            tenant,
+            reference: String::new(),
+            kids: vec![kid],
+        }
+    }
+
     /// The key for new data. Fails if nothing is stored about the person.
-    pub(super) fn kid(&self) -> ApiResult<Kid> {
+    pub(crate) fn kid(&self) -> ApiResult<Kid> {
         let first = self.kids.first().copied();
         first.ok_or_else(|| ApiError::not_found("subject", "no such subject"))
     }
 
     /// The name of one of the person's records.
-    pub(super) fn record(&self, collection: Collection, id: impl Into<Vec<u8>>) -> ApiResult<RecordName> {
+    pub(crate) fn record(&self, collection: Collection, id: impl Into<Vec<u8>>) -> ApiResult<RecordName> {
         Ok(RecordName::new(collection, self.kid()?, id))
     }
 }
 
 impl Edge {
     /// Starts a call on behalf of a tenant: passes the control barrier and returns the tenant's key.
-    pub(super) async fn start_call(&self, tenant: &TenantId) -> ApiResult<Kid> {
+    pub(crate) async fn start_call(&self, tenant: &TenantId) -> ApiResult<Kid> {
         self.inner.quota.take(tenant, 1)?;
         self.inner.keys.barrier().await?;
         self.records().require_support().await?;
@@ -53,7 +63,7 @@ impl Edge {
     }
 
     /// Starts a call about a person, who may have no key yet.
-    pub(super) async fn subject(
+    pub(crate) async fn subject(
         &self,
         tenant_id: &TenantId,
         field: &str,
@@ -73,14 +83,14 @@ impl Edge {
     }
 
     /// Like [`subject`](Self::subject), for a person about whom something must be stored.
-    pub(super) async fn known_subject(&self, tenant: &TenantId, reference: &str) -> ApiResult<Subject> {
+    pub(crate) async fn known_subject(&self, tenant: &TenantId, reference: &str) -> ApiResult<Subject> {
         let subject = self.subject(tenant, "subject", reference).await?;
         subject.kid()?;
         Ok(subject)
     }
 
     /// Creates a person's key if they have none.
-    pub(super) async fn ensure_key(&self, subject: &mut Subject) -> ApiResult<()> {
+    pub(crate) async fn ensure_key(&self, subject: &mut Subject) -> ApiResult<()> {
         if subject.kids.is_empty() {
             let tenant = self.known_tenant(&subject.tenant_id).await?;
             subject
@@ -90,15 +100,21 @@ impl Edge {
         Ok(())
     }
 
+    /// Returns a tenant's policy, which it must have.
+    pub(crate) fn policy_of(&self, tenant: Kid) -> ApiResult<ProcessingPolicy> {
+        let policy = self.rules(tenant)?.settings.policy.clone();
+        policy.ok_or_else(|| ApiError::precondition("NO_POLICY", "the tenant has no processing policy"))
+    }
+
     /// Returns a purpose of the tenant's policy.
-    pub(super) fn declared(&self, tenant: Kid, name: &str) -> ApiResult<Purpose> {
+    pub(crate) fn declared(&self, tenant: Kid, name: &str) -> ApiResult<Purpose> {
         bounded("purpose", name, 1, limits::PURPOSE_BYTES_MAX)?;
         let declared = self.rules(tenant)?.purpose(name).cloned();
         Ok(declared.ok_or(Refusal::PurposeUndeclared)?)
     }
 
     /// Returns the id of what a request creates. The same request id yields the same id.
-    pub(super) async fn id_for(
+    pub(crate) async fn id_for(
         &self,
         tenant: &TenantId,
         kind: Collection,
@@ -114,23 +130,39 @@ impl Edge {
     }
 
     /// The time for a record. A person's request is never refused because of the clocks.
-    pub(super) fn now(&self) -> Option<Timestamp> {
+    pub(crate) fn now(&self) -> Option<Timestamp> {
         Some(timestamp(self.inner.groups.clock().date_or_own()))
     }
 }
 
 /// Returns the token of the page after a record.
-pub(super) fn encode_token(last: Option<&RecordName>) -> String {
+pub(crate) fn encode_token(last: Option<&RecordName>) -> String {
     last.map(|name| URL_SAFE_NO_PAD.encode(&name.id))
         .unwrap_or_default()
 }
 
 /// Returns the record of `prefix`'s owner and collection after which a page starts.
-pub(super) fn decode_token(prefix: &RecordName, token: &str) -> ApiResult<Option<RecordName>> {
-    let id = URL_SAFE_NO_PAD
-        .decode(token)
-        .ok()
-        .filter(|id| id.len() <= limits::RECORD_ID_BYTES_MAX);
-    let id = id.ok_or_else(|| ApiError::invalid("page_token", "must be a token that a page returned"))?;
+pub(crate) fn decode_token(prefix: &RecordName, token: &str) -> ApiResult<Option<RecordName>> {
+    let id = token_bytes(token)?;
     Ok((!id.is_empty()).then(|| RecordName::new(prefix.collection, prefix.owner, id)))
+}
+
+/// Returns the token of a position in the `list`th of several lists.
+pub(crate) fn encode_cursor(list: usize, position: &[u8]) -> String {
+    URL_SAFE_NO_PAD.encode([&[u8::try_from(list).unwrap_or(u8::MAX)], position].concat())
+}
+
+/// Parses such a token. The empty token is the start of the first list.
+pub(crate) fn decode_cursor(token: &str) -> ApiResult<(usize, Vec<u8>)> {
+    let bytes = token_bytes(token)?;
+    let split = bytes.split_first();
+    Ok(split.map_or((0, Vec::new()), |(list, position)| {
+        (usize::from(*list), position.to_vec())
+    }))
+}
+
+fn token_bytes(token: &str) -> ApiResult<Vec<u8>> {
+    let bytes = URL_SAFE_NO_PAD.decode(token).ok();
+    let bytes = bytes.filter(|bytes| bytes.len() <= limits::RECORD_ID_BYTES_MAX);
+    bytes.ok_or_else(|| ApiError::invalid("page_token", "must be a token that a page returned"))
 }

@@ -129,6 +129,10 @@ metrics! {
         OLDEST_FENCE = ("eunoe_oldest_fence_age_seconds", Kind::Gauge, "s", [], "Age of the oldest fenced erasure that is not yet re-keyed, \
              excluding those on hold; 0 if there is none");
         CASES_OVERDUE = ("eunoe_cases_overdue", Kind::Gauge, "1", [], "Open cases of data subjects whose deadline has passed, over all tenants");
+        BREACH_DEADLINE = ("eunoe_breach_deadline_left_seconds", Kind::Gauge, "s", [], "Time until the earliest deadline for notifying an authority of a \
+             breach, over all tenants; negative once it has passed, and absent if there is none");
+        UNUSUAL_READERS = ("eunoe_unusual_readers", Kind::Gauge, "1", [], "Readers who read far more people's data than usual on this node within the last hour");
+        LEDGER_PENDING = ("eunoe_ledger_pending_entries", Kind::Gauge, "1", [], "Entries of the access ledger that this node has not stored yet; reads wait at 65,536");
         HOLDS_DUE = ("eunoe_holds_review_due", Kind::Gauge, "1", [], "Legal holds whose review date has passed, over all tenants");
         RESTORES_UNCONFIRMED = ("eunoe_restores_unconfirmed", Kind::Gauge, "1", [], "Tenants that are refused until their DPO confirms a restore");
         RETENTION_OVERDUE = ("eunoe_retention_overdue_seconds", Kind::Gauge, "s", [], "How long data whose retention period has expired has remained unfenced; 0 if there is none");

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use eunoe_node::api_error::ApiError;
+use eunoe_evidence::{Logged, LoggedStatement};
+use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_node::health::Faults;
 use eunoe_proto::audit as proto;
 use eunoe_proto::audit::audit_service_server::AuditService;
@@ -33,6 +34,22 @@ impl Audits {
         let handler = async |request| handler(request).await.map_err(api_error);
         auth::authenticated(&self.faults, request, handler).await
     }
+}
+
+/// Returns each statement with the proof of its entry in the log, in its encoding.
+pub(super) async fn prove_all<S: LoggedStatement>(
+    log: &dyn Audit,
+    statements: Vec<S>,
+) -> ApiResult<Vec<String>> {
+    if statements.is_empty() {
+        return Ok(Vec::new());
+    }
+    let digests = statements.iter().map(S::digest).collect();
+    let proofs = log.prove(digests).await.map_err(api_error)?;
+    let proven = statements.into_iter().zip(proofs);
+    Ok(proven
+        .map(|(statement, proof)| Logged { statement, proof }.to_string())
+        .collect())
 }
 
 pub(super) fn api_error(error: AuditError) -> ApiError {

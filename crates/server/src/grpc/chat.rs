@@ -59,7 +59,7 @@ impl Chat {
         request: Request<proto::GetConversationRequest>,
     ) -> ApiResult<proto::GetConversationResponse> {
         let caller = auth::caller(&request)?;
-        let reader = auth::reader(&caller)?;
+        let reader = auth::reading(&caller)?;
         let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let name = input::conversation_name(request.conversation)?;
@@ -78,11 +78,11 @@ impl Chat {
         request: Request<proto::ListConversationsRequest>,
     ) -> ApiResult<proto::ListConversationsResponse> {
         let caller = auth::caller(&request)?;
-        let reader = auth::reader(&caller)?;
+        let reader = auth::reading(&caller)?;
         let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let subject = input::subject("subject", request.subject)?;
-        auth::only_self(&reader, "subject", &subject)?;
+        auth::only_self(&reader.reader()?, "subject", &subject)?;
         let purpose = input::purpose("purpose", request.purpose)?;
         let size = input::page_size(request.page_size)?;
         let token = input::page_token(&request.page_token);
@@ -147,7 +147,7 @@ impl Chat {
         request: Request<proto::GetMessageRequest>,
     ) -> ApiResult<proto::GetMessageResponse> {
         let caller = auth::caller(&request)?;
-        let reader = auth::reader(&caller)?;
+        let reader = auth::reading(&caller)?;
         let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let name = input::conversation_name(request.conversation)?;
@@ -200,7 +200,7 @@ impl Chat {
         request: Request<proto::GetAttachmentRequest>,
     ) -> ApiResult<ResponseStream<proto::GetAttachmentResponse>> {
         let caller = auth::caller(&request)?;
-        let reader = auth::reader(&caller)?;
+        let reader = auth::reading(&caller)?;
         let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let name = input::conversation_name(request.conversation)?;
@@ -225,7 +225,7 @@ impl Chat {
         request: Request<proto::ListMessagesRequest>,
     ) -> ApiResult<(proto::ListMessagesResponse, Option<String>)> {
         let caller = auth::caller(&request)?;
-        let reader = auth::reader(&caller)?;
+        let reader = auth::reading(&caller)?;
         let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let page = page_request(&request)?;
@@ -254,7 +254,7 @@ impl Chat {
         request: Request<proto::TailConversationRequest>,
     ) -> ApiResult<ResponseStream<proto::TailConversationResponse>> {
         let caller = auth::caller(&request)?;
-        let reader = auth::reader(&caller)?;
+        let reader = auth::reading(&caller)?;
         let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let name = input::conversation_name(request.conversation)?;

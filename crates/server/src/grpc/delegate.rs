@@ -22,10 +22,10 @@ pub(super) fn tenant_for(
 
 /// Implements a service for a type with the fields `edge` and `faults`. Each listed method calls the edge's
 /// method of the same name, with messages from the module `proto`. `Request.field` marks the field that names
-/// a person. Other items of the implementation follow the list.
+/// a person, and `, accessor` passes the caller too. Other items of the implementation follow the list.
 macro_rules! delegate {
     (
-        $service:ident for $type:ty { $($method:ident($request:ident $(.$subject:ident)?) -> $response:ident;)* }
+        $service:ident for $type:ty { $($method:ident($request:ident $(.$subject:ident)? $(, $describe:ident)?) -> $response:ident;)* }
         $($other:tt)*
     ) => {
         #[tonic::async_trait]
@@ -39,7 +39,7 @@ macro_rules! delegate {
                         let (caller, body) = (auth::caller(&request)?, request.into_inner());
                         let subject = None $(.or(Some(body.$subject.as_str())))?;
                         let tenant = tenant_for(&caller, &body.tenant, subject)?;
-                        self.edge.$method(&tenant, body).await
+                        self.edge.$method(&tenant, body $(, &auth::$describe(&caller))?).await
                     };
                     self.faults.respond(call.await)
                 }

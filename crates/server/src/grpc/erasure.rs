@@ -18,7 +18,7 @@ use futures::StreamExt as _;
 use futures::stream::BoxStream;
 use tonic::{Request, Response, Status};
 
-use super::audit::api_error;
+use super::audit::{api_error, prove_all};
 use super::status::to_status;
 use super::{auth, convert, input};
 use crate::grpc::status::Respond as _;
@@ -101,11 +101,14 @@ impl Erasures {
         let tenant = optional_tenant(&caller, &request.tenant)?;
         let id = ErasureId(input::id16("erasure_id", &request.erasure_id)?);
         // Check that the caller may see the erasure.
-        self.edge
+        let view = self
+            .edge
             .erasure(tenant.as_ref(), &id, &viewer(&caller, &request.ticket)?)
             .await?;
         let receipt = self.log.receipt(&id).await.map_err(api_error)?;
-        Ok(proto::GetReceiptResponse { receipt })
+        let annex = Vec::from_iter(self.edge.erasure_annex(view.row.tenant, &id)?);
+        let annex = prove_all(&*self.log, annex).await?.pop().unwrap_or_default();
+        Ok(proto::GetReceiptResponse { receipt, annex })
     }
 
     async fn list(
@@ -176,7 +179,10 @@ fn viewer(caller: &ClientIdentity, ticket: &str) -> ApiResult<ErasureViewer> {
     };
     Ok(match (caller.role, &caller.tenant) {
         (Role::Subject, _) => ErasureViewer::Requester(caller.person(), ticket),
-        (Role::Dpo | Role::Platform | Role::Agent | Role::Auditor | Role::Operator, scope) => match scope {
+        (
+            Role::Dpo | Role::Platform | Role::Agent | Role::Auditor | Role::Operator | Role::Recipient,
+            scope,
+        ) => match scope {
             TenantScope::Any => ErasureViewer::AnyTenant,
             TenantScope::Name(_) => ErasureViewer::Any,
         },
@@ -188,7 +194,7 @@ fn check_target(caller: &ClientIdentity, target: &ErasureTarget) -> ApiResult<()
     let own = match (caller.role, target) {
         (Role::Dpo | Role::Platform, _) => return Ok(()),
         (Role::Subject, ErasureTarget::Subject(subject)) => caller.subject.as_ref() == Some(subject),
-        (Role::Subject | Role::Agent | Role::Auditor | Role::Operator, _) => false,
+        (Role::Subject | Role::Agent | Role::Auditor | Role::Operator | Role::Recipient, _) => false,
     };
     if own {
         return Ok(());

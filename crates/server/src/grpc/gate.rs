@@ -22,7 +22,7 @@ use tonic::codegen::http::{HeaderMap, Request, Response};
 use tower::{Layer, Service};
 
 use super::abort::until;
-use super::auth::{is_chat, reads_content, works_sealed};
+use super::methods::{is_chat, reads_content, works_sealed};
 use super::response::{deadline, respond};
 use super::status::to_status;
 use crate::oidc::{Issuer, TokenError};

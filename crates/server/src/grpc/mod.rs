@@ -2,6 +2,7 @@
 //! store's logic.
 
 mod abort;
+mod accountability;
 mod append;
 mod audit;
 mod auth;
@@ -15,6 +16,7 @@ mod erasure;
 pub(crate) mod fuzzing;
 mod gate;
 mod input;
+mod methods;
 mod policy;
 mod removal;
 mod response;
@@ -23,12 +25,13 @@ mod roots;
 mod status;
 mod transfers;
 
+pub use accountability::Accountability;
 pub use audit::Audits;
-pub use auth::roles;
 pub use chat::Chat;
 pub use cluster::{Cluster, ClusterContext};
 pub use erasure::Erasures;
 pub use gate::{Gate, Gated, Roles};
+pub use methods::roles;
 pub use policy::Policies;
 pub use rights::Rights;
 pub use status::to_status;

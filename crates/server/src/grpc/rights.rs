@@ -41,7 +41,7 @@ impl Rights {
         let tenant = tenant_for(&caller, &body.tenant, Some(&body.subject))?;
         let items = self
             .edge
-            .export_subject(&tenant, &auth::reader(&caller)?, body)
+            .export_subject(&tenant, &auth::reading(&caller)?, body)
             .await?;
         let faults = self.faults.clone();
         let respond = move |item: ApiResult<ExportItem>| {
@@ -109,7 +109,7 @@ delegate! {
         record_decision(RecordDecisionRequest.subject) -> RecordDecisionResponse;
         request_review(RequestReviewRequest.subject) -> RequestReviewResponse;
         set_attributes(SetAttributesRequest.subject) -> SetAttributesResponse;
-        get_attributes(GetAttributesRequest.subject) -> GetAttributesResponse;
+        get_attributes(GetAttributesRequest.subject, accessor) -> GetAttributesResponse;
         link_subject(LinkSubjectRequest) -> LinkSubjectResponse;
     }
 

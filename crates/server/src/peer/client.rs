@@ -15,9 +15,9 @@ use eunoe_node::peer::outcome::{
 use eunoe_node::telemetry::trace;
 use eunoe_proto::peer::propose_response::Outcome;
 use eunoe_proto::peer::{
-    AwaitAppliedRequest, ChangeGroupRequest, CosignRequest, DrainRequest, EchoRequest, InstallRootRequest,
-    JudgeNodeRequest, OpenHandOverRequest, PingRequest, PingResponse, PossessRequest, ProposeRequest,
-    RelayTypingRequest, ReleaseRootRequest, RenewLeaseRequest, RetireRequest,
+    AwaitAppliedRequest, ChangeGroupRequest, CosignRequest, DrainRequest, EchoRequest, FlushLedgerRequest,
+    InstallRootRequest, JudgeNodeRequest, OpenHandOverRequest, PingRequest, PingResponse, PossessRequest,
+    ProposeRequest, RelayTypingRequest, ReleaseRootRequest, RenewLeaseRequest, RetireRequest,
 };
 use eunoe_raft::TransportError;
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId, TimeMs};
@@ -221,6 +221,12 @@ impl PeerCalls for PeerClient {
         within(timeout, link.client.await_applied(with_timeout(message, timeout)))
             .await
             .map(drop)
+    }
+
+    async fn flush_ledger(&self, to: NodeId, timeout: Duration) -> Result<(), TransportError> {
+        let mut link = self.link(to)?;
+        let request = with_timeout(FlushLedgerRequest {}, timeout);
+        within(timeout, link.client.flush_ledger(request)).await.map(drop)
     }
 
     async fn relay_typing(

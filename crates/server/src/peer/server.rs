@@ -16,12 +16,13 @@ use eunoe_proto::peer::peer_service_server::{PeerService, PeerServiceServer};
 use eunoe_proto::peer::propose_response::Outcome;
 use eunoe_proto::peer::{
     AwaitAppliedRequest, AwaitAppliedResponse, ChangeGroupRequest, ChangeGroupResponse, CosignRequest,
-    CosignResponse, DrainRequest, DrainResponse, EchoRequest, EchoResponse, InstallRootRequest,
-    InstallRootResponse, JudgeNodeRequest, JudgeNodeResponse, OpenHandOverRequest, OpenHandOverResponse,
-    PingRequest, PingResponse, PossessRequest, PossessResponse, ProposeRequest, ProposeResponse,
-    RaftAppendRequest, RaftAppendResponse, RaftCallRequest, RaftCallResponse, RaftSnapshotRequest,
-    RaftSnapshotResponse, RelayTypingRequest, RelayTypingResponse, ReleaseRootRequest, ReleaseRootResponse,
-    RenewLeaseRequest, RenewLeaseResponse, RetireRequest, RetireResponse,
+    CosignResponse, DrainRequest, DrainResponse, EchoRequest, EchoResponse, FlushLedgerRequest,
+    FlushLedgerResponse, InstallRootRequest, InstallRootResponse, JudgeNodeRequest, JudgeNodeResponse,
+    OpenHandOverRequest, OpenHandOverResponse, PingRequest, PingResponse, PossessRequest, PossessResponse,
+    ProposeRequest, ProposeResponse, RaftAppendRequest, RaftAppendResponse, RaftCallRequest,
+    RaftCallResponse, RaftSnapshotRequest, RaftSnapshotResponse, RelayTypingRequest, RelayTypingResponse,
+    ReleaseRootRequest, ReleaseRootResponse, RenewLeaseRequest, RenewLeaseResponse, RetireRequest,
+    RetireResponse,
 };
 use eunoe_raft::CallKind;
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
@@ -322,6 +323,16 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
             Ok(Response::new(AwaitAppliedResponse {}))
         } else {
             Err(Status::aborted("the entry was not applied in time"))
+        }
+    }
+
+    async fn flush_ledger(
+        &self,
+        _: Request<FlushLedgerRequest>,
+    ) -> Result<Response<FlushLedgerResponse>, Status> {
+        match self.handler.flush_ledger().await {
+            true => Ok(Response::new(FlushLedgerResponse {})),
+            false => Err(Status::aborted("the ledger was not stored in time")),
         }
     }
 

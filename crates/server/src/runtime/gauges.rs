@@ -3,7 +3,8 @@
 use std::sync::{Arc, Weak};
 
 use eunoe_core::StateView;
-use eunoe_core::control::{self, Stage};
+use eunoe_core::control;
+use eunoe_node::accountability::breach::deadline::earliest_deadline;
 use eunoe_node::backup::key_export;
 use eunoe_node::clock::cluster_clock::ClockStatus;
 use eunoe_node::context::NodeContext;
@@ -15,7 +16,7 @@ use eunoe_node::telemetry::attribute::Attribute;
 use eunoe_node::telemetry::metrics::{self, Definition, Observed, observe};
 use eunoe_raft::GroupStatus;
 use eunoe_store::{LogStats, RocksStates, SegmentLog};
-use eunoe_types::{Fault, GroupId, TimeMs};
+use eunoe_types::{Fault, GroupId};
 use tokio::time::Instant;
 
 /// Registers the gauges. They report values for as long as `shared` exists.
@@ -34,7 +35,7 @@ pub(super) fn observe_all(shared: &Arc<NodeContext>, log: &SegmentLog, states: A
         observed.set(shared.keyring.lease().left_ms() as f64 / 1e3, &[]);
     });
     of_control(shared, &metrics::OLDEST_FENCE, |view, observed| {
-        let age = oldest_fence(view)?.map_or(0, |fenced| env::now().0.saturating_sub(fenced.0));
+        let age = control::oldest_fence(view)?.map_or(0, |fenced| env::now().0.saturating_sub(fenced.0));
         observed.set(age as f64 / 1e3, &[]);
         Ok(())
     });
@@ -208,14 +209,6 @@ fn observe_export(shared: &NodeContext, observed: &Observed<'_>) {
     });
 }
 
-/// Returns the time of the oldest fence that is not yet re-keyed, excluding those on hold.
-fn oldest_fence(view: &dyn StateView) -> Result<Option<TimeMs>, Fault> {
-    let Some((_, erasure)) = control::erasures_in_progress(view, Stage::Due, None, 1)?.pop() else {
-        return Ok(None);
-    };
-    Ok(control::erasure(view, &erasure)?.map(|row| row.fenced.0))
-}
-
 fn of_log(log: &SegmentLog, definition: &'static Definition, value: fn(LogStats) -> f64) {
     let log = log.clone();
     observe(definition, move |observed| {
@@ -269,6 +262,18 @@ fn observe_rights(shared: &Arc<NodeContext>) {
     of_control(shared, &metrics::CASES_OVERDUE, |view, observed| {
         observed.set(overdue_cases(view, env::now())? as f64, &[]);
         Ok(())
+    });
+    of_control(shared, &metrics::BREACH_DEADLINE, |view, observed| {
+        if let Some(due) = earliest_deadline(view)? {
+            observed.set((due.0 as f64 - env::now().0 as f64) / 1e3, &[]);
+        }
+        Ok(())
+    });
+    of_node(shared, &metrics::UNUSUAL_READERS, |shared, observed| {
+        observed.set(shared.ledger.unusual_readers(env::now()) as f64, &[]);
+    });
+    of_node(shared, &metrics::LEDGER_PENDING, |shared, observed| {
+        observed.set(shared.ledger.pending() as f64, &[]);
     });
     of_control(shared, &metrics::HOLDS_DUE, |view, observed| {
         let (holds, now) = (control::holds(view, None)?, env::now());

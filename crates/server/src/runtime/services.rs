@@ -2,9 +2,10 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use eunoe_node::backup::{Backups, key_export, setup};
+use eunoe_node::chat::Edge;
 use eunoe_node::context::NodeContext;
 use eunoe_node::error::NodeError;
 use eunoe_node::health::HealthState;
@@ -13,6 +14,11 @@ use eunoe_node::readiness;
 use eunoe_node::residency::egress;
 use eunoe_node::telemetry::metrics::{self, observe};
 use eunoe_proto::DESCRIPTORS;
+use eunoe_proto::accountability::breach_service_server::BreachServiceServer;
+use eunoe_proto::accountability::document_service_server::DocumentServiceServer;
+use eunoe_proto::accountability::ledger_service_server::LedgerServiceServer;
+use eunoe_proto::accountability::recipient_service_server::RecipientServiceServer;
+use eunoe_proto::accountability::report_service_server::ReportServiceServer;
 use eunoe_proto::audit::audit_service_server::AuditServiceServer;
 use eunoe_proto::chat::chat_service_server::ChatServiceServer;
 use eunoe_proto::cluster::cluster_service_server::ClusterServiceServer;
@@ -32,7 +38,7 @@ use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
 
 use super::network::NetworkStack;
-use crate::grpc::{self, Audits, Chat, Cluster, Erasures, Gate, Policies, Rights};
+use crate::grpc::{self, Accountability, Audits, Chat, Cluster, Erasures, Gate, Policies, Rights};
 use crate::peer::PeerServer;
 use crate::serve::{GRACE, REQUEST_BYTES_MAX, client_server, peer_server, serve};
 use crate::tls::{Acceptor, HandshakeLimits};
@@ -41,6 +47,9 @@ use crate::transparency::log::{self, TransparencyLog};
 use crate::transparency::publisher;
 use crate::web::web_server;
 use crate::{admin, reload};
+
+/// How long a stopping node tries to store its last reads.
+const LAST_FLUSH: Duration = Duration::from_secs(2);
 
 type Service = BoxFuture<'static, Result<(), NodeError>>;
 
@@ -126,7 +135,19 @@ pub(super) async fn clients(
     let shared = &core.shared;
     let backups = setup::open(core)?;
     shared.spawn(readiness::watch(Arc::clone(shared)));
-    let service = client_service(core, network, (log, transparency_log, backups.clone()), stop).await?;
+    let edge = core.edge(stop.clone())?;
+    let stores = (log, transparency_log, backups.clone());
+    let served = client_service(shared, edge.clone(), network, stores, stop).await?;
+    let service = async move {
+        served.await?;
+        if !matches!(
+            tokio::time::timeout(LAST_FLUSH, edge.flush_ledger()).await,
+            Ok(Ok(()))
+        ) {
+            tracing::warn!("the last reads could not be stored in the access ledger");
+        }
+        Ok(())
+    };
     let content = async {
         let Some(unsealed) = stop.run_until_cancelled(core.unseal()).await else {
             return Ok(());
@@ -160,21 +181,33 @@ fn with_rights(routes: Routes, rights: Rights) -> Routes {
         .add_service(HoldServiceServer::new(rights).max_decoding_message_size(REQUEST_BYTES_MAX))
 }
 
+/// Adds the services for the controller's own duties.
+fn with_accountability(routes: Routes, service: Accountability) -> Routes {
+    routes
+        .add_service(
+            RecipientServiceServer::new(service.clone()).max_decoding_message_size(REQUEST_BYTES_MAX),
+        )
+        .add_service(LedgerServiceServer::new(service.clone()).max_decoding_message_size(REQUEST_BYTES_MAX))
+        .add_service(BreachServiceServer::new(service.clone()).max_decoding_message_size(REQUEST_BYTES_MAX))
+        .add_service(DocumentServiceServer::new(service.clone()).max_decoding_message_size(REQUEST_BYTES_MAX))
+        .add_service(ReportServiceServer::new(service).max_decoding_message_size(REQUEST_BYTES_MAX))
+}
+
 /// Opens the client listener and builds its services.
 async fn client_service(
-    core: &Node,
+    shared: &Arc<NodeContext>,
+    edge: Edge,
     network: &NetworkStack,
     (log, transparency_log, backups): (&SegmentLog, &Arc<TransparencyLog>, Option<Arc<Backups>>),
     stop: &CancellationToken,
 ) -> Result<Service, NodeError> {
-    let shared = &core.shared;
-    let edge = core.edge(stop.clone())?;
     let audit: Arc<dyn Audit> = Arc::<TransparencyLog>::clone(transparency_log);
     let erasures = Erasures::new(edge.clone(), Arc::clone(&audit), shared.faults.clone());
     let erasures = ErasureServiceServer::new(erasures).max_decoding_message_size(REQUEST_BYTES_MAX);
     let policies = PolicyServiceServer::new(Policies::new(edge.clone(), shared.faults.clone()))
         .max_decoding_message_size(REQUEST_BYTES_MAX);
     let rights = Rights::new(edge.clone(), shared.faults.clone());
+    let accountability = Accountability::new(edge.clone(), Arc::clone(&audit), shared.faults.clone());
     let chat = ChatServiceServer::new(Chat::new(edge, shared.faults.clone()))
         .max_decoding_message_size(REQUEST_BYTES_MAX)
         .max_encoding_message_size(2 * REQUEST_BYTES_MAX);
@@ -201,7 +234,7 @@ async fn client_service(
         shared.health.clone(),
         shared.readers.clone(),
     );
-    let services = with_rights(Routes::new(health), rights)
+    let services = with_accountability(with_rights(Routes::new(health), rights), accountability)
         .add_service(reflection_v1)
         .add_service(reflection_v1alpha)
         .add_service(chat)
@@ -223,7 +256,7 @@ async fn client_service(
 /// Reports each service's health for as long as the node runs. Draining is reported before calls are
 /// rejected, so that clients can move to another node in time.
 async fn report_health(shared: Arc<NodeContext>, reporter: HealthReporter) -> Result<(), NodeError> {
-    const CONTENT: [&str; 9] = [
+    const CONTENT: [&str; 14] = [
         // The node as a whole.
         "",
         ChatServiceServer::<Chat>::NAME,
@@ -234,6 +267,11 @@ async fn report_health(shared: Arc<NodeContext>, reporter: HealthReporter) -> Re
         SubjectServiceServer::<Rights>::NAME,
         CaseServiceServer::<Rights>::NAME,
         HoldServiceServer::<Rights>::NAME,
+        RecipientServiceServer::<Accountability>::NAME,
+        LedgerServiceServer::<Accountability>::NAME,
+        BreachServiceServer::<Accountability>::NAME,
+        DocumentServiceServer::<Accountability>::NAME,
+        ReportServiceServer::<Accountability>::NAME,
     ];
     reporter.set_serving::<ClusterServiceServer<Cluster>>().await;
     let mut health = shared.health.watch();

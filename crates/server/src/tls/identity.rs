@@ -45,7 +45,8 @@ pub struct ClientIdentity {
     pub role: Role,
     /// Whether it was authenticated by a token rather than a certificate.
     pub by_token: bool,
-    /// The tenant's reference for the calling person. Tokens carry one; certificates do not.
+    /// The tenant's reference for the calling person. Tokens carry one; certificates do not. For the
+    /// role recipient, both carry the recipient's name.
     pub subject: Option<String>,
     /// The caller's country, as claimed by the issuer of the certificate or token. `None` if it is not
     /// stated.
@@ -116,7 +117,7 @@ pub(super) fn expiry(certificate: &[u8]) -> Result<SystemTime, IdentityError> {
 }
 
 /// Parses a client's certificate: `spiffe://<realm>/tenant/<name|*|_all>/role/<role>`, optionally followed
-/// by `/country/<code>` for the client's location.
+/// by `/name/<recipient>` for the role recipient, and by `/country/<code>` for the client's location.
 pub(super) fn client(certificate: &[u8], realm: Realm) -> Result<ClientIdentity, IdentityError> {
     client_of(uri(&parse(certificate)?)?, realm)
 }
@@ -198,9 +199,22 @@ fn path(uri: &str, realm: Realm) -> Result<&str, IdentityError> {
 
 fn client_path(path: &str) -> Result<ClientIdentity, IdentityError> {
     let segments: Vec<&str> = path.split('/').collect();
-    let (tenant, role, country) = match segments[..] {
-        ["tenant", tenant, "role", role] => (tenant, role, None),
-        ["tenant", tenant, "role", role, "country", country] => (tenant, role, Some(country)),
+    let (tenant, role, name, rest) = match &segments[..] {
+        [
+            "tenant",
+            tenant,
+            "role",
+            role @ "recipient",
+            "name",
+            name,
+            rest @ ..,
+        ] if !name.is_empty() => (*tenant, *role, Some((*name).to_owned()), rest),
+        ["tenant", tenant, "role", role, rest @ ..] => (*tenant, *role, None, rest),
+        _ => return Err(IdentityError::Path),
+    };
+    let country = match rest {
+        [] => None,
+        ["country", country] => Some(*country),
         _ => return Err(IdentityError::Path),
     };
     let country = country.map(|code| {
@@ -219,7 +233,7 @@ fn client_path(path: &str) -> Result<ClientIdentity, IdentityError> {
         tenant,
         role,
         by_token: false,
-        subject: None,
+        subject: name,
         country: country.transpose()?,
         until: None,
     })
@@ -291,6 +305,14 @@ mod tests {
         let spiffe = read_client(&format!("spiffe://{REALM}/tenant/_all/role/operator"));
         assert_eq!(spiffe, Ok(any));
         assert!(TenantId::new("_all").is_err());
+        let crm = read_client(&format!(
+            "spiffe://{REALM}/tenant/acme/role/recipient/name/crm/country/ie"
+        ))
+        .unwrap();
+        assert_eq!(
+            (crm.subject.as_deref(), crm.country),
+            (Some("crm"), Country::from_lower_case("ie"))
+        );
     }
 
     #[test]
@@ -315,6 +337,8 @@ mod tests {
             "tenant/acme/role/agent/",
             "tenant/acme/role/agent?x=1",
             "tenant/acme/role/agent/role/dpo",
+            "tenant/acme/role/agent/name/anna",
+            "tenant/acme/role/recipient/name/",
             "tenant/acme/role/agent/country",
             "tenant/acme/role/agent/country/",
             "tenant/acme/role/agent/country/CH",

@@ -1,5 +1,6 @@
 //! The interface that a node offers to auditors.
 
+use eunoe_evidence::Proof;
 use eunoe_node::groups::SubmitError;
 use eunoe_types::{ErasureId, Fault};
 
@@ -22,6 +23,9 @@ pub trait Audit: Send + Sync + 'static {
 
     /// Returns the receipt of an erasure. The caller must check that the requester is authorised to see it.
     async fn receipt(&self, id: &ErasureId) -> Result<String, AuditError>;
+
+    /// Returns the proofs of the entries that commit to these digests, which this node must have applied.
+    async fn prove(&self, digests: Vec<[u8; 32]>) -> Result<Vec<Proof>, AuditError>;
 
     /// Returns a report of where nodes and copies of the data have been located, up to now.
     async fn residency(&self) -> Result<String, AuditError>;

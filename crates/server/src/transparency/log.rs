@@ -12,8 +12,8 @@ use axum::routing::get;
 use eunoe_core::StateView;
 use eunoe_core::control::{self, Command, LogTree, Reply};
 use eunoe_evidence::{
-    Checkpoint, Failed, Kept, Policy, ResidencyError, SignedCheckpoint, TileId, TileKind, encode_entries,
-    encode_hashes, tile_hashes,
+    Checkpoint, Failed, Kept, Policy, Proof, ResidencyError, SignedCheckpoint, TileId, TileKind,
+    encode_entries, encode_hashes, tile_hashes,
 };
 use eunoe_node::context::NodeContext;
 use eunoe_node::custody::keys::BARRIER_TIMEOUT;
@@ -25,6 +25,7 @@ use eunoe_node::transparency::{cosign, log_key};
 use eunoe_types::{ErasureId, Fault, GroupId};
 
 use super::audit::{Audit, AuditError};
+use super::inclusion::proof;
 use super::policy::policy;
 use super::witnesses::Witnesses;
 use super::{receipts, residency_report};
@@ -215,6 +216,24 @@ impl Audit for TransparencyLog {
                 Err(AuditError::Incomplete)
             }
         }
+    }
+
+    async fn prove(&self, digests: Vec<[u8; 32]>) -> Result<Vec<Proof>, AuditError> {
+        let policy = self.own_policy().await?;
+        let signed = self.sign().await?.ok_or(AuditError::NotYet)?;
+        policy.verify(&signed).map_err(|_| AuditError::NotCosigned)?;
+        self.read(move |view| {
+            let prove = |digest| {
+                let index = control::logged(view, digest)?;
+                proof(
+                    view,
+                    index.ok_or_else(|| Fault::broken("a logged statement has no leaf"))?,
+                    &signed,
+                )
+            };
+            digests.iter().map(prove).collect()
+        })
+        .await
     }
 
     async fn residency(&self) -> Result<String, AuditError> {

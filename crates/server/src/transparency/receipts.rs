@@ -7,10 +7,11 @@
 use std::collections::BTreeSet;
 
 use eunoe_core::StateView;
-use eunoe_core::control::{self, ErasureState, KeyState, LogTree};
-use eunoe_evidence::merkle::inclusion_proof;
-use eunoe_evidence::{AssembleError, Object, Proof, Receipt, SignedCheckpoint};
+use eunoe_core::control::{self, ErasureState, KeyState};
+use eunoe_evidence::{AssembleError, Object, Receipt, SignedCheckpoint};
 use eunoe_types::{ErasureId, Fault, NodeId};
+
+use super::inclusion::proof;
 
 /// Cluster events read per batch.
 const EVENTS: usize = 256;
@@ -72,13 +73,9 @@ pub(super) fn assemble(
     policy_sha256: [u8; 32],
 ) -> Result<Result<Receipt, AssembleError>, Fault> {
     let checkpoint = signed.checkpoint();
-    let proved = entries.iter().map(|index| {
-        let hashes = inclusion_proof(&LogTree(view), *index, checkpoint.size());
-        let hashes = hashes.map_err(|_| missing("a hash of the transparency log"))?;
-        let proof = Proof::new(*index, hashes, signed.clone());
-        let proof = proof.map_err(|_| missing("an entry before the checkpoint"))?;
-        Ok((leaf(view, *index)?, proof))
-    });
+    let proved = entries
+        .iter()
+        .map(|index| Ok((leaf(view, *index)?, proof(view, *index, signed)?)));
     let proved = proved.collect::<Result<_, Fault>>()?;
     Ok(Receipt::assemble(
         checkpoint.origin(),

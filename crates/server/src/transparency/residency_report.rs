@@ -1,10 +1,11 @@
 //! Residency reports, built from the transparency log: where nodes and copies of the data are located.
 
 use eunoe_core::StateView;
-use eunoe_core::control::{self, LogTree};
-use eunoe_evidence::merkle::inclusion_proof;
-use eunoe_evidence::{Proof, ResidencyError, ResidencyReport, SignedCheckpoint};
+use eunoe_core::control;
+use eunoe_evidence::{ResidencyError, ResidencyReport, SignedCheckpoint};
 use eunoe_types::Fault;
+
+use super::inclusion::proof;
 
 /// Builds the report for the log's last residency summary, if there is one and the checkpoint includes it.
 pub(super) fn report(
@@ -22,8 +23,7 @@ pub(super) fn report(
     }
     let missing = || Fault::broken("a leaf of the transparency log is missing");
     let leaf = |index: u64| control::event(view, index)?.ok_or_else(missing);
-    let hashes = inclusion_proof(&LogTree(view), residency.summary, size).map_err(|_| missing())?;
-    let proof = Proof::new(residency.summary, hashes, signed.clone()).map_err(|_| missing())?;
+    let proof = proof(view, residency.summary, signed)?;
     let leaves = |indexes: &[u64]| {
         let leaves = indexes.iter().map(|index| leaf(*index));
         leaves.collect::<Result<Vec<_>, Fault>>()

@@ -231,6 +231,10 @@ impl PeerHandler for Handler {
         *callers == [NodeId(2); 2]
     }
 
+    async fn flush_ledger(&self) -> bool {
+        true
+    }
+
     async fn relay_typing(&self, _: ConversationId, participant: u32, active: bool) {
         self.typing.lock().unwrap().push((participant, active));
     }

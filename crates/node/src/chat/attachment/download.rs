@@ -7,11 +7,12 @@ use eunoe_types::{AttachmentId, ConversationId, Fault, TenantId};
 use futures::stream::{self, BoxStream};
 
 use super::send::{CHUNK_BYTES, StoredAttachment, attachment_gone, stored};
+use crate::accountability::ledger::buffer::Object;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::access::Content;
 use crate::chat::cache::CachedConversation;
 use crate::chat::tail::guard::ErasureGuard;
-use crate::chat::{ConversationName, Edge, Reader};
+use crate::chat::{Caller, ConversationName, Edge};
 
 /// A piece of an attachment.
 pub struct Piece {
@@ -38,14 +39,18 @@ impl Edge {
     pub async fn download(
         &self,
         tenant: &TenantId,
-        reader: &Reader,
+        caller: &Caller,
         name: &ConversationName,
         id: AttachmentId,
         purpose: &str,
         offset: u64,
     ) -> ApiResult<BoxStream<'static, ApiResult<Piece>>> {
+        let reader = &caller.reader()?;
         let permit = self.inner.transfers.acquire(tenant, reader)?;
         let cached = self.readable(tenant, reader, name, purpose).await?;
+        let visit = self
+            .visit(tenant, caller, Object::Conversation(cached.id), purpose)
+            .await?;
         let conversation = cached.id;
         // Create the guard before decrypting anything.
         let guard = ErasureGuard::new(self.clone(), Arc::clone(&cached), purpose)?;
@@ -63,6 +68,11 @@ impl Edge {
         if offset > size {
             return Err(ApiError::invalid("offset", "must not be beyond the end"));
         }
+        self.note_content(
+            visit.as_ref(),
+            &cached,
+            stored.keys.refs.owners().map(|key| key.kid),
+        )?;
         let download = Download {
             edge: self.clone(),
             conversation,

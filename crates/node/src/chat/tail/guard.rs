@@ -9,13 +9,15 @@ use std::sync::Arc;
 use eunoe_core::control::{self, FencedKey, KeyState, KeyStateRow};
 use eunoe_core::{StateView, data};
 use eunoe_raft::watch;
-use eunoe_types::{ConversationId, ErrorCode, Fault, Kid, Retry};
+use eunoe_types::{ConversationId, ErrorCode, Fault, Kid, Retry, TenantId};
 use futures::stream::{BoxStream, Stream, StreamExt as _};
 
+use crate::accountability::ledger::buffer::Object;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Edge;
 use crate::chat::cache::CachedConversation;
 use crate::chat::decrypt::{EncryptedPage, MessageView};
+use crate::identity::caller::Caller;
 use crate::rights::permit;
 
 /// Delay after which the caller should resume an ended stream.
@@ -143,9 +145,17 @@ impl ErasureGuard {
     }
 
     /// Decrypts what the policy permits of a page. Pass the control barrier first.
-    pub(crate) fn decrypt(&self, mut page: EncryptedPage) -> ApiResult<Vec<MessageView>> {
+    pub(crate) async fn decrypt(
+        &self,
+        mut page: EncryptedPage,
+        tenant: &TenantId,
+        caller: &Caller,
+    ) -> ApiResult<Vec<MessageView>> {
+        let object = Object::Conversation(self.conversation.id);
+        let visit = self.edge.visit(tenant, caller, object, &self.purpose).await?;
         self.edge.permit_read(&self.conversation, &self.purpose)?;
         self.edge.withhold(&self.conversation, &self.purpose, &mut page)?;
+        self.edge.note_page(visit.as_ref(), &self.conversation, &page)?;
         self.edge.decrypt_page(&self.conversation.id, page)
     }
 

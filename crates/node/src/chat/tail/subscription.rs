@@ -17,7 +17,7 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::chat::decrypt::{EncryptedPage, ParticipantView};
 use crate::chat::permits::CallPermit;
 use crate::chat::read::{ReadLimit, page_of, read_page};
-use crate::chat::{ConversationName, Edge, MessageView, Position, Reader, TypingNotice};
+use crate::chat::{Caller, ConversationName, Edge, MessageView, Position, TypingNotice};
 
 /// Limits of a batch that is read and decrypted together. A tail blocked on its caller holds the rest of the
 /// batch in memory.
@@ -67,6 +67,8 @@ pub(super) type TailItem = ApiResult<(TailEvent, Position)>;
 struct Tail {
     edge: Edge,
     id: ConversationId,
+    tenant: TenantId,
+    caller: Caller,
     listener: Listener,
     /// The last message that was sent.
     last: Seq,
@@ -99,11 +101,12 @@ impl Edge {
     pub async fn tail(
         &self,
         tenant: &TenantId,
-        reader: &Reader,
+        caller: &Caller,
         name: &ConversationName,
         purpose: &str,
         start: TailStart,
     ) -> ApiResult<BoxStream<'static, TailItem>> {
+        let reader = &caller.reader()?;
         let permit = Arc::new(self.inner.tails.acquire(tenant, reader)?);
         let cached = self.readable(tenant, reader, name, purpose).await?;
         let id = cached.id;
@@ -143,6 +146,8 @@ impl Edge {
         let tail = Tail {
             edge: self.clone(),
             id,
+            tenant: tenant.clone(),
+            caller: caller.clone(),
             listener,
             last,
             revision: position.map_or(revisions, |at| at.revision),
@@ -223,7 +228,11 @@ impl Tail {
             self.edge.inner.keys.barrier().await?;
         }
         let sizes: Vec<usize> = revised.page.messages.iter().map(|(_, row)| size(row)).collect();
-        let decrypted = self.guard.decrypt(revised.page)?.into_iter();
+        let decrypted = self
+            .guard
+            .decrypt(revised.page, &self.tenant, &self.caller)
+            .await?
+            .into_iter();
         for ((message, revision), bytes) in decrypted.zip(revised.revisions).zip(sizes) {
             self.revision = revision;
             let event = match message.revision_state {
@@ -276,7 +285,8 @@ impl Tail {
             // Pass the barrier before decrypting, so that all current fences apply.
             self.edge.inner.keys.barrier().await?;
             let sizes: Vec<usize> = page.messages.iter().map(|(_, row)| size(row)).collect();
-            for (message, bytes) in self.guard.decrypt(page)?.into_iter().zip(sizes) {
+            let messages = self.guard.decrypt(page, &self.tenant, &self.caller).await?;
+            for (message, bytes) in messages.into_iter().zip(sizes) {
                 self.last = message.seq;
                 let event = TailEvent::Message(Box::new(message));
                 if let Some(ended) = self.send_sized(event, bytes).await? {

@@ -27,7 +27,7 @@ pub(super) fn deadline_name(tenant: Kid, due: TimeMs, case: &[u8]) -> RecordName
 }
 
 /// Returns the deadline and the case's id in such a name.
-pub(super) fn parse(name: &RecordName) -> Result<(TimeMs, &[u8]), Fault> {
+pub(crate) fn parse(name: &RecordName) -> Result<(TimeMs, &[u8]), Fault> {
     let parts = name.id.split_first_chunk::<8>();
     let (due, case) = parts.ok_or_else(|| Fault::broken("the name of a deadline is truncated"))?;
     Ok((TimeMs(u64::from_be_bytes(*due)), case))

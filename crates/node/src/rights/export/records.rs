@@ -37,6 +37,7 @@ impl Export {
             Ok(Some(Item::AutomatedDecision(it.value)))
         })
         .await?;
+        self.send_accesses().await?;
         self.send_all(Collection::CaseText, |it: Opened<Case>| {
             let case = self.edge.case_with_id(self.subject.tenant, &it.name.id)?;
             // The reviewer is another person.
@@ -44,6 +45,32 @@ impl Export {
             Ok(case.map(|case| Item::Case(Case { reviewer, ..case })))
         })
         .await
+    }
+
+    /// Sends the person's access ledger, without the readers' names.
+    async fn send_accesses(&self) -> ApiResult<()> {
+        if self.rules.settings.policy.is_none() {
+            return Ok(());
+        }
+        self.edge.flush_all_ledgers().await?;
+        for kid in self.own.iter() {
+            let mut after = None;
+            loop {
+                self.edge.inner.keys.barrier().await?;
+                let (page, last) = self
+                    .edge
+                    .access_page(&self.subject, *kid, after.as_ref(), PAGE, false)
+                    .await?;
+                for access in page {
+                    self.send_record(Item::Access(access)).await?;
+                }
+                after = last;
+                if after.is_none() {
+                    break;
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Sends the records of all of the person's keys in one collection.

@@ -9,10 +9,11 @@ use eunoe_types::{ErrorCode, Kid, TenantId};
 use futures::stream::{self, BoxStream, StreamExt as _};
 use tokio::sync::mpsc;
 
+use crate::accountability::ledger::buffer::Object;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::{ConversationView, Edge, MessageView, Reader};
+use crate::chat::{ConversationView, Edge, MessageView};
+use crate::identity::caller::Caller;
 use crate::records::retry_conflicts;
-use crate::rights::family::stored_kid;
 use crate::rights::permit::{Refusal, Rules};
 use crate::rights::subject::Subject;
 
@@ -57,23 +58,21 @@ impl Edge {
     pub async fn export_subject(
         &self,
         tenant: &TenantId,
-        reader: &Reader,
+        caller: &Caller,
         request: ExportSubjectRequest,
     ) -> ApiResult<BoxStream<'static, ApiResult<ExportItem>>> {
-        let permit = self.inner.transfers.acquire(tenant, reader)?;
+        let permit = self.inner.transfers.acquire(tenant, &caller.reader()?)?;
         let subject = self.known_subject(tenant, &request.subject).await?;
         let rules = self.rules(subject.tenant)?;
         if rules.unconfirmed_since.is_some() {
             return Err(Refusal::RestoreUnconfirmed.into());
         }
         self.barrier_of_all().await?;
-        let mut own = subject.kids.clone();
-        for member in &self.family(subject.tenant, &subject.kids)?.members {
-            if stored_kid(&member.status.person).is_ok_and(|person| subject.kids.contains(&person)) {
-                own.push(member.kid);
-            }
-        }
+        let own = self.own_keys(subject.tenant, &subject.kids)?;
         self.case_action(subject.tenant, &request.case_id, Some(&own))?;
+        if let Some(visit) = self.visit(tenant, caller, Object::Export, "").await? {
+            self.store_reads(&[(visit, own.clone())]).await?;
+        }
         let (out, items) = mpsc::channel(BUFFER);
         let own: Arc<[Kid]> = own.into();
         let export = Export {

@@ -6,11 +6,10 @@ use eunoe_core::control;
 use eunoe_core::placement::Site;
 use eunoe_proto::policy::{ProcessingPolicy, Purpose};
 use eunoe_proto::rights::ProcessingFacts;
-use eunoe_types::{Fault, Kid};
+use eunoe_types::Kid;
 
 use crate::api_error::ApiResult;
 use crate::chat::Edge;
-use crate::retention::rules::RetentionView;
 
 impl Edge {
     /// Returns the facts for the selected purposes of a policy.
@@ -20,9 +19,7 @@ impl Edge {
         policy: ProcessingPolicy,
         is_selected: impl Fn(&Purpose) -> bool,
     ) -> ApiResult<ProcessingFacts> {
-        let (sites, rules) = self.inner.groups.control().with_view(|view| {
-            Ok::<_, Fault>((control::storage_sites(view)?, control::retentions(view, &tenant)?))
-        })??;
+        let sites = self.inner.groups.control().with_view(control::storage_sites)??;
         let sites = sites.iter().filter_map(|site| Site::parse(site).ok());
         let countries: BTreeSet<&str> = sites.map(|site| site.country().code()).collect();
         let (mut purposes, mut recipients) = (policy.purposes, policy.recipients);
@@ -32,15 +29,12 @@ impl Edge {
                 .iter()
                 .any(|purpose| purpose.recipients.contains(&recipient.name))
         });
-        let retentions = rules
-            .into_iter()
-            .map(|(_, version, rule)| RetentionView { version, rule }.into());
         Ok(ProcessingFacts {
             controller: policy.controller,
             purposes,
             recipients,
             countries: countries.into_iter().map(str::to_owned).collect(),
-            retentions: retentions.collect(),
+            retentions: self.applied_retentions(tenant)?,
         })
     }
 }

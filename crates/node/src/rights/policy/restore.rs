@@ -81,12 +81,7 @@ impl Edge {
             family.batch.writes.push(self.job_write(tenant, kid, |_| ())?);
         }
         self.commit(&family, false).await?;
-        let subject = Subject {
-            tenant_id: tenant_id.clone(),
-            tenant,
-            reference: String::new(),
-            kids: vec![kid],
-        };
+        let subject = Subject::of_key(tenant_id, tenant, kid);
         for decision in &voided {
             self.store_evidence(&subject, decision).await?;
         }

@@ -1,5 +1,6 @@
 //! Stores and returns the versions of a tenant's policy, and its reference rule.
 
+use eunoe_core::control;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_proto::policy::{
     GetProcessingPolicyRequest, GetProcessingPolicyResponse, Notice, ProcessingPolicy, Purpose,
@@ -9,6 +10,7 @@ use eunoe_proto::policy::{
 use eunoe_proto::record::Settings;
 use eunoe_types::{ErrorCode, Kid, TenantId};
 
+use super::former;
 use super::validate::validate;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Edge;
@@ -129,6 +131,10 @@ impl Edge {
         let (tenant, expected, before) = self.read_settings(tenant).await?;
         let mut settings = before.clone();
         replace(&mut settings, new.clone())?;
+        if let Some(old) = &before.policy {
+            let log_size = self.inner.groups.control().with_view(control::event_count)??;
+            former::remember(&mut settings, old, log_size);
+        }
         let (changed, mut writes) = (settings != before, Vec::new());
         if let (true, Some(policy)) = (changed, &mut settings.policy) {
             if after.is_some_and(|after| after != policy.version) {
@@ -177,7 +183,7 @@ impl Edge {
     }
 
     /// Returns a version of a tenant's policy from this node's state.
-    pub(in crate::rights) fn policy_version(&self, tenant: Kid, version: u32) -> ApiResult<ProcessingPolicy> {
+    pub(crate) fn policy_version(&self, tenant: Kid, version: u32) -> ApiResult<ProcessingPolicy> {
         let stored = self.records().get(&version_name(tenant, version))?;
         Ok(stored
             .ok_or_else(|| ApiError::not_found("version", "the policy has no such version"))?

@@ -8,7 +8,7 @@ use eunoe_types::{limits, reference};
 use prost::Message as _;
 
 use crate::api_error::{ApiError, ApiResult};
-use crate::wire::bounded;
+use crate::wire::{bounded, required};
 
 /// Maximum encoded bytes of a policy.
 const POLICY_BYTES_MAX: usize = 256 * 1024;
@@ -90,14 +90,6 @@ fn name(field: &str, value: &str) -> ApiResult<()> {
     }
 }
 
-fn required(field: &str, value: &str, max: usize) -> ApiResult<()> {
-    bounded(field, value, 1, max)?;
-    match value.trim().is_empty() {
-        true => Err(ApiError::invalid(field, "must not be blank")),
-        false => Ok(()),
-    }
-}
-
 /// Checks a list of names that must differ.
 fn list(field: &str, values: &[String], check: impl Fn(&str, &str) -> ApiResult<()>) -> ApiResult<()> {
     for (at, value) in values.iter().enumerate() {
@@ -153,6 +145,17 @@ fn purpose(purpose: &Purpose, recipients: &BTreeSet<&str>) -> ApiResult<()> {
     list("categories", &purpose.categories, |field, value| {
         required(field, value, limits::REFERENCE_BYTES_MAX)
     })?;
+    count(
+        "subject_categories",
+        purpose.subject_categories.len(),
+        0,
+        LIST_MAX,
+    )?;
+    list(
+        "subject_categories",
+        &purpose.subject_categories,
+        |field, value| required(field, value, limits::REFERENCE_BYTES_MAX),
+    )?;
     count("attributes", purpose.attributes.len(), 0, LIST_MAX)?;
     list("attributes", &purpose.attributes, name)?;
     references("recipients", &purpose.recipients, recipients)?;

@@ -3,6 +3,7 @@
 mod addresses;
 mod approval;
 mod backup;
+mod checks;
 mod clock;
 mod groups;
 mod members;

@@ -33,6 +33,13 @@ impl ClusterService for Cluster {
         self.respond(request, async |_| self.backup()).await
     }
 
+    async fn check_cluster(
+        &self,
+        request: Request<proto::CheckClusterRequest>,
+    ) -> Result<Response<proto::CheckClusterResponse>, Status> {
+        self.respond(request, async |_| self.check().await).await
+    }
+
     async fn list_backups(
         &self,
         request: Request<proto::ListBackupsRequest>,

@@ -1,0 +1,177 @@
+//! Drafts the notification to the authority (GDPR Art. 33(3)) and the communication to the people affected
+//! (Art. 34(2)). Whatever only the controller can know is left in square brackets.
+
+use eunoe_proto::accountability::{Breach, BreachReport, BreachRisk, BreachScope};
+use eunoe_proto::policy::Controller;
+
+use crate::accountability::wording::{count, date, list};
+use crate::wire::stored_time;
+
+/// Returns a text, or a placeholder if it is blank.
+fn or_ask(text: &str, what: &str) -> String {
+    match text.trim() {
+        "" => format!("[{what}]"),
+        text => text.to_owned(),
+    }
+}
+
+/// States what was compromised.
+pub(super) fn summary(breach: &Breach) -> String {
+    let reader = breach.reader.clone().unwrap_or_default();
+    match breach.scope() {
+        BreachScope::Reader => format!(
+            "The credentials of one user of the chat system (pseudonym {}) were compromised or misused.",
+            reader.pseudonym
+        ),
+        BreachScope::Role => format!(
+            "Credentials of the chat system with the role \"{}\" were compromised or misused.",
+            reader.role
+        ),
+        BreachScope::Recipient => format!(
+            "The recipient \"{}\", to which personal data was disclosed, was compromised.",
+            breach.recipient
+        ),
+        BreachScope::Node => format!(
+            "A server of the chat system (node {}) was compromised while it had the encryption keys.",
+            breach.node_id
+        ),
+        BreachScope::Storage | BreachScope::Unspecified => {
+            "A disk or backup of the chat system was compromised. Its content is encrypted.".to_owned()
+        }
+    }
+}
+
+fn period(breach: &Breach) -> String {
+    let since = date(stored_time(breach.since_time));
+    match breach.until_time {
+        Some(_) => format!("from {since} to {}", date(stored_time(breach.until_time))),
+        None => format!("from {since} to [end of the breach, or that it continues]"),
+    }
+}
+
+fn contact(controller: &Controller) -> String {
+    let first = [&controller.dpo, &controller.contact]
+        .into_iter()
+        .find(|it| !it.trim().is_empty());
+    or_ask(
+        first.map_or("", String::as_str),
+        "name and contact details of the data protection officer",
+    )
+}
+
+fn categories(report: &BreachReport, breach: &Breach) -> (String, String) {
+    if report.subjects == 0 {
+        let none = match breach.scope() == BreachScope::Storage {
+            true => "none in readable form",
+            false => "none found",
+        };
+        return (none.to_owned(), none.to_owned());
+    }
+    let special = if report.special_categories {
+        ", including special categories (Art. 9)"
+    } else {
+        ""
+    };
+    (
+        or_ask(&list(&report.subject_categories), "categories of people"),
+        or_ask(&list(&report.data_categories), "categories of data") + special,
+    )
+}
+
+pub(super) fn for_authority(report: &BreachReport, breach: &Breach) -> String {
+    let controller = report.controller.clone().unwrap_or_default();
+    let (people, data) = categories(report, breach);
+    let is_late = stored_time(breach.authority_time.or(report.time)) > stored_time(breach.due_time);
+    let delay = is_late.then(|| {
+        let reason = or_ask(
+            &breach.delay_reason,
+            "why this notification is later than 72 hours",
+        );
+        format!("Reasons for the delay (Art. 33(1))\n{reason}")
+    });
+    let communication = match (breach.people_time, breach.risk()) {
+        (Some(_), _) => format!("They were informed on {}.", date(stored_time(breach.people_time))),
+        (None, BreachRisk::High) => "[when and how they will be informed]".to_owned(),
+        (None, _) => "[whether they will be informed, and why]".to_owned(),
+    };
+    let sections = [
+        format!(
+            "To: {}\nFrom: {}, {}\nSubject: Notification of a personal data breach (Art. 33 GDPR), reference {}",
+            or_ask(&controller.authority, "supervisory authority"),
+            or_ask(&controller.name, "controller"),
+            or_ask(&controller.address, "address"),
+            breach.id
+        ),
+        format!(
+            "1. Nature of the breach\n{} {}\nThe breach lasted {}. We became aware of it on {}.",
+            report.summary,
+            or_ask(&breach.description, "what happened, and how it was discovered"),
+            period(breach),
+            date(stored_time(breach.aware_time))
+        ),
+        format!(
+            "2. People and data concerned\nApproximate number: {} and {}.\nCategories of people: {people}.\n\
+             Categories of data: {data}.\n{}",
+            count(report.subjects, "person", "people"),
+            count(report.records, "record", "records"),
+            report.limitations.join(" ")
+        ),
+        format!("3. Contact point\n{}", contact(&controller)),
+        format!(
+            "4. Likely consequences\n{}",
+            or_ask(
+                &breach.consequences,
+                "likely consequences for the people concerned"
+            )
+        ),
+        format!(
+            "5. Measures taken or proposed\n{}",
+            or_ask(
+                &breach.measures,
+                "measures to address the breach and to mitigate its effects"
+            )
+        ),
+        format!("6. Communication to the people concerned (Art. 34)\n{communication}"),
+    ];
+    sections.into_iter().chain(delay).collect::<Vec<_>>().join("\n\n")
+}
+
+/// Leaves out the DPO's description, which is written for the authority.
+pub(super) fn for_people(report: &BreachReport, breach: &Breach) -> String {
+    let controller = report.controller.clone().unwrap_or_default();
+    let name = or_ask(&controller.name, "controller");
+    let what = match breach.scope() {
+        BreachScope::Reader | BreachScope::Role => {
+            "Someone without authorisation may have read data about you in our chat system"
+        }
+        BreachScope::Recipient => "An organisation to which we passed data about you had a security incident",
+        BreachScope::Node => "Someone without authorisation had access to a server of our chat system",
+        BreachScope::Storage | BreachScope::Unspecified => {
+            "Someone without authorisation had access to encrypted data from our chat system"
+        }
+    };
+    let sections = [
+        format!("Subject: A security incident at {name} affects your data"),
+        format!("What happened\n{what} {}.", period(breach)),
+        format!(
+            "Which data is affected\nIt may include: {}.",
+            categories(report, breach).1
+        ),
+        format!(
+            "What this may mean for you\n{}",
+            or_ask(&breach.consequences, "likely consequences, in plain language")
+        ),
+        format!(
+            "What we are doing\n{}",
+            or_ask(&breach.measures, "measures taken or proposed")
+        ),
+        "What you can do\n[steps that people can take to protect themselves]".to_owned(),
+        format!(
+            "Questions\nContact {}. You can also complain to {}.",
+            contact(&controller),
+            or_ask(&controller.authority, "supervisory authority")
+        ),
+        name,
+    ];
+    sections.join("\n\n")
+}

@@ -1,0 +1,7 @@
+//! Personal data breaches (docs/design/accountability.md#breaches).
+
+pub mod deadline;
+mod drafts;
+mod extent;
+mod register;
+mod report;

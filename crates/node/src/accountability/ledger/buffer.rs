@@ -1,0 +1,309 @@
+//! The reads that a node has served, counted in memory until they are stored. It holds key ids and no
+//! reference.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use eunoe_core::placement::Country;
+use eunoe_types::{BootId, ConversationId, Kid, Role, TenantId, TimeMs};
+use quick_cache::sync::Cache;
+use tokio::sync::{Notify, watch};
+
+pub(in crate::accountability) const HOUR_MS: u64 = 3_600_000;
+/// Number of unstored entries at which reads wait.
+const PENDING_MAX: usize = 65_536;
+/// Number of changed entries that start a flush before its interval has passed.
+const BATCH: usize = 4_096;
+/// Number of entries at which the stored ones are forgotten. A later read then starts a new entry.
+const ENTRIES_MAX: usize = 2 * PENDING_MAX;
+/// Number of pairs of a reader and a person that are remembered, so that a person counts once an hour.
+const PAIRS: usize = 262_144;
+/// Number of readers who are remembered to have a stored reference.
+const READERS: usize = 16_384;
+/// How long a caller waits for a flush.
+pub(super) const FLUSH_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// What is read.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(crate) enum Object {
+    Conversation(ConversationId),
+    Attributes,
+    Export,
+    /// Attributes, for the recipient with this name.
+    Disclosure(String),
+}
+
+/// A reader within a tenant: a role, and the person's key if the credential names one.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct ReaderId {
+    pub(super) tenant: Kid,
+    pub(super) role: Role,
+    pub(super) person: Option<Kid>,
+}
+
+/// A read, apart from its time and the people whose data it returns.
+#[derive(PartialEq, Eq, Hash)]
+pub(crate) struct Visit {
+    pub(super) tenant_id: TenantId,
+    pub(super) reader: ReaderId,
+    pub(super) country: Option<Country>,
+    pub(super) object: Object,
+    pub(super) purpose: String,
+}
+
+/// Identifies an entry.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(super) struct Key {
+    pub(super) visit: Arc<Visit>,
+    pub(super) owner: Kid,
+    pub(super) hour: u64,
+}
+
+/// The reads of one entry.
+#[derive(Clone)]
+pub(super) struct Tally {
+    /// Distinguishes its record from those of other processes, and from that of a forgotten entry.
+    pub(super) suffix: [u8; 12],
+    pub(super) first: TimeMs,
+    pub(super) last: TimeMs,
+    pub(super) reads: u64,
+    pub(super) stored_for: Arc<[String]>,
+    /// The number of reads that its record has.
+    pub(super) stored: u64,
+    is_queued: bool,
+}
+
+#[derive(Default)]
+struct State {
+    entries: HashMap<Key, Tally>,
+    /// The entries that have changed since they were last taken, in a deterministic order.
+    queue: Vec<Key>,
+    /// The number of entries that a flush has taken and not settled.
+    taken: usize,
+    created: u32,
+    /// The hour in which entries were last forgotten.
+    swept: u64,
+    /// The number of flushes that have started.
+    round: u64,
+    /// When readers became unusual.
+    unusual: Vec<TimeMs>,
+}
+
+/// A node's unstored reads.
+pub struct Ledger {
+    boot: BootId,
+    state: Mutex<State>,
+    /// Asks for a flush.
+    pub(super) wake: Notify,
+    /// Held during a flush, so that an older tally never overwrites a newer one.
+    pub(super) turn: tokio::sync::Mutex<()>,
+    /// The last finished flush, and whether it stored everything.
+    finished: watch::Sender<(u64, bool)>,
+    pub(super) counted: Cache<(ReaderId, Kid, u64), ()>,
+    pub(super) named: Cache<Kid, ()>,
+}
+
+impl Ledger {
+    pub(crate) fn new(boot: BootId) -> Self {
+        Self {
+            boot,
+            state: Mutex::default(),
+            wake: Notify::new(),
+            turn: tokio::sync::Mutex::new(()),
+            finished: watch::Sender::new((0, true)),
+            counted: Cache::new(PAIRS),
+            named: Cache::new(READERS),
+        }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Counts one read of an entry.
+    pub(super) fn note(&self, key: Key, now: TimeMs, stored_for: &[String]) {
+        let state = &mut *self.state();
+        let tally = state.entries.entry(key.clone()).or_insert_with(|| {
+            state.created = state.created.wrapping_add(1);
+            let mut suffix = [0; 12];
+            suffix[..8].copy_from_slice(&self.boot.0[..8]);
+            suffix[8..].copy_from_slice(&state.created.to_be_bytes());
+            Tally {
+                suffix,
+                first: now,
+                last: now,
+                reads: 0,
+                stored_for: stored_for.into(),
+                stored: 0,
+                is_queued: false,
+            }
+        });
+        (tally.first, tally.last) = (tally.first.min(now), tally.last.max(now));
+        tally.reads += 1;
+        if !std::mem::replace(&mut tally.is_queued, true) {
+            state.queue.push(key);
+            if state.queue.len().is_multiple_of(BATCH) {
+                self.wake.notify_one();
+            }
+        }
+    }
+
+    /// The number of entries with reads that are not stored.
+    pub fn pending(&self) -> usize {
+        let state = self.state();
+        state.queue.len() + state.taken
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.pending() >= PENDING_MAX
+    }
+
+    /// Whether an entry has a record. One that was forgotten has.
+    pub(super) fn is_stored(&self, key: &Key) -> bool {
+        self.state().entries.get(key).is_none_or(|tally| tally.stored > 0)
+    }
+
+    /// Starts a flush, and returns the changed entries. [`finish`](Self::finish) must follow.
+    pub(super) fn take(&self) -> Vec<(Key, Tally)> {
+        let State {
+            entries,
+            queue,
+            taken,
+            round,
+            ..
+        } = &mut *self.state();
+        (*taken, *round) = (queue.len(), *round + 1);
+        let with_tally = |key: Key| {
+            let tally = entries.get_mut(&key)?;
+            tally.is_queued = false;
+            Some((key, tally.clone()))
+        };
+        queue.drain(..).filter_map(with_tally).collect()
+    }
+
+    /// Ends a flush. Each taken entry comes with whether it needs no further attempt.
+    pub(super) fn finish(&self, results: Vec<((Key, Tally), bool)>, is_complete: bool, hour: u64) {
+        let state = &mut *self.state();
+        for ((key, taken), is_done) in results {
+            match state.entries.get_mut(&key) {
+                Some(tally) if is_done => tally.stored = taken.reads,
+                Some(tally) if !tally.is_queued => {
+                    tally.is_queued = true;
+                    state.queue.push(key);
+                }
+                Some(_) | None => {}
+            }
+        }
+        state.taken = 0;
+        let is_crowded = state.entries.len() >= ENTRIES_MAX;
+        if is_crowded || std::mem::replace(&mut state.swept, hour) != hour {
+            state
+                .entries
+                .retain(|key, tally| tally.is_queued || (!is_crowded && key.hour >= hour));
+        }
+        self.finished.send_replace((state.round, is_complete));
+    }
+
+    /// Waits for a flush of all reads so far, and returns whether it stored them.
+    pub async fn flushed(&self) -> bool {
+        if self.pending() == 0 {
+            return true;
+        }
+        let (mut finished, started) = (self.finished.subscribe(), self.state().round);
+        self.wake.notify_one();
+        let later = tokio::time::timeout(FLUSH_TIMEOUT, finished.wait_for(|(round, _)| *round > started));
+        matches!(later.await, Ok(Ok(result)) if result.1)
+    }
+
+    /// Records that a reader has become unusual.
+    pub(super) fn note_unusual(&self, now: TimeMs) {
+        let unusual = &mut self.state().unusual;
+        unusual.retain(|since| since.0 + HOUR_MS > now.0);
+        unusual.push(now);
+    }
+
+    /// The number of readers who became unusual within the last hour.
+    pub fn unusual_readers(&self, now: TimeMs) -> usize {
+        let state = self.state();
+        state
+            .unusual
+            .iter()
+            .filter(|since| since.0 + HOUR_MS > now.0)
+            .count()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn key(owner: u32, hour: u64) -> Key {
+        let mut kid = Kid([0; 16]);
+        kid.0[..4].copy_from_slice(&owner.to_be_bytes());
+        let visit = Visit {
+            tenant_id: TenantId::new("acme").unwrap(),
+            reader: ReaderId {
+                tenant: Kid([1; 16]),
+                role: Role::Platform,
+                person: None,
+            },
+            country: None,
+            object: Object::Attributes,
+            purpose: "support".into(),
+        };
+        Key {
+            visit: Arc::new(visit),
+            owner: kid,
+            hour,
+        }
+    }
+
+    fn flush(ledger: &Ledger, succeeds: bool, hour: u64) -> Vec<Tally> {
+        let taken = ledger.take();
+        let tallies = taken.iter().map(|(_, tally)| tally.clone()).collect();
+        ledger.finish(
+            taken.into_iter().map(|it| (it, succeeds)).collect(),
+            succeeds,
+            hour,
+        );
+        tallies
+    }
+
+    #[test]
+    fn reads_survive_a_failed_flush_and_one_that_they_overlap() {
+        let ledger = Ledger::new(BootId::default());
+        ledger.note(key(1, 0), TimeMs(5), &[]);
+        flush(&ledger, false, 0);
+        assert!(!ledger.is_stored(&key(1, 0)));
+        let taken = ledger.take();
+        ledger.note(key(1, 0), TimeMs(9), &[]);
+        ledger.finish(taken.into_iter().map(|it| (it, true)).collect(), true, 1);
+        let [tally] = &flush(&ledger, true, 1)[..] else {
+            panic!("one entry is left");
+        };
+        assert_eq!((tally.reads, tally.first, tally.last), (2, TimeMs(5), TimeMs(9)));
+        assert_eq!(ledger.pending(), 0);
+    }
+
+    #[test]
+    fn a_forgotten_entry_starts_a_record_of_its_own() {
+        let ledger = Ledger::new(BootId::default());
+        ledger.note(key(1, 0), TimeMs(5), &[]);
+        let first = flush(&ledger, true, 1).remove(0);
+        ledger.note(key(1, 0), TimeMs(6), &[]);
+        let second = flush(&ledger, true, 1).remove(0);
+        assert_eq!(second.reads, 1);
+        assert_ne!(first.suffix, second.suffix);
+    }
+
+    #[test]
+    fn the_buffer_is_full_until_its_entries_are_stored() {
+        let ledger = Ledger::new(BootId::default());
+        (0..65_536).for_each(|owner| ledger.note(key(owner, 0), TimeMs(1), &[]));
+        flush(&ledger, false, 0);
+        assert!(ledger.is_full());
+        assert_eq!(flush(&ledger, true, 0).len(), 65_536);
+        assert!(!ledger.is_full());
+    }
+}

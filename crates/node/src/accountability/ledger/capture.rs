@@ -1,0 +1,154 @@
+//! Notes reads in the ledger's buffer. A read starts a visit, and notes the people whose data it returns.
+
+use std::sync::Arc;
+
+use eunoe_core::data::{ConversationRow, ParticipantKind, ParticipantRow, Profile};
+use eunoe_types::{Kid, Role, TenantId};
+
+use super::buffer::{HOUR_MS, Key, Object, ReaderId, Visit};
+use crate::api_error::{ApiError, ApiResult};
+use crate::chat::cache::CachedConversation;
+use crate::chat::decrypt::{EncryptedPage, SectionKind};
+use crate::chat::{Caller, Edge};
+
+fn unavailable() -> ApiError {
+    let message = "the access ledger cannot be written, so nothing is served; try again";
+    ApiError::unavailable("LEDGER_UNAVAILABLE", message)
+}
+
+impl Edge {
+    /// Starts a read. `None` for a tenant without a policy, which has no ledger. If the buffer is full, this
+    /// waits, so that no read goes unrecorded.
+    pub(crate) async fn visit(
+        &self,
+        tenant_id: &TenantId,
+        caller: &Caller,
+        object: Object,
+        purpose: &str,
+    ) -> ApiResult<Option<Arc<Visit>>> {
+        let (tenant, ledger) = (self.known_tenant(tenant_id).await?, &self.inner.ledger);
+        let kid = tenant.key().kid();
+        if self.rules(kid)?.settings.policy.is_none() {
+            return Ok(None);
+        }
+        if ledger.is_full() {
+            Box::pin(self.inner.keys.while_held(ledger.flushed())).await?;
+            if ledger.is_full() {
+                return Err(unavailable());
+            }
+        }
+        let person = match caller.name.as_deref().filter(|_| caller.role != Role::Recipient) {
+            Some(name) => self.reader_key(&tenant, caller.role, name).await?,
+            None => None,
+        };
+        Ok(Some(Arc::new(Visit {
+            tenant_id: tenant_id.clone(),
+            reader: ReaderId {
+                tenant: kid,
+                role: caller.role,
+                person,
+            },
+            country: caller.country,
+            object,
+            purpose: purpose.to_owned(),
+        })))
+    }
+
+    /// Notes that a visit returns data of these keys, which is stored for these purposes.
+    pub(crate) fn note_reads(
+        &self,
+        visit: &Arc<Visit>,
+        owners: impl IntoIterator<Item = Kid>,
+        stored_for: &[String],
+    ) {
+        let now = self.inner.groups.clock().date_or_own();
+        for owner in owners {
+            let (visit, hour) = (Arc::clone(visit), now.0 / HOUR_MS);
+            self.inner
+                .ledger
+                .note(Key { visit, owner, hour }, now, stored_for);
+        }
+    }
+
+    /// Like [`note_reads`](Self::note_reads), but returns only once the ledger has the reads. Each visit is
+    /// for data that is stored for its own purpose, or for all if it has none.
+    pub(crate) async fn store_reads(&self, reads: &[(Arc<Visit>, Vec<Kid>)]) -> ApiResult<()> {
+        let (now, ledger) = (self.inner.groups.clock().date_or_own(), &self.inner.ledger);
+        let mut keys = Vec::new();
+        for (visit, owners) in reads {
+            let stored_for = Vec::from_iter(Some(visit.purpose.clone()).filter(|name| !name.is_empty()));
+            for owner in owners.iter().copied() {
+                let (visit, hour) = (Arc::clone(visit), now.0 / HOUR_MS);
+                let key = Key { visit, owner, hour };
+                ledger.note(key.clone(), now, &stored_for);
+                keys.push(key);
+            }
+        }
+        let are_stored = || keys.iter().all(|key| ledger.is_stored(key));
+        if !are_stored() {
+            ledger.flushed().await;
+        }
+        are_stored().then_some(()).ok_or_else(unavailable)
+    }
+
+    /// Notes a read of a conversation's content that is encrypted under these keys. Staff are not its owners.
+    pub(crate) fn note_content(
+        &self,
+        visit: Option<&Arc<Visit>>,
+        cached: &CachedConversation,
+        keys: impl Iterator<Item = Kid>,
+    ) -> ApiResult<()> {
+        let Some(visit) = visit else { return Ok(()) };
+        let served = self.served(cached)?;
+        let others = keys.filter(|kid| served.is_none() || *kid != cached.principal);
+        let mut owners: Vec<Kid> = others.chain(served).collect();
+        owners.sort_unstable();
+        owners.dedup();
+        self.note_reads(visit, owners, &cached.purposes);
+        Ok(())
+    }
+
+    /// Notes a read of the parts of a page that are not withheld, and of its visitors' references.
+    pub(crate) fn note_page(
+        &self,
+        visit: Option<&Arc<Visit>>,
+        cached: &CachedConversation,
+        page: &EncryptedPage,
+    ) -> ApiResult<()> {
+        let is_served = |number: u32| {
+            let mut sections = page
+                .messages
+                .iter()
+                .flat_map(|(_, row)| row.sections.iter().map(move |it| (row, it)));
+            page.withheld.is_empty()
+                || sections.any(|(row, it)| {
+                    it.key_set == number && !page.withheld.contains(&SectionKind::of(row, it))
+                })
+        };
+        let sets = page.key_sets.iter().filter(|(number, _)| is_served(**number));
+        let visitors = page
+            .participants
+            .iter()
+            .filter(|(number, row)| row.kind == ParticipantKind::Visitor && !page.concealed.contains(number));
+        let keys = sets.flat_map(|(_, set)| set.refs.owners().map(|key| key.kid));
+        self.note_content(visit, cached, keys.chain(visitors.map(|(_, row)| row.kid)))
+    }
+
+    /// Notes a read of a conversation's title and participants.
+    pub(crate) fn note_participants(
+        &self,
+        visit: Option<&Arc<Visit>>,
+        row: &ConversationRow,
+        participants: &[ParticipantRow],
+    ) -> ApiResult<()> {
+        let Some(visit) = visit else { return Ok(()) };
+        let rules = self.rules(row.tenant)?;
+        for person in participants {
+            let is_owner = person.kind == ParticipantKind::Visitor || row.profile == Profile::Peer;
+            if is_owner && !self.is_concealed(&rules, person.kid, Some(&visit.purpose))? {
+                self.note_reads(visit, [person.kid], &row.purposes);
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,174 @@
+//! Stores the buffered reads, each under the keys of its owner and of the day.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use eunoe_core::control::{self, KeyState};
+use eunoe_core::record::{Expected, RecordWrite};
+use eunoe_types::{Bucket, Fault, GroupId, Kid, NodeId, TenantId, limits};
+use futures::future::join_all;
+
+use super::buffer::{FLUSH_TIMEOUT, HOUR_MS, Key, Tally};
+use super::entry;
+use crate::api_error::{ApiError, ApiResult};
+use crate::chat::Edge;
+use crate::error::NodeError;
+
+/// Interval between flushes, and so the reads that a crash can lose.
+const INTERVAL: Duration = Duration::from_secs(5);
+/// The pause after a failed flush, during which requests for another one wait.
+const RETRY_DELAY: Duration = Duration::from_millis(250);
+/// The retention class of the ledger, if the tenant has one with this name.
+pub(in crate::accountability) const RETENTION_CLASS: &str = "access-ledger";
+/// Number of entries that are encrypted before other tasks get a turn.
+const YIELD_AFTER: usize = 64;
+
+/// Returns the task that flushes until the node stops. Between flushes it does not keep the edge alive.
+pub(crate) fn run(edge: &Edge) -> impl Future<Output = Result<(), NodeError>> + Send + use<> {
+    let (weak, ledger) = (Arc::downgrade(&edge.inner), Arc::clone(&edge.inner.ledger));
+    let stopping = edge.inner.stopping.clone();
+    async move {
+        loop {
+            let due = stopping.run_until_cancelled(tokio::time::timeout(INTERVAL, ledger.wake.notified()));
+            let Some(inner) = due.await.and_then(|_| weak.upgrade()) else {
+                return Ok(());
+            };
+            let flushed = Edge { inner }.flush_ledger().await;
+            if let Err(error) = flushed {
+                tracing::warn!(
+                    reason = error.reason,
+                    "failed to store the access ledger; retrying"
+                );
+                error.fault.map_or(Ok(()), Err)?;
+                tokio::time::sleep(RETRY_DELAY).await;
+            }
+        }
+    }
+}
+
+/// What becomes of an entry.
+enum Plan {
+    Write(RecordWrite),
+    /// Its owner is erased, or is a purpose key and not a person.
+    Discard,
+    /// Its owner is fenced, and the erasure may be cancelled.
+    Postpone,
+}
+
+/// The day key of each tenant, for one flush.
+type DayKeys = BTreeMap<Kid, Option<Kid>>;
+
+impl Edge {
+    /// Stores this node's buffered reads. What fails stays in the buffer. Do not cancel it unless the node is
+    /// stopping.
+    pub async fn flush_ledger(&self) -> ApiResult<()> {
+        let ledger = &self.inner.ledger;
+        let _turn = ledger.turn.lock().await;
+        let taken = ledger.take();
+        let (mut is_done, mut failure, mut days) = (vec![false; taken.len()], None, DayKeys::new());
+        let mut batches: BTreeMap<GroupId, Vec<(usize, RecordWrite)>> = BTreeMap::new();
+        for (at, (key, tally)) in taken.iter().enumerate() {
+            match self.plan(key, tally, &mut days).await {
+                Ok(Plan::Write(write)) => {
+                    let group = self.records().group(&write.name).id();
+                    batches.entry(group).or_default().push((at, write));
+                }
+                Ok(Plan::Discard) => is_done[at] = true,
+                Ok(Plan::Postpone) => {}
+                Err(error) => failure = Some(error),
+            }
+            if (at + 1).is_multiple_of(YIELD_AFTER) {
+                tokio::task::yield_now().await;
+            }
+        }
+        let chunks = batches
+            .values()
+            .flat_map(|batch| batch.chunks(limits::RECORD_WRITES_MAX));
+        let chunks: Vec<&[(usize, RecordWrite)]> = chunks.collect();
+        let mut pending = Vec::new();
+        for chunk in &chunks {
+            pending.push(
+                self.records()
+                    .write_data(chunk.iter().map(|(_, write)| write.clone()).collect()),
+            );
+        }
+        let mut new = Vec::new();
+        for (chunk, written) in chunks.into_iter().zip(join_all(pending).await) {
+            match written {
+                Ok(()) => {
+                    for (at, _) in chunk {
+                        is_done[*at] = true;
+                        new.extend(
+                            Some(&taken[*at])
+                                .filter(|it| it.1.stored == 0)
+                                .map(|it| it.0.clone()),
+                        );
+                    }
+                }
+                Err(error) => failure = Some(error),
+            }
+        }
+        // The profiles are estimates, so they are not tried again.
+        let profiled = self.update_profiles(&new).await;
+        let hour = self.inner.groups.clock().date_or_own().0 / HOUR_MS;
+        ledger.finish(taken.into_iter().zip(is_done).collect(), failure.is_none(), hour);
+        failure.map_or(profiled, Err)
+    }
+
+    async fn plan(&self, key: &Key, tally: &Tally, days: &mut DayKeys) -> ApiResult<Plan> {
+        let (tenant_id, kid) = (&key.visit.tenant_id, key.visit.reader.tenant);
+        let owner = self.inner.groups.key_state(&key.owner)?;
+        match owner.filter(|row| row.parent == Some(kid)).map(|row| row.state) {
+            Some(KeyState::Active) if !self.inner.keys.is_fenced(&kid) => {}
+            Some(KeyState::Active | KeyState::Fenced { .. }) => return Ok(Plan::Postpone),
+            Some(KeyState::Erased { .. }) | None => return Ok(Plan::Discard),
+        }
+        if !days.contains_key(&kid) {
+            // If this fails, the tenant's other entries wait for the next flush.
+            days.insert(kid, None);
+            days.insert(kid, Some(Box::pin(self.day_key(tenant_id)).await?));
+        }
+        let Some(day) = days.get(&kid).copied().flatten() else {
+            return Ok(Plan::Postpone);
+        };
+        let (name, entry) = entry::record(&*self.known_tenant(tenant_id).await?, key, tally);
+        Ok(Plan::Write(self.records().put(
+            name,
+            &[kid, day],
+            Expected::Any,
+            &entry,
+        )?))
+    }
+
+    /// Returns the key with which today's entries of a tenant expire.
+    async fn day_key(&self, tenant_id: &TenantId) -> ApiResult<Kid> {
+        let tenant = self.known_tenant(tenant_id).await?;
+        let (class, newest) = self.inner.groups.control().with_view(|view| {
+            let class = control::retention_class(view, &tenant.key().kid(), RETENTION_CLASS)?;
+            Ok::<_, Fault>((class.unwrap_or_default(), control::newest_time(view)?))
+        })??;
+        // Reads continue while no clock is plausible.
+        let day = self.inner.groups.clock().date().unwrap_or(newest).day();
+        self.inner.keys.bucket(&tenant, Bucket { class, day }).await
+    }
+
+    /// Makes every node store its reads, and then applies them here. Returns the nodes that did not confirm.
+    pub(crate) async fn flush_all_ledgers(&self) -> ApiResult<Vec<NodeId>> {
+        let control = self.inner.groups.control();
+        let (mut nodes, recovery_holders) = control.with_view(|view| {
+            Ok::<_, Fault>((control::admitted(view)?, control::recovery_holders(view)?))
+        })??;
+        nodes.retain(|node| !recovery_holders.contains(node));
+        let flushes = nodes.into_iter().map(async |node| {
+            let is_flushed = match node == control.node_id() {
+                true => self.inner.ledger.flushed().await,
+                false => self.inner.peers.flush_ledger(node, FLUSH_TIMEOUT).await.is_ok(),
+            };
+            (!is_flushed).then_some(node)
+        });
+        let unconfirmed = join_all(flushes).await.into_iter().flatten().collect();
+        self.barrier_of_all().await?;
+        Ok::<_, ApiError>(unconfirmed)
+    }
+}

@@ -1,0 +1,102 @@
+//! Relates key ids to references. The ledger stores only key ids, so a name is gone with its person's key.
+
+use eunoe_core::data;
+use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
+use eunoe_custody::Tenant;
+use eunoe_proto::accountability::Accessor;
+use eunoe_proto::record::Reference;
+use eunoe_types::{Kid, Role};
+
+use crate::accountability::keyed::keyed;
+use crate::api_error::ApiResult;
+use crate::chat::Edge;
+use crate::chat::scan::Conversations;
+use crate::hex;
+use crate::rights::subject::Subject;
+
+/// Number of conversations that are searched for a person's reference.
+const CONVERSATIONS_MAX: usize = 64;
+
+impl Edge {
+    /// Returns the key of a person who reads. Staff get a key and a stored reference on their first read, so
+    /// that the ledger can name them even if they take part in no conversation.
+    pub(super) async fn reader_key(&self, tenant: &Tenant, role: Role, name: &str) -> ApiResult<Option<Kid>> {
+        let known = self.find_subject(tenant, name)?;
+        if role == Role::Subject || known.is_some_and(|kid| self.inner.ledger.named.get(&kid).is_some()) {
+            return Ok(known);
+        }
+        Box::pin(self.register_reader(tenant, name.to_owned()))
+            .await
+            .map(Some)
+    }
+
+    async fn register_reader(&self, tenant: &Tenant, mut subject: String) -> ApiResult<Kid> {
+        let (keys, tenant_kid) = (&self.inner.keys, tenant.key().kid());
+        self.respell(tenant, &*self.rules(tenant_kid)?, "token", &mut subject)?;
+        let kid = keys.subject(tenant, &subject).await?;
+        let name = RecordName::new(Collection::Reference, kid, []);
+        if self.records().get::<Reference>(&name)?.is_none() {
+            let write = self
+                .records()
+                .put(name, &[tenant_kid], Expected::Any, &Reference { subject })?;
+            keys.while_held(self.records().write_data(vec![write])).await??;
+        }
+        self.inner.ledger.named.insert(kid, ());
+        Ok(kid)
+    }
+
+    /// Returns the write that stores a person's reference for as long as their attributes of a purpose.
+    pub(crate) fn reference_write(
+        &self,
+        subject: &Subject,
+        purpose: &str,
+        keys: &[Kid],
+    ) -> ApiResult<Option<RecordWrite>> {
+        if subject.reference.is_empty() {
+            return Ok(None);
+        }
+        let (name, subject) = (
+            subject.record(Collection::Reference, purpose)?,
+            subject.reference.clone(),
+        );
+        self.records()
+            .put(name, keys, Expected::Any, &Reference { subject })
+            .map(Some)
+    }
+
+    /// Returns a key's reference from this node's state. Empty if none is stored, or the person is erased.
+    pub(in crate::accountability) async fn reference_of(&self, kid: Kid) -> ApiResult<String> {
+        let stored = self
+            .records()
+            .all::<Reference>(&RecordName::new(Collection::Reference, kid, []))?;
+        if let Some(stored) = stored.into_iter().next() {
+            return Ok(stored.value.subject);
+        }
+        let groups = &self.inner.groups;
+        let mut conversations = Conversations::of(groups.data(), kid);
+        for _ in 0..CONVERSATIONS_MAX {
+            let Some((id, _)) = conversations.next().await? else {
+                break;
+            };
+            let row = groups.of(&id).with_view(|view| {
+                let number = data::participant_number(view, &id, &kid)?;
+                number.map_or(Ok(None), |number| data::participant(view, &id, number))
+            })??;
+            let person = row.map(|row| self.decrypt_participant(&id, &row)).transpose()?;
+            if let Some(reference) = person.and_then(|person| person.subject.ok()) {
+                return Ok(reference);
+            }
+        }
+        Ok(String::new())
+    }
+}
+
+/// Describes a reader without their reference.
+pub(in crate::accountability) fn accessor(tenant: &Tenant, role: &str, person: Option<Kid>) -> Accessor {
+    let pseudonym = person.map(|kid| hex::text(&keyed(tenant, "reader", &[&kid.0])[..6]));
+    Accessor {
+        role: role.to_owned(),
+        pseudonym: pseudonym.unwrap_or_default(),
+        ..Accessor::default()
+    }
+}

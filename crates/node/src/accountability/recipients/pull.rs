@@ -1,0 +1,247 @@
+//! Serves a page of an outbox. Attributes are read, and checked against the policy, at this time.
+
+use std::sync::Arc;
+
+use eunoe_core::placement::Country;
+use eunoe_core::record::{Collection, Expected, RecordWrite};
+use eunoe_proto::accountability::{
+    Notification, NotificationKind as Kind, PullNotificationsRequest, PullNotificationsResponse,
+    TransferBasis,
+};
+use eunoe_proto::policy::Recipient;
+use eunoe_proto::record::OutboxItem;
+use eunoe_types::{Kid, TenantId, TimeMs, limits};
+
+use super::erasures::Readiness;
+use super::handle::handle;
+use super::item::{Outbox, notification_id, position};
+use super::transfer;
+use crate::accountability::ledger::buffer::{Object, Visit};
+use crate::api_error::{ApiError, ApiResult};
+use crate::chat::{Caller, Edge};
+use crate::hex;
+use crate::records::{Opened, conflict, rows_in};
+use crate::rights::family::stored_kid;
+use crate::rights::permit::{self, Refusal};
+use crate::rights::subject::{decode_cursor, encode_cursor};
+use crate::wire::{page_size, timestamp};
+
+/// Maximum notifications per page or acknowledgement.
+pub(super) const PAGE_MAX: usize = 200;
+/// Maximum items that one call examines, including those that are held back.
+const SCAN_MAX: usize = 4_000;
+/// Size of its attributes at which a page ends early.
+const PAGE_BYTES: usize = 1024 * 1024;
+
+/// One call.
+struct Pull<'a> {
+    edge: &'a Edge,
+    tenant_id: &'a TenantId,
+    name: &'a str,
+    outbox: Outbox,
+    /// The caller, in the recipient's country.
+    caller: Caller,
+    /// Whether the policy has the recipient, and permits disclosures to its country.
+    may_disclose: bool,
+    size: usize,
+    /// Each with the index of the Raft log entry that wrote it, or 0 for an update.
+    page: Vec<(u64, Notification)>,
+    bytes: usize,
+    scanned: usize,
+    disclosed: Vec<(Arc<Visit>, Vec<Kid>)>,
+    /// Deletions of the items of erasures that did not happen.
+    void: Vec<RecordWrite>,
+}
+
+impl Edge {
+    /// Returns a page of a recipient's notifications.
+    pub async fn pull_notifications(
+        &self,
+        tenant_id: &TenantId,
+        request: PullNotificationsRequest,
+        caller: &Caller,
+    ) -> ApiResult<PullNotificationsResponse> {
+        caller.check_recipient(&request.recipient)?;
+        let (size, start) = (page_size(request.page_size)?, decode_cursor(&request.page_token)?);
+        let outbox = Outbox::named(self.start_call(tenant_id).await?, &request.recipient)?;
+        let rules = self.rules(outbox.tenant)?;
+        let mut recipients = rules.settings.policy.iter().flat_map(|policy| &policy.recipients);
+        let recipient = recipients.find(|it| it.name == request.recipient);
+        // A recipient that was removed from the policy still gets what it is owed.
+        let is_former = rules
+            .settings
+            .former_recipients
+            .iter()
+            .any(|it| it.name == request.recipient);
+        if recipient.is_none()
+            && !is_former
+            && self
+                .records()
+                .rows(&outbox.name(Collection::Outbox, &[]), None, 1)?
+                .is_empty()
+        {
+            return Err(ApiError::not_found(
+                "recipient",
+                "the tenant's policy has no such recipient",
+            ));
+        }
+        let transfer_blocked = recipient.map_or(Ok(false), |it| self.is_blocked(outbox.tenant, it))?;
+        let country = recipient.and_then(|it| Country::from_lower_case(&it.country.to_ascii_lowercase()));
+        let mut pull = Pull {
+            edge: self,
+            tenant_id,
+            name: &request.recipient,
+            outbox,
+            caller: Caller {
+                country,
+                ..caller.clone()
+            },
+            may_disclose: recipient.is_some() && !transfer_blocked && rules.unconfirmed_since.is_none(),
+            size: size.min(PAGE_MAX),
+            page: Vec::new(),
+            bytes: 0,
+            scanned: 0,
+            disclosed: Vec::new(),
+            void: Vec::new(),
+        };
+        let next_page_token = pull.fill(start).await?;
+        self.store_reads(&pull.disclosed).await?;
+        pull.void.truncate(limits::RECORD_WRITES_MAX);
+        if !pull.void.is_empty() {
+            match self.records().write_control(outbox.tenant, pull.void).await {
+                Err(error) if error.reason == conflict().reason => {}
+                deleted => deleted?,
+            }
+        }
+        // The log orders two changes correctly even if the clocks of their nodes differ.
+        pull.page.sort_by_key(|(index, _)| *index);
+        Ok(PullNotificationsResponse {
+            notifications: pull
+                .page
+                .into_iter()
+                .map(|(_, notification)| notification)
+                .collect(),
+            next_page_token,
+            transfer_blocked,
+        })
+    }
+
+    /// Whether a recipient needs a transfer instrument and has none that is valid.
+    fn is_blocked(&self, tenant: Kid, recipient: &Recipient) -> ApiResult<bool> {
+        let today = self.inner.groups.clock().date_or_own().day();
+        Ok(!transfer::needs_none(&recipient.country, today)
+            && transfer::basis(recipient, &self.documents(tenant)?, today).0 == TransferBasis::None)
+    }
+}
+
+impl Pull<'_> {
+    /// Reads the control group and then each data group, and returns the token of the next page.
+    async fn fill(&mut self, (first, mut start): (usize, Vec<u8>)) -> ApiResult<String> {
+        let groups = &self.edge.inner.groups;
+        for (at, group) in groups.all().enumerate().skip(first) {
+            let collection = if at == 0 {
+                Collection::Outbox
+            } else {
+                Collection::Update
+            };
+            if at > 0 {
+                if !self.may_disclose {
+                    break;
+                }
+                // A data group without a quorum must not hold up an erasure.
+                if at == 1 && !self.page.is_empty() {
+                    return Ok(encode_cursor(at, &[]));
+                }
+                self.edge.barrier_of(group).await?;
+            }
+            let prefix = self.outbox.name(collection, &[]);
+            let mut after = self.outbox.name(collection, &std::mem::take(&mut start));
+            loop {
+                let rows = rows_in(group, &prefix, Some(&after), self.size + 1)?;
+                if rows.is_empty() {
+                    break;
+                }
+                for (name, row) in rows {
+                    if self.page.len() == self.size || self.bytes >= PAGE_BYTES || self.scanned == SCAN_MAX {
+                        return Ok(encode_cursor(at, position(&after)));
+                    }
+                    (after, self.scanned) = (name.clone(), self.scanned + 1);
+                    if let Some(item) = self.edge.records().open(name, row)? {
+                        self.add(item).await?;
+                    }
+                }
+            }
+        }
+        Ok(String::new())
+    }
+
+    /// Adds an item to the page unless it is held back.
+    async fn add(&mut self, opened: Opened<OutboxItem>) -> ApiResult<()> {
+        let (edge, item) = (self.edge, &opened.value);
+        let person = item.people.first().map(|kid| stored_kid(kid)).transpose()?;
+        let mut notification = Notification {
+            id: notification_id(&opened.name, opened.version),
+            kind: item.kind,
+            time: Some(timestamp(TimeMs(item.time_ms))),
+            purposes: item.purposes.clone(),
+            conversation_id: hex::text(&item.conversation),
+            seq: item.seq,
+            erasure_id: hex::text(&item.erasure),
+            ..Notification::default()
+        };
+        if item.kind() == Kind::Erasure {
+            match edge.readiness(item)? {
+                Readiness::Due(time) => notification.time = Some(timestamp(time)),
+                Readiness::Early => return Ok(()),
+                Readiness::Void => {
+                    self.void.push(RecordWrite::delete(
+                        opened.name,
+                        Expected::Version(opened.version),
+                    ));
+                    return Ok(());
+                }
+            }
+        } else if let Some(kid) = person {
+            let status = edge.status(&*edge.rules(self.outbox.tenant)?, kid)?;
+            notification.restricted = permit::is_restricted(status.as_ref().map(|it| &it.status));
+            let is_held_back = match item.kind() == Kind::Update {
+                true => !self.disclose(kid, &mut notification).await?,
+                false => item.kind() == Kind::Link && (notification.restricted || !self.may_disclose),
+            };
+            if is_held_back {
+                return Ok(());
+            }
+        }
+        let tenant = edge.known_tenant(self.tenant_id).await?;
+        let mut handles = item.people.iter().map(|kid| handle(&tenant, self.name, kid));
+        notification.handle = handles.next().unwrap_or_default();
+        notification.linked_handles = handles.collect();
+        self.page.push((opened.written.index, notification));
+        Ok(())
+    }
+
+    /// Adds a person's attributes to an update, and returns whether the recipient may have them now.
+    async fn disclose(&mut self, person: Kid, update: &mut Notification) -> ApiResult<bool> {
+        let (edge, tenant) = (self.edge, self.outbox.tenant);
+        let rules = edge.rules(tenant)?;
+        let purpose = update.purposes.first().and_then(|name| rules.purpose(name));
+        let Some(purpose) = purpose.filter(|it| it.recipients.iter().any(|name| name == self.name)) else {
+            return Ok(false);
+        };
+        let attributes = match edge.permitted_attributes(tenant, person, purpose) {
+            Err(error) if Refusal::caused(&error) => return Ok(false),
+            attributes => attributes?,
+        };
+        let object = Object::Disclosure(self.name.to_owned());
+        let visit = edge
+            .visit(self.tenant_id, &self.caller, object, &purpose.name)
+            .await?;
+        self.disclosed.extend(visit.map(|visit| (visit, vec![person])));
+        self.bytes += attributes
+            .iter()
+            .map(|it| it.name.len() + it.value.len())
+            .sum::<usize>();
+        update.attributes = attributes.into_iter().map(|it| (it.name, it.value)).collect();
+        Ok(true)
+    }
+}

@@ -1,0 +1,49 @@
+//! Scans a tenant's records of one collection in all data groups.
+
+use eunoe_core::record::{self, Collection, RecordName, StoredRecord};
+use eunoe_types::{Kid, limits};
+
+use crate::api_error::ApiResult;
+use crate::groups::Groups;
+
+/// A position in such a scan. The records of one owner are adjacent.
+pub(super) struct Rows {
+    pub(super) tenant: Kid,
+    pub(super) collection: Collection,
+    /// The index of the current data group.
+    pub(super) group: usize,
+    pub(super) after: Option<RecordName>,
+    /// The number of rows read so far, including those of other tenants.
+    pub(super) scanned: u64,
+}
+
+impl Rows {
+    pub(super) fn new(tenant: Kid, collection: Collection) -> Self {
+        Self {
+            tenant,
+            collection,
+            group: 0,
+            after: None,
+            scanned: 0,
+        }
+    }
+
+    /// Returns the next batch from this node's state, which may be empty, or `None` after the last.
+    pub(super) async fn next(
+        &mut self,
+        groups: &Groups,
+    ) -> ApiResult<Option<Vec<(RecordName, StoredRecord)>>> {
+        let Some(group) = groups.data().get(self.group) else {
+            return Ok(None);
+        };
+        tokio::task::yield_now().await;
+        let (collection, after) = (self.collection, self.after.as_ref());
+        let mut rows =
+            group.with_view(|view| record::scan_all(view, collection, after, limits::PAGE_MAX))??;
+        self.scanned += rows.len() as u64;
+        self.after = rows.last().map(|(name, _)| name.clone());
+        self.group += usize::from(rows.is_empty());
+        rows.retain(|(_, row)| row.sealed.refs.contains(self.tenant));
+        Ok(Some(rows))
+    }
+}

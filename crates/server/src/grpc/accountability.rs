@@ -1,0 +1,141 @@
+//! `eunoe.accountability.v1`: the services for recipients, the access ledger, breaches, documents and reports.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use eunoe_node::api_error::ApiResult;
+use eunoe_node::chat::Edge;
+use eunoe_node::health::Faults;
+use eunoe_proto::accountability as proto;
+use eunoe_proto::accountability::breach_service_server::BreachService;
+use eunoe_proto::accountability::document_service_server::DocumentService;
+use eunoe_proto::accountability::ledger_service_server::LedgerService;
+use eunoe_proto::accountability::recipient_service_server::RecipientService;
+use eunoe_proto::accountability::report_service_server::ReportService;
+use futures::FutureExt as _;
+use futures::stream::BoxStream;
+use tonic::{Request, Response, Status};
+
+use super::audit::{api_error, prove_all};
+use super::auth;
+use super::backups::progress_stream;
+use super::delegate::{delegate, tenant_for};
+use super::status::Respond as _;
+use crate::transparency::audit::Audit;
+
+/// The accountability services of one node.
+#[derive(Clone)]
+pub struct Accountability {
+    edge: Edge,
+    log: Arc<dyn Audit>,
+    faults: Faults,
+}
+
+type ReportStream = BoxStream<'static, Result<proto::GetBreachReportResponse, Status>>;
+
+impl Accountability {
+    /// Creates the services for `edge`, which take their proofs from `log`.
+    pub fn new(edge: Edge, log: Arc<dyn Audit>, faults: Faults) -> Self {
+        Self { edge, log, faults }
+    }
+
+    fn report(&self, request: Request<proto::GetBreachReportRequest>) -> ApiResult<ReportStream> {
+        let (caller, body) = (auth::caller(&request)?, request.into_inner());
+        let tenant = auth::tenant(&caller, &body.tenant)?;
+        let (edge, scanned) = (self.edge.clone(), Arc::new(AtomicU64::new(0)));
+        let counter = Arc::clone(&scanned);
+        let work = async move {
+            let report = edge.breach_report(&tenant, &body.breach_id, &counter).await?;
+            Ok(proto::GetBreachReportResponse {
+                scanned: counter.load(Ordering::Relaxed),
+                report: Some(report),
+            })
+        };
+        let progress = |scanned| proto::GetBreachReportResponse {
+            scanned,
+            report: None,
+        };
+        Ok(progress_stream(
+            work.boxed(),
+            scanned,
+            progress,
+            self.faults.clone(),
+        ))
+    }
+
+    async fn pack(
+        &self,
+        request: Request<proto::GetEvidencePackRequest>,
+    ) -> ApiResult<proto::GetEvidencePackResponse> {
+        let tenant = auth::tenant(&auth::caller(&request)?, &request.get_ref().tenant)?;
+        let (mut pack, statements) = self.edge.unproven_pack(&tenant).await?;
+        pack.residency_report = self.log.residency().await.map_err(api_error)?;
+        pack.verification_policy = self.log.policy().await.map_err(api_error)?;
+        for (document, proof) in pack
+            .documents
+            .iter_mut()
+            .zip(prove_all(&*self.log, statements).await?)
+        {
+            document.proof = proof;
+        }
+        Ok(proto::GetEvidencePackResponse { pack: Some(pack) })
+    }
+}
+
+delegate! {
+    RecipientService for Accountability {
+        pull_notifications(PullNotificationsRequest, accessor) -> PullNotificationsResponse;
+        ack_notifications(AckNotificationsRequest, accessor) -> AckNotificationsResponse;
+        waive_notification(WaiveNotificationRequest) -> WaiveNotificationResponse;
+        write_back(WriteBackRequest, accessor) -> WriteBackResponse;
+        get_handles(GetHandlesRequest) -> GetHandlesResponse;
+        list_recipients(ListRecipientsRequest) -> ListRecipientsResponse;
+    }
+}
+
+delegate! {
+    LedgerService for Accountability {
+        list_accesses(ListAccessesRequest.subject, accessor) -> ListAccessesResponse;
+        list_unusual_readers(ListUnusualReadersRequest) -> ListUnusualReadersResponse;
+    }
+}
+
+delegate! {
+    BreachService for Accountability {
+        open_breach(OpenBreachRequest) -> OpenBreachResponse;
+        update_breach(UpdateBreachRequest) -> UpdateBreachResponse;
+        list_breaches(ListBreachesRequest) -> ListBreachesResponse;
+        list_affected(ListAffectedRequest) -> ListAffectedResponse;
+    }
+
+    type GetBreachReportStream = ReportStream;
+
+    async fn get_breach_report(
+        &self,
+        request: Request<proto::GetBreachReportRequest>,
+    ) -> Result<Response<ReportStream>, Status> {
+        self.faults.respond(self.report(request))
+    }
+}
+
+delegate! {
+    DocumentService for Accountability {
+        add_document(AddDocumentRequest) -> AddDocumentResponse;
+        revoke_document(RevokeDocumentRequest) -> RevokeDocumentResponse;
+        list_documents(ListDocumentsRequest) -> ListDocumentsResponse;
+    }
+}
+
+delegate! {
+    ReportService for Accountability {
+        get_record_of_processing(GetRecordOfProcessingRequest) -> GetRecordOfProcessingResponse;
+        check_tenant(CheckTenantRequest) -> CheckTenantResponse;
+    }
+
+    async fn get_evidence_pack(
+        &self,
+        request: Request<proto::GetEvidencePackRequest>,
+    ) -> Result<Response<proto::GetEvidencePackResponse>, Status> {
+        self.faults.respond(self.pack(request).await)
+    }
+}
