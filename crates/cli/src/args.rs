@@ -3,6 +3,13 @@
 use clap::{Parser, Subcommand};
 use clap_complete::Shell;
 
+use crate::commands::accountability::accesses::AccessCommand;
+use crate::commands::accountability::breach::BreachCommand;
+use crate::commands::accountability::doctor::DoctorArgs;
+use crate::commands::accountability::document::DocumentCommand;
+use crate::commands::accountability::evidence::EvidenceArgs;
+use crate::commands::accountability::recipient::RecipientCommand;
+use crate::commands::accountability::ropa::RopaArgs;
 use crate::commands::audit::AuditCommand;
 use crate::commands::chat::args::{
     AppendArgs, AttachCommand, ConversationCommand, EditArgs, ReadArgs, RedactArgs, TailArgs,
@@ -63,6 +70,8 @@ pub(crate) enum SubjectGroup {
     Rights(RightsCommand),
     #[command(flatten)]
     Erasure(SubjectCommand),
+    #[command(flatten)]
+    Access(AccessCommand),
 }
 
 /// The commands.
@@ -107,6 +116,21 @@ pub(crate) enum Command {
     /// Track the requests of data subjects and their deadlines
     #[command(subcommand)]
     Case(CaseCommand),
+    /// Deliver updates, restrictions, withdrawals and erasures to the recipients of personal data
+    #[command(subcommand)]
+    Recipient(RecipientCommand),
+    /// Document a personal data breach and compute its extent (role dpo)
+    #[command(subcommand)]
+    Breach(BreachCommand),
+    /// Register agreements, transfer instruments, impact assessments and other documents (role dpo)
+    #[command(subcommand)]
+    Document(DocumentCommand),
+    /// Generate the record of processing activities (GDPR Art. 30) or its data-flow map
+    Ropa(RopaArgs),
+    /// Generate the evidence pack for an impact assessment or an audit
+    Evidence(EvidenceArgs),
+    /// Check the cluster, or a tenant's GDPR duties, and state how to fix each problem
+    Doctor(DoctorArgs),
     /// Erase whole tenants
     #[command(subcommand)]
     Tenant(TenantCommand),

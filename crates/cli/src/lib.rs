@@ -15,6 +15,7 @@ use std::process::ExitCode;
 use clap::{CommandFactory as _, Parser as _};
 
 use args::{Arguments, Command, SubjectGroup};
+use commands::accountability;
 use common::failure::Failure;
 
 /// Runs the command given by the process arguments.
@@ -66,6 +67,15 @@ async fn dispatch(arguments: Arguments) -> Result<(), Failure> {
         Command::Subject(SubjectGroup::Erasure(command)) => {
             Box::pin(commands::erasure::subject(global, command)).await
         }
+        Command::Subject(SubjectGroup::Access(command)) => {
+            Box::pin(accountability::accesses::run(global, command)).await
+        }
+        Command::Recipient(command) => Box::pin(accountability::recipient::run(global, command)).await,
+        Command::Breach(command) => Box::pin(accountability::breach::run(global, command)).await,
+        Command::Document(command) => Box::pin(accountability::document::run(global, command)).await,
+        Command::Ropa(arguments) => Box::pin(accountability::ropa::run(global, arguments)).await,
+        Command::Evidence(arguments) => Box::pin(accountability::evidence::run(global, arguments)).await,
+        Command::Doctor(arguments) => Box::pin(accountability::doctor::run(global, arguments)).await,
         Command::Tenant(command) => Box::pin(commands::erasure::tenant(global, command)).await,
         Command::Erasure(command) => Box::pin(commands::erasure::run(global, command)).await,
         Command::Retention(command) => Box::pin(commands::retention::run(global, command)).await,

@@ -1,12 +1,13 @@
 //! Client for `ClusterService`. Its calls have no request id, because a retry does not repeat completed work.
 
+use eunoe_proto::accountability::Finding;
 use eunoe_proto::cluster::cluster_service_client::ClusterServiceClient;
 use eunoe_proto::cluster::{
-    AddNodeRequest, Clock, ConfirmTimeRequest, DeclareNodeRequest, DecommissionNodeRequest, DocumentKind,
-    DrainNodeRequest, GetStatusRequest, GetStatusResponse, LimitDistanceRequest, ListNodesRequest,
-    ListShardsRequest, Node, PromoteNodeRequest, ReadmitNodeRequest, RecordDocumentRequest,
-    RecordSiteRequest, RecordTransferRequest, RemoveNodeRequest, RotateRootRequest, RotateRootResponse,
-    SealRequest, SetNodeAddressRequest, ShardRange, SuspendNodeRequest, SuspensionReason,
+    AddNodeRequest, CheckClusterRequest, Clock, ConfirmTimeRequest, DeclareNodeRequest,
+    DecommissionNodeRequest, DocumentKind, DrainNodeRequest, GetStatusRequest, GetStatusResponse,
+    LimitDistanceRequest, ListNodesRequest, ListShardsRequest, Node, PromoteNodeRequest, ReadmitNodeRequest,
+    RecordDocumentRequest, RecordSiteRequest, RecordTransferRequest, RemoveNodeRequest, RotateRootRequest,
+    RotateRootResponse, SealRequest, SetNodeAddressRequest, ShardRange, SuspendNodeRequest, SuspensionReason,
     TransferLeaderRequest, UnsealRequest,
 };
 
@@ -33,6 +34,16 @@ impl<'a> Cluster<'a> {
     pub async fn status(&self) -> Result<GetStatusResponse, ClientError> {
         let rpc = |channel, request| async move { stub(channel).get_status(request).await };
         self.client.call(Repeat::Safe, GetStatusRequest {}, rpc).await
+    }
+
+    /// Checks the cluster's health. Each finding states how to fix it.
+    pub async fn check(&self) -> Result<Vec<Finding>, ClientError> {
+        let rpc = |channel, request| async move { stub(channel).check_cluster(request).await };
+        Ok(self
+            .client
+            .call(Repeat::Safe, CheckClusterRequest {}, rpc)
+            .await?
+            .findings)
     }
 
     /// Returns all nodes, including removed ones.

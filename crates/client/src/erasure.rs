@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use eunoe_proto::erasure::erasure_service_client::ErasureServiceClient;
 use eunoe_proto::erasure::{
-    CancelErasureRequest, Erasure, ErasureState, GetErasureRequest, GetReceiptRequest, ListErasuresRequest,
-    RequestErasureRequest,
+    CancelErasureRequest, Erasure, ErasureState, GetErasureRequest, GetReceiptRequest, GetReceiptResponse,
+    ListErasuresRequest, RequestErasureRequest,
 };
 use futures::stream::{self, Stream, StreamExt as _, TryStreamExt as _};
 
@@ -106,13 +106,18 @@ impl<'a> Erasures<'a> {
 
     /// Returns the receipt for a DESTROYED erasure. Store it unchanged.
     pub async fn receipt(&self, erasure_id: &str) -> Result<String, ClientError> {
+        Ok(self.receipt_with_annex(erasure_id).await?.receipt)
+    }
+
+    /// Like [`Self::receipt`], with the annex that shows which recipients have acknowledged the erasure.
+    pub async fn receipt_with_annex(&self, erasure_id: &str) -> Result<GetReceiptResponse, ClientError> {
         let request = GetReceiptRequest {
             tenant: self.client.tenant().to_owned(),
             erasure_id: erasure_id.to_owned(),
             ticket: self.ticket.clone(),
         };
         let rpc = |channel, request| async move { stub(channel).get_receipt(request).await };
-        Ok(self.client.call(Repeat::Safe, request, rpc).await?.receipt)
+        self.client.call(Repeat::Safe, request, rpc).await
     }
 
     /// Lists the tenant's erasures in pages, newest first. `page_size` is at most 1,000, and 0 selects the

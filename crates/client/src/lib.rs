@@ -25,6 +25,7 @@
 //! ```
 #![forbid(unsafe_code)]
 
+mod accountability;
 mod attachments;
 mod audit;
 mod backup;
@@ -105,11 +106,31 @@ pub mod types {
     pub use prost_types::Timestamp;
 }
 
+/// The generated `eunoe.accountability.v1` types that the API uses.
+pub mod accountability_types {
+    pub use eunoe_proto::accountability::{
+        Access, AccessKind, Accessor, AckNotificationsRequest, AckNotificationsResponse, AddDocumentRequest,
+        AddDocumentResponse, AffectedPerson, Breach, BreachReport, BreachRisk, BreachScope,
+        CheckTenantRequest, CheckTenantResponse, Disclosure, Document, DocumentKind, EvidencePack, Finding,
+        GetEvidencePackRequest, GetEvidencePackResponse, GetHandlesRequest, GetHandlesResponse,
+        GetRecordOfProcessingRequest, GetRecordOfProcessingResponse, ListAccessesRequest,
+        ListAccessesResponse, ListAffectedRequest, ListAffectedResponse, ListBreachesRequest,
+        ListBreachesResponse, ListDocumentsRequest, ListDocumentsResponse, ListRecipientsRequest,
+        ListRecipientsResponse, ListUnusualReadersRequest, ListUnusualReadersResponse, Location, Measure,
+        Notification, NotificationKind, OpenBreachRequest, OpenBreachResponse, ProvenDocument,
+        PullNotificationsRequest, PullNotificationsResponse, ReaderGroup, RecipientStatus,
+        RecordOfProcessing, RevokeDocumentRequest, RevokeDocumentResponse, Severity, Totals, TransferBasis,
+        UnusualReader, UpdateBreachRequest, UpdateBreachResponse, WaiveNotificationRequest,
+        WaiveNotificationResponse, WaiverGround, WriteBackRequest, WriteBackResponse,
+    };
+}
+
 /// The generated `eunoe.erasure.v1` types that the API uses.
 pub mod erasure_types {
     pub use eunoe_proto::erasure::request_erasure_request::Target;
     pub use eunoe_proto::erasure::{
-        Erasure, ErasureGrade, ErasureKind, ErasureReason, ErasureState, RequestErasureRequest,
+        Erasure, ErasureGrade, ErasureKind, ErasureReason, ErasureState, GetReceiptResponse,
+        RequestErasureRequest,
     };
 }
 

@@ -1,5 +1,6 @@
 //! The commands, with one module for each top-level command or group of related commands.
 
+pub(crate) mod accountability;
 pub(crate) mod audit;
 pub(crate) mod chat;
 pub(crate) mod cluster;

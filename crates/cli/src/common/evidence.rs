@@ -13,10 +13,9 @@ use super::files;
 /// Reads and verifies a receipt, using the ticket and the nonce if they are given.
 pub(crate) fn read_receipt(
     receipt: &Path,
-    policy: &Path,
+    policy: &Policy,
     (ticket, nonce): (Option<&Ticket>, Option<&Path>),
 ) -> Result<(Receipt, Verdict), Failure> {
-    let policy = read_policy(policy)?;
     let receipt =
         Receipt::parse(&files::read_document(receipt)?).map_err(|error| unproved("receipt", &error))?;
     let nonce = nonce.map(files::read_secret).transpose()?;
@@ -24,7 +23,7 @@ pub(crate) fn read_receipt(
         ticket,
         nonce: nonce.as_ref(),
     };
-    let verdict = eunoe_evidence::verify(&receipt, &policy, requester_proof);
+    let verdict = eunoe_evidence::verify(&receipt, policy, requester_proof);
     let verdict = verdict.map_err(|failed: Failed| unproved(failed.clause().name(), &failed))?;
     Ok((receipt, verdict))
 }

@@ -1,7 +1,7 @@
 //! File helpers. Writes are atomic: a file has either its old or its new content.
 
 use std::fs::{self, File, OpenOptions};
-use std::io::Write as _;
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
@@ -55,7 +55,7 @@ pub(crate) fn write_bytes(path: &Path, content: &[u8], access: Access) -> Result
 }
 
 /// Returns whether `path` is missing or a regular file, and not a name for an open descriptor.
-fn is_replaceable(path: &Path) -> bool {
+pub(crate) fn is_replaceable(path: &Path) -> bool {
     let descriptors = ["/dev/stdout", "/dev/stderr", "/dev/fd", "/proc/self/fd"];
     let is_special = fs::metadata(path).is_ok_and(|metadata| !metadata.is_file());
     !is_special && !descriptors.iter().any(|name| path.starts_with(name))
@@ -64,6 +64,17 @@ fn is_replaceable(path: &Path) -> bool {
 /// Reads a file.
 pub(crate) fn read_bytes(path: &Path) -> Result<Vec<u8>, Failure> {
     fs::read(path).map_err(|error| Failure::file("read", path, &error))
+}
+
+/// Reads a file, and fails if it is longer than `bytes_max`.
+pub(crate) fn read_at_most(path: &Path, bytes_max: u64) -> Result<Vec<u8>, Failure> {
+    let mut bytes = Vec::new();
+    let read = File::open(path).and_then(|file| file.take(bytes_max + 1).read_to_end(&mut bytes));
+    if read.map_err(|error| Failure::file("read", path, &error))? as u64 > bytes_max {
+        let path = path.display();
+        return Err(Failure::usage(format!("{path} is longer than {bytes_max} bytes")));
+    }
+    Ok(bytes)
 }
 
 /// Reads a 32-byte secret that is stored raw, as hex or as base64.
@@ -134,15 +145,24 @@ pub(crate) fn create_dir(path: &Path) -> Result<(), Failure> {
     fs::create_dir_all(path).map_err(|error| Failure::file("create", path, &error))
 }
 
-/// Returns the SHA-256 of a file.
+/// Returns the SHA-256 of a file of any size.
 pub(crate) fn digest_of(path: &Path) -> Result<[u8; 32], Failure> {
-    let content = fs::read(path).map_err(|error| Failure::local(format!("{}: {error}", path.display())))?;
-    Ok(Sha256::digest(content).into())
+    let unreadable = |error: std::io::Error| Failure::local(format!("{}: {error}", path.display()));
+    let mut reader = BufReader::new(File::open(path).map_err(unreadable)?);
+    let mut hasher = Sha256::new();
+    loop {
+        let chunk = reader.fill_buf().map_err(unreadable)?;
+        let length = chunk.len();
+        if length == 0 {
+            return Ok(hasher.finalize().into());
+        }
+        hasher.update(chunk);
+        reader.consume(length);
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::io::Read as _;
     use std::os::fd::AsRawFd as _;
 
     use super::*;

@@ -28,3 +28,19 @@ pub(crate) fn insert_time(object: &mut Map<String, Value>, name: &str, time: Opt
         object.insert(name.to_owned(), millis(time).into());
     }
 }
+
+/// Builds a JSON object.
+pub(crate) fn object<'a>(fields: impl IntoIterator<Item = (&'a str, Value)>) -> Map<String, Value> {
+    let fields = fields.into_iter();
+    fields.map(|(name, value)| (name.to_owned(), value)).collect()
+}
+
+/// Formats a time as RFC 3339, or as nothing if it is not set.
+pub(crate) fn time_text(time: Option<&Timestamp>) -> String {
+    time.map(Timestamp::to_string).unwrap_or_default()
+}
+
+/// Converts the name of an enum value to its spelling in arguments and files, such as `legal-claims`.
+pub(crate) fn spelling(name: &str) -> String {
+    name.to_lowercase().replace('_', "-")
+}

@@ -1,5 +1,6 @@
 //! What all commands share: options, connections, files, output and errors.
 
+pub(crate) mod annex;
 pub(crate) mod context;
 pub(crate) mod cosignatures;
 pub(crate) mod encoding;
@@ -10,3 +11,4 @@ pub(crate) mod json;
 pub(crate) mod options;
 pub(crate) mod output;
 pub(crate) mod reference;
+pub(crate) mod signals;

@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use eunoe_client::types::Timestamp;
 use eunoe_types::Role;
 
 use super::failure::Failure;
 use super::output::Output;
 
 /// Options that all commands share.
-#[derive(Args)]
+#[derive(Args, Clone)]
 #[command(next_help_heading = "Global options")]
 pub(crate) struct Global {
     /// Output format
@@ -81,5 +82,42 @@ pub(crate) fn seconds(text: &str) -> Result<Duration, String> {
     match text.parse() {
         Ok(seconds @ 1..=86_400) => Ok(Duration::from_secs(seconds)),
         _ => Err("expected a number of seconds from 1 to 86400".to_owned()),
+    }
+}
+
+/// Parses an RFC 3339 time, or a date, which stands for the start of that day in UTC.
+pub(crate) fn date_or_time(text: &str) -> Result<Timestamp, String> {
+    // The library also accepts signed years of any length.
+    let has_plain_year = text.starts_with(|c: char| c.is_ascii_digit());
+    let time = text.parse::<Timestamp>().ok().filter(|_| has_plain_year);
+    time.ok_or_else(|| {
+        "expected a date such as 2027-01-31, or a time such as 2027-01-31T09:30:00Z".to_owned()
+    })
+}
+
+/// Splits `NAME=VALUE` arguments into names and values. An error from clap would quote the value.
+pub(crate) fn attribute_pairs(arguments: &[String]) -> Result<Vec<(String, String)>, Failure> {
+    let mut pairs = Vec::new();
+    for (number, pair) in (1_usize..).zip(arguments) {
+        let Some((name, value)) = pair.split_once('=').filter(|(name, _)| !name.is_empty()) else {
+            return Err(Failure::usage(format!("attribute {number}: expected NAME=VALUE")));
+        };
+        pairs.push((name.to_owned(), value.to_owned()));
+    }
+    Ok(pairs)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_date_is_midnight_in_utc_and_a_time_keeps_its_offset() {
+        let seconds = |text| date_or_time(text).ok().map(|time| time.seconds);
+        assert_eq!(seconds("1970-01-02"), Some(86_400));
+        assert_eq!(seconds("1970-01-02T02:00:00+01:00"), Some(90_000));
+        for text in ["", "2027-02-30", "31.01.2027", "+20270-01-01", "tomorrow"] {
+            assert_eq!(seconds(text), None, "{text}");
+        }
     }
 }

@@ -4,7 +4,7 @@
 use std::io::{self, Write};
 
 use indicatif::{ProgressBar, ProgressStyle};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::failure::Failure;
 
@@ -47,6 +47,14 @@ pub(crate) fn note(line: &str) {
     let _ = writeln!(io::stderr().lock(), "{}", printable_lines(line));
 }
 
+/// Prints a warning to standard error.
+pub(crate) fn warn(output: Output, message: &str) {
+    note(&match output {
+        Output::Text => format!("eunoe: warning: {message}"),
+        Output::Json => json_line(&json!({"warning": {"message": message}})),
+    });
+}
+
 /// Creates a progress bar that counts bytes. It is visible only on a terminal.
 pub(crate) fn progress_bar(size_bytes: u64) -> ProgressBar {
     let bar = ProgressBar::new(size_bytes);
@@ -64,6 +72,19 @@ pub(crate) fn list(numbers: &[impl ToString]) -> String {
         .map(ToString::to_string)
         .collect::<Vec<_>>()
         .join(" ")
+}
+
+/// Formats a number with a noun whose plural ends in s.
+pub(crate) fn counted(count: u64, noun: &str) -> String {
+    let ending = if count == 1 { "" } else { "s" };
+    format!("{count} {noun}{ending}")
+}
+
+/// Formats the values that are not empty as further columns of a line, each after its label.
+pub(crate) fn labelled(values: &[(&str, &String)]) -> String {
+    let present = values.iter().filter(|(_, value)| !value.is_empty());
+    let columns = present.map(|(label, value)| format!("  {label} {}", printable(value)));
+    Vec::from_iter(columns).concat()
 }
 
 /// Makes untrusted text safe for a terminal by escaping control characters, which could move the cursor,

@@ -62,6 +62,16 @@ impl Authority {
         })
     }
 
+    /// Issues the certificates of roles that did not exist when the authority in `dir` was created.
+    pub(super) fn issue_missing_roles(dir: &Path, realm: &str) -> Result<(), Failure> {
+        for role in Role::ALL {
+            if !dir.join(cert_name(role.name())).exists() {
+                Self::open(dir, realm)?.issue_role(role)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Writes the certificate and key for a node at `site`. Returns the SHA-256 of its public key (SPKI) in
     /// hex.
     pub(super) fn issue_node(&self, id: u64, site: &str) -> Result<String, Failure> {
@@ -181,7 +191,15 @@ mod tests {
     fn each_role_has_a_certificate_for_clients_only() {
         let dir = tempfile::tempdir().unwrap();
         Authority::create(dir.path(), "00").unwrap();
-        for role in ["platform", "agent", "subject", "dpo", "auditor", "operator"] {
+        for role in [
+            "platform",
+            "agent",
+            "subject",
+            "dpo",
+            "auditor",
+            "operator",
+            "recipient",
+        ] {
             let pem = pem_of(dir.path(), role);
             let cert = pem.parse_x509().unwrap();
             let uri = format!("spiffe://00/tenant/*/role/{role}");

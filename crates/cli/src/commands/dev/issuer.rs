@@ -27,7 +27,8 @@ const ALGORITHM: Algorithm = Algorithm::ES256;
 /// `eunoe dev token`. The tenant and role come from --tenant and --role.
 #[derive(Args)]
 pub(super) struct TokenArgs {
-    /// The tenant's reference for the person. Required for the roles agent and subject
+    /// The tenant's reference for the person. Required for the roles agent and subject. For the role
+    /// recipient, its name in the policy
     #[arg(long, value_name = "SUBJECT")]
     subject: Option<String>,
     /// Seconds until the token expires
@@ -98,6 +99,11 @@ fn token(layout: &Layout, global: &Global, arguments: &TokenArgs) -> Result<Stri
         return Err(Failure::usage(format!(
             "--subject is missing: role {role} identifies a person"
         )));
+    }
+    if role == Role::Recipient && subject.is_none() {
+        return Err(Failure::usage(
+            "--subject is missing: role recipient needs the recipient's name",
+        ));
     }
     let expiry = SystemTime::now() + arguments.ttl;
     let claims = Claims {
@@ -176,11 +182,14 @@ mod tests {
             (&["--role", "dpo"], "--tenant"),
             (&["--role", "dpo", "--tenant", "*"], "--tenant"),
             (&["--role", "agent", "--tenant", "acme"], "--subject"),
+            (&["--role", "recipient", "--tenant", "acme"], "--subject"),
         ] {
             let error = token(&layout, &global(arguments), &person(None)).unwrap_err();
             assert!(error.to_string().starts_with(field), "{error}");
         }
         let operator = global(&["--role", "operator", "--tenant", "*"]);
         token(&layout, &operator, &person(None)).unwrap();
+        let recipient = global(&["--role", "recipient", "--tenant", "acme"]);
+        token(&layout, &recipient, &person(Some("crm"))).unwrap();
     }
 }

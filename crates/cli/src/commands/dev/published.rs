@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use eunoe_types::Role;
 use serde::{Deserialize, Serialize};
 
-use super::authority::{ca_name, cert_name, key_name};
+use super::authority::{Authority, ca_name, cert_name, key_name};
 use super::layout::{Cluster, Layout};
 use super::processes::Processes;
 use crate::common::context::{ContextFile, Identity, NodeEndpoint};
@@ -25,6 +25,7 @@ pub(super) struct Ready {
 
 /// Writes both files. `ready.json` is written last, because its presence signals that the other exists.
 pub(super) fn write(layout: &Layout, cluster: &Cluster) -> Result<Ready, Failure> {
+    Authority::issue_missing_roles(&layout.tls(), &cluster.realm)?;
     context(cluster).write(&layout.context_file())?;
     let ready = ready(layout, cluster, &Processes::read(layout)?);
     let path = layout.ready_file();
@@ -99,6 +100,10 @@ mod tests {
         for id in [1, 2] {
             Processes::record(&layout, id, &me).await.unwrap();
         }
+        // A directory of an earlier release has no certificate for this role.
+        for file in ["recipient.pem", "recipient.key"] {
+            std::fs::remove_file(layout.tls().join(file)).unwrap();
+        }
         write(&layout, &cluster).unwrap();
 
         let text = std::fs::read_to_string(layout.ready_file()).unwrap();
@@ -117,7 +122,15 @@ mod tests {
         let text = std::fs::read_to_string(layout.context_file()).unwrap();
         let context: ContextFile = toml::from_str(&text).unwrap();
         assert_eq!(context.endpoints, [one.client.clone(), two.client.clone()]);
-        for role in ["platform", "agent", "subject", "dpo", "auditor", "operator"] {
+        for role in [
+            "platform",
+            "agent",
+            "subject",
+            "dpo",
+            "auditor",
+            "operator",
+            "recipient",
+        ] {
             let identity = &context.roles[role];
             assert!(layout.root().join(&identity.cert).is_file());
             assert!(layout.root().join(&identity.key).is_file());

@@ -4,7 +4,6 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde_json::to_value;
-use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::health::Probe;
 use super::layout::{Cluster, ClusterOptions, Layout, Node};
@@ -15,6 +14,7 @@ use super::stop::stop_nodes;
 use crate::common::failure::Failure;
 use crate::common::files;
 use crate::common::output::{self, Output};
+use crate::common::signals::StopSignals;
 
 /// Starts the cluster. In the foreground, returns once the cluster has been stopped.
 pub(super) async fn run(
@@ -129,27 +129,4 @@ fn announce(output: Output, layout: &Layout, ready: &Ready, detach: bool) -> Res
             context = layout.context_file().display(),
         )
     })
-}
-
-/// Listens for SIGTERM and SIGINT.
-struct StopSignals {
-    terminate: Signal,
-    interrupt: Signal,
-}
-
-impl StopSignals {
-    fn new() -> Result<Self, Failure> {
-        let listen = |kind| signal(kind).map_err(|error| Failure::io("listen for signals", &error));
-        Ok(Self {
-            terminate: listen(SignalKind::terminate())?,
-            interrupt: listen(SignalKind::interrupt())?,
-        })
-    }
-
-    async fn next(&mut self) {
-        tokio::select! {
-            _ = self.terminate.recv() => {}
-            _ = self.interrupt.recv() => {}
-        }
-    }
 }

@@ -154,7 +154,16 @@ pub(crate) enum ErasureCommand {
     Receipt {
         #[command(flatten)]
         which: ErasureSelector,
-        /// Output file. Defaults to standard output
+        /// Output file. Defaults to standard output. If recipients are notified, the receipt's annex is saved
+        /// as FILE.annex
+        #[arg(short = 'o', long = "out", value_name = "FILE")]
+        file: Option<PathBuf>,
+    },
+    /// Show which recipients have acknowledged a DESTROYED erasure (GDPR Art. 19)
+    Annex {
+        #[command(flatten)]
+        which: ErasureSelector,
+        /// Also save the annex, for `eunoe verify receipt --annex`
         #[arg(short = 'o', long = "out", value_name = "FILE")]
         file: Option<PathBuf>,
     },

@@ -2,6 +2,7 @@
 
 pub(crate) mod args;
 mod erase;
+mod receipt;
 mod show;
 
 use eunoe_client::{Client, Erasures};
@@ -9,9 +10,8 @@ use eunoe_types::{Role, limits};
 
 use crate::common::context::{any_tenant_client, tenant_client, tenant_client_as};
 use crate::common::failure::Failure;
-use crate::common::files::{self, Access};
 use crate::common::options::Global;
-use crate::common::{output, reference};
+use crate::common::{files, reference};
 use args::{ErasureCommand, ErasureSelector, SubjectCommand, TenantCommand};
 
 pub(crate) use erase::{conversation, wait};
@@ -44,11 +44,19 @@ pub(crate) async fn run(global: &Global, command: ErasureCommand) -> Result<(), 
         }
         ErasureCommand::Receipt { which, file } => {
             let client = any_tenant_client(global).await?;
-            let receipt = which.erasures(&client)?.receipt(&which.request).await?;
-            match file {
-                Some(path) => files::write(&path, &receipt, Access::Public),
-                None => output::bytes(receipt.as_bytes()),
-            }
+            let issued = which
+                .erasures(&client)?
+                .receipt_with_annex(&which.request)
+                .await?;
+            receipt::receipt(global.output, &which.request, &issued, file.as_deref())
+        }
+        ErasureCommand::Annex { which, file } => {
+            let client = any_tenant_client(global).await?;
+            let issued = which
+                .erasures(&client)?
+                .receipt_with_annex(&which.request)
+                .await?;
+            receipt::print_annex(global.output, &which.request, &issued.annex, file)
         }
         ErasureCommand::Cancel { request } => {
             let client = tenant_client_as(global, Role::Dpo).await?;

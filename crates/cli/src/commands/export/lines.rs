@@ -1,6 +1,7 @@
 //! Formats the items of an export as the objects of `data.jsonl`. This is a stable interface: keys may be
 //! added, but never changed.
 
+use eunoe_client::accountability_types::Access;
 use eunoe_client::types::part::Content;
 use eunoe_client::types::{
     Attachment, Attribute, AutomatedDecision, Case, ContentState, Conversation, ExportHeader, Message,
@@ -66,6 +67,7 @@ fn facts(facts: &ProcessingFacts) -> Value {
             "description": purpose.description,
             "basis": name(purpose.basis().as_str_name(), "LEGAL_BASIS_"),
             "categories": purpose.categories,
+            "subject_categories": purpose.subject_categories,
             "attributes": purpose.attributes,
             "recipients": purpose.recipients,
             "special_category_ground": purpose.special_category_ground,
@@ -78,7 +80,12 @@ fn facts(facts: &ProcessingFacts) -> Value {
         }))
     });
     let recipients = facts.recipients.iter().map(|recipient| {
-        json!({"name": recipient.name, "description": recipient.description, "country": recipient.country})
+        json!({
+            "name": recipient.name,
+            "description": recipient.description,
+            "country": recipient.country,
+            "processor": recipient.processor,
+        })
     });
     let retentions = facts.retentions.iter().map(|rule| {
         present(json!({
@@ -171,6 +178,23 @@ pub(super) fn case(case: &Case) -> Value {
         "extension_reason": case.extension_reason,
         "ground": case.ground,
         "reviewer": case.reviewer,
+    }))
+}
+
+pub(super) fn access(access: &Access) -> Value {
+    let reader = access.reader.clone().unwrap_or_default();
+    present(json!({
+        "kind": name(access.kind().as_str_name(), "ACCESS_KIND_"),
+        "role": reader.role,
+        "pseudonym": reader.pseudonym,
+        "self": reader.is_owner,
+        "purpose": access.purpose,
+        "country": access.country,
+        "conversation_id": access.conversation_id,
+        "recipient": access.recipient,
+        "reads": access.reads,
+        "first_time": time(access.first_time),
+        "last_time": time(access.last_time),
     }))
 }
 

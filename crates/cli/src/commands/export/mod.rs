@@ -14,14 +14,15 @@ mod writer;
 use std::path::PathBuf;
 
 use clap::Args;
-use eunoe_client::types::ExportSubjectRequest;
+use eunoe_client::types::{ExportSubjectRequest, ExportSummary};
 use serde_json::json;
-use tokio::signal::unix::{SignalKind, signal};
 
 use crate::common::context::tenant_client;
 use crate::common::failure::Failure;
 use crate::common::options::Global;
-use crate::common::{output, reference};
+use crate::common::output::{self, counted};
+use crate::common::reference;
+use crate::common::signals::StopSignals;
 use writer::Writer;
 
 /// `eunoe subject export`
@@ -43,9 +44,7 @@ pub(crate) struct ExportArgs {
 /// Writes the export and prints its counts. After a failure or a signal, no part of it remains.
 pub(crate) async fn run(global: &Global, arguments: ExportArgs) -> Result<(), Failure> {
     reference::warn(global.output, [("subject", &arguments.subject)]);
-    let listen = |kind| signal(kind).map_err(|error| Failure::io("wait for a signal", &error));
-    let mut interrupt = listen(SignalKind::interrupt())?;
-    let mut terminate = listen(SignalKind::terminate())?;
+    let mut stop_signals = StopSignals::new()?;
     let mut writer = Writer::create(&arguments.directory)?;
     let request = ExportSubjectRequest {
         tenant: String::new(),
@@ -56,25 +55,31 @@ pub(crate) async fn run(global: &Global, arguments: ExportArgs) -> Result<(), Fa
     let interrupted = || Failure::local("the export was interrupted, and its files were removed");
     tokio::select! {
         received = Box::pin(receive(global, request, &mut writer)) => received?,
-        _ = interrupt.recv() => return Err(interrupted()),
-        _ = terminate.recv() => return Err(interrupted()),
+        () = stop_signals.next() => return Err(interrupted()),
     }
     let counts = writer.finish()?;
-    let directory = arguments.directory.display();
+    let directory = arguments.directory.display().to_string();
     let json = json!({
-        "directory": directory.to_string(),
+        "directory": directory,
         "conversations": counts.conversations,
         "messages": counts.messages,
         "attachments": counts.attachments,
         "omitted_parts": counts.omitted_parts,
     });
-    output::result(global.output, &json, || {
-        format!(
-            "exported {} conversations, {} messages and {} attachments to {directory}; {} parts were omitted \
-             because they are also another person's data",
-            counts.conversations, counts.messages, counts.attachments, counts.omitted_parts
-        )
-    })
+    output::result(global.output, &json, || summary(&counts, &directory))
+}
+
+fn summary(counts: &ExportSummary, directory: &str) -> String {
+    let omitted = match counts.omitted_parts {
+        1 => "1 part was omitted because it is".to_owned(),
+        count => format!("{count} parts were omitted because they are"),
+    };
+    format!(
+        "exported {}, {} and {} to {directory}; {omitted} also another person's data",
+        counted(counts.conversations, "conversation"),
+        counted(counts.messages, "message"),
+        counted(counts.attachments, "attachment")
+    )
 }
 
 async fn receive(global: &Global, request: ExportSubjectRequest, writer: &mut Writer) -> Result<(), Failure> {

@@ -30,16 +30,18 @@ pub(super) enum Section {
     AutomatedDecisions,
     Conversations,
     Uploads,
+    Accesses,
 }
 
 /// The titles, in the order of [`Section`].
-const TITLES: [&str; 6] = [
+const TITLES: [&str; 7] = [
     "Your consents and choices",
     "Details stored about you",
     "Your requests",
     "Automated decisions",
     "Your conversations",
     "Files that were uploaded but not sent",
+    "Who read your data",
 ];
 
 /// The sections that are collected so far.

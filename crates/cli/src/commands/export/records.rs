@@ -1,5 +1,6 @@
 //! Words a person's records, conversations and messages as HTML.
 
+use eunoe_client::accountability_types::{Access, AccessKind};
 use eunoe_client::types::part::Content;
 use eunoe_client::types::{
     Attribute, AutomatedDecision, Case, ContentState, Conversation, Message, NoticeShown, Part, Participant,
@@ -100,6 +101,33 @@ pub(super) fn case(case: &Case) -> String {
     )
 }
 
+pub(super) fn access(access: &Access) -> String {
+    let heading = match access.kind() {
+        AccessKind::Conversation => "A conversation was read",
+        AccessKind::Attributes => "Details about you were read",
+        AccessKind::Export => "A copy of your data was made",
+        AccessKind::Disclosure => "Details about you were shared",
+        AccessKind::Unspecified => "Your data was read",
+    };
+    let reader = access.reader.clone().unwrap_or_default();
+    let who = match (reader.is_owner, reader.pseudonym.as_str()) {
+        (true, _) => "You".to_owned(),
+        (false, "") => format!("Role {}", inline(&reader.role)),
+        (false, pseudonym) => format!("Role {}, number {}", inline(&reader.role), inline(pseudonym)),
+    };
+    let rows = [
+        ("By", who),
+        ("Shared with", inline(&access.recipient)),
+        ("Purpose", inline(&access.purpose)),
+        ("Country code", inline(&access.country)),
+        ("Conversation id", inline(&access.conversation_id)),
+        ("First", time(access.first_time)),
+        ("Last", time(access.last_time)),
+        ("Times", access.reads.to_string()),
+    ];
+    card(heading, &rows)
+}
+
 /// Formats the heading of a conversation. `subject` is the person's reference.
 pub(super) fn conversation(number: u64, conversation: &Conversation, subject: &str) -> String {
     let people: Vec<_> = conversation
@@ -110,6 +138,7 @@ pub(super) fn conversation(number: u64, conversation: &Conversation, subject: &s
     let rows = [
         ("Title", inline(&conversation.title)),
         ("Reference", inline(&conversation.external_ref)),
+        ("Conversation id", inline(&conversation.id)),
         ("Participants", people.join(", ")),
         ("Started", time(conversation.create_time)),
         ("Closed", time(conversation.close_time)),

@@ -5,6 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use eunoe_client::input;
+use eunoe_proto::accountability::{Access, AccessKind, Accessor};
 use eunoe_proto::chat::{Attachment, ContentState, Conversation, Message, Part, ParticipantKind, part};
 use eunoe_proto::policy::{Controller, LegalBasis, Purpose, Recipient, Retention};
 use eunoe_proto::rights::export_subject_response::Item;
@@ -124,6 +125,16 @@ fn everything(text: &str) -> Vec<Item> {
         message(text, vec![input::text(text), attached("a", text)]),
         piece("a", 0, "1234"),
         piece("b", 0, "5678"),
+        Item::Access(Access {
+            kind: AccessKind::Disclosure.into(),
+            reader: Some(Accessor {
+                role: text.into(),
+                ..Default::default()
+            }),
+            recipient: text.into(),
+            reads: 2,
+            ..Default::default()
+        }),
         summary(),
     ]
 }
@@ -158,12 +169,19 @@ fn every_item_is_saved_in_private_files() {
     assert_eq!(
         types.join(" "),
         "header notice_shown decision restriction automated_decision attribute case conversation \
-         message upload summary"
+         message upload access summary"
     );
     assert_eq!(lines[0]["facts"]["purposes"][0]["basis"], "CONTRACT");
     assert_eq!(lines[8]["conversation_id"], "c1");
     assert_eq!(
         lines[10],
+        json!({
+            "type": "access", "kind": "DISCLOSURE", "role": "Grüße", "self": false, "recipient": "Grüße",
+            "reads": 2,
+        })
+    );
+    assert_eq!(
+        lines[11],
         json!({"type": "summary", "conversations": 1, "messages": 1, "attachments": 2, "omitted_parts": 7})
     );
     for fact in [
@@ -172,6 +190,7 @@ fn every_item_is_saved_in_private_files() {
         "Kept for 30 days",
         "Data Authority",
         "15(4)): 7.",
+        "Who read your data</h2>\n<div class=\"card\"><h3>Details about you were shared",
     ] {
         assert!(page.contains(fact), "{fact}");
     }

@@ -116,6 +116,10 @@ impl Writer {
                 self.line("case", lines::case(case))?;
                 self.show(Section::Cases, &records::case(case))
             }
+            Item::Access(access) => {
+                self.line("access", lines::access(access))?;
+                self.show(Section::Accesses, &records::access(access))
+            }
             Item::Conversation(conversation) => {
                 self.counts.conversations += 1;
                 self.conversation_id.clone_from(&conversation.id);

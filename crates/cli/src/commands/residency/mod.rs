@@ -67,7 +67,7 @@ pub(crate) fn verify(
     })
 }
 
-fn as_json(origin: &str, residency: &Residency, agreement: &Agreement) -> Value {
+pub(crate) fn as_json(origin: &str, residency: &Residency, agreement: &Agreement) -> Value {
     let cosigners = agreement.cosigners.iter();
     let cosigners: Vec<&str> = cosigners.map(|cosigned| &*cosigned.name).collect();
     let sinks = residency.sinks.iter();
@@ -270,7 +270,7 @@ fn node_text((id, node): (&u64, &NodeHistory)) -> Vec<String> {
     lines
 }
 
-fn as_text(origin: &str, residency: &Residency, agreement: &Agreement) -> String {
+pub(crate) fn as_text(origin: &str, residency: &Residency, agreement: &Agreement) -> String {
     let mut lines = vec![format!(
         "valid: everything that the log {origin} records up to {} about the location of nodes and copies, \
          under placement policy {}",

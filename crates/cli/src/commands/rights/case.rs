@@ -6,11 +6,12 @@ use eunoe_client::types::{
 };
 use eunoe_types::Role;
 
+use super::client_for;
 use super::show::{case_json, case_text};
-use super::{client_for, date_or_time};
 use crate::common::context::{tenant_client, tenant_client_as};
 use crate::common::failure::Failure;
 use crate::common::options::Global;
+use crate::common::options::date_or_time;
 use crate::common::output;
 
 /// `eunoe case …`

@@ -9,12 +9,11 @@ use eunoe_client::types::{
 use eunoe_types::Role;
 use serde_json::{Map, Value, json};
 
-use super::date_or_time;
-use super::show::{object, spelling, time_text};
 use crate::common::context::tenant_client_as;
 use crate::common::failure::Failure;
-use crate::common::json::{insert_text, insert_time, short};
+use crate::common::json::{insert_text, insert_time, object, short, spelling, time_text};
 use crate::common::options::Global;
+use crate::common::options::date_or_time;
 use crate::common::output::{self, printable};
 use crate::common::reference;
 

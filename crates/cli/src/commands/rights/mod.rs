@@ -9,7 +9,6 @@ mod show;
 pub(crate) mod subject;
 
 use eunoe_client::Client;
-use eunoe_client::types::Timestamp;
 
 use crate::common::context::tenant_client;
 use crate::common::failure::Failure;
@@ -22,32 +21,11 @@ async fn client_for(global: &Global, subject: &String) -> Result<Client, Failure
     tenant_client(global).await
 }
 
-/// Parses an RFC 3339 time, or a date, which stands for the start of that day in UTC.
-fn date_or_time(text: &str) -> Result<Timestamp, String> {
-    // The library also accepts signed years of any length.
-    let has_plain_year = text.starts_with(|c: char| c.is_ascii_digit());
-    let time = text.parse::<Timestamp>().ok().filter(|_| has_plain_year);
-    time.ok_or_else(|| {
-        "expected a date such as 2027-01-31, or a time such as 2027-01-31T09:30:00Z".to_owned()
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use clap::Parser as _;
 
-    use super::*;
     use crate::args::Arguments;
-
-    #[test]
-    fn a_date_is_midnight_in_utc_and_a_time_keeps_its_offset() {
-        let seconds = |text| date_or_time(text).ok().map(|time| time.seconds);
-        assert_eq!(seconds("1970-01-02"), Some(86_400));
-        assert_eq!(seconds("1970-01-02T02:00:00+01:00"), Some(90_000));
-        for text in ["", "2027-02-30", "31.01.2027", "+20270-01-01", "tomorrow"] {
-            assert_eq!(seconds(text), None, "{text}");
-        }
-    }
 
     fn parses(line: &str) -> bool {
         Arguments::try_parse_from(format!("eunoe {line} --tenant acme").split(' ')).is_ok()

@@ -6,11 +6,10 @@ use serde_json::{Map, Value};
 
 use super::client_for;
 use super::policy::show::{basis, controller_fields, purpose_json, recipient_fields};
-use super::show::{object, spelling, time_text};
 use crate::commands::retention;
 use crate::common::context::tenant_client;
 use crate::common::failure::Failure;
-use crate::common::json::insert_time;
+use crate::common::json::{insert_time, object, spelling, time_text};
 use crate::common::options::Global;
 use crate::common::output::{self, printable};
 

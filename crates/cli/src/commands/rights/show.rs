@@ -1,27 +1,11 @@
 //! Formats decisions, cleanups and cases as JSON and as text. The JSON is a stable interface: fields may be
 //! added, but never changed.
 
-use eunoe_client::types::{Case, CaseOutcome, Cleanup, ConsentMethod, PurposeDecision, Timestamp};
+use eunoe_client::types::{Case, CaseOutcome, Cleanup, ConsentMethod, PurposeDecision};
 use serde_json::{Map, Value};
 
-use crate::common::json::{insert_text, insert_time, short};
+use crate::common::json::{insert_text, insert_time, object, short, spelling, time_text};
 use crate::common::output::printable;
-
-/// Builds a JSON object.
-pub(super) fn object<'a>(fields: impl IntoIterator<Item = (&'a str, Value)>) -> Map<String, Value> {
-    let fields = fields.into_iter();
-    fields.map(|(name, value)| (name.to_owned(), value)).collect()
-}
-
-/// Formats a time as RFC 3339, or as nothing if it is not set.
-pub(super) fn time_text(time: Option<&Timestamp>) -> String {
-    time.map(Timestamp::to_string).unwrap_or_default()
-}
-
-/// Converts the name of an enum value to its spelling in arguments and files, such as `legal-claims`.
-pub(super) fn spelling(name: &str) -> String {
-    name.to_lowercase().replace('_', "-")
-}
 
 fn state(decision: &PurposeDecision) -> &'static str {
     short(decision.state().as_str_name(), "PURPOSE_STATE_")
@@ -163,6 +147,8 @@ pub(super) fn case_text(case: &Case) -> String {
 mod tests {
     use eunoe_client::types::{CaseKind, PurposeState};
     use serde_json::json;
+
+    use eunoe_client::types::Timestamp;
 
     use super::*;
 

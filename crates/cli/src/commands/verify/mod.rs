@@ -1,5 +1,7 @@
 //! `eunoe verify …`: verifies evidence offline. It contacts no server and reports which clause failed.
 
+mod annex;
+mod evidence;
 mod machine;
 
 use std::collections::BTreeMap;
@@ -10,12 +12,15 @@ use eunoe_evidence::{Grade, Kind, Receipt, Ticket, TileKind, Verdict, tiles_betw
 use serde_json::{Value, json};
 
 use super::residency;
+use crate::common::annex::AnnexReport;
 use crate::common::cosignatures::{self, MaxAge};
 use crate::common::encoding::hex;
-use crate::common::evidence::{read_checkpoint, read_log, read_receipt, read_ticket, unproved};
+use crate::common::evidence::{read_checkpoint, read_log, read_policy, read_receipt, read_ticket, unproved};
 use crate::common::failure::Failure;
 use crate::common::options::Global;
 use crate::common::{files, output};
+use annex::AnnexArgs;
+use evidence::VerifyEvidenceArgs;
 use machine::MachineArgs;
 
 /// Subcommands of `eunoe verify`.
@@ -50,6 +55,8 @@ pub(crate) enum VerifyCommand {
         /// Also require that all nodes attest that their files contain no ciphertext of the destroyed key
         #[arg(long)]
         purged: bool,
+        #[command(flatten)]
+        annex: AnnexArgs,
     },
     /// Verify a residency report. Checks that it contains exactly the log's entries on the location of nodes
     /// and copies, and reports what they do and do not prove
@@ -68,6 +75,8 @@ pub(crate) enum VerifyCommand {
     /// Verify a provider's statement of where a machine runs. Do this before you admit a node on the machine,
     /// and keep the token as evidence
     Machine(MachineArgs),
+    /// Verify an evidence pack that `eunoe evidence` wrote
+    Evidence(VerifyEvidenceArgs),
 }
 
 /// Runs the subcommand.
@@ -84,20 +93,24 @@ pub(crate) fn run(global: &Global, command: VerifyCommand) -> Result<(), Failure
             within,
         } => residency::verify(global, &report, &policy, within),
         VerifyCommand::Machine(args) => machine::verify(global, &args),
+        VerifyCommand::Evidence(arguments) => evidence::run(global, arguments),
         VerifyCommand::Receipt {
-            receipt,
+            receipt: file,
             policy,
             ticket,
             nonce,
             purged,
+            annex,
         } => {
             let ticket = ticket.as_deref().map(read_ticket).transpose()?;
-            let (receipt, verdict) = read_receipt(&receipt, &policy, (ticket.as_ref(), nonce.as_deref()))?;
+            let policy = read_policy(&policy)?;
+            let (receipt, verdict) = read_receipt(&file, &policy, (ticket.as_ref(), nonce.as_deref()))?;
             if purged {
                 let purge_check = verdict.require_purged();
                 purge_check.map_err(|failed| unproved(failed.clause().name(), &failed))?;
             }
-            print_verdict(global, &receipt, &verdict, ticket.as_ref())?;
+            let annex = annex.verify(&file, &receipt, &policy)?;
+            print_verdict(global, &receipt, &verdict, ticket.as_ref(), annex.as_ref())?;
             match verdict.facts.grade {
                 Grade::Full | Grade::Threshold => Ok(()),
                 Grade::Evidence => Err(Failure::OnEvidence),
@@ -135,6 +148,7 @@ fn print_verdict(
     receipt: &Receipt,
     verdict: &Verdict,
     ticket: Option<&Ticket>,
+    annex: Option<&AnnexReport>,
 ) -> Result<(), Failure> {
     let facts = &verdict.facts;
     let assumptions = verdict.assumptions.iter();
@@ -148,7 +162,7 @@ fn print_verdict(
         })
     });
     let evidence: Vec<Value> = evidence.collect();
-    let json = json!({
+    let mut json = json!({
         "valid": true,
         "origin": receipt.origin(),
         "request": hex(&facts.request),
@@ -170,11 +184,14 @@ fn print_verdict(
         "cosigned_at_ms": cosignatures::times_ms(&verdict.agreement),
         "not_proved": assumptions,
     });
-    output::result(global.output, &json, || format_verdict(verdict, ticket))
+    if let Some(annex) = annex {
+        json["annex"] = annex.json();
+    }
+    output::result(global.output, &json, || format_verdict(verdict, ticket, annex))
 }
 
 /// Formats the verdict for text output.
-fn format_verdict(verdict: &Verdict, ticket: Option<&Ticket>) -> String {
+fn format_verdict(verdict: &Verdict, ticket: Option<&Ticket>, annex: Option<&AnnexReport>) -> String {
     let facts = &verdict.facts;
     let mut lines = vec![
         format!(
@@ -227,6 +244,7 @@ fn format_verdict(verdict: &Verdict, ticket: Option<&Ticket>) -> String {
         lines.push("the requester of the erasure had this nonce".to_owned());
     }
     lines.push(cosignatures::format_cosigners(&verdict.agreement));
+    lines.extend(annex.map(AnnexReport::text));
     lines.push("assumed, not proved:".to_owned());
     lines.extend(
         verdict

@@ -220,7 +220,10 @@ impl ErasureService for Erasures {
             return Err(Status::failed_precondition(""));
         }
         let receipt = format!("a receipt of {}", erasure.id);
-        Ok(Response::new(GetReceiptResponse { receipt }))
+        Ok(Response::new(GetReceiptResponse {
+            receipt,
+            ..Default::default()
+        }))
     }
 
     async fn list_erasures(

@@ -13,6 +13,7 @@ const PURPOSE_KEYS: &[&str] = &[
     "description",
     "basis",
     "categories",
+    "subject_categories",
     "attributes",
     "recipients",
     "special_category_ground",
@@ -24,7 +25,7 @@ const PURPOSE_KEYS: &[&str] = &[
     "retention_class",
 ];
 const NOTICE_KEYS: &[&str] = &["name", "language", "purposes", "text"];
-const RECIPIENT_KEYS: &[&str] = &["name", "description", "country"];
+const RECIPIENT_KEYS: &[&str] = &["name", "description", "country", "processor"];
 const BASES: [(&str, LegalBasis); 6] = [
     ("consent", LegalBasis::Consent),
     ("contract", LegalBasis::Contract),
@@ -70,6 +71,7 @@ fn purpose(table: &Table<'_, '_>) -> Result<Purpose, Problem> {
         description: table.text("description")?,
         basis: basis(table)?.into(),
         categories: table.texts("categories")?,
+        subject_categories: table.texts("subject_categories")?,
         attributes: table.texts("attributes")?,
         recipients: table.texts("recipients")?,
         special_category_ground: table.text("special_category_ground")?,
@@ -103,11 +105,12 @@ fn notice(table: &Table<'_, '_>) -> Result<Notice, Problem> {
 }
 
 fn recipient(table: &Table<'_, '_>) -> Result<Recipient, Problem> {
-    table.require(RECIPIENT_KEYS)?;
+    table.require(&["name", "description", "country"])?;
     Ok(Recipient {
         name: table.text("name")?,
         description: table.text("description")?,
         country: table.text("country")?,
+        processor: table.flag("processor")?,
     })
 }
 

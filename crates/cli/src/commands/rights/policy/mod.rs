@@ -1,7 +1,7 @@
 //! `eunoe policy …`: manages the processing policy.
 
 pub(crate) mod file;
-pub(super) mod show;
+pub(crate) mod show;
 mod table;
 
 use std::fs::File;
@@ -17,9 +17,9 @@ use eunoe_client::{Client, ClientError};
 use eunoe_types::{Role, text_file};
 use serde_json::json;
 
-use super::show::spelling;
 use crate::common::context::{tenant_client, tenant_client_as};
 use crate::common::failure::Failure;
+use crate::common::json::spelling;
 use crate::common::options::Global;
 use crate::common::output;
 

@@ -5,8 +5,7 @@ use eunoe_client::types::{
 };
 use serde_json::{Map, Value};
 
-use crate::commands::rights::show::{object, spelling, time_text};
-use crate::common::json::{insert_time, short};
+use crate::common::json::{insert_time, object, short, spelling, time_text};
 use crate::common::output::{json_line, printable};
 
 /// The keys of a table with their values, in the order in which a file has them.
@@ -39,6 +38,7 @@ fn purpose_fields(purpose: &Purpose, basis: &str) -> Fields {
         ("description", purpose.description.clone().into()),
         ("basis", basis.into()),
         ("categories", purpose.categories.clone().into()),
+        ("subject_categories", purpose.subject_categories.clone().into()),
         ("attributes", purpose.attributes.clone().into()),
         ("recipients", purpose.recipients.clone().into()),
         (
@@ -69,6 +69,7 @@ pub(crate) fn recipient_fields(recipient: &Recipient) -> Fields {
         ("name", recipient.name.clone().into()),
         ("description", recipient.description.clone().into()),
         ("country", recipient.country.clone().into()),
+        ("processor", recipient.processor.into()),
     ]
 }
 
@@ -77,7 +78,7 @@ pub(crate) fn purpose_json(purpose: &Purpose) -> Map<String, Value> {
     object(purpose_fields(purpose, basis(purpose)))
 }
 
-fn notice_json(notice: &Notice) -> Map<String, Value> {
+pub(crate) fn notice_json(notice: &Notice) -> Map<String, Value> {
     let mut json = object(notice_fields(notice));
     json.insert("version".to_owned(), notice.version.into());
     json
@@ -218,6 +219,7 @@ mod tests {
                 description: text(),
                 basis: LegalBasis::LegalObligation.into(),
                 categories: vec![text(), "messages".to_owned()],
+                subject_categories: vec![text()],
                 attributes: vec!["ip".to_owned()],
                 recipients: vec!["crm".to_owned()],
                 special_category_ground: "f".to_owned(),
@@ -239,6 +241,7 @@ mod tests {
                 name: "crm".to_owned(),
                 description: text(),
                 country: "IE".to_owned(),
+                processor: true,
             }],
             ..Default::default()
         };

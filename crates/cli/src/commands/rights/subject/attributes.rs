@@ -5,9 +5,9 @@ use serde_json::{Value, json};
 
 use super::args::SetArgs;
 use crate::commands::rights::client_for;
-use crate::commands::rights::show::object;
 use crate::common::failure::Failure;
-use crate::common::options::Global;
+use crate::common::json::object;
+use crate::common::options::{Global, attribute_pairs};
 use crate::common::output::{self, printable};
 
 /// Stores attributes, and prints their minimised values.
@@ -36,25 +36,16 @@ pub(super) async fn get(global: &Global, subject: String) -> Result<(), Failure>
     print(global, &stored.attributes, "no attributes")
 }
 
-/// Splits the arguments into names and values. An error from clap would quote the value.
 fn parse(arguments: &SetArgs) -> Result<Vec<Attribute>, Failure> {
-    let mut attributes = Vec::new();
-    for (index, pair) in arguments.attributes.iter().enumerate() {
-        let Some((name, value)) = pair.split_once('=').filter(|(name, _)| !name.is_empty()) else {
-            return Err(Failure::usage(format!(
-                "attribute {}: expected NAME=VALUE",
-                index + 1
-            )));
-        };
-        attributes.push(Attribute {
-            name: name.to_owned(),
-            value: value.to_owned(),
-            form_text: arguments.form_text,
-            submitted: arguments.submitted,
-            ..Default::default()
-        });
-    }
-    Ok(attributes)
+    let pairs = attribute_pairs(&arguments.attributes)?.into_iter();
+    let attributes = pairs.map(|(name, value)| Attribute {
+        name,
+        value,
+        form_text: arguments.form_text,
+        submitted: arguments.submitted,
+        ..Default::default()
+    });
+    Ok(attributes.collect())
 }
 
 fn print(global: &Global, attributes: &[Attribute], if_empty: &str) -> Result<(), Failure> {

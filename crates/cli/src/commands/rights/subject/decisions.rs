@@ -6,10 +6,10 @@ use eunoe_client::types::{
 };
 
 use super::args::{DecisionArgs, NoteArgs};
-use crate::commands::rights::show::{ending_json, ending_text, object, time_text};
+use crate::commands::rights::show::{ending_json, ending_text};
 use crate::commands::rights::{case, client_for};
 use crate::common::failure::Failure;
-use crate::common::json::insert_time;
+use crate::common::json::{insert_time, object, time_text};
 use crate::common::options::Global;
 use crate::common::output::{self, printable};
 

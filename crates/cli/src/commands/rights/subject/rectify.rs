@@ -6,10 +6,9 @@ use eunoe_client::types::rectify_message_request::Message;
 
 use super::args::RectifyArgs;
 use crate::commands::chat::name_of;
-use crate::commands::rights::show::object;
 use crate::common::context::tenant_client;
 use crate::common::failure::Failure;
-use crate::common::json::{insert_time, short};
+use crate::common::json::{insert_time, object, short};
 use crate::common::options::Global;
 use crate::common::output;
 

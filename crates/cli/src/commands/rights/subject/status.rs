@@ -8,10 +8,10 @@ use serde_json::{Map, Value};
 
 use super::args::{Ground, RestrictArgs};
 use crate::commands::rights::client_for;
-use crate::commands::rights::show::{decision_json, decision_text, object, spelling, time_text};
+use crate::commands::rights::show::{decision_json, decision_text};
 use crate::common::context::tenant_client;
 use crate::common::failure::Failure;
-use crate::common::json::{insert_text, insert_time, short};
+use crate::common::json::{insert_text, insert_time, object, short, spelling, time_text};
 use crate::common::options::Global;
 use crate::common::{output, reference};
 

@@ -1,0 +1,121 @@
+//! `eunoe breach …`: documents personal data breaches and computes their extent (GDPR Art. 33 and 34).
+
+mod args;
+mod report;
+mod show;
+
+use std::time::SystemTime;
+
+use eunoe_client::Client;
+use eunoe_client::accountability_types::{
+    Breach, BreachReport, ListAffectedRequest, ListBreachesRequest, ListUnusualReadersRequest,
+};
+use eunoe_types::Role;
+use indicatif::ProgressBar;
+
+use super::page::destination;
+use crate::common::context::tenant_client_as;
+use crate::common::failure::Failure;
+use crate::common::json::millis;
+use crate::common::options::Global;
+use crate::common::{output, reference};
+pub(crate) use args::BreachCommand;
+use args::OpenArgs;
+
+/// Runs the subcommand.
+pub(crate) async fn run(global: &Global, command: BreachCommand) -> Result<(), Failure> {
+    match command {
+        BreachCommand::Open(arguments) => open(global, arguments).await,
+        BreachCommand::Update { breach, changes } => {
+            let request = changes.request(breach, SystemTime::now().into());
+            let client = connect(global).await?;
+            let updated = client.update_breach(request).await?;
+            print(global, &updated.breach.unwrap_or_default())
+        }
+        BreachCommand::List => list(global).await,
+        BreachCommand::Report { breach, o } => {
+            let report = scan(global, &breach).await?;
+            destination::deliver(global.output, destination::file(o, global.output), &report)
+        }
+        BreachCommand::People { breach } => people(global, &breach).await,
+        BreachCommand::Readers => {
+            let client = connect(global).await?;
+            let found = client
+                .list_unusual_readers(ListUnusualReadersRequest::default())
+                .await?;
+            found.readers.iter().try_for_each(|one| {
+                output::result(global.output, &show::reader_json(one), || show::reader_text(one))
+            })
+        }
+    }
+}
+
+async fn connect(global: &Global) -> Result<Client, Failure> {
+    tenant_client_as(global, Role::Dpo).await
+}
+
+async fn open(global: &Global, arguments: OpenArgs) -> Result<(), Failure> {
+    let subjects = arguments.scope.reader.iter();
+    reference::warn(global.output, subjects.map(|subject| ("--reader", subject)));
+    let mut caller = Global::clone(global);
+    let request = arguments.request(&mut caller.node)?;
+    let client = connect(&caller).await?;
+    let opened = client.open_breach(request).await?;
+    print(global, &opened.breach.unwrap_or_default())
+}
+
+async fn list(global: &Global) -> Result<(), Failure> {
+    let client = connect(global).await?;
+    let (mut breaches, mut page_token) = (Vec::<Breach>::new(), String::new());
+    loop {
+        let request = ListBreachesRequest {
+            page_token,
+            ..Default::default()
+        };
+        let page = client.list_breaches(request).await?;
+        breaches.extend(page.breaches);
+        page_token = page.next_page_token;
+        if page_token.is_empty() {
+            break;
+        }
+    }
+    breaches.sort_by_key(|breach| breach.due_time.as_ref().map(millis));
+    breaches.iter().try_for_each(|breach| print(global, breach))
+}
+
+async fn scan(global: &Global, breach: &str) -> Result<BreachReport, Failure> {
+    let client = connect(global).await?;
+    let spinner = ProgressBar::new_spinner();
+    let progress = |rows: u64| spinner.set_message(format!("{rows} rows scanned"));
+    let report = client.breach_report(breach, progress).await;
+    spinner.finish_and_clear();
+    Ok(report?)
+}
+
+async fn people(global: &Global, breach: &str) -> Result<(), Failure> {
+    let client = connect(global).await?;
+    let mut page_token = String::new();
+    loop {
+        let request = ListAffectedRequest {
+            breach_id: breach.to_owned(),
+            page_token,
+            ..Default::default()
+        };
+        let page = client.list_affected(request).await?;
+        for person in &page.people {
+            output::result(global.output, &show::person_json(person), || {
+                show::person_text(person)
+            })?;
+        }
+        page_token = page.next_page_token;
+        if page_token.is_empty() {
+            return Ok(());
+        }
+    }
+}
+
+fn print(global: &Global, breach: &Breach) -> Result<(), Failure> {
+    output::result(global.output, &show::breach_json(breach).into(), || {
+        show::breach_text(breach)
+    })
+}

@@ -1,0 +1,154 @@
+//! `eunoe recipient …`: delivers the notifications that a controller owes its recipients (GDPR Art. 19).
+
+mod args;
+mod outbox;
+mod relay;
+mod schedule;
+mod secret;
+mod show;
+mod webhook;
+
+use std::collections::BTreeMap;
+
+use eunoe_client::accountability_types::{
+    GetHandlesRequest, ListRecipientsRequest, WaiveNotificationRequest, WaiverGround, WriteBackRequest,
+};
+use eunoe_types::Role;
+use serde_json::json;
+
+use crate::common::context::{tenant_client, tenant_client_as};
+use crate::common::failure::Failure;
+use crate::common::json::short;
+use crate::common::options::{Global, attribute_pairs};
+use crate::common::output::{self, counted, printable};
+use crate::common::reference;
+use args::{PullArgs, WaiveArgs, WriteBackArgs};
+use outbox::Outbox;
+
+pub(crate) use args::RecipientCommand;
+
+/// Runs the subcommand.
+pub(crate) async fn run(global: &Global, command: RecipientCommand) -> Result<(), Failure> {
+    match command {
+        RecipientCommand::Pull(arguments) => Box::pin(pull(global, arguments)).await,
+        RecipientCommand::Ack { recipient, ids } => Box::pin(ack(global, &recipient, &ids)).await,
+        RecipientCommand::Relay(arguments) => Box::pin(relay::run(global, arguments)).await,
+        RecipientCommand::List => Box::pin(list(global)).await,
+        RecipientCommand::Handles { subject } => Box::pin(handles(global, subject)).await,
+        RecipientCommand::Set(arguments) => Box::pin(write_back(global, arguments)).await,
+        RecipientCommand::Waive(arguments) => Box::pin(waive(global, arguments)).await,
+    }
+}
+
+async fn pull(global: &Global, arguments: PullArgs) -> Result<(), Failure> {
+    let outbox = Outbox::connect(global, &arguments.recipient).await?;
+    let mut left = arguments.limit.unwrap_or(usize::MAX);
+    let (mut token, mut has_warned) = (String::new(), false);
+    while left > 0 {
+        let page = outbox.pull(&token, left).await?;
+        if page.transfer_blocked && !has_warned {
+            outbox.warn_blocked(global.output);
+            has_warned = true;
+        }
+        let mut printed = Vec::new();
+        for notification in page.notifications.iter().take(left) {
+            let json = show::notification_json(notification);
+            output::result(global.output, &json.into(), || {
+                show::notification_text(notification)
+            })?;
+            printed.push(notification.id.clone());
+        }
+        if arguments.ack {
+            outbox.ack(&printed).await?;
+        }
+        if page.next_page_token.is_empty() {
+            break;
+        }
+        left -= printed.len();
+        token = page.next_page_token;
+    }
+    Ok(())
+}
+
+async fn ack(global: &Global, recipient: &str, ids: &[String]) -> Result<(), Failure> {
+    let outbox = Outbox::connect(global, recipient).await?;
+    let acknowledged = outbox.ack(ids).await?;
+    let json = json!({"recipient": recipient, "acknowledged": acknowledged});
+    output::result(global.output, &json, || {
+        format!("acknowledged {}", counted(acknowledged, "notification"))
+    })
+}
+
+async fn list(global: &Global) -> Result<(), Failure> {
+    let client = tenant_client_as(global, Role::Dpo).await?;
+    let listed = client.list_recipients(ListRecipientsRequest::default()).await?;
+    for status in &listed.recipients {
+        output::result(global.output, &show::status_json(status).into(), || {
+            show::status_text(status)
+        })?;
+    }
+    Ok(())
+}
+
+async fn handles(global: &Global, subject: String) -> Result<(), Failure> {
+    reference::warn(global.output, [("subject", &subject)]);
+    let client = tenant_client(global).await?;
+    let request = GetHandlesRequest {
+        subject,
+        ..Default::default()
+    };
+    for (recipient, handle) in client.get_handles(request).await?.handles {
+        let json = json!({"recipient": recipient, "handle": handle});
+        output::result(global.output, &json, || {
+            printable(&format!("{recipient}  {handle}"))
+        })?;
+    }
+    Ok(())
+}
+
+async fn write_back(global: &Global, arguments: WriteBackArgs) -> Result<(), Failure> {
+    let mut attributes = BTreeMap::new();
+    for (number, (name, value)) in (1_usize..).zip(attribute_pairs(&arguments.attributes)?) {
+        if attributes.insert(name, value).is_some() {
+            return Err(Failure::usage(format!(
+                "attribute {number}: the name is repeated"
+            )));
+        }
+    }
+    let client = tenant_client(global).await?;
+    let request = WriteBackRequest {
+        recipient: arguments.recipient,
+        handle: arguments.handle,
+        purpose: global.purpose.clone(),
+        attributes,
+        ..Default::default()
+    };
+    let stored = client.write_back(request).await?.attributes;
+    let json = json!({"purpose": global.purpose, "attributes": stored});
+    output::result(global.output, &json, || match stored.is_empty() {
+        true => "no value was stored".to_owned(),
+        false => show::attribute_texts(&stored).join("\n"),
+    })
+}
+
+async fn waive(global: &Global, arguments: WaiveArgs) -> Result<(), Failure> {
+    let (recipient, erasure) = (arguments.recipient, arguments.erasure);
+    let ground = WaiverGround::from(arguments.ground);
+    let client = tenant_client_as(global, Role::Dpo).await?;
+    let request = WaiveNotificationRequest {
+        recipient: recipient.clone(),
+        erasure_id: erasure.clone(),
+        ground: ground.into(),
+        ..Default::default()
+    };
+    let waived = client.waive_notification(request).await?.waived;
+    let mut json = json!({"recipient": recipient, "erasure": erasure, "waived": waived});
+    let mut state = "already acknowledged or waived";
+    if waived {
+        json["ground"] = short(ground.as_str_name(), "WAIVER_GROUND_").into();
+        state = "waived";
+    }
+    output::result(global.output, &json, || {
+        printable(&format!("{erasure}  {recipient}  {state}"))
+    })
+}

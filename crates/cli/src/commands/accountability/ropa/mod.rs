@@ -1,0 +1,137 @@
+//! `eunoe ropa`: the record of processing activities (GDPR Art. 30(1)) and its data-flow map.
+
+mod card;
+#[cfg(test)]
+pub(super) mod fixture;
+pub(super) mod flows;
+pub(super) mod json;
+mod picture;
+pub(super) mod sections;
+pub(super) mod terms;
+
+use std::path::PathBuf;
+
+use clap::Args;
+use eunoe_client::accountability_types::{GetRecordOfProcessingRequest, RecordOfProcessing};
+use eunoe_types::Role;
+use serde_json::Value;
+
+use super::page::destination::{self, Report};
+use super::page::outline::Outline;
+use super::page::{html, terminal};
+use crate::common::context::tenant_client_as;
+use crate::common::failure::Failure;
+use crate::common::options::Global;
+
+/// `eunoe ropa`
+#[derive(Args)]
+pub(crate) struct RopaArgs {
+    /// Generate only the data-flow map
+    #[arg(long)]
+    map: bool,
+    /// File to write or replace: .html for a printable page, .json, or .svg with --map. Another extension
+    /// gives a page, or JSON with --output json. Defaults to standard output
+    #[arg(short, value_name = "FILE")]
+    o: Option<PathBuf>,
+}
+
+/// Runs the command.
+pub(crate) async fn run(global: &Global, arguments: RopaArgs) -> Result<(), Failure> {
+    let client = tenant_client_as(global, Role::Dpo).await?;
+    let request = GetRecordOfProcessingRequest::default();
+    let response = client.get_record_of_processing(request).await?;
+    let record = response.record.unwrap_or_default();
+    let file = destination::file(arguments.o, global.output);
+    if arguments.map {
+        destination::deliver(global.output, file, &FlowMap(&record))
+    } else {
+        destination::deliver(global.output, file, &Record(&record))
+    }
+}
+
+struct Record<'a>(&'a RecordOfProcessing);
+
+impl Record<'_> {
+    fn outline(&self) -> Outline {
+        let mut outline = Outline::new(sections::TITLE, terms::controller_name(self.0));
+        sections::record(&mut outline, self.0);
+        outline
+    }
+}
+
+impl Report for Record<'_> {
+    fn json(&self) -> Value {
+        json::record_json(self.0)
+    }
+
+    fn text(&self) -> String {
+        terminal::render(&self.outline())
+    }
+
+    fn html(&self) -> String {
+        let mut outline = self.outline();
+        outline.chapter(picture::TITLE);
+        sections::map(&mut outline, self.0);
+        html::render(&outline)
+    }
+}
+
+struct FlowMap<'a>(&'a RecordOfProcessing);
+
+impl Report for FlowMap<'_> {
+    fn json(&self) -> Value {
+        flows::Graph::of(self.0).json()
+    }
+
+    fn text(&self) -> String {
+        flows::Graph::of(self.0).text()
+    }
+
+    fn html(&self) -> String {
+        let mut outline = Outline::new(picture::TITLE, terms::controller_and_date(self.0));
+        sections::map(&mut outline, self.0);
+        html::render(&outline)
+    }
+
+    fn svg(&self) -> Option<String> {
+        Some(picture::standalone(self.0))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::fixture::{HOSTILE, assert_inert_markup, assert_inert_text, record};
+    use super::*;
+
+    #[test]
+    fn hostile_names_stay_text_in_every_form() {
+        let record = record(HOSTILE, 3);
+        let (whole, map) = (Record(&record), FlowMap(&record));
+        for markup in [whole.html(), map.html(), map.svg().unwrap()] {
+            assert_inert_markup(&markup);
+        }
+        assert_inert_text(&whole.text());
+        assert_inert_text(&map.text());
+    }
+
+    #[test]
+    fn the_page_has_every_point_of_article_30_in_plain_words() {
+        let page = Record(&record("acme", 3)).html();
+        for expected in [
+            "30(1)(a)",
+            "30(1)(b) and (c)",
+            "30(1)(d)",
+            "30(1)(e)",
+            "30(1)(f)",
+            "30(1)(g)",
+            "Legitimate interests (Art. 6(1)(f))",
+            "United States (US)",
+            "Standard contractual clauses",
+            "no transfer instrument",
+            "<svg",
+        ] {
+            assert!(page.contains(expected), "{expected}");
+        }
+        assert!(!page.contains("<td></td>") && !page.contains("LEGITIMATE"));
+    }
+}
