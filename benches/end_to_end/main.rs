@@ -21,6 +21,7 @@ mod expiry;
 mod export;
 mod fences;
 mod growth;
+mod ledger;
 mod policy;
 mod uploads;
 
@@ -47,8 +48,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let is_selected = |part: &str| named.is_empty() || is_named(part);
     if named.is_empty() {
         eprintln!(
-            "skipping `expiry`, which needs differently configured nodes, and `growth`, `policy` and \
-             `export`, which are slow; name them to run them"
+            "skipping `expiry`, which needs differently configured nodes, and `growth`, `policy`, \
+             `ledger` and `export`, which are slow; name them to run them"
         );
     }
     let clocks = is_named("expiry").then(Clocks::find).transpose()?;
@@ -62,10 +63,17 @@ async fn main() -> Result<(), Box<dyn Error>> {
     if is_named("policy") {
         policy::run(&mut record).await?;
     }
+    if is_named("ledger") {
+        ledger::run(&mut record, length).await?;
+    }
     if is_named("export") {
         export::run(&mut record).await?;
     }
-    if !named.is_empty() && named.iter().all(|name| name == "policy" || name == "export") {
+    if !named.is_empty()
+        && named
+            .iter()
+            .all(|name| ["policy", "ledger", "export"].contains(&name.as_str()))
+    {
         return Ok(());
     }
     let mut cluster = Cluster::start(arguments)?;

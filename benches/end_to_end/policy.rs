@@ -232,6 +232,6 @@ async fn consent(client: &Client, purpose: &str) -> Result<(), Box<dyn Error>> {
 }
 
 #[expect(clippy::print_stdout, reason = "the program's purpose is to print the table")]
-fn print(line: &str) {
+pub(crate) fn print(line: &str) {
     println!("{line}");
 }

@@ -198,7 +198,8 @@ impl Cluster {
         self.context_of("platform", "bench")
     }
 
-    pub(crate) fn context_of(&self, role_name: &str, tenant: &str) -> Result<Context, Box<dyn Error>> {
+    /// Returns the context of a role that acts for a tenant.
+    pub fn context_of(&self, role_name: &str, tenant: &str) -> Result<Context, Box<dyn Error>> {
         let text = std::fs::read_to_string(self.dir.join("context.toml"))?;
         let context: toml::Table = toml::from_str(&text)?;
         let path = |value: Option<&toml::Value>| {

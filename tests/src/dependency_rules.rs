@@ -143,8 +143,8 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     ),
     // PKCS#11, for vaults whose keys are stored in an external token.
     ("cryptoki", &["eunoe-vault"]),
-    // HTTP calls to a key server and to witnesses.
-    ("ureq", &["eunoe-vault", "eunoe-witness"]),
+    // HTTP calls to a key server, to witnesses and to webhooks.
+    ("ureq", &["eunoe-vault", "eunoe-witness", "eunoe-cli"]),
     // The transparency log's tree and key ids, and fingerprints of the public keys that nodes must present.
     (
         "sha2",
@@ -168,6 +168,7 @@ pub const OWNERS: &[(&str, &[&str])] = &[
             "eunoe-node",
             "eunoe-server",
             "eunoe-witness",
+            "eunoe-cli",
         ],
     ),
     // A node's keys come from `eunoe_crypto::Entropy`. A witness generates its own key; the other crates
@@ -205,10 +206,16 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     ("x509-parser", &["eunoe-server"]),
     (
         "rustls",
-        &["eunoe-server", "eunoe-client", "eunoe-vault", "eunoe-witness"],
+        &[
+            "eunoe-server",
+            "eunoe-client",
+            "eunoe-vault",
+            "eunoe-witness",
+            "eunoe-cli",
+        ],
     ),
     ("tokio-rustls", &["eunoe-server", "eunoe-client"]),
-    ("backon", &["eunoe-client"]),
+    ("backon", &["eunoe-client", "eunoe-cli"]),
     (
         "clap",
         &["eunoe-cli", "eunoe-server", "eunoe-sim", "eunoe-attack"],

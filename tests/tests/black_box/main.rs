@@ -1,6 +1,7 @@
 //! Tests the guarantees of real `eunoed` processes through the SDK and the command line.
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+mod accountability;
 mod chat;
 mod clocks;
 mod compat;

@@ -9,7 +9,7 @@ mod linking;
 mod policy;
 mod restore;
 mod restriction;
-mod scenario;
+pub(crate) mod scenario;
 pub(crate) mod tenant;
 
 use std::panic::AssertUnwindSafe;

@@ -14,7 +14,7 @@ use serde_json::Value;
 use crate::erasure::{URGENT_REKEYS_ONLY, start};
 
 /// Starts a cluster at the newest version, in which an erasure stays FENCED unless it is urgent.
-pub(super) async fn start_cluster() -> Cluster {
+pub(crate) async fn start_cluster() -> Cluster {
     let cluster = start(URGENT_REKEYS_ONLY).await;
     until_ready(&cluster).await;
     cluster
@@ -28,7 +28,7 @@ pub(super) async fn until_ready(cluster: &Cluster) {
 }
 
 /// Waits until every running node reports this value for a gauge.
-pub(super) async fn until_gauge(cluster: &Cluster, name: &str, value: f64) {
+pub(crate) async fn until_gauge(cluster: &Cluster, name: &str, value: f64) {
     for node in cluster.alive() {
         until_true(&format!("{name} is {value} on node {node}"), async || {
             let families = exposition::parse(&cluster.metrics(node).await).unwrap();
@@ -40,12 +40,12 @@ pub(super) async fn until_gauge(cluster: &Cluster, name: &str, value: f64) {
 }
 
 /// Formats the time this many seconds from now.
-pub(super) fn in_seconds(seconds: u64) -> String {
+pub(crate) fn in_seconds(seconds: u64) -> String {
     Timestamp::from(SystemTime::now() + Duration::from_secs(seconds)).to_string()
 }
 
 /// Returns a field that must be a string.
-pub(super) fn string(object: &Value, key: &str) -> String {
+pub(crate) fn string(object: &Value, key: &str) -> String {
     let text = object[key].as_str();
     text.unwrap_or_else(|| panic!("no {key} in {object}")).to_owned()
 }

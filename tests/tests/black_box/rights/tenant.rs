@@ -83,15 +83,15 @@ pub(crate) async fn until_upgraded(cluster: &Cluster) {
 }
 
 /// A tenant. Command lines are split at spaces, and run in the cluster's directory.
-pub(super) struct Tenant<'a> {
-    pub(super) cluster: &'a Cluster,
-    pub(super) name: &'static str,
+pub(crate) struct Tenant<'a> {
+    pub(crate) cluster: &'a Cluster,
+    pub(crate) name: &'static str,
     /// The only node to call, after a restore.
-    pub(super) endpoint: Option<String>,
+    pub(crate) endpoint: Option<String>,
 }
 
 impl<'a> Tenant<'a> {
-    pub(super) fn new(cluster: &'a Cluster, name: &'static str) -> Self {
+    pub(crate) fn new(cluster: &'a Cluster, name: &'static str) -> Self {
         Self {
             cluster,
             name,
@@ -100,7 +100,7 @@ impl<'a> Tenant<'a> {
     }
 
     /// A tenant with [`POLICY`] and [`MORE_PURPOSES`].
-    pub(super) async fn with_policy(cluster: &'a Cluster, name: &'static str) -> Self {
+    pub(crate) async fn with_policy(cluster: &'a Cluster, name: &'static str) -> Self {
         let tenant = Self::new(cluster, name);
         let file = tenant.write("policy.toml", &format!("{POLICY}{MORE_PURPOSES}"));
         tenant.run(&format!("policy apply {file}")).await;
@@ -108,13 +108,13 @@ impl<'a> Tenant<'a> {
     }
 
     /// Writes a file of this tenant and returns its name.
-    pub(super) fn write(&self, name: &str, content: &str) -> String {
+    pub(crate) fn write(&self, name: &str, content: &str) -> String {
         let name = format!("{}-{name}", self.name);
         fs::write(self.cluster.dir().join(&name), content).unwrap();
         name
     }
 
-    async fn output(&self, line: &str) -> Output {
+    pub(crate) async fn output(&self, line: &str) -> Output {
         let mut arguments = vec!["--tenant", self.name];
         if let Some(endpoint) = &self.endpoint {
             arguments.extend(["--endpoint", endpoint.as_str()]);
@@ -126,7 +126,7 @@ impl<'a> Tenant<'a> {
     }
 
     /// Runs a command that must succeed, and returns its JSON lines.
-    pub(super) async fn lines(&self, line: &str) -> Vec<Value> {
+    pub(crate) async fn lines(&self, line: &str) -> Vec<Value> {
         let output = self.output(line).await;
         let errors = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{}: {line}: {errors}", self.name);
@@ -137,12 +137,12 @@ impl<'a> Tenant<'a> {
     }
 
     /// Runs a command that must succeed, and returns its last JSON line.
-    pub(super) async fn run(&self, line: &str) -> Value {
+    pub(crate) async fn run(&self, line: &str) -> Value {
         self.lines(line).await.pop().unwrap_or_default()
     }
 
     /// Runs a command that must fail, and returns its error.
-    pub(super) async fn error(&self, line: &str) -> Value {
+    pub(crate) async fn error(&self, line: &str) -> Value {
         let output = self.output(line).await;
         assert!(!output.status.success(), "{}: {line} did not fail", self.name);
         let errors = String::from_utf8(output.stderr).unwrap();
@@ -150,7 +150,7 @@ impl<'a> Tenant<'a> {
         last["error"].clone()
     }
 
-    pub(super) async fn assert_refused(&self, line: &str, reason: &str) {
+    pub(crate) async fn assert_refused(&self, line: &str, reason: &str) {
         let error = self.error(line).await;
         assert_eq!(error["reason"], reason, "{}: {line}: {error}", self.name);
     }
@@ -167,7 +167,7 @@ impl<'a> Tenant<'a> {
             .collect()
     }
 
-    pub(super) async fn assert_refused_everywhere(&self, line: &str, reason: &str) {
+    pub(crate) async fn assert_refused_everywhere(&self, line: &str, reason: &str) {
         for node in self.nodes() {
             self.assert_refused(&format!("{line} {node}"), reason).await;
         }
@@ -175,7 +175,7 @@ impl<'a> Tenant<'a> {
 
     /// Asserts on every node the text of each message, or its state if it has none. `-` stands for a message
     /// of an ended purpose, which is withheld until a re-key and erased afterwards.
-    pub(super) async fn assert_texts(&self, which: &str, expected: &[&str]) {
+    pub(crate) async fn assert_texts(&self, which: &str, expected: &[&str]) {
         for node in self.nodes() {
             let messages = self.lines(&format!("read {which} {node}")).await;
             let mut texts = Vec::new();
@@ -188,7 +188,7 @@ impl<'a> Tenant<'a> {
         }
     }
 
-    pub(super) async fn consent(&self, subject: &str) -> Value {
+    pub(crate) async fn consent(&self, subject: &str) -> Value {
         self.run(&format!("notice shown {subject} --notice chat")).await;
         self.run(&format!(
             "consent give {subject} --purpose marketing --notice chat --method checkbox"
@@ -197,7 +197,7 @@ impl<'a> Tenant<'a> {
     }
 
     /// Appends a visitor's message to the conversation with this reference.
-    pub(super) async fn append(&self, reference: &str, purpose: &str, text: &str) {
+    pub(crate) async fn append(&self, reference: &str, purpose: &str, text: &str) {
         self.run(&format!(
             "append --ref {reference} --from visitor --purpose {purpose} --text {text}"
         ))
@@ -206,7 +206,7 @@ impl<'a> Tenant<'a> {
 
     /// Creates a conversation named after its visitor, with the message "help". Returns the option that
     /// selects it by id.
-    pub(super) async fn chat(&self, subject: &str) -> String {
+    pub(crate) async fn chat(&self, subject: &str) -> String {
         self.run(&format!(
             "conversation create --ref {subject} --visitor {subject} --purpose support --purpose marketing"
         ))
@@ -217,7 +217,7 @@ impl<'a> Tenant<'a> {
     }
 
     /// Like [`Self::chat`], with a consent and the marketing message "offer".
-    pub(super) async fn marketing_chat(&self, subject: &str) -> String {
+    pub(crate) async fn marketing_chat(&self, subject: &str) -> String {
         self.consent(subject).await;
         let which = self.chat(subject).await;
         self.append(subject, "marketing", "offer").await;
@@ -225,7 +225,7 @@ impl<'a> Tenant<'a> {
     }
 
     /// Returns the option that authenticates as a person.
-    pub(super) async fn token(&self, role: &str, subject: &str) -> String {
+    pub(crate) async fn token(&self, role: &str, subject: &str) -> String {
         let _turn = DEV.lock().await;
         let arguments = [
             "token",
@@ -242,7 +242,7 @@ impl<'a> Tenant<'a> {
     }
 
     /// Exports a person's data and returns its JSON Lines.
-    pub(super) async fn export(&self, subject: &str, directory: &str, options: &str) -> String {
+    pub(crate) async fn export(&self, subject: &str, directory: &str, options: &str) -> String {
         let directory = format!("{}-{directory}", self.name);
         self.run(&format!("subject export {subject} -o {directory} {options}"))
             .await;
@@ -251,7 +251,7 @@ impl<'a> Tenant<'a> {
 }
 
 /// Opens a tail and receives the conversation's `messages` messages, so that the stream is established.
-pub(super) async fn caught_up(client: &Client, reference: &str, purpose: &str, messages: u64) -> Tail {
+pub(crate) async fn caught_up(client: &Client, reference: &str, purpose: &str, messages: u64) -> Tail {
     let tail = client.tail(input::by_ref(reference), purpose, TailStart::AfterSeq(0));
     let mut tail = Box::pin(tail).await.unwrap();
     for seq in 1..=messages {
@@ -262,14 +262,14 @@ pub(super) async fn caught_up(client: &Client, reference: &str, purpose: &str, m
 }
 
 /// The next event of a tail, or the reason for which it fails.
-pub(super) async fn next_event(tail: &mut Tail) -> Result<TailEvent, String> {
+pub(crate) async fn next_event(tail: &mut Tail) -> Result<TailEvent, String> {
     let next = tokio::time::timeout(WAIT_TIMEOUT, Box::pin(tail.next())).await;
     let next = next.expect("the tail responds").expect("the tail is open");
     next.map_err(|error| error.reason.into_owned())
 }
 
 /// Asserts that a tail ends for this reason without delivering more content.
-pub(super) async fn assert_ends(tail: &mut Tail, reason: &str) {
+pub(crate) async fn assert_ends(tail: &mut Tail, reason: &str) {
     loop {
         match next_event(tail).await {
             Ok(event) => assert!(matches!(event, TailEvent::Withheld | TailEvent::Erased)),

@@ -1,4 +1,4 @@
-//! Callers that may not use the methods for policies, consent and rights, and invalid requests to them.
+//! Callers that may not use the methods for policies, rights and accountability, and invalid requests to them.
 
 use eunoe_proto::policy::ListRetentionsRequest;
 use eunoe_proto::rights::{
@@ -11,11 +11,25 @@ use super::table::{Row, Rows};
 use super::world::World;
 use super::{OTHER, TENANT};
 
-const ROLES: [&str; 6] = ["platform", "agent", "subject", "dpo", "auditor", "operator"];
+const ROLES: [&str; 7] = [
+    "platform",
+    "agent",
+    "subject",
+    "dpo",
+    "auditor",
+    "operator",
+    "recipient",
+];
 
 macro_rules! rights {
     ($method:literal) => {
         concat!("/eunoe.rights.v1.", $method)
+    };
+}
+
+macro_rules! duty {
+    ($method:literal) => {
+        concat!("/eunoe.accountability.v1.", $method)
     };
 }
 
@@ -55,6 +69,25 @@ const METHODS: &[(&str, &str)] = &[
     (rights!("HoldService/PlaceHold"), "dpo"),
     (rights!("HoldService/ReleaseHold"), "dpo"),
     (rights!("HoldService/ListHolds"), "dpo"),
+    (duty!("RecipientService/PullNotifications"), "platform recipient"),
+    (duty!("RecipientService/AckNotifications"), "platform recipient"),
+    (duty!("RecipientService/WaiveNotification"), "dpo"),
+    (duty!("RecipientService/WriteBack"), "platform recipient"),
+    (duty!("RecipientService/GetHandles"), "dpo platform"),
+    (duty!("RecipientService/ListRecipients"), "dpo platform auditor"),
+    (duty!("LedgerService/ListAccesses"), "dpo platform subject"),
+    (duty!("LedgerService/ListUnusualReaders"), "dpo"),
+    (duty!("BreachService/OpenBreach"), "dpo"),
+    (duty!("BreachService/UpdateBreach"), "dpo"),
+    (duty!("BreachService/ListBreaches"), "dpo"),
+    (duty!("BreachService/GetBreachReport"), "dpo"),
+    (duty!("BreachService/ListAffected"), "dpo"),
+    (duty!("DocumentService/AddDocument"), "dpo"),
+    (duty!("DocumentService/RevokeDocument"), "dpo"),
+    (duty!("DocumentService/ListDocuments"), "dpo auditor"),
+    (duty!("ReportService/GetRecordOfProcessing"), "dpo auditor"),
+    (duty!("ReportService/GetEvidencePack"), "dpo auditor"),
+    (duty!("ReportService/CheckTenant"), "dpo auditor"),
 ];
 
 pub(super) fn unauthorised(world: &World) -> Vec<Row> {

@@ -1,0 +1,139 @@
+//! The ledger shows who read a person's data, stays small under repeated reads, and is erased with the person.
+
+use eunoe_client::accountability_types::ListAccessesRequest;
+use eunoe_client::{MessageQuery, input};
+use eunoe_tests::cluster::Cluster;
+use serde_json::json;
+
+use super::shop::{column, erase, shop};
+use crate::erasure::visitor;
+use crate::rights::scenario::start_cluster;
+use crate::rights::tenant::{Tenant, caught_up};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_ledger_records_every_kind_of_read() {
+    let mut cluster = start_cluster().await;
+    a_thousand_pages_are_one_entry(&cluster).await;
+    readers_are_named_until_they_are_erased(&shop(&cluster, "readers").await).await;
+    only_people_whose_data_was_served_get_an_entry(&shop(&cluster, "owners").await).await;
+    let plain = Tenant::new(&cluster, "plain");
+    plain.chat("anna").await;
+    plain.assert_refused("subject accesses anna", "NO_POLICY").await;
+
+    let tenant = shop(&cluster, "stopped").await;
+    tenant.run("subject set anna email=anna@nord.example").await;
+    tenant.run("subject get anna --node 2").await;
+    cluster.terminate(2).await;
+    cluster.restart(&[2]).await;
+    let kept = Tenant::new(&cluster, "stopped")
+        .lines("subject accesses anna")
+        .await;
+    assert_eq!(
+        column(&kept, "kind"),
+        ["ATTRIBUTES"],
+        "a node stores its reads before it stops"
+    );
+}
+
+async fn a_thousand_pages_are_one_entry(cluster: &Cluster) {
+    let tenant = shop(cluster, "pages").await;
+    tenant.chat("anna").await;
+    let reads = async || {
+        let entries = tenant.lines("subject accesses anna").await;
+        // The hour may change during the test.
+        assert!((1..=2).contains(&entries.len()));
+        entries
+            .iter()
+            .map(|entry| entry["reads"].as_u64().unwrap())
+            .sum::<u64>()
+    };
+    let before = reads().await;
+    let entries = async || cluster.status_of(1).await.groups[0].applied;
+    let applied = entries().await;
+    for node in cluster.nodes() {
+        let client = cluster.client_of(node, "pages").await;
+        for _ in 0..334 {
+            let query = MessageQuery::all(input::by_ref("anna"), "support");
+            client.list_messages(query).next_page().await.unwrap();
+        }
+    }
+    assert_eq!(reads().await, before + 1_002);
+    // The control group has entries of its own, such as round-trip times.
+    assert!(entries().await - applied < 20);
+
+    erase(&tenant, "anna").await;
+    tenant.assert_refused("subject accesses anna", "NOT_FOUND").await;
+    tenant.run("subject set anna email=new@nord.example").await;
+    assert!(tenant.lines("subject accesses anna").await.is_empty());
+}
+
+async fn readers_are_named_until_they_are_erased(tenant: &Tenant<'_>) {
+    tenant
+        .run("conversation create --ref t --visitor anna --agent ute")
+        .await;
+    tenant.append("t", "support", "help").await;
+    let (agent, own, admin) = (
+        tenant.token("agent", "ute").await,
+        tenant.token("subject", "anna").await,
+        tenant.token("platform", "admin-7").await,
+    );
+    for token in [&agent, &own, &admin] {
+        tenant.run(&format!("read --ref t {token}")).await;
+    }
+    let named = async |options: &str| {
+        let mut entries = tenant.lines(&format!("subject accesses anna {options}")).await;
+        entries.retain(|entry| entry.get("pseudonym").is_some());
+        entries
+    };
+    let all = named("").await;
+    assert_eq!(column(&all, "reader"), ["ute", "anna", "admin-7"]);
+    assert_eq!(column(&all, "purpose"), ["support"; 3]);
+    let seen = named(&own).await;
+    assert_eq!(column(&seen, "role"), ["agent", "subject", "platform"]);
+    assert_eq!(
+        (column(&seen, "reader"), &seen[1]["self"]),
+        (vec![""; 3], &json!(true))
+    );
+    assert!(
+        tenant.lines("subject accesses ute").await.is_empty(),
+        "staff own nothing here"
+    );
+
+    let export = tenant.export("anna", "export", "").await;
+    assert!(export.contains("\"access\"") && export.contains("EXPORT") && !export.contains("admin-7"));
+    erase(tenant, "admin-7").await;
+    assert_eq!(column(&named("").await, "reader"), ["ute", "anna", ""]);
+
+    let (client, mut paged) = (tenant.cluster.client(tenant.name).await, 0);
+    let mut request = ListAccessesRequest {
+        subject: "anna".into(),
+        page_size: 1,
+        ..Default::default()
+    };
+    while paged == 0 || !request.page_token.is_empty() {
+        let page = client.list_accesses(request.clone()).await.unwrap();
+        (paged, request.page_token) = (paged + page.accesses.len(), page.next_page_token);
+    }
+    assert_eq!(paged, tenant.lines("subject accesses anna").await.len());
+}
+
+async fn only_people_whose_data_was_served_get_an_entry(tenant: &Tenant<'_>) {
+    tenant.run("conversation create --ref t --visitor anna").await;
+    let client = tenant.cluster.client(tenant.name).await;
+    let created = client.create_conversation(input::support("u", visitor("dora"), "support"));
+    let id = created.await.unwrap().conversation.id;
+    for about in ["bert", "carl"] {
+        let mut message = input::text_message(&id, visitor("dora"), "support", "news");
+        message.parts[0].about = vec![about.into()];
+        client.append(message).await.unwrap();
+    }
+    tenant.run("subject restrict carl").await;
+    let _tail = caught_up(&client, "u", "support", 2).await;
+    for (subject, entries) in [("visitor/dora", 1), ("bert", 1), ("carl", 0), ("anna", 0)] {
+        assert_eq!(
+            tenant.lines(&format!("subject accesses {subject}")).await.len(),
+            entries,
+            "{subject}"
+        );
+    }
+}

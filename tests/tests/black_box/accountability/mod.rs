@@ -1,0 +1,8 @@
+//! Recipients, the access ledger, breaches and reports, on three nodes.
+
+mod breaches;
+mod ledger;
+mod outbox;
+mod relay;
+mod reports;
+mod shop;
