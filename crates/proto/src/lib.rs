@@ -36,6 +36,8 @@ pub mod policy {
 pub use packages::accountability::v1 as accountability;
 /// Package `eunoe.cluster.v1`.
 pub use packages::cluster::v1 as cluster;
+/// Package `eunoe.desk.v1`.
+pub use packages::desk::v1 as desk;
 /// Package `eunoe.record.v1`.
 pub use packages::record::v1 as record;
 /// Package `eunoe.rights.v1`.
@@ -54,6 +56,11 @@ mod packages {
     pub mod cluster {
         pub mod v1 {
             tonic::include_proto!("eunoe.cluster.v1");
+        }
+    }
+    pub mod desk {
+        pub mod v1 {
+            tonic::include_proto!("eunoe.desk.v1");
         }
     }
     pub mod policy {

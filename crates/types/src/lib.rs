@@ -5,6 +5,7 @@
 //! must not link a line to a data subject.
 
 mod codec;
+pub mod content_type;
 mod error;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
@@ -19,6 +20,7 @@ pub mod sabotage;
 pub mod text_file;
 mod time;
 mod vault_class;
+pub mod words;
 
 pub use codec::{DecodeError, Decoder, Encoder};
 pub use error::{ErrorCode, Fault, Outcome, Retry};

@@ -102,3 +102,5 @@ pub const PIN_KEYS_MAX: usize = 1_024;
 pub const HOLDS_MAX: usize = 1_000;
 /// Maximum visitors linked to one person.
 pub const LINKED_VISITORS_MAX: usize = 64;
+/// Maximum private notes per conversation.
+pub const NOTES_MAX: usize = 1_000;
