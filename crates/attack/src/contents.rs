@@ -136,6 +136,19 @@ impl Contents {
         conversation.add_sections(append.id, SectionKind::Original, &append.sections);
     }
 
+    pub(crate) fn add_desk_action(&mut self, id: ConversationId, action: &data::DeskAction<'_>) {
+        use data::DeskAction::{Add, Assign, AtVersion, Remove, Reopen, Write};
+        match action {
+            Add(person)
+            | Assign {
+                agent: Some(person), ..
+            } => self.conversation(id).add_participant(person),
+            Write(writes) => self.add_writes(writes),
+            AtVersion(_, action) => self.add_desk_action(id, action),
+            Assign { agent: None, .. } | Remove(_) | Reopen(_) => {}
+        }
+    }
+
     pub(crate) fn add_edit(&mut self, edit: &Edit<'_>) {
         let conversation = self.conversation(edit.conversation);
         conversation.add_sections(edit.message, SectionKind::Edit(edit.number), &edit.sections);

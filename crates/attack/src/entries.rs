@@ -64,13 +64,17 @@ fn add_command(evidence: &mut Evidence, group: u32, command: &[u8]) -> Option<()
     for operation in data::decode_command(command).ok()? {
         match operation {
             Operation::Create(create) => evidence.contents.add_create(&create),
-            Operation::Append(append) => evidence.contents.add_append(&append),
+            Operation::Append(append) | Operation::Annotated(append, _) => {
+                evidence.contents.add_append(&append)
+            }
             Operation::Edit(edit) | Operation::Rectify(edit) => evidence.contents.add_edit(&edit),
             Operation::StoreChunk(chunk) => evidence.contents.add_chunk(&chunk),
             Operation::WriteRecords(writes) => evidence.contents.add_writes(&writes),
+            Operation::Desk(id, action) => evidence.contents.add_desk_action(id, &action),
             Operation::Close { .. }
             | Operation::Redact(_)
             | Operation::DropUpload(_)
+            | Operation::BuildIndex
             | Operation::Purge(_) => {}
         }
     }

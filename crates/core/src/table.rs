@@ -204,6 +204,17 @@ pub(crate) const PIN_OF_HOLD: u8 = 0x99;
 /// Control group: the transparency log leaf that commits to a statement, by the statement's digest.
 pub(crate) const LOGGED: u8 = 0x9a;
 
+/// Data groups: a conversation's notes, assignee and removed participants.
+pub(crate) const DESK: u8 = 0x9b;
+/// Data groups: the progress of the activity index. Without this row, the group keeps no index.
+pub(crate) const INDEX: u8 = 0x9c;
+/// Data groups: where the index lists a conversation.
+pub(crate) const LISTING: u8 = 0x9d;
+/// Data groups: conversations by tenant or agent, and by the time of their last message.
+pub(crate) const ACTIVITY: u8 = 0x9e;
+/// Data groups: conversations by tenant, and by the number of their last change.
+pub(crate) const CHANGE: u8 = 0x9f;
+
 /// Builds a key of `table` from its parts.
 pub(crate) fn key(table: u8, parts: &[&[u8]]) -> Vec<u8> {
     let mut key = Vec::with_capacity(1 + parts.iter().map(|part| part.len()).sum::<usize>());

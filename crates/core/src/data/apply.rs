@@ -9,7 +9,7 @@ use super::purge_row::ClosedConversation;
 use super::query::head;
 use super::reply::{Rejection, Reply, encode_replies};
 use super::row::{ConversationRow, ConversationState, HeadRow, ParticipantRow, SubjectRow, UsableKeySets};
-use super::{append, attach, purge, records, revise};
+use super::{append, attach, desk, purge, records, revise};
 use crate::{Applied, Effect, Machine, Txn};
 
 /// The state machine of a data group.
@@ -24,7 +24,7 @@ impl Machine for DataMachine {
         let operations = decode_command(command)?;
         let mut replies = Vec::with_capacity(operations.len());
         let mut effects = Vec::new();
-        let mut last = LastHead::default();
+        let (mut last, mut changed) = (LastHead::default(), desk::index::Changed::new());
         for operation in &operations {
             if !matches!(operation, Operation::Append(_)) {
                 last.write(txn);
@@ -40,15 +40,25 @@ impl Machine for DataMachine {
                 Operation::Redact(redact) => revise::redact(txn, redact)?,
                 Operation::StoreChunk(chunk) => attach::store(txn, chunk)?,
                 Operation::DropUpload(upload) => attach::drop_upload(txn, upload)?,
+                Operation::Annotated(message, annotation) => {
+                    desk::apply::annotated(txn, message, *annotation)?
+                }
+                Operation::Desk(conversation, action) => desk::apply::change(txn, conversation, action)?,
+                Operation::BuildIndex => desk::index::build(txn).map(|()| Ok(Reply::Done))?,
             };
             if answer.is_ok()
                 && let Some(conversation) = operation.conversation()
             {
                 note_change(&mut effects, conversation);
+                if !matches!(operation, Operation::StoreChunk(_) | Operation::DropUpload(_)) {
+                    *changed.entry(conversation).or_default() |=
+                        matches!(operation, Operation::Annotated(..) | Operation::Desk(..));
+                }
             }
             replies.push(answer.unwrap_or_else(Reply::Rejected));
         }
         last.write(txn);
+        desk::index::update(txn, &changed)?;
         Ok(Applied {
             reply: encode_replies(&replies),
             effects,
@@ -62,13 +72,13 @@ impl Operation<'_> {
     fn conversation(&self) -> Option<ConversationId> {
         match self {
             Operation::Create(new) => Some(new.id),
-            Operation::Append(message) => Some(message.conversation),
-            Operation::Close { conversation, .. } => Some(*conversation),
+            Operation::Append(message) | Operation::Annotated(message, _) => Some(message.conversation),
+            Operation::Close { conversation, .. } | Operation::Desk(conversation, _) => Some(*conversation),
             Operation::Edit(edit) | Operation::Rectify(edit) => Some(edit.conversation),
             Operation::Redact(redact) => Some(redact.conversation),
             Operation::StoreChunk(chunk) => Some(chunk.conversation),
             Operation::DropUpload(upload) => Some(upload.conversation),
-            Operation::Purge(_) | Operation::WriteRecords(_) => None,
+            Operation::Purge(_) | Operation::WriteRecords(_) | Operation::BuildIndex => None,
         }
     }
 }

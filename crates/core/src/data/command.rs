@@ -6,6 +6,7 @@ use eunoe_types::{
 };
 
 use super::attach::{AttachmentLink, DropUpload, StoreChunk};
+use super::desk::command::{Annotation, DeskAction};
 use super::revise::{Edit, Redact};
 use super::row::{HeadRow, ParticipantKind, Profile};
 use crate::FORMAT;
@@ -39,6 +40,12 @@ pub enum Operation<'a> {
     Rectify(Edit<'a>),
     /// Stores and deletes records, all or none.
     WriteRecords(Vec<RecordWrite>),
+    /// Like [`Append`](Self::Append), for a private note or a message with its original time.
+    Annotated(Append<'a>, Annotation),
+    /// Changes a conversation other than in its messages.
+    Desk(ConversationId, DeskAction<'a>),
+    /// Starts the activity index, or lists the next batch of conversations in it.
+    BuildIndex,
 }
 
 /// Erased keys to purge. All erased keys have sequence numbers from 1, which are the same in every group.
@@ -155,6 +162,13 @@ pub fn encode_operation(operation: &Operation<'_>) -> Vec<u8> {
         Operation::DropUpload(upload) => upload.encode(e.u8(23)),
         Operation::Rectify(edit) => edit.encode(e.u8(24)),
         Operation::WriteRecords(writes) => RecordWrite::encode_all(writes, e.u8(30)),
+        Operation::Annotated(append, annotation) => {
+            append.encode(e.u8(31));
+            e.u8(u8::from(annotation.is_private))
+                .u8(u8::from(annotation.is_backdated));
+        }
+        Operation::Desk(conversation, action) => action.encode(conversation, e.u8(32)),
+        Operation::BuildIndex => drop(e.u8(33)),
     }
     e.finish()
 }
@@ -187,7 +201,7 @@ pub fn decode_command(command: &[u8]) -> Result<Vec<Operation<'_>>, DecodeError>
 impl<'a> Operation<'a> {
     /// Returns the size of a message's envelopes, which make up nearly all of it.
     fn envelope_bytes(&self) -> usize {
-        let Self::Append(message) = self else {
+        let (Self::Append(message) | Self::Annotated(message, _)) = self else {
             return 0;
         };
         let sizes = message.sections.iter().map(|section| section.envelope.len());
@@ -209,6 +223,15 @@ impl<'a> Operation<'a> {
             23 => Ok(Self::DropUpload(DropUpload::decode(d)?)),
             24 => Ok(Self::Rectify(Edit::decode(d)?)),
             30 => Ok(Self::WriteRecords(RecordWrite::decode_all(d, false)?)),
+            31 => Ok(Self::Annotated(
+                Append::decode(d)?,
+                Annotation {
+                    is_private: d.flag()?,
+                    is_backdated: d.flag()?,
+                },
+            )),
+            32 => Ok(Self::Desk(ConversationId(d.array()?), DeskAction::decode(d)?)),
+            33 => Ok(Self::BuildIndex),
             unknown => Err(DecodeError::UnknownTag(unknown)),
         }
     }
@@ -264,13 +287,13 @@ impl<'a> CreateConversation<'a> {
 }
 
 impl<'a> NewParticipant<'a> {
-    fn encode(&self, e: &mut Encoder) {
+    pub(super) fn encode(&self, e: &mut Encoder) {
         e.fixed(self.kid.as_bytes())
             .u8(self.kind as u8)
             .bytes(self.sealed);
     }
 
-    fn decode(d: &mut Decoder<'a>) -> Result<Self, DecodeError> {
+    pub(super) fn decode(d: &mut Decoder<'a>) -> Result<Self, DecodeError> {
         Ok(Self {
             kid: Kid(d.array()?),
             kind: ParticipantKind::from_tag(d.u8()?)?,

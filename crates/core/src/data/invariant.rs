@@ -49,6 +49,7 @@ pub(crate) fn check_row(
         table::UPLOAD => upload(pass, view, &id(0)?, &AttachmentId(part(key, 16)?), value),
         table::REVISION => revision(pass, view, &id(0)?, RevisionRow::revision_of(key)?, value),
         table::EDIT => edit(pass, view, &id(0)?, value),
+        table::DESK..=table::CHANGE => super::desk::invariant::check_row(pass, view, key, value),
         table::RECORD => record::invariant::record(pass, view, (key, value), false),
         table::RECORD_OF_KEY => record::invariant::index(pass, view, key),
         _ => Err(Unchecked::Malformed),

@@ -11,6 +11,7 @@ mod attachment;
 #[cfg(test)]
 mod codec_test;
 mod command;
+mod desk;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
 mod invariant;
@@ -32,6 +33,10 @@ pub use command::{
     Append, CreateConversation, KeySetRef, NewParticipant, Operation, ParticipantRef, Purge, Section,
     decode_command, encode_command, encode_operation,
 };
+pub use desk::command::{Annotation, DeskAction};
+pub use desk::listing::IndexRow;
+pub use desk::query::{Activity, ActivityBefore, ChangesAfter, DeskOf, IndexStatus, Query};
+pub use desk::row::DeskRow;
 pub(crate) use invariant::check_row;
 pub use purge_row::ClosedConversation;
 pub use query::{

@@ -154,6 +154,9 @@ fn empty_names(txn: &mut Txn<'_>, kid: &Kid, id: &ConversationId, head: &HeadRow
     let key = ConversationRow::key(id);
     let row = txn.decoded(&key, ConversationRow::decode)?;
     let mut row = row.ok_or_else(|| Fault::broken("a head has no conversation"))?;
+    if is_own {
+        super::desk::index::remove(txn, id)?;
+    }
     if is_own && let ConversationState::Closed(time) = head.state {
         let closed = ClosedConversation {
             tenant: row.tenant,

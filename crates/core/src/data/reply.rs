@@ -43,6 +43,8 @@ pub enum Reply {
     UploadDropped,
     /// The records were written, now or earlier.
     RecordsWritten,
+    /// An operation of a desk took effect.
+    Done,
 }
 
 /// The result of an append.
@@ -122,10 +124,12 @@ pub enum Rejection {
     AttachmentInUse,
     /// A record does not have the expected version.
     RecordConflict,
+    /// The conversation has the maximum number of private notes.
+    TooManyNotes,
 }
 
 impl Rejection {
-    const ALL: [(u8, Rejection); 14] = [
+    const ALL: [(u8, Rejection); 15] = [
         (1, Self::NoSuchConversation),
         (2, Self::ConversationDiffers),
         (3, Self::ConversationClosed),
@@ -140,6 +144,7 @@ impl Rejection {
         (23, Self::NoSuchAttachment),
         (24, Self::AttachmentInUse),
         (30, Self::RecordConflict),
+        (31, Self::TooManyNotes),
     ];
 
     fn tag(self) -> u8 {
@@ -220,6 +225,9 @@ impl Reply {
             Self::UploadDropped => {
                 e.u8(23);
             }
+            Self::Done => {
+                e.u8(31);
+            }
             Self::RecordsWritten => {
                 e.u8(30);
             }
@@ -266,6 +274,7 @@ impl Reply {
             })),
             23 => Ok(Self::UploadDropped),
             30 => Ok(Self::RecordsWritten),
+            31 => Ok(Self::Done),
             unknown => Err(DecodeError::UnknownTag(unknown)),
         }
     }

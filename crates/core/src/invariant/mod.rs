@@ -35,6 +35,8 @@ pub enum Invariant {
     KeySetsNumbered,
     /// A closed conversation is indexed by closing time until its key is erased.
     ClosedListed,
+    /// The activity index lists each conversation where its listing states, and nowhere else.
+    ActivityListed,
     /// Ciphertext of a purged key remains only in the conversation that is being purged, and no more is
     /// added.
     ErasedIsPurged,
@@ -95,6 +97,7 @@ impl Invariant {
         Self::ParticipantsNumbered,
         Self::KeySetsNumbered,
         Self::ClosedListed,
+        Self::ActivityListed,
         Self::ErasedIsPurged,
         Self::OutOfOrderUsesListed,
         Self::RevisionsListed,
@@ -130,6 +133,7 @@ impl Invariant {
             Self::ParticipantsNumbered => "participants_numbered",
             Self::KeySetsNumbered => "key_sets_numbered",
             Self::ClosedListed => "closed_listed",
+            Self::ActivityListed => "activity_listed",
             Self::ErasedIsPurged => "dead_is_removed",
             Self::OutOfOrderUsesListed => "later_uses_listed",
             Self::RevisionsListed => "revisions_listed",

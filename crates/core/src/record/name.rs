@@ -59,6 +59,10 @@ pub enum Collection {
     ReaderProfile = 40,
     /// A subject's reference.
     Reference = 41,
+    /// A conversation's labels and custom fields.
+    Details = 42,
+    /// How far a participant has read a conversation.
+    ReadMarker = 43,
 }
 
 impl Collection {
@@ -88,6 +92,8 @@ impl Collection {
         Self::Access,
         Self::ReaderProfile,
         Self::Reference,
+        Self::Details,
+        Self::ReadMarker,
     ];
 
     /// Whether the control group stores the collection. Data groups store the others.

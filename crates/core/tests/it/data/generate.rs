@@ -1,9 +1,9 @@
 //! Generators of histories. They use few conversations, ids and people, so that operations often interact.
 
 use eunoe_core::data::{
-    Append, AttachmentLink, CreateConversation, DropUpload, Edit, KeySetRef, NewParticipant, Operation,
-    ParticipantKind, ParticipantRef, Profile, Redact, RedactionReason, Reply, Section, StoreChunk,
-    decode_replies, encode_command, encode_operation,
+    Annotation, Append, AttachmentLink, CreateConversation, DeskAction, DropUpload, Edit, KeySetRef,
+    NewParticipant, Operation, ParticipantKind, ParticipantRef, Profile, Purge, Redact, RedactionReason,
+    Reply, Section, StoreChunk, decode_replies, encode_command, encode_operation,
 };
 use eunoe_core::record::Collection;
 use eunoe_types::{
@@ -250,6 +250,44 @@ pub(crate) fn history() -> impl Strategy<Value = Vec<Operation<'static>>> {
     (
         prop::collection::vec(create(), 0..4),
         prop::collection::vec(operation(), 0..60),
+    )
+        .prop_map(|(creates, rest)| creates.into_iter().map(Operation::Create).chain(rest).collect())
+}
+
+fn desk_action() -> impl Strategy<Value = DeskAction<'static>> {
+    let assign = (prop::option::of(participant()), any::<bool>());
+    prop_oneof![
+        time().prop_map(DeskAction::Reopen),
+        participant().prop_map(DeskAction::Add),
+        kid().prop_map(DeskAction::Remove),
+        assign.prop_map(|(agent, remove_previous)| DeskAction::Assign {
+            agent,
+            remove_previous
+        }),
+        records::write(Collection::Details, kid()).prop_map(|write| DeskAction::Write(vec![write])),
+    ]
+}
+
+/// A history that also has the operations of a desk, and purges. It is separate from [`history`], because a
+/// late retry of such an operation takes effect again.
+pub(crate) fn desk_history() -> impl Strategy<Value = Vec<Operation<'static>>> {
+    let annotation = any::<(bool, bool)>().prop_map(|(is_private, is_backdated)| Annotation {
+        is_private,
+        is_backdated,
+    });
+    let purge = (1usize..3).prop_map(|count| Purge {
+        first: 1,
+        keys: [Kid([2; 16]), Kid([0x44; 16])][..count].to_vec(),
+    });
+    let one = prop_oneof![
+        16 => operation(),
+        12 => (append(), annotation).prop_map(|(message, it)| Operation::Annotated(message, it)),
+        12 => (conversation_id(), desk_action()).prop_map(|(id, action)| Operation::Desk(id, action)),
+        1 => purge.prop_map(Operation::Purge),
+    ];
+    (
+        prop::collection::vec(create(), 1..4),
+        prop::collection::vec(one, 0..50),
     )
         .prop_map(|(creates, rest)| creates.into_iter().map(Operation::Create).chain(rest).collect())
 }

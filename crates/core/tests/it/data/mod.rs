@@ -1,6 +1,7 @@
 //! Tests of the data state machine.
 
 mod attachments;
+pub(crate) mod desk;
 pub(crate) mod generate;
 mod invariants;
 mod malformed;

@@ -188,6 +188,7 @@ fn as_repeated(first: Reply) -> Reply {
         | Reply::Stored(_)
         | Reply::UploadDropped
         | Reply::RecordsWritten
+        | Reply::Done
         | Reply::Rejected(_) => first,
     }
 }

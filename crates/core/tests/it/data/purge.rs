@@ -157,7 +157,7 @@ proptest! {
                 KeySetRef::Number(_) => false,
             };
             let references_erased_key = match operation {
-                Operation::Append(append) => {
+                Operation::Append(append) | Operation::Annotated(append, _) => {
                     append.sections.iter().any(uses_erased_key)
                         || matches!(&append.author, ParticipantRef::New(person) if erased.contains(&person.kid))
                 }
@@ -175,6 +175,8 @@ proptest! {
                 | Operation::Close { .. }
                 | Operation::Purge(_)
                 | Operation::Redact(_)
+                | Operation::Desk(..)
+                | Operation::BuildIndex
                 | Operation::DropUpload(_) => false,
             };
             let reply = apply(&mut rows, std::slice::from_ref(operation)).remove(0);
@@ -188,6 +190,7 @@ proptest! {
                 | Reply::Purged { .. }
                 | Reply::Rejected(_)
                 | Reply::Redacted(_)
+                | Reply::Done
                 | Reply::UploadDropped => false,
             };
             prop_assert!(!(references_erased_key && is_stored), "{:?}", reply);

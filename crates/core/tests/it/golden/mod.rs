@@ -9,6 +9,7 @@ mod control_commands;
 mod control_rows;
 pub(crate) mod data_commands;
 mod data_rows;
+mod desk;
 mod egress;
 mod purge_rounds;
 mod replies;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use eunoe_core::VERSION_7;
 use eunoe_core::control::Command;
-use eunoe_core::data::DataMachine;
+use eunoe_core::data::{DataMachine, Operation};
 use eunoe_core::invariant::{Invariant, Pass};
 use eunoe_core::record::{Collection, Expected, RecordName};
 use eunoe_types::GroupId;
@@ -81,6 +81,12 @@ fn add(rows: &mut Rows, key: &[&[u8]], value: &[u8]) {
     rows.0.insert(key.concat(), value.to_vec());
 }
 
+/// Builds the activity index, and removes the last row of one of its tables.
+fn remove_from_index(rows: &mut Rows, table: u8) {
+    run(&DataMachine, rows, &commands(&[Operation::BuildIndex]), 1);
+    remove_last(rows, table);
+}
+
 const VIOLATIONS: &[Violation] = &[
     (Invariant::RowsDecode, DATA, |rows| add(rows, &[&[0x17]], b"")),
     (Invariant::RowsDecode, CONTROL, |rows| add(rows, &[&[0x3e]], b"")),
@@ -121,6 +127,15 @@ const VIOLATIONS: &[Violation] = &[
         change_first(rows, 0x11, 9, 3)
     }),
     (Invariant::ClosedListed, DATA, |rows| remove_last(rows, 0x1a)),
+    (Invariant::ActivityListed, DATA, |rows| {
+        remove_from_index(rows, 0x9d)
+    }),
+    (Invariant::ActivityListed, DATA, |rows| {
+        remove_from_index(rows, 0x9e)
+    }),
+    (Invariant::ActivityListed, DATA, |rows| {
+        remove_from_index(rows, 0x9f)
+    }),
     // A key set is marked as erased although none of its keys is.
     (Invariant::ErasedIsPurged, DATA, |rows| {
         let set = table_keys(rows, 0x13).remove(0);

@@ -1,0 +1,62 @@
+//! Invariants of a desk's rows.
+
+use eunoe_types::{ConversationId, Kid};
+
+use super::listing::{IndexRow, Listing, change_key};
+use super::query::{activity, change};
+use super::row::DeskRow;
+use crate::data::row::HeadRow;
+use crate::invariant::Invariant as Rule;
+use crate::invariant::checks::{Pass, Unchecked, part, related_row, row_exists};
+use crate::{StateView, table};
+
+/// Checks one row of the tables from `DESK` to `CHANGE`.
+pub(in crate::data) fn check_row(
+    pass: &mut Pass,
+    view: &dyn StateView,
+    key: &[u8],
+    value: &[u8],
+) -> Result<(), Unchecked> {
+    let head = |id: &ConversationId| related_row(view, &HeadRow::key(id), HeadRow::decode);
+    let listing = |id: &ConversationId| related_row(view, &Listing::key(id), Listing::decode);
+    match key.first().copied().unwrap_or_default() {
+        table::DESK => {
+            let desk = DeskRow::decode(value)?;
+            let is_in_range = head(&ConversationId(part(key, 0)?))?.is_some_and(|head| {
+                desk.notes.last().is_none_or(|seq| *seq <= head.last_seq)
+                    && desk
+                        .removed
+                        .iter()
+                        .chain(&desk.assignee)
+                        .all(|number| *number < head.participants)
+            });
+            pass.expect(is_in_range, Rule::NumbersInRange);
+        }
+        table::INDEX => drop(IndexRow::decode(value)?),
+        table::LISTING => {
+            let (id, row) = (ConversationId(part(key, 0)?), Listing::decode(value)?);
+            let mut is_listed = head(&id)?.is_some_and(|head| head.last_time == row.time);
+            for key in row
+                .activity_keys(&id)
+                .chain([change_key(&row.tenant, row.change)])
+            {
+                is_listed &= row_exists(view, &key)?;
+            }
+            pass.expect(is_listed, Rule::ActivityListed);
+        }
+        table::ACTIVITY => {
+            let id = activity(key, value)?.1.id;
+            let is_current = listing(&id)?.is_some_and(|row| row.activity_keys(&id).any(|own| own == key));
+            pass.expect(is_current, Rule::ActivityListed);
+        }
+        table::CHANGE => {
+            let ((number, id), tenant) = (change(key, value)?, Kid(part(key, 0)?));
+            pass.expect(
+                listing(&id)?.is_some_and(|row| (row.tenant, row.change) == (tenant, number)),
+                Rule::ActivityListed,
+            );
+        }
+        _ => return Err(Unchecked::Malformed),
+    }
+    Ok(())
+}
