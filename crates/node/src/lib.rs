@@ -18,6 +18,7 @@ pub mod config;
 pub mod context;
 pub mod custody;
 pub mod data_dir;
+pub mod desk;
 pub mod env;
 pub mod erasure;
 pub mod error;

@@ -57,7 +57,7 @@ pub fn time(field: &str, at: Timestamp) -> ApiResult<TimeMs> {
 }
 
 /// Parses a timestamp that may be absent, and that must be before the year 10000.
-pub(crate) fn optional_time(field: &str, at: Option<Timestamp>) -> ApiResult<Option<TimeMs>> {
+pub fn optional_time(field: &str, at: Option<Timestamp>) -> ApiResult<Option<TimeMs>> {
     match at.map(|at| time(field, at)).transpose()? {
         Some(TimeMs(253_402_300_800_000..)) => Err(ApiError::invalid(field, "must be before the year 10000")),
         parsed => Ok(parsed),

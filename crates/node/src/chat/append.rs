@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use eunoe_core::data::{
-    self, Append, Appended, AttachmentLink, NewParticipant, Operation, ParticipantKind, ParticipantRef,
-    Profile,
+    self, Annotation, Append, Appended, AttachmentLink, NewParticipant, Operation, ParticipantKind,
+    ParticipantRef, Profile,
 };
 use eunoe_crypto::MessageAad;
 use eunoe_custody::{Conversation, Tenant};
@@ -35,6 +35,10 @@ pub struct MessageInput {
     pub parts: Vec<PartInput>,
     /// The purpose of processing.
     pub purpose: String,
+    /// Its original time, if it is imported.
+    pub time: Option<TimeMs>,
+    /// Whether it is a private note.
+    pub is_private: bool,
 }
 
 /// Confirms that a message is durable and has its position.
@@ -69,6 +73,7 @@ pub(crate) struct EncryptedMessage {
     purpose: u8,
     sections: Vec<EncryptedSection>,
     attachments: Vec<AttachmentLink>,
+    annotation: Annotation,
 }
 
 struct Author {
@@ -118,7 +123,10 @@ impl Edge {
         self.respell(tenant, &rules, "author.subject", &mut message.author.subject)?;
         self.respell_about(tenant, &rules, &mut message.parts)?;
         let id = request_id(&keys, message.request_id.as_deref())?;
-        let time = self.inner.groups.clock().date()?;
+        let (time, annotation) = (
+            self.content_date(&cached, message.time)?,
+            self.annotation(message).await?,
+        );
         let (writer, about) = (
             Writer::Named(&message.author, Some(id)),
             PartInput::all_about(&message.parts),
@@ -159,7 +167,26 @@ impl Edge {
             purpose,
             sections,
             attachments,
+            annotation,
         })
+    }
+
+    /// Returns how a message differs from an ordinary one, if every node supports that.
+    async fn annotation(&self, message: &MessageInput) -> ApiResult<Annotation> {
+        if message.is_private && message.author.kind == ParticipantKind::Visitor {
+            return Err(ApiError::invalid(
+                "private",
+                "must not be set for a visitor's message",
+            ));
+        }
+        let annotation = Annotation {
+            is_private: message.is_private,
+            is_backdated: message.time.is_some(),
+        };
+        if annotation != Annotation::default() {
+            Box::pin(self.records().require_support()).await?;
+        }
+        Ok(annotation)
     }
 
     /// Waits for the reply to an encrypted message. A rejection is returned as a result, not as an error.
@@ -265,7 +292,7 @@ impl EncryptedMessage {
             }),
         };
         let sections = self.sections.iter().map(|section| section.to_section(&numbers));
-        data::encode_operation(&Operation::Append(Append {
+        let append = Append {
             conversation: self.cached.id,
             id: self.id,
             time: self.time,
@@ -274,6 +301,10 @@ impl EncryptedMessage {
             sections: sections.collect(),
             attachments: self.attachments.clone(),
             after,
-        }))
+        };
+        data::encode_operation(&match self.annotation == Annotation::default() {
+            true => Operation::Append(append),
+            false => Operation::Annotated(append, self.annotation),
+        })
     }
 }

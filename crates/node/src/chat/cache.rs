@@ -123,7 +123,7 @@ impl Cache {
 
 /// The error for a conversation that does not exist or that the caller may not access. The two cases must be
 /// indistinguishable.
-pub(super) fn conversation_not_found(field: &'static str) -> ApiError {
+pub(crate) fn conversation_not_found(field: &'static str) -> ApiError {
     ApiError::not_found(field, "no such conversation")
 }
 

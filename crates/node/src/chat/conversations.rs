@@ -1,9 +1,10 @@
-//! Conversations: read, listed by participant, and closed permanently.
+//! Conversations: read, listed by participant, and closed.
 
 use eunoe_core::control;
 use eunoe_core::data::{
     self, ConversationRow, ConversationState, HeadRow, Operation, ParticipantRow, Profile, Reply,
 };
+use eunoe_proto::record::Details;
 use eunoe_types::{ConversationId, Fault, Kid, Seq, TenantId, TimeMs};
 
 use super::content::{Naming, ROW_CONVERSATION};
@@ -41,6 +42,21 @@ pub struct ConversationView {
     pub head: Seq,
     /// Whether the title and external reference are missing because they are withheld.
     pub withheld: bool,
+    /// What a desk has added.
+    pub desk: DeskView,
+}
+
+/// What a desk has added to a conversation. Participants are identified by their index.
+#[derive(Default)]
+pub struct DeskView {
+    /// The assigned participant.
+    pub assignee: Option<usize>,
+    /// The participants who were removed.
+    pub removed: Vec<usize>,
+    /// Labels and custom fields.
+    pub details: Details,
+    /// The last message that each participant has read.
+    pub read_markers: Vec<(usize, Seq)>,
 }
 
 /// Returns the lookup name for an external reference. The first byte distinguishes it from request ids.
@@ -49,7 +65,7 @@ pub(crate) fn by_external_ref(reference: &str) -> Vec<u8> {
 }
 
 /// The rows of a conversation, still encrypted.
-type Rows = (ConversationRow, HeadRow, Vec<ParticipantRow>);
+pub(crate) type Rows = (ConversationRow, HeadRow, Vec<ParticipantRow>);
 
 impl Edge {
     /// Submits an operation and waits for its reply.
@@ -73,7 +89,9 @@ impl Edge {
             .await?;
         let rows = self.rows(&cached.id)?;
         self.note_participants(visit.as_ref(), &rows.0, &rows.2)?;
-        self.permitted_view(&cached.id, rows, Some(purpose))
+        let mut view = self.permitted_view(&cached.id, rows, (reader, Some(purpose)))?;
+        self.add_read_markers(&mut view, reader)?;
+        Ok(view)
     }
 
     /// Closes a conversation.
@@ -82,6 +100,7 @@ impl Edge {
         tenant: &TenantId,
         name: &ConversationName,
         purpose: &str,
+        time: Option<TimeMs>,
     ) -> ApiResult<ConversationView> {
         self.inner.quota.take(tenant, 1)?;
         let cached = self.accessible(tenant, &Reader::Tenant, name, purpose).await?;
@@ -93,7 +112,7 @@ impl Edge {
         }
         let operation = Operation::Close {
             conversation: cached.id,
-            time: now,
+            time: self.date("close_time", time)?,
         };
         let operation = data::encode_operation(&operation);
         let reply = self.execute(&cached.id, operation).await?;
@@ -145,7 +164,7 @@ impl Edge {
                     .visit(tenant.id(), caller, Object::Conversation(id), purpose)
                     .await?;
                 self.note_participants(visit.as_ref(), &rows.0, &rows.2)?;
-                let view = self.permitted_view(&id, rows, Some(purpose))?;
+                let view = self.permitted_view(&id, rows, (reader, Some(purpose)))?;
                 bytes += view.response_bytes();
                 // The next page starts with this conversation: the cursor is still at the previous one.
                 if bytes > page_size::RESPONSE_BYTES_MAX && !page.is_empty() {
@@ -180,9 +199,9 @@ impl Edge {
     }
 
     /// Returns a conversation's current state, for the response to the caller that changed it.
-    pub(super) async fn view(&self, id: &ConversationId) -> ApiResult<ConversationView> {
+    pub(crate) async fn view(&self, id: &ConversationId) -> ApiResult<ConversationView> {
         self.barriers(id).await?;
-        self.permitted_view(id, self.rows(id)?, None)
+        self.permitted_view(id, self.rows(id)?, (&Reader::Tenant, None))
     }
 
     /// Returns the person whom a SUPPORT conversation is about, if the tenant has rules that depend on it.
@@ -194,11 +213,11 @@ impl Edge {
     }
 
     /// Decrypts a conversation without the references of restricted people, and without the title of one.
-    fn permitted_view(
+    pub(crate) fn permitted_view(
         &self,
         id: &ConversationId,
         rows: Rows,
-        purpose: Option<&str>,
+        (reader, purpose): (&Reader, Option<&str>),
     ) -> ApiResult<ConversationView> {
         let rules = self.rules(rows.0.tenant)?;
         let people = rows
@@ -216,6 +235,7 @@ impl Edge {
         if is_served_concealed && matches!(view.naming, MaybeErased::Ok(_)) {
             (view.naming, view.withheld) = (MaybeErased::Erased, true);
         }
+        self.add_desk(&mut view, reader)?;
         Ok(view)
     }
 
@@ -255,12 +275,13 @@ impl Edge {
             created: row.created,
             head: head.last_seq,
             withheld: false,
+            desk: DeskView::default(),
         })
     }
 }
 
 /// Converts the result of a policy check into whether it passed.
-fn is_permitted(checked: ApiResult<()>) -> ApiResult<bool> {
+pub(crate) fn is_permitted(checked: ApiResult<()>) -> ApiResult<bool> {
     match checked {
         Err(error) if Refusal::caused(&error) => Ok(false),
         checked => checked.map(|()| true),
@@ -268,7 +289,7 @@ fn is_permitted(checked: ApiResult<()>) -> ApiResult<bool> {
 }
 
 /// Converts an unexpected reply into an error: the operation was rejected, or the reply has the wrong type.
-pub(super) fn reply_error(reply: &Reply) -> ApiError {
+pub(crate) fn reply_error(reply: &Reply) -> ApiError {
     if let Reply::Rejected(rejection) = reply {
         return rejection_error(rejection);
     }

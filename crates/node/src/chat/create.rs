@@ -31,6 +31,8 @@ pub struct NewConversation {
     pub retention_class: String,
     /// Identifies the record of an import file that it comes from. May be empty.
     pub origin: Vec<u8>,
+    /// When it started, if it is imported.
+    pub time: Option<TimeMs>,
 }
 
 fn by_request_id(request_id: &str) -> Vec<u8> {
@@ -64,6 +66,10 @@ impl Edge {
         mut new: NewConversation,
     ) -> ApiResult<(ConversationView, bool)> {
         self.inner.quota.take(tenant, 1)?;
+        new.time = new
+            .time
+            .map(|time| self.date("create_time", Some(time)))
+            .transpose()?;
         let tenant = self.inner.keys.tenant(tenant).await?;
         let retention = self.retention_class(&tenant, &new.retention_class).await?;
         let origin = Box::pin(self.new_origin(&tenant, &new.origin)).await?;
@@ -207,7 +213,7 @@ impl Edge {
         let people = new.participants.iter().zip(kids);
         let references = people.map(|(person, kid)| self.encrypt_participant(tenant, id, key, *kid, person));
         let encrypted = EncryptedConversation {
-            time: self.inner.groups.clock().date()?,
+            time: self.date("create_time", new.time)?,
             naming: self.encrypt_row(refs, id, ROW_CONVERSATION, &naming.encode())?,
             references: references.collect::<ApiResult<_>>()?,
         };
@@ -265,6 +271,7 @@ impl Edge {
             created: encrypted.time,
             head: Seq(0),
             withheld: false,
+            desk: Default::default(),
         })
     }
 }

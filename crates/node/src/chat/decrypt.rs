@@ -96,6 +96,10 @@ pub struct MessageView {
     pub revision_state: RevisionState,
     /// Whether any of its content is withheld.
     pub withheld: bool,
+    /// Whether it is a private note.
+    pub is_private: bool,
+    /// The index of its purpose among the conversation's.
+    pub purpose: u8,
 }
 
 /// What the policy check distinguishes sections by: the numbers of their key set, author and purpose.
@@ -119,6 +123,8 @@ pub(crate) struct EncryptedPage {
     pub(crate) withheld: Vec<SectionKind>,
     /// The participants whose references must not be served.
     pub(crate) concealed: Vec<u32>,
+    /// The messages that are private notes.
+    pub(crate) notes: Vec<Seq>,
 }
 
 /// Decrypts the sections of one key set. A page looks it up once per key set.
@@ -169,6 +175,8 @@ impl Edge {
                 parts,
                 revision_state: row.revision_state,
                 withheld,
+                is_private: page.notes.contains(seq),
+                purpose: row.purpose,
             })
         };
         let mut messages = Vec::with_capacity(page.messages.len());

@@ -10,9 +10,9 @@ use eunoe_types::{ConversationId, Fault, MessageId};
 
 use super::content::PartInput;
 use super::decrypt::{EncryptedPage, MessageView, PartView};
-use super::read::page_of;
 use super::rejection::rejection_error;
-use super::{Ack, Edge, MaybeErased, MessageInput, Person};
+use super::sight::Sight;
+use super::{Ack, Edge, MaybeErased, MessageInput, Person, Reader};
 use crate::api_error::{ApiError, ApiResult};
 use crate::env::SystemEntropy;
 use crate::rights::permit::Refusal;
@@ -74,7 +74,14 @@ impl Edge {
             let row = data::message(view, &conversation, seq)?.ok_or_else(missing)?;
             let purposes = data::conversation(view, &conversation)?.map(|row| row.purposes);
             let purpose = purposes.and_then(|all| all.get(usize::from(row.purpose)).cloned());
-            Ok::<_, Fault>(Some((page_of(view, &conversation, vec![(seq, row)])?, purpose)))
+            Ok::<_, Fault>(Some((
+                Sight::read(view, &conversation, &Reader::Tenant)?.page_of(
+                    view,
+                    &conversation,
+                    vec![(seq, row)],
+                )?,
+                purpose,
+            )))
         })??;
         let Some((mut page, purpose)) = found else {
             return Ok(None);
@@ -85,6 +92,7 @@ impl Edge {
         let first = self.original_result(&conversation, page)?;
         let is_same = purpose.as_ref() == Some(&message.purpose)
             && first.is_by(&message.author)
+            && first.view.is_private == message.is_private
             && (first.view.revision_state != RevisionState::Original || first.has_parts(&message.parts));
         if !is_same {
             return Err(rejection_error(&data::Rejection::RequestIdReused));

@@ -8,6 +8,7 @@ pub(crate) mod cache;
 mod content;
 pub(crate) mod conversations;
 mod create;
+pub(crate) mod dating;
 pub(crate) mod decrypt;
 pub(crate) mod edit;
 mod encrypt;
@@ -17,15 +18,16 @@ pub(crate) mod idempotency;
 mod leader_hint;
 mod origin;
 mod ownership;
-mod page_size;
+pub(crate) mod page_size;
 pub(crate) mod permits;
 mod quota;
-mod read;
+pub(crate) mod read;
 mod redact;
 mod references;
 mod rejection;
 pub(crate) mod scan;
 mod sequence;
+pub(crate) mod sight;
 mod tail;
 pub(crate) mod tokens;
 
@@ -64,7 +66,7 @@ pub use append::{Ack, MessageInput};
 pub use attachment::download::Piece;
 pub use attachment::upload::{Upload, UploadInput};
 pub use content::{PartContent, PartInput};
-pub use conversations::ConversationView;
+pub use conversations::{ConversationView, DeskView};
 pub use create::NewConversation;
 pub use decrypt::{MaybeErased, MessageView, PartView, ParticipantView};
 pub use edit::{EditAck, EditInput};
@@ -123,7 +125,7 @@ pub(crate) struct Inner {
     pub(crate) rules: Arc<RuleCache>,
     pub(crate) ledger: Arc<Ledger>,
     pub(crate) quota: Quota,
-    tails: Arc<CallLimiter>,
+    pub(crate) tails: Arc<CallLimiter>,
     pub(crate) transfers: Arc<CallLimiter>,
     cache: cache::Cache,
     incarnation: OnceLock<Incarnation>,
@@ -219,7 +221,7 @@ impl Edge {
         Ok(())
     }
 
-    fn incarnation(&self) -> ApiResult<Incarnation> {
+    pub(crate) fn incarnation(&self) -> ApiResult<Incarnation> {
         if let Some(cached) = self.inner.incarnation.get() {
             return Ok(*cached);
         }
@@ -230,7 +232,7 @@ impl Edge {
     }
 
     /// Rejects a token from another incarnation, where sequence numbers may refer to different messages.
-    fn check_incarnation(&self, given: Incarnation) -> ApiResult<()> {
+    pub(crate) fn check_incarnation(&self, given: Incarnation) -> ApiResult<()> {
         if given == self.incarnation()? {
             return Ok(());
         }

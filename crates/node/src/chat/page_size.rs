@@ -7,7 +7,7 @@ use super::conversations::ConversationView;
 use super::decrypt::{MaybeErased, MessageView, PartView, ParticipantView};
 
 /// Maximum encoded size of a page's items. Any single item is far smaller.
-pub(super) const RESPONSE_BYTES_MAX: usize = 3 << 20;
+pub(crate) const RESPONSE_BYTES_MAX: usize = 3 << 20;
 /// Upper bound on the ids, numbers, times and framing of a message or conversation.
 const ITEM_OVERHEAD: usize = 256;
 /// Upper bound on the id, numbers and framing of a part.
@@ -30,7 +30,13 @@ impl ConversationView {
             MaybeErased::Erased => 0,
         };
         let participants: usize = self.participants.iter().map(participant_bytes).sum();
-        ITEM_OVERHEAD + naming + participants + list_bytes(&self.purposes) + self.retention_class.len()
+        let details = prost::Message::encoded_len(&self.desk.details);
+        ITEM_OVERHEAD
+            + naming
+            + participants
+            + details
+            + list_bytes(&self.purposes)
+            + self.retention_class.len()
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use eunoe_core::data::{self, MessageRow, ParticipantKind};
+use eunoe_core::data::{self, DeskOf, MessageRow, ParticipantKind, Query as _};
 use eunoe_core::{StateView, VERSION_6, control};
 use eunoe_custody::Tenant;
 use eunoe_types::{ConversationId, Fault, MessageId, Seq, TenantId, TimeMs};
@@ -12,6 +12,7 @@ use eunoe_types::{ConversationId, Fault, MessageId, Seq, TenantId, TimeMs};
 use super::cache::{CachedConversation, conversation_not_found};
 use super::decrypt::EncryptedPage;
 use super::rejection::no_such_message;
+use super::sight::Sight;
 use super::tokens::MessagesPage;
 use super::{Caller, ConversationName, Edge, MessageView, Position, Reader, page_size};
 use crate::accountability::ledger::buffer::Object;
@@ -76,13 +77,13 @@ impl Edge {
             .await?;
         let id = cached.id;
         let mut page = self.inner.groups.of(&id).with_view(|view| {
+            let sight = Sight::read(view, &id, reader)?;
             let seq = match message {
-                MessageRef::Seq(seq) => Some(*seq),
+                MessageRef::Seq(seq) => Some(sight.stored(*seq)),
                 MessageRef::Id(message) => data::message_seq(view, &id, message)?,
             };
-            seq.map_or(Ok(EncryptedPage::default()), |seq| {
-                read_page(view, &id, (seq, seq), false, ReadLimit::page(1))
-            })
+            let row = seq.map_or(Ok(None), |seq| data::message(view, &id, seq))?;
+            sight.page_of(view, &id, Vec::from_iter(seq.zip(row)))
         })??;
         if page.messages.is_empty() {
             return Err(no_such_message());
@@ -126,11 +127,17 @@ impl Edge {
         let (end, mut encrypted) = self.inner.groups.of(&id).with_view(|view| {
             let head = data::head(view, &id)?;
             let revisions = head.as_ref().map_or(0, |head| head.revisions);
-            let head = head.map_or(Seq(0), |head| head.last_seq);
+            let (sight, last) = (
+                Sight::read(view, &id, reader)?,
+                head.map_or(Seq(0), |head| head.last_seq),
+            );
+            let head = sight.shown(last);
             let start = match (&request.start, token) {
                 (_, Some(token)) => token.from,
                 (PageStart::Seq(seq), None) => *seq,
-                (PageStart::Time(time), None) => start_at(view, &id, *time, head, request.backward)?,
+                (PageStart::Time(time), None) => {
+                    start_at(view, (&id, &sight), *time, last, request.backward)?
+                }
                 (PageStart::End | PageStart::Token(_), None) if request.backward => head,
                 (PageStart::End | PageStart::Token(_), None) => Seq(1),
             };
@@ -139,11 +146,7 @@ impl Edge {
             } else {
                 (start.max(Seq(1)), head)
             };
-            let page = if range.0 > range.1 {
-                EncryptedPage::default()
-            } else {
-                read_page(view, &id, range, request.backward, ReadLimit::page(request.size))?
-            };
+            let page = sight.page(view, &id, range, request.backward, ReadLimit::page(request.size))?;
             let end = End {
                 head,
                 revision: token.map_or(revisions, |token| token.revision),
@@ -153,7 +156,9 @@ impl Edge {
         })??;
         self.withhold(&cached, purpose, &mut encrypted)?;
         self.note_page(visit.as_ref(), &cached, &encrypted)?;
-        self.page(&id, end, encrypted, request.backward)
+        let mut page = self.page(&id, end, encrypted, request.backward)?;
+        page.position.seq = self.position_seq(reader, page.position.seq)?;
+        Ok(page)
     }
 
     fn page(
@@ -264,19 +269,46 @@ impl Edge {
     /// Returns whether `reader` may read a conversation of its tenant, according to this node's state. Pass
     /// the barriers first.
     pub(crate) fn may_read(&self, tenant: &Tenant, reader: &Reader, id: &ConversationId) -> ApiResult<bool> {
+        Ok(*reader == Reader::Tenant || self.member(tenant, reader, id)?.is_some())
+    }
+
+    /// Returns the participant number of a person who may read a conversation.
+    pub(crate) fn member(
+        &self,
+        tenant: &Tenant,
+        reader: &Reader,
+        id: &ConversationId,
+    ) -> ApiResult<Option<u32>> {
         let (subject, visitors_only) = match reader {
-            Reader::Tenant => return Ok(true),
+            Reader::Tenant => return Ok(None),
             Reader::Participant(subject) => (subject, false),
             Reader::Visitor(subject) => (subject, true),
         };
         let Some(kid) = self.find_subject(tenant, subject)? else {
-            return Ok(false);
+            return Ok(None);
         };
-        let row = self.inner.groups.of(id).with_view(|view| {
-            let number = data::participant_number(view, id, &kid)?;
-            number.map_or(Ok(None), |number| data::participant(view, id, number))
-        })??;
-        Ok(row.is_some_and(|row| !visitors_only || row.kind == ParticipantKind::Visitor))
+        Ok(self.inner.groups.of(id).with_view(|view| {
+            let Some(number) = data::participant_number(view, id, &kid)? else {
+                return Ok(None);
+            };
+            let row = data::participant(view, id, number)?;
+            let may_read = row.is_some_and(|row| !visitors_only || row.kind == ParticipantKind::Visitor)
+                && !DeskOf(*id).run(view)?.removed.contains(&number);
+            Ok::<_, Fault>(may_read.then_some(number))
+        })??)
+    }
+
+    /// Like [`member`](Self::member), for a stream that must end when its reader is removed.
+    pub(crate) async fn streaming_member(
+        &self,
+        tenant: &TenantId,
+        reader: &Reader,
+        id: &ConversationId,
+    ) -> ApiResult<Option<u32>> {
+        match self.member(&*self.known_tenant(tenant).await?, reader, id)? {
+            None if *reader != Reader::Tenant => Err(conversation_not_found("conversation")),
+            member => Ok(member),
+        }
     }
 
     /// Resolves a conversation's name to its id.
@@ -308,24 +340,23 @@ struct End {
     control_index: u64,
 }
 
+/// Returns the reader's number of the message at which a page starts. `last` is the last stored one.
 fn start_at(
     view: &dyn StateView,
-    id: &ConversationId,
+    (id, sight): (&ConversationId, &Sight),
     time: TimeMs,
-    head: Seq,
+    last: Seq,
     backward: bool,
 ) -> Result<Seq, Fault> {
-    if !backward {
-        return data::seq_at_time(view, id, time, head);
-    }
     // The last message at or before a time immediately precedes the first one after it.
-    let after = data::seq_at_time(view, id, TimeMs(time.0.saturating_add(1)), head)?;
-    Ok(Seq(after.0 - 1))
+    let time = TimeMs(time.0.saturating_add(backward.into()));
+    let before = sight.shown(Seq(data::seq_at_time(view, id, time, last)?.0 - 1));
+    Ok(Seq(before.0 + u64::from(!backward)))
 }
 
 /// Limits of one read. At least one message is read, whatever its size.
 #[derive(Clone, Copy)]
-pub(super) struct ReadLimit {
+pub(crate) struct ReadLimit {
     /// Maximum number of messages.
     pub(crate) rows: usize,
     /// Maximum total size of their rows in bytes.
@@ -333,24 +364,12 @@ pub(super) struct ReadLimit {
 }
 
 impl ReadLimit {
-    fn page(rows: usize) -> Self {
+    pub(crate) fn page(rows: usize) -> Self {
         Self {
             rows,
             bytes: page_size::RESPONSE_BYTES_MAX,
         }
     }
-}
-
-/// Reads the messages in `[from, to]` and the rows that they refer to.
-pub(super) fn read_page(
-    view: &dyn StateView,
-    id: &ConversationId,
-    range: (Seq, Seq),
-    backward: bool,
-    size: ReadLimit,
-) -> Result<EncryptedPage, Fault> {
-    let messages = data::messages(view, id, range, backward, size.rows, size.bytes)?;
-    page_of(view, id, messages)
 }
 
 /// Builds a page from messages and the rows that they refer to.

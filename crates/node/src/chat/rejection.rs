@@ -66,6 +66,7 @@ pub(super) fn rejection_error(rejection: &data::Rejection) -> ApiError {
             )
         },
         data::Rejection::RecordConflict => crate::records::conflict(),
+        data::Rejection::TooManyNotes => too_many_notes(),
         data::Rejection::KeyErased => ApiError::erased(),
         data::Rejection::TooManyParticipants => ApiError::new(
             ErrorCode::ResourceExhausted,
@@ -91,4 +92,12 @@ pub(super) fn predecessor_refused() -> ApiError {
             "an earlier message of this conversation was not stored",
         )
     }
+}
+
+fn too_many_notes() -> ApiError {
+    ApiError::new(
+        ErrorCode::ResourceExhausted,
+        "TOO_MANY_NOTES",
+        "a conversation may have at most 1,000 private notes",
+    )
 }

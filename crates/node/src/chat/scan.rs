@@ -9,9 +9,11 @@ use eunoe_raft::GroupHandle;
 use eunoe_types::{ConversationId, Fault, KeyRefs, Kid, Seq};
 
 use super::decrypt::EncryptedPage;
-use super::read::{ReadLimit, read_page};
+use super::read::ReadLimit;
+use super::sight::Sight;
 use crate::api_error::ApiResult;
 use crate::groups::Groups;
+use crate::identity::caller::Reader;
 use crate::rights::holds::held::legal_hold;
 
 /// Number of conversations read per batch.
@@ -83,16 +85,17 @@ pub(crate) fn served_person(groups: &Groups, id: &ConversationId, principal: Kid
     })?
 }
 
-/// Returns the batch of a conversation's messages after `after`. It is empty after the last one.
+/// Returns the batch of the messages that a reader sees after `after`. It is empty after the last one.
 pub(crate) fn messages_after(
     groups: &Groups,
     id: &ConversationId,
+    reader: &Reader,
     after: Seq,
 ) -> Result<EncryptedPage, Fault> {
-    let range = (Seq(after.0 + 1), Seq(u64::MAX - 1));
+    let range = (Seq(after.0 + 1), Seq(u64::MAX / 2));
     groups
         .of(id)
-        .with_view(|view| read_page(view, id, range, false, MESSAGES))?
+        .with_view(|view| Sight::read(view, id, reader)?.page(view, id, range, false, MESSAGES))?
 }
 
 /// A message that still has content.
@@ -113,7 +116,7 @@ fn select(
     after: Seq,
     filter: Filter<'_>,
 ) -> Result<Option<(Vec<Seq>, Seq)>, Fault> {
-    let page = messages_after(groups, id, after)?;
+    let page = messages_after(groups, id, &Reader::Tenant, after)?;
     let missing = || Fault::broken("a message's author, key set or attachment is missing");
     let mut selected = Vec::new();
     for (seq, row) in &page.messages {

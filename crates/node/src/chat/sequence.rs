@@ -88,6 +88,11 @@ impl Sequencer {
         let conversation = message.conversation;
         let before = self.last.get(&conversation).cloned();
         let submission = self.submit(message, before).await;
+        // An expired message is skipped, so the next one follows its predecessor.
+        let submission = match submission {
+            Err(error) if error.reason == "ALREADY_EXPIRED" => return std::future::ready(Err(error)).boxed(),
+            other => other,
+        };
         // Set a known outcome immediately: a caller that submits many messages polls the results later.
         let (id, stored) = match &submission {
             Ok(Submission::InFlight(_, encrypted, ..)) => (Some(encrypted.id), None),

@@ -206,3 +206,8 @@ impl Groups {
         .await
     }
 }
+
+/// Answers a query from this node's copy of a data group.
+pub(crate) fn ask<Q: data::Query>(group: &GroupHandle, query: &Q) -> Result<Q::Answer, Fault> {
+    group.with_view(|view| query.run(view))?
+}

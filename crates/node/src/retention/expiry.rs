@@ -154,7 +154,10 @@ impl Round {
         let mut after = None;
         loop {
             let page = source.page(class, after.as_ref())?;
-            let expired_keys = control.with_view(|view| self.expired_keys(view, class, &page))??;
+            let mut expired_keys = control.with_view(|view| self.expired_keys(view, class, &page))??;
+            if let Source::Closed(group) = source {
+                forget_reopened(group, &mut expired_keys).await?;
+            }
             if expired_keys.iter().any(Option::is_some) && self.protect_held(shared, class.0).await? {
                 let expired = expired_keys.iter().flatten().map(|(target, closed)| {
                     Ok(KeyToExpire {
@@ -206,6 +209,27 @@ impl Round {
         }
         Ok(expired_keys)
     }
+}
+
+/// Drops the conversations that were reopened, which this node's copy of the group may not have shown. None can
+/// be reopened later, because that is refused shortly before the period ends.
+async fn forget_reopened(group: &GroupHandle, expired: &mut [Option<ExpiredKey>]) -> Result<(), Fault> {
+    if expired.iter().all(Option::is_none) {
+        return Ok(());
+    }
+    let is_current = group
+        .read_barrier(crate::custody::keys::BARRIER_TIMEOUT)
+        .await
+        .is_ok();
+    for key in expired {
+        if let Some((kid, Some((_, time)))) = *key {
+            let head = group.with_view(|view| data::head(view, &eunoe_types::ConversationId(kid.0)))??;
+            if !is_current || head.is_none_or(|head| head.state != data::ConversationState::Closed(time)) {
+                *key = None;
+            }
+        }
+    }
+    Ok(())
 }
 
 impl Source<'_> {

@@ -67,6 +67,7 @@ impl Runner {
     async fn run_round(&mut self, edge: &Edge) -> ApiResult<()> {
         self.round += 1;
         self.run_jobs(edge).await?;
+        edge.continue_index().await?;
         if self.round.is_multiple_of(HOLD_ROUNDS) {
             self.tend_holds(edge).await?;
         }

@@ -105,7 +105,11 @@ impl Chat {
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let name = input::conversation_name(request.conversation)?;
         let purpose = input::purpose("purpose", request.purpose)?;
-        let view = self.edge.close_conversation(&tenant, &name, &purpose).await?;
+        let time = input::optional_time("close_time", request.close_time)?;
+        let view = self
+            .edge
+            .close_conversation(&tenant, &name, &purpose, time)
+            .await?;
         Ok(proto::CloseConversationResponse {
             conversation: Some(convert::conversation(view)),
         })

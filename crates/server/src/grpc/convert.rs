@@ -89,6 +89,8 @@ pub(super) fn message(view: MessageView) -> proto::Message {
         author: Some(participant(view.author)),
         parts: view.parts.into_iter().map(part).collect(),
         state: state.into(),
+        private: view.is_private,
+        purpose_index: view.purpose.into(),
         edits: view.revision_state.edits(),
         edit_time: match view.revision_state {
             RevisionState::Edited { time, .. } => Some(timestamp(time)),
@@ -165,12 +167,34 @@ pub(super) fn conversation(view: ConversationView) -> proto::Conversation {
         MaybeErased::Erased => unavailable(view.withheld),
     };
     let naming = view.naming.ok().unwrap_or_default();
+    let (desk, people) = (
+        view.desk,
+        Vec::from_iter(view.participants.into_iter().map(participant)),
+    );
+    let marker = |(at, seq): (usize, eunoe_types::Seq)| proto::ReadMarker {
+        participant: people.get(at).cloned(),
+        seq: seq.0,
+    };
+    let read_markers = desk.read_markers.into_iter().map(marker).collect();
+    let assignee = desk.assignee.and_then(|at| people.get(at).cloned());
+    let (mut participants, mut former_participants) = (Vec::with_capacity(people.len()), Vec::new());
+    for (at, person) in people.into_iter().enumerate() {
+        match desk.removed.contains(&at) {
+            true => former_participants.push(person),
+            false => participants.push(person),
+        }
+    }
     proto::Conversation {
+        assignee,
+        former_participants,
+        read_markers,
+        labels: desk.details.labels,
+        fields: desk.details.fields,
         id: view.id.to_string(),
         profile: profile.into(),
         external_ref: naming.external_ref,
         title: naming.title,
-        participants: view.participants.into_iter().map(participant).collect(),
+        participants,
         state: state.into(),
         purposes: view.purposes,
         create_time: Some(timestamp(view.created)),

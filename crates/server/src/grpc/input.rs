@@ -7,6 +7,7 @@ use eunoe_node::chat::{
     ConversationName, EditInput, MessageInput, MessageRef, NewConversation, PartContent, PartInput, Person,
     UploadInput,
 };
+pub(super) use eunoe_node::wire::optional_time;
 pub(super) use eunoe_node::wire::{bounded, id16, page_size, time};
 use eunoe_proto::chat as proto;
 use eunoe_proto::chat::{conversation_name, part};
@@ -106,6 +107,8 @@ pub(super) fn message(input: proto::MessageInput) -> ApiResult<MessageInput> {
         author: person("author", input.author)?,
         parts: parts(input.parts)?,
         purpose: purpose("purpose", input.purpose)?,
+        time: optional_time("time", input.time)?,
+        is_private: input.private,
     })
 }
 
@@ -138,6 +141,7 @@ pub(super) fn upload(header: proto::AttachmentHeader) -> ApiResult<UploadInput> 
         about: about("about", header.about)?,
         purpose: purpose("purpose", header.purpose)?,
         size: header.size,
+        time: optional_time("time", header.time)?,
         edited: match header.edited_message_id.as_str() {
             "" => None,
             id => Some(message_id("edited_message_id", id)?),
@@ -270,6 +274,7 @@ pub(super) fn new_conversation(request: proto::CreateConversationRequest) -> Api
         external_ref: request.external_ref,
         request_id: request.request_id,
         title: request.title,
+        time: optional_time("create_time", request.create_time)?,
         participants: participants(request.participants)?,
         purposes: purposes(request.purposes)?,
         retention_class: retention_class(request.retention_class)?,

@@ -9,6 +9,8 @@ const WRITERS: &[Role] = &[Role::Platform];
 /// Roles that read content: a platform for its purposes, and people in the conversations that they
 /// participate in.
 const READERS: &[Role] = &[Role::Platform, Role::Agent, Role::Subject];
+/// Roles that have an inbox.
+const STAFF: &[Role] = &[Role::Platform, Role::Agent];
 /// Roles that may request and follow an erasure, or another limit on processing. The service decides which
 /// role may erase which target.
 const ERASERS: &[Role] = &[Role::Dpo, Role::Platform, Role::Subject];
@@ -63,6 +65,20 @@ const METHODS: &[(&str, &[Row])] = &[
             ("GetAttachment", READERS),
             ("TailConversation", READERS),
             ("Typing", READERS),
+        ],
+    ),
+    (
+        "eunoe.desk.v1.DeskService",
+        &[
+            ("ListInbox", STAFF),
+            ("WatchInbox", STAFF),
+            ("SearchMessages", READERS),
+            ("ReopenConversation", WRITERS),
+            ("AddParticipant", WRITERS),
+            ("RemoveParticipant", WRITERS),
+            ("AssignConversation", WRITERS),
+            ("UpdateConversation", WRITERS),
+            ("MarkRead", READERS),
         ],
     ),
     (
@@ -248,7 +264,11 @@ const CONTENT: [&str; 6] = [
 ];
 
 /// Methods of the other services that return personal data.
-const PERSONAL: [&str; 9] = [
+const PERSONAL: [&str; 13] = [
+    "desk.v1.DeskService/MarkRead",
+    "desk.v1.DeskService/ListInbox",
+    "desk.v1.DeskService/WatchInbox",
+    "desk.v1.DeskService/SearchMessages",
     "rights.v1.SubjectService/ExportSubject",
     "rights.v1.SubjectService/GetAttributes",
     "rights.v1.ConsentService/ListConsents",
@@ -265,9 +285,9 @@ fn chat_method(path: &str) -> Option<&str> {
     path.strip_prefix("/eunoe.chat.v1.ChatService/")
 }
 
-/// Returns whether the method with this path belongs to the chat service.
+/// Returns whether the method with this path belongs to the chat or desk service.
 pub(super) fn is_chat(path: &str) -> bool {
-    chat_method(path).is_some()
+    chat_method(path).is_some() || path.starts_with("/eunoe.desk.v1.DeskService/")
 }
 
 /// Returns whether the method with this path reads content.

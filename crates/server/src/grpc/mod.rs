@@ -11,6 +11,7 @@ mod chat;
 mod cluster;
 mod convert;
 mod delegate;
+mod desk;
 mod erasure;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
@@ -29,6 +30,7 @@ pub use accountability::Accountability;
 pub use audit::Audits;
 pub use chat::Chat;
 pub use cluster::{Cluster, ClusterContext};
+pub use desk::Desk;
 pub use erasure::Erasures;
 pub use gate::{Gate, Gated, Roles};
 pub use methods::roles;

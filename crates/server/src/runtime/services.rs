@@ -22,6 +22,7 @@ use eunoe_proto::accountability::report_service_server::ReportServiceServer;
 use eunoe_proto::audit::audit_service_server::AuditServiceServer;
 use eunoe_proto::chat::chat_service_server::ChatServiceServer;
 use eunoe_proto::cluster::cluster_service_server::ClusterServiceServer;
+use eunoe_proto::desk::desk_service_server::DeskServiceServer;
 use eunoe_proto::erasure::erasure_service_server::ErasureServiceServer;
 use eunoe_proto::policy::policy_service_server::PolicyServiceServer;
 use eunoe_proto::rights::case_service_server::CaseServiceServer;
@@ -38,7 +39,7 @@ use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
 
 use super::network::NetworkStack;
-use crate::grpc::{self, Accountability, Audits, Chat, Cluster, Erasures, Gate, Policies, Rights};
+use crate::grpc::{self, Accountability, Audits, Chat, Cluster, Desk, Erasures, Gate, Policies, Rights};
 use crate::peer::PeerServer;
 use crate::serve::{GRACE, REQUEST_BYTES_MAX, client_server, peer_server, serve};
 use crate::tls::{Acceptor, HandshakeLimits};
@@ -208,6 +209,8 @@ async fn client_service(
         .max_decoding_message_size(REQUEST_BYTES_MAX);
     let rights = Rights::new(edge.clone(), shared.faults.clone());
     let accountability = Accountability::new(edge.clone(), Arc::clone(&audit), shared.faults.clone());
+    let desk = DeskServiceServer::new(Desk::new(edge.clone(), shared.faults.clone()))
+        .max_decoding_message_size(REQUEST_BYTES_MAX);
     let chat = ChatServiceServer::new(Chat::new(edge, shared.faults.clone()))
         .max_decoding_message_size(REQUEST_BYTES_MAX)
         .max_encoding_message_size(2 * REQUEST_BYTES_MAX);
@@ -238,6 +241,7 @@ async fn client_service(
         .add_service(reflection_v1)
         .add_service(reflection_v1alpha)
         .add_service(chat)
+        .add_service(desk)
         .add_service(erasures)
         .add_service(audit)
         .add_service(policies)
@@ -256,10 +260,11 @@ async fn client_service(
 /// Reports each service's health for as long as the node runs. Draining is reported before calls are
 /// rejected, so that clients can move to another node in time.
 async fn report_health(shared: Arc<NodeContext>, reporter: HealthReporter) -> Result<(), NodeError> {
-    const CONTENT: [&str; 14] = [
+    const CONTENT: [&str; 15] = [
         // The node as a whole.
         "",
         ChatServiceServer::<Chat>::NAME,
+        DeskServiceServer::<Desk>::NAME,
         ErasureServiceServer::<Erasures>::NAME,
         AuditServiceServer::<Audits>::NAME,
         PolicyServiceServer::<Policies>::NAME,

@@ -12,7 +12,7 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::chat::access::Content;
 use crate::chat::cache::CachedConversation;
 use crate::chat::tail::guard::ErasureGuard;
-use crate::chat::{Caller, ConversationName, Edge};
+use crate::chat::{Caller, ConversationName, Edge, Reader};
 
 /// A piece of an attachment.
 pub struct Piece {
@@ -29,6 +29,8 @@ struct Download {
     conversation: ConversationId,
     id: AttachmentId,
     stored: StoredAttachment,
+    /// The reader's participant number, unless it may read the whole tenant.
+    member: Option<u32>,
     size: u64,
     at: u64,
     started: bool,
@@ -56,7 +58,8 @@ impl Edge {
         let guard = ErasureGuard::new(self.clone(), Arc::clone(&cached), purpose)?;
         let group = self.inner.groups.of(&conversation);
         let stored = group.with_view(|view| stored(view, &conversation, &id))??;
-        let stored = stored.filter(|stored| stored.row.message.is_some());
+        let sight = self.sight(&conversation, reader)?;
+        let stored = stored.filter(|stored| stored.row.message.is_some_and(|seq| !sight.hides(seq)));
         let stored = stored.ok_or_else(|| {
             ApiError::not_found(
                 "attachment_id",
@@ -78,6 +81,7 @@ impl Edge {
             conversation,
             id,
             stored,
+            member: self.streaming_member(tenant, reader, &conversation).await?,
             size,
             at: offset,
             started: false,
@@ -139,6 +143,9 @@ impl Download {
         if offset < self.size {
             // Pass the barrier so that all current fences apply to this chunk.
             self.edge.inner.keys.barrier().await?;
+            self.edge
+                .sight(&self.conversation, &Reader::Tenant)?
+                .admit(self.member)?;
             let number = u32::try_from(offset / CHUNK_BYTES).map_err(|_| attachment_gone())?;
             let content = self
                 .edge

@@ -39,6 +39,8 @@ pub struct UploadInput {
     pub size: u64,
     /// The message that an edit will add it to. `None` for a new message.
     pub edited: Option<MessageId>,
+    /// The original time of the message that will refer to it, if that is imported.
+    pub time: Option<eunoe_types::TimeMs>,
 }
 
 /// An upload in progress. Like every long-running call, it holds key references and no keys.
@@ -95,7 +97,7 @@ impl Edge {
                 let (day, bucket) = match edited {
                     Some(of_message) => of_message,
                     None => {
-                        let day = self.inner.groups.clock().date()?.day();
+                        let day = self.content_date(&cached, input.time)?.day();
                         let class = cached.retention;
                         (day, self.inner.keys.bucket(&tenant, Bucket { class, day }).await?)
                     }

@@ -16,8 +16,9 @@ use super::outbox::{Outbox, ReceiverClosed, outbox};
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::decrypt::{EncryptedPage, ParticipantView};
 use crate::chat::permits::CallPermit;
-use crate::chat::read::{ReadLimit, page_of, read_page};
-use crate::chat::{Caller, ConversationName, Edge, MessageView, Position, TypingNotice};
+use crate::chat::read::ReadLimit;
+use crate::chat::sight::Sight;
+use crate::chat::{Caller, ConversationName, Edge, MessageView, Position, Reader, TypingNotice};
 
 /// Limits of a batch that is read and decrypted together. A tail blocked on its caller holds the rest of the
 /// batch in memory.
@@ -69,8 +70,11 @@ struct Tail {
     id: ConversationId,
     tenant: TenantId,
     caller: Caller,
+    reader: Reader,
+    /// The reader's participant number, unless it may read the whole tenant.
+    member: Option<u32>,
     listener: Listener,
-    /// The last message that was sent.
+    /// The last message that was sent, as the reader numbers it.
     last: Seq,
     /// The last message revision that was sent or skipped. A revision is skipped if its message is sent
     /// later, in its state at that time.
@@ -111,13 +115,12 @@ impl Edge {
         let cached = self.readable(tenant, reader, name, purpose).await?;
         let id = cached.id;
         let listener = self.inner.hub.listen(id);
-        let head = self
-            .inner
-            .groups
-            .of(&id)
-            .with_view(|view| data::head(view, &id))??;
+        let member = self.streaming_member(tenant, reader, &id).await?;
+        let read =
+            |view: &dyn StateView| Ok::<_, Fault>((data::head(view, &id)?, Sight::read(view, &id, reader)?));
+        let (head, sight) = self.inner.groups.of(&id).with_view(read)??;
         let revisions = head.as_ref().map_or(0, |head| head.revisions);
-        let head = head.map_or(Seq(0), |head| head.last_seq);
+        let head = sight.shown(head.map_or(Seq(0), |head| head.last_seq));
         let mut position = None;
         let last = match start {
             TailStart::Now => head,
@@ -129,7 +132,7 @@ impl Edge {
             }
             TailStart::After(seq) => seq,
             TailStart::Position(token) => {
-                let resumed = self.resume(&token, head, revisions)?;
+                let resumed = self.resume(&token, &sight, head, revisions)?;
                 position = Some(resumed);
                 resumed.seq
             }
@@ -148,6 +151,8 @@ impl Edge {
             id,
             tenant: tenant.clone(),
             caller: caller.clone(),
+            reader: reader.clone(),
+            member,
             listener,
             last,
             revision: position.map_or(revisions, |at| at.revision),
@@ -165,8 +170,9 @@ impl Edge {
         Ok(guard.guard_stream(held))
     }
 
-    fn resume(&self, token: &str, head: Seq, revisions: u64) -> ApiResult<Position> {
-        let position = Position::decode(token, "position")?;
+    fn resume(&self, token: &str, sight: &Sight, head: Seq, revisions: u64) -> ApiResult<Position> {
+        let mut position = Position::decode(token, "position")?;
+        position.seq = sight.resumed(position.seq);
         self.check_incarnation(position.incarnation)?;
         if position.seq > head || position.revision > revisions {
             return Err(ApiError::invalid("position", "must belong to this conversation"));
@@ -219,7 +225,11 @@ impl Tail {
     async fn send_revised(&mut self) -> ApiResult<Option<Ended>> {
         let (id, after, last_sent) = (self.id, self.revision, self.last);
         let group = self.edge.inner.groups.of(&id);
-        let revised = group.with_view(|view| revised(view, &id, after, last_sent))??;
+        let (revised, sight) = group.with_view(|view| {
+            let sight = Sight::read(view, &id, &self.reader)?;
+            Ok::<_, Fault>((revised(view, (&id, &sight), after, last_sent)?, sight))
+        })??;
+        sight.admit(self.member)?;
         let last = revised
             .last
             .ok_or_else(|| Fault::broken("a message revision is missing from the index"))?;
@@ -255,24 +265,23 @@ impl Tail {
             let (id, from, revision) = (self.id, Seq(self.last.0 + 1), self.revision);
             let new_messages = self.edge.inner.groups.of(&id).with_view(|view| {
                 let Some(head) = data::head(view, &id)? else {
-                    return Ok::<_, Fault>(Some((EncryptedPage::default(), None)));
+                    return Ok::<_, Fault>(Some((EncryptedPage::default(), None, Ok(()))));
                 };
                 // Revisions are sent before new messages and before the close event.
                 if head.revisions > revision {
                     return Ok(None);
                 }
-                let page = match head.last_seq >= from {
-                    true => read_page(view, &id, (from, head.last_seq), false, BATCH)?,
-                    false => EncryptedPage::default(),
-                };
-                Ok(Some((page, closed_since(head.state))))
+                let sight = Sight::read(view, &id, &self.reader)?;
+                let page = sight.page(view, &id, (from, sight.shown(head.last_seq)), false, BATCH)?;
+                Ok(Some((page, closed_since(head.state), sight.admit(self.member))))
             })??;
-            let Some((page, closed)) = new_messages else {
+            let Some((page, closed, admitted)) = new_messages else {
                 match self.send_revised().await? {
                     Some(ended) => return Ok(Some(ended)),
                     None => continue,
                 }
             };
+            admitted?;
             if page.messages.is_empty() {
                 return match closed {
                     Some(time) => {
@@ -338,7 +347,9 @@ impl Tail {
     }
 
     async fn send_sized(&self, event: TailEvent, bytes: usize) -> ApiResult<Option<Ended>> {
-        let position = self.edge.position(self.last, self.revision)?;
+        let position = self
+            .edge
+            .position(self.edge.position_seq(&self.reader, self.last)?, self.revision)?;
         let sent = self.out.send(Ok((event, position)), bytes).await;
         Ok(sent.err().map(|ReceiverClosed| Ended))
     }
@@ -347,7 +358,7 @@ impl Tail {
 /// Reads one batch of messages up to `last_sent` whose last revision is after `after`.
 fn revised(
     view: &dyn StateView,
-    id: &ConversationId,
+    (id, sight): (&ConversationId, &Sight),
     after: u64,
     last_sent: Seq,
 ) -> Result<RevisionBatch, Fault> {
@@ -357,7 +368,7 @@ fn revised(
             break;
         }
         revised.last = Some(revision);
-        if seq > last_sent {
+        if sight.hides(seq) || sight.shown(seq) > last_sent {
             continue;
         }
         let row = data::message(view, id, seq)?;
@@ -366,7 +377,7 @@ fn revised(
         revised.revisions.push(revision);
         messages.push((seq, row));
     }
-    revised.page = page_of(view, id, messages)?;
+    revised.page = sight.page_of(view, id, messages)?;
     Ok(revised)
 }
 

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use eunoe_core::{control, data};
-use eunoe_types::{ConversationId, TenantId};
+use eunoe_core::control;
+use eunoe_core::data::{self, DeskOf, Query as _};
+use eunoe_types::{ConversationId, Fault, TenantId};
 
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::cache::conversation_not_found;
@@ -27,7 +28,14 @@ impl Edge {
         let number = match kid {
             Some(kid) => {
                 let group = self.inner.groups.of(id);
-                let find = || group.with_view(|view| data::participant_number(view, id, &kid));
+                let find = || {
+                    group.with_view(|view| {
+                        let removed = DeskOf(*id).run(view)?.removed;
+                        Ok::<_, Fault>(
+                            data::participant_number(view, id, &kid)?.filter(|it| !removed.contains(it)),
+                        )
+                    })
+                };
                 match find()?? {
                     Some(number) => Some(number),
                     None => {

@@ -14,6 +14,7 @@ use super::stream::{Export, ExportItem};
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::attachment::send::{self, CHUNK_BYTES};
 use crate::chat::{MaybeErased, MessageView, PartContent, PartView, ParticipantView, scan};
+use crate::identity::caller::Reader;
 use crate::rights::permit;
 
 /// Number of uploads read per batch.
@@ -61,12 +62,23 @@ impl Export {
             is_whole: Scope::is_about(&own, row.profile, &rows.2),
             is_portable: self.is_portable,
         };
-        let mut view = self.edge.decrypt_conversation(id, rows)?;
-        for (person, known) in view.participants.iter_mut().zip(people.into_iter().enumerate()) {
-            anonymise(person, &own, known);
+        if !people.iter().any(|kid| own.contains(kid)) && !self.is_named_visibly(id)? {
+            return Ok(());
         }
+        let mut view = self.edge.decrypt_conversation(id, rows)?;
         if !scope.is_whole {
             (view.naming, view.withheld) = (MaybeErased::Erased, true);
+        }
+        self.edge.add_desk(&mut view, &self.reader)?;
+        self.edge.add_read_markers(&mut view, &self.reader)?;
+        view.desk
+            .read_markers
+            .retain(|(at, _)| people.get(*at).is_some_and(|kid| own.contains(kid)));
+        if self.is_portable {
+            view.desk = Default::default();
+        }
+        for (person, known) in view.participants.iter_mut().zip(people.into_iter().enumerate()) {
+            anonymise(person, &own, known);
         }
         self.summary.conversations += 1;
         self.send(ExportItem::Conversation(Box::new(view)), &[id.kid()].into())
@@ -75,9 +87,32 @@ impl Export {
         while let Some(last) = self.send_batch(id, &row, &scope, after).await? {
             after = last;
         }
-        match self.is_portable {
+        // An upload may be meant for a note.
+        match self.is_portable || self.reader != Reader::Tenant {
             true => Ok(()),
             false => self.send_uploads(id).await,
+        }
+    }
+
+    /// Whether the reader may learn that a conversation is about the person. A visitor may not if only notes are.
+    fn is_named_visibly(&self, id: &ConversationId) -> ApiResult<bool> {
+        if self.reader == Reader::Tenant {
+            return Ok(true);
+        }
+        let mut after = Seq(0);
+        loop {
+            let page = scan::messages_after(&self.edge.inner.groups, id, &self.reader, after)?;
+            let Some((last, _)) = page.messages.last() else {
+                return Ok(false);
+            };
+            if page
+                .key_sets
+                .values()
+                .any(|set| self.own.iter().any(|kid| set.refs.contains(*kid)))
+            {
+                return Ok(true);
+            }
+            after = *last;
         }
     }
 
@@ -90,7 +125,7 @@ impl Export {
         after: Seq,
     ) -> ApiResult<Option<Seq>> {
         let edge = self.edge.clone();
-        let page = scan::messages_after(&edge.inner.groups, id, after)?;
+        let page = scan::messages_after(&edge.inner.groups, id, &self.reader, after)?;
         let Some((last, _)) = page.messages.last() else {
             return Ok(None);
         };

@@ -12,7 +12,7 @@ use tokio::sync::mpsc;
 use crate::accountability::ledger::buffer::Object;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::{ConversationView, Edge, MessageView};
-use crate::identity::caller::Caller;
+use crate::identity::caller::{Caller, Reader};
 use crate::records::retry_conflicts;
 use crate::rights::permit::{Refusal, Rules};
 use crate::rights::subject::Subject;
@@ -41,6 +41,8 @@ pub(super) struct Export {
     pub(super) own: Arc<[Kid]>,
     pub(super) rules: Arc<Rules>,
     pub(super) is_portable: bool,
+    /// Who asks. A visitor's own token gets no private note.
+    pub(super) reader: Reader,
     pub(super) summary: ExportSummary,
     out: mpsc::Sender<Keyed>,
 }
@@ -81,6 +83,7 @@ impl Edge {
             own: Arc::clone(&own),
             rules,
             is_portable: request.portable,
+            reader: caller.reader()?,
             summary: ExportSummary::default(),
             out,
         };

@@ -1,0 +1,203 @@
+//! Reopens a conversation, and changes its participants and assignee.
+
+use std::sync::Arc;
+
+use eunoe_core::control;
+use eunoe_core::data::{
+    self, ConversationState, DeskAction, NewParticipant, Operation, ParticipantKind, Reply,
+};
+use eunoe_types::{ConversationId, Kid, TenantId, TimeMs, limits};
+
+use crate::api_error::{ApiError, ApiResult};
+use crate::chat::cache::CachedConversation;
+use crate::chat::conversations::reply_error;
+use crate::chat::dating::already_expired;
+use crate::chat::{ConversationName, ConversationView, Edge, Person, Reader};
+use crate::groups::ask;
+use crate::records::retry_conflicts;
+use crate::rights::permit::Involvement;
+
+/// How long before its expiry a conversation can no longer be reopened, so that the two never race.
+const REOPEN_MARGIN_MS: u64 = 60_000;
+
+/// A tenant's conversation, and the purpose for which it is changed.
+pub type Target<'a> = (&'a TenantId, &'a ConversationName, &'a str);
+
+impl Edge {
+    /// Starts a change of a conversation that is not erased, and whose purpose is permitted unless the change
+    /// only limits access.
+    pub(super) async fn changeable(
+        &self,
+        (tenant, name, purpose): Target<'_>,
+        reader: &Reader,
+        only_limits: bool,
+    ) -> ApiResult<Arc<CachedConversation>> {
+        self.inner.quota.take(tenant, 1)?;
+        let cached = self.accessible(tenant, reader, name, purpose).await?;
+        self.records().require_support().await?;
+        self.newest(cached.id.kid())?;
+        if !only_limits {
+            self.permit_read(&cached, purpose)?;
+        }
+        Ok(cached)
+    }
+
+    pub(super) async fn apply_action(&self, id: &ConversationId, action: DeskAction<'_>) -> ApiResult<()> {
+        let reply = self
+            .execute(id, data::encode_operation(&Operation::Desk(*id, action)))
+            .await?;
+        (reply == Reply::Done)
+            .then_some(())
+            .ok_or_else(|| reply_error(&reply))
+    }
+
+    async fn changed(&self, id: &ConversationId, action: DeskAction<'_>) -> ApiResult<ConversationView> {
+        let attempt = || async {
+            let group = self.inner.groups.of(id);
+            self.barrier_of(group).await?;
+            let version = ask(group, &data::DeskOf(*id))?.version;
+            self.apply_action(id, DeskAction::AtVersion(version, Box::new(action.clone())))
+                .await
+        };
+        retry_conflicts(attempt).await?;
+        self.view(id).await.map_err(ApiError::after_the_effect)
+    }
+
+    /// Makes a closed conversation accept messages again.
+    pub async fn reopen(&self, target: Target<'_>) -> ApiResult<ConversationView> {
+        retry_conflicts(|| self.try_reopen(target)).await
+    }
+
+    async fn try_reopen(&self, target: Target<'_>) -> ApiResult<ConversationView> {
+        let cached = self.changeable(target, &Reader::Tenant, false).await?;
+        let ConversationState::Closed(closed) = self.rows(&cached.id)?.1.state else {
+            return self.view(&cached.id).await;
+        };
+        let (now, control) = (self.inner.groups.clock().date()?, self.inner.groups.control());
+        // A shorter rule may take effect within the margin.
+        let soon = TimeMs(now.0 + REOPEN_MARGIN_MS);
+        let periods = control
+            .with_view(|view| control::retention_periods(view, &cached.tenant(), cached.retention, soon))??;
+        if periods.end_of_closed(closed).is_some_and(|end| end <= soon) {
+            return Err(already_expired(
+                "the conversation's retention period after closing has ended",
+            ));
+        }
+        self.changed(&cached.id, DeskAction::Reopen(closed)).await
+    }
+
+    /// Adds a participant, or restores one who was removed.
+    pub async fn add_participant(&self, target: Target<'_>, person: Person) -> ApiResult<ConversationView> {
+        let cached = self.changeable(target, &Reader::Tenant, false).await?;
+        let kind = person.kind;
+        let (kid, sealed) = self.joiner(target, &cached, ("participant", person)).await?;
+        self.changed(
+            &cached.id,
+            DeskAction::Add(NewParticipant {
+                kid,
+                kind,
+                sealed: &sealed,
+            }),
+        )
+        .await
+    }
+
+    /// Replaces a conversation's assignee, or with `None` ends the assignment.
+    pub async fn assign(
+        &self,
+        target: Target<'_>,
+        agent: Option<String>,
+        remove_previous: bool,
+    ) -> ApiResult<ConversationView> {
+        let (cached, kind) = (
+            self.changeable(target, &Reader::Tenant, agent.is_none()).await?,
+            ParticipantKind::Agent,
+        );
+        let joiner = match agent {
+            Some(subject) => Some(
+                self.joiner(target, &cached, ("assignee", Person { subject, kind }))
+                    .await?,
+            ),
+            None => None,
+        };
+        let agent = joiner.as_ref().map(|(kid, sealed)| NewParticipant {
+            kid: *kid,
+            kind,
+            sealed,
+        });
+        self.changed(
+            &cached.id,
+            DeskAction::Assign {
+                agent,
+                remove_previous,
+            },
+        )
+        .await
+    }
+
+    /// Returns the key and encrypted reference of a person who joins. No key is created if they are refused.
+    async fn joiner(
+        &self,
+        (tenant, _, purpose): Target<'_>,
+        cached: &CachedConversation,
+        (field, mut person): (&str, Person),
+    ) -> ApiResult<(Kid, Vec<u8>)> {
+        let (tenant, rules) = (self.known_tenant(tenant).await?, self.rules(cached.tenant())?);
+        self.respell(&tenant, &rules, field, &mut person.subject)?;
+        let known = self.inner.keys.present_subject(&tenant, &person.subject)?;
+        let participants = self.rows(&cached.id)?.2;
+        match participants.iter().find(|row| Some(row.kid) == known) {
+            Some(row) if row.kind != person.kind => {
+                return Err(ApiError::invalid(
+                    field,
+                    "must not take part in the conversation in another role",
+                ));
+            }
+            None if participants.len() >= limits::PARTICIPANTS_MAX => {
+                return Err(reply_error(&Reply::Rejected(
+                    data::Rejection::TooManyParticipants,
+                )));
+            }
+            Some(_) | None => {}
+        }
+        if person.kind == ParticipantKind::Visitor {
+            self.permit(&rules, known, purpose, Involvement::Owner)?;
+        }
+        let kid = self.inner.keys.subject(&tenant, &person.subject).await?;
+        Ok((
+            kid,
+            self.encrypt_participant(&tenant, &cached.id, self.newest(cached.id.kid())?, kid, &person)?,
+        ))
+    }
+
+    /// Ends a participant's access.
+    pub async fn remove_participant(&self, target: Target<'_>, subject: &str) -> ApiResult<ConversationView> {
+        let cached = self.changeable(target, &Reader::Tenant, true).await?;
+        let (_, kid) = self.participant_named(target.0, &cached.id, subject).await?;
+        let is_visitor = self
+            .rows(&cached.id)?
+            .2
+            .iter()
+            .any(|row| row.kid == kid && row.kind == ParticipantKind::Visitor);
+        if is_visitor && self.served(&cached)? == Some(kid) {
+            return Err(ApiError::invalid(
+                "subject",
+                "must not be the person whom the conversation is about",
+            ));
+        }
+        self.changed(&cached.id, DeskAction::Remove(kid)).await
+    }
+
+    /// Returns the number and key of a current or former participant.
+    pub(super) async fn participant_named(
+        &self,
+        tenant: &TenantId,
+        id: &ConversationId,
+        subject: &str,
+    ) -> ApiResult<(u32, Kid)> {
+        let kid = self.find_subject(&*self.known_tenant(tenant).await?, subject)?;
+        let mut participants = (0..).zip(self.rows(id)?.2).map(|(number, row)| (number, row.kid));
+        let found = participants.find(|(_, own)| Some(*own) == kid);
+        found.ok_or_else(|| ApiError::not_found("subject", "no such participant"))
+    }
+}

@@ -1,0 +1,280 @@
+//! Builds the entry of one conversation in an inbox, if the filter and the policy let it appear.
+
+use std::sync::Arc;
+
+use eunoe_core::data::{ConversationState, ParticipantKind};
+use eunoe_custody::Tenant;
+use eunoe_proto::chat::ConversationState as State;
+use eunoe_proto::desk::InboxFilter;
+use eunoe_proto::record::ReadMarker;
+use eunoe_types::{ConversationId, Kid, Seq, TenantId, TimeMs, content_type, limits};
+
+use super::details::{NAME_BYTES_MAX, marker_name};
+use crate::accountability::ledger::buffer::{Object, Visit};
+use crate::api_error::{ApiError, ApiResult};
+use crate::chat::cache::CachedConversation;
+use crate::chat::conversations::is_permitted;
+use crate::chat::read::ReadLimit;
+use crate::chat::sight::Sight;
+use crate::chat::{
+    Caller, ConversationView, Edge, MaybeErased, MessageView, PartContent, ParticipantView, Reader,
+};
+use crate::rights::permit::Involvement;
+use crate::wire::bounded;
+
+/// Characters of a preview.
+const PREVIEW_CHARS: usize = 200;
+/// The batches of the newest messages in which the preview and unread messages are sought.
+const BATCHES: [usize; 3] = [4, 16, 80];
+
+/// A conversation with its latest activity.
+pub struct InboxEntry {
+    /// The conversation.
+    pub conversation: ConversationView,
+    /// The time of its last message, or of its creation.
+    pub activity: TimeMs,
+    /// Its last readable message.
+    pub preview: Option<Preview>,
+    /// The number of unread messages.
+    pub unread: u32,
+}
+
+/// The start of a message.
+pub struct Preview {
+    /// Its first characters, or the name of its attachment.
+    pub text: String,
+    /// Its author.
+    pub author: ParticipantView,
+    /// Whether it is a private note.
+    pub is_private: bool,
+}
+
+/// One caller's inbox.
+pub(super) struct Inbox {
+    pub(super) tenant_id: TenantId,
+    pub(super) caller: Caller,
+    pub(super) reader: Reader,
+    pub(super) filter: InboxFilter,
+}
+
+impl Inbox {
+    pub(super) fn new(tenant: &TenantId, caller: &Caller, filter: Option<InboxFilter>) -> ApiResult<Self> {
+        let (reader, filter) = (caller.reader()?, filter.unwrap_or_default());
+        bounded(
+            "filter.purpose",
+            &filter.purpose,
+            usize::from(reader != Reader::Tenant),
+            limits::PURPOSE_BYTES_MAX,
+        )?;
+        bounded(
+            "filter.assignee",
+            &filter.assignee,
+            0,
+            limits::REFERENCE_BYTES_MAX,
+        )?;
+        bounded("filter.label", &filter.label, 0, NAME_BYTES_MAX)?;
+        if State::try_from(filter.state).is_err() {
+            return Err(ApiError::invalid("filter.state", "must be a known state"));
+        }
+        if filter.unassigned && !filter.assignee.is_empty() {
+            return Err(ApiError::invalid(
+                "filter.unassigned",
+                "must not be set with an assignee",
+            ));
+        }
+        Ok(Self {
+            tenant_id: tenant.clone(),
+            caller: caller.clone(),
+            reader,
+            filter,
+        })
+    }
+}
+
+/// Returns the texts of a message that a person reads: its text parts and the names of its attachments.
+pub(super) fn texts(message: &MessageView) -> impl Iterator<Item = &str> {
+    message.parts.iter().filter_map(|part| match &part.content {
+        MaybeErased::Ok(PartContent::Text(text) | PartContent::Attachment { name: text, .. }) => {
+            Some(text.as_str())
+        }
+        MaybeErased::Ok(PartContent::Data { .. } | PartContent::Quote(_)) | MaybeErased::Erased => None,
+    })
+}
+
+/// Whether a message has readable content, and is neither a reaction nor an event.
+fn is_substantial(message: &MessageView) -> bool {
+    let mut readable = message
+        .parts
+        .iter()
+        .filter(|part| part.content != MaybeErased::Erased)
+        .peekable();
+    readable.peek().is_some()
+        && readable.all(|part| {
+            !matches!(&part.content, MaybeErased::Ok(PartContent::Data { content_type: name, .. })
+                if [content_type::REACTION, content_type::EVENT].contains(&name.as_str()))
+        })
+}
+
+impl Edge {
+    /// Returns a conversation of a tenant and the purpose for which a reader may read it, which is `purpose`
+    /// unless that is empty. `None` if there is none, or the conversation is erased.
+    pub(super) async fn admitted(
+        &self,
+        (tenant, reader): (&Tenant, &Reader),
+        id: &ConversationId,
+        purpose: &str,
+    ) -> ApiResult<Option<(Arc<CachedConversation>, String)>> {
+        let cached = self
+            .cached(id)
+            .await?
+            .filter(|cached| cached.tenant() == tenant.key().kid());
+        let Some(cached) = cached else { return Ok(None) };
+        for kid in self.served(&cached)?.into_iter().chain([id.kid()]) {
+            if self.inner.keys.key(kid)?.is_none() {
+                return Ok(None);
+            }
+        }
+        for name in cached
+            .purposes
+            .iter()
+            .filter(|name| purpose.is_empty() || *name == purpose)
+        {
+            if is_permitted(self.permit_read(&cached, name))? {
+                let admitted = (Arc::clone(&cached), name.clone());
+                return Ok(self.may_read(tenant, reader, id)?.then_some(admitted));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns a conversation's entry from this node's state. Pass the barriers first.
+    pub(super) async fn inbox_entry(
+        &self,
+        inbox: &Inbox,
+        id: &ConversationId,
+    ) -> ApiResult<Option<InboxEntry>> {
+        let (filter, rows, sight) = (&inbox.filter, self.rows(id)?, self.sight(id, &inbox.reader)?);
+        let tenant = self.known_tenant(&inbox.tenant_id).await?;
+        let mut assignee = sight
+            .desk
+            .assignee
+            .and_then(|number| Some((number, rows.2.get(number as usize)?.kid)));
+        assignee = assignee.filter(|(_, kid): &(u32, Kid)| self.inner.groups.is_in_use(*kid).unwrap_or(true));
+        let state = if rows.1.state == ConversationState::Open {
+            State::Open
+        } else {
+            State::Closed
+        };
+        let has_assignee = match filter.assignee.as_str() {
+            "" => !filter.unassigned || assignee.is_none(),
+            name => self
+                .find_subject(&tenant, name)?
+                .is_some_and(|kid| assignee.is_some_and(|it| it.1 == kid)),
+        };
+        if !has_assignee
+            || ![State::Unspecified, state].contains(&filter.state())
+            || !(filter.label.is_empty() || sight.desk.has_records)
+        {
+            return Ok(None);
+        }
+        let Some((cached, purpose)) = self
+            .admitted((&tenant, &inbox.reader), id, &filter.purpose)
+            .await?
+        else {
+            return Ok(None);
+        };
+        if let Some((_, kid)) = assignee.filter(|_| !filter.assignee.is_empty())
+            && !self.may_look_up(cached.tenant(), kid, &purpose)?
+        {
+            return Ok(None);
+        }
+        let viewer = self
+            .member(&tenant, &inbox.reader, id)?
+            .or(assignee.map(|(number, _)| number));
+        drop(tenant);
+        let conversation = self.permitted_view(id, rows.clone(), (&inbox.reader, Some(&purpose)))?;
+        if !filter.label.is_empty() && !conversation.desk.details.labels.contains(&filter.label) {
+            return Ok(None);
+        }
+        let visit = self
+            .visit(
+                &inbox.tenant_id,
+                &inbox.caller,
+                Object::Conversation(*id),
+                &purpose,
+            )
+            .await?;
+        self.note_participants(visit.as_ref(), &rows.0, &rows.2)?;
+        let mut entry = InboxEntry {
+            conversation,
+            activity: rows.1.last_time,
+            preview: None,
+            unread: 0,
+        };
+        self.add_latest(&mut entry, (&cached, &purpose, visit.as_ref()), &sight, viewer)?;
+        Ok(Some(entry))
+    }
+
+    /// Whether a query may name a person. Its result would reveal the conversations of one who is restricted.
+    pub(super) fn may_look_up(&self, tenant: Kid, person: Kid, purpose: &str) -> ApiResult<bool> {
+        is_permitted(self.permit(
+            &*self.rules(tenant)?,
+            Some(person),
+            purpose,
+            Involvement::Mentioned,
+        ))
+    }
+
+    /// Adds the preview, and the number of messages that a participant, or else any agent, has not read.
+    fn add_latest(
+        &self,
+        entry: &mut InboxEntry,
+        (cached, purpose, visit): (&CachedConversation, &str, Option<&Arc<Visit>>),
+        sight: &Sight,
+        viewer: Option<u32>,
+    ) -> ApiResult<()> {
+        let id = &cached.id;
+        let marker = viewer
+            .filter(|_| sight.desk.has_records)
+            .map(|number| self.records().get::<ReadMarker>(&marker_name(id, number)));
+        let marker = Seq(marker.transpose()?.flatten().map_or(0, |it| it.value.seq));
+        let (mut next, mut is_counting) = (entry.conversation.head, true);
+        for rows in BATCHES {
+            let group = self.inner.groups.of(id);
+            let mut page = group
+                .with_view(|view| sight.page(view, id, (Seq(1), next), true, ReadLimit::page(rows)))??;
+            self.withhold(cached, purpose, &mut page)?;
+            if entry.preview.is_none() && !page.messages.is_empty() {
+                self.note_page(visit, cached, &page)?;
+            }
+            let authors: Vec<u32> = page.messages.iter().map(|(_, row)| row.participant).collect();
+            for (message, author) in self.decrypt_page(id, page)?.into_iter().zip(authors) {
+                next = Seq(message.seq.0 - 1);
+                if !is_substantial(&message) {
+                    continue;
+                }
+                let kind = message.author.kind;
+                let is_answer = viewer.map_or(kind == ParticipantKind::Agent && !message.is_private, |own| {
+                    own == author
+                });
+                is_counting &= !is_answer && message.seq > marker;
+                entry.unread +=
+                    u32::from(is_counting && (viewer.is_some() || kind == ParticipantKind::Visitor));
+                entry.preview.get_or_insert_with(|| Preview {
+                    text: texts(&message)
+                        .next()
+                        .unwrap_or_default()
+                        .chars()
+                        .take(PREVIEW_CHARS)
+                        .collect(),
+                    author: message.author.clone(),
+                    is_private: message.is_private,
+                });
+            }
+            if next == Seq(0) || !is_counting {
+                break;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,378 @@
+//! Searches messages by decrypting them, newest first. No index of words exists, so nothing can confirm a word
+//! once its key is destroyed.
+//!
+//! Each conversation has a cursor at its newest unscanned message, and the newest cursor is scanned next. A
+//! conversation gets its cursor when the scan reaches its last activity.
+
+use std::collections::{BTreeSet, BinaryHeap, HashSet};
+use std::sync::Arc;
+
+use eunoe_core::data::{self, Activity, ChangesAfter};
+use eunoe_proto::desk::SearchMessagesRequest;
+use eunoe_types::words::Words;
+use eunoe_types::{ConversationId, ErrorCode, Fault, Kid, Seq, TenantId, TimeMs, limits};
+use zeroize::Zeroizing;
+
+use super::entry::texts;
+use super::inbox::{PAGE_MAX, Place, decode_place, encode_place};
+use super::index::Activities;
+use crate::accountability::ledger::buffer::Object;
+use crate::api_error::{ApiError, ApiResult};
+use crate::chat::cache::CachedConversation;
+use crate::chat::page_size::RESPONSE_BYTES_MAX;
+use crate::chat::read::ReadLimit;
+use crate::chat::scan::Conversations;
+use crate::chat::sight::Sight;
+use crate::chat::{Caller, ConversationName, Edge, MessageView, Reader};
+use crate::groups::ask;
+use crate::wire::{bounded, optional_time, page_size};
+
+/// The work after which a page ends. A message costs 1.
+const BUDGET: usize = 100_000;
+/// The additional work for conversations that changed during the scan.
+const RESERVE: usize = 25_000;
+/// The cost of giving a conversation its cursor.
+const OPEN_COST: usize = 2;
+/// The cost of each batch, for the keys and rows of its conversation.
+const BATCH_COST: usize = 10;
+/// The messages of one conversation that are scanned together.
+const BATCH: ReadLimit = ReadLimit {
+    rows: 256,
+    bytes: 512 * 1024,
+};
+/// Capacity for the folded text of the largest message.
+const BUFFER_BYTES: usize = 512 * 1024;
+/// Maximum bytes of a query.
+const QUERY_BYTES_MAX: usize = 256;
+/// Maximum conversations that get a cursor in one call.
+const CONVERSATIONS_MAX: usize = 500_000;
+
+/// A message that matches.
+pub struct Hit {
+    /// Its conversation.
+    pub conversation: ConversationId,
+    /// The tenant's reference for the conversation.
+    pub external_ref: String,
+    /// The message.
+    pub message: MessageView,
+}
+
+/// One call. Places have the sequence numbers that the reader sees.
+struct Search<'a> {
+    edge: &'a Edge,
+    tenant_id: &'a TenantId,
+    reader: Reader,
+    purpose: &'a str,
+    words: Words,
+    /// Only messages from this time on, and before this place, count.
+    range: (TimeMs, Place),
+    size: usize,
+    /// The conversations that have no cursor yet, if the search covers an index.
+    unopened: Option<Activities>,
+    opened: HashSet<ConversationId>,
+    cursors: BinaryHeap<Place>,
+    /// The places of the newest matches so far.
+    matches: BTreeSet<Place>,
+    spent: usize,
+    buffer: Zeroizing<String>,
+}
+
+impl Edge {
+    /// Returns a page of the messages that contain all words, and the token of the next page.
+    pub async fn search(
+        &self,
+        tenant_id: &TenantId,
+        caller: &Caller,
+        conversation: Option<ConversationName>,
+        request: &SearchMessagesRequest,
+    ) -> ApiResult<(Vec<Hit>, String)> {
+        bounded("query", &request.query, 1, QUERY_BYTES_MAX)?;
+        bounded("purpose", &request.purpose, 1, limits::PURPOSE_BYTES_MAX)?;
+        bounded(
+            "subject",
+            &request.subject,
+            0,
+            if conversation.is_some() {
+                0
+            } else {
+                limits::REFERENCE_BYTES_MAX
+            },
+        )?;
+        let before = optional_time("before_time", request.before_time)?.unwrap_or(TimeMs(u64::MAX));
+        let end = (before, ConversationId([0; 16]), 0);
+        let mut search = Search {
+            edge: self,
+            tenant_id,
+            reader: caller.reader()?,
+            purpose: &request.purpose,
+            words: Words::parse(&request.query)
+                .ok_or_else(|| ApiError::invalid("query", "must have 1 to 16 words"))?,
+            range: (
+                optional_time("since_time", request.since_time)?.unwrap_or(TimeMs(0)),
+                decode_place(&request.page_token)?.map_or(end, |place| place.min(end)),
+            ),
+            size: page_size(request.page_size)?.min(PAGE_MAX),
+            unopened: None,
+            opened: HashSet::new(),
+            cursors: BinaryHeap::new(),
+            matches: BTreeSet::new(),
+            spent: 0,
+            // Growing would leave a copy of its text behind.
+            buffer: Zeroizing::new(String::with_capacity(BUFFER_BYTES)),
+        };
+        self.inner.quota.take(tenant_id, 1)?;
+        let mut changes = search.start(conversation, &request.subject).await?;
+        let mut frontier = search.scan(BUDGET).await?;
+        // A conversation that got a message meanwhile has moved to a part of the index that the scan had passed.
+        while search.open_changed(&mut changes).await? {
+            frontier = search.scan(BUDGET + RESERVE).await?;
+        }
+        search.finish(caller, frontier).await
+    }
+}
+
+impl Search<'_> {
+    /// Passes the barriers and selects the conversations. For an index, returns the tenant's key and the number
+    /// of each group's last change.
+    async fn start(
+        &mut self,
+        conversation: Option<ConversationName>,
+        subject: &str,
+    ) -> ApiResult<Option<(Kid, Vec<u64>)>> {
+        let (edge, reader) = (self.edge, self.reader.clone());
+        if let Some(name) = conversation {
+            self.open(
+                edge.readable(self.tenant_id, &reader, &name, self.purpose)
+                    .await?
+                    .id,
+            )?;
+            return Ok(None);
+        }
+        let (name, is_indexed) = match (&reader, subject) {
+            (Reader::Visitor(own), _) => (own.as_str(), false),
+            (Reader::Participant(own), "") => (own.as_str(), true),
+            (Reader::Tenant | Reader::Participant(_), _) => (subject, subject.is_empty()),
+        };
+        edge.known_tenant(self.tenant_id).await?;
+        let changes = match is_indexed {
+            true => edge.indexed().await?,
+            false => edge.barrier_of_all().await.map(|()| Vec::new())?,
+        };
+        let tenant = edge.desk_tenant(self.tenant_id, self.purpose).await?;
+        let owner = match name {
+            "" => Some(tenant),
+            name => edge.find_subject(&*edge.known_tenant(self.tenant_id).await?, name)?,
+        };
+        let Some(owner) = owner else { return Ok(None) };
+        if !subject.is_empty() && !edge.may_look_up(tenant, owner, self.purpose)? {
+            return Ok(None);
+        }
+        if is_indexed {
+            self.unopened = Some(Activities::new(&edge.inner.groups, owner, None));
+            return Ok(Some((tenant, changes)));
+        }
+        let keys = match reader {
+            Reader::Visitor(_) => vec![owner],
+            Reader::Tenant | Reader::Participant(_) => edge.own_keys(tenant, &[owner])?,
+        };
+        for kid in keys {
+            let mut conversations = Conversations::of(edge.inner.groups.data(), kid);
+            while let Some((id, _)) = conversations.next().await? {
+                self.open(id)?;
+            }
+        }
+        Ok(None)
+    }
+
+    /// Gives a conversation a cursor at its newest message in the range.
+    fn open(&mut self, id: ConversationId) -> ApiResult<()> {
+        if self.opened.len() == CONVERSATIONS_MAX {
+            let message = "the search spans more than 500,000 conversations; narrow it";
+            return Err(ApiError::new(
+                ErrorCode::ResourceExhausted,
+                "SEARCH_TOO_WIDE",
+                message,
+            ));
+        }
+        if !self.opened.insert(id) {
+            return Ok(());
+        }
+        let (time, bound, seq) = self.range.1;
+        let first = self.edge.inner.groups.of(&id).with_view(|view| {
+            let Some(head) = data::head(view, &id)? else {
+                return Ok(None);
+            };
+            let sight = Sight::read(view, &id, &self.reader)?;
+            let after = |time| {
+                Ok::<_, Fault>(sight.shown(Seq(data::seq_at_time(view, &id, time, head.last_seq)?.0 - 1)))
+            };
+            let newest = match head.last_time < time {
+                true => sight.shown(head.last_seq),
+                false if id < bound => after(TimeMs(time.0.saturating_add(1)))?,
+                false if id == bound => after(TimeMs(time.0.saturating_add(1)))?
+                    .min(Seq(seq.saturating_sub(1)))
+                    .max(after(time)?),
+                false => after(time)?,
+            };
+            let row = data::message(view, &id, sight.stored(newest))?;
+            Ok::<_, Fault>(row.map(|row| (row.time, id, newest.0)))
+        })??;
+        self.cursors.extend(first.filter(|place| place.0 >= self.range.0));
+        Ok(())
+    }
+
+    /// Opens the conversations that have changed since the last call, and returns whether one of them may have
+    /// been missed.
+    async fn open_changed(&mut self, changes: &mut Option<(Kid, Vec<u64>)>) -> ApiResult<bool> {
+        let Some((tenant, changes)) = changes else {
+            return Ok(false);
+        };
+        let newest = self.cursors.peek().copied();
+        for (group, after) in self.edge.inner.groups.data().iter().zip(changes) {
+            loop {
+                let batch = ask(
+                    group,
+                    &ChangesAfter {
+                        tenant: *tenant,
+                        after: *after,
+                        rows: limits::PAGE_MAX,
+                    },
+                )?;
+                for (number, id) in &batch {
+                    *after = *number;
+                    self.open(*id)?;
+                }
+                if batch.len() < limits::PAGE_MAX {
+                    break;
+                }
+                tokio::task::yield_now().await;
+            }
+        }
+        Ok(self.cursors.peek().copied() > newest)
+    }
+
+    /// Scans until the page is certain or the budget is spent. Returns the newest place that is not scanned.
+    async fn scan(&mut self, budget: usize) -> ApiResult<Option<Place>> {
+        let (edge, start) = (self.edge, self.range.1);
+        loop {
+            let cursor = self.cursors.peek().copied();
+            let last = self.matches.first().filter(|_| self.matches.len() == self.size);
+            let ends_at = |place| self.spent >= budget || last.is_some_and(|last| *last > place);
+            if let Some(index) = &mut self.unopened
+                && let Some(Activity { time, id, created }) = index.peek(&edge.inner.groups)?
+                && time >= cursor.map_or(self.range.0, |place| place.0)
+            {
+                // Conversations that were active after the start are free, so that every page advances.
+                if time < start.0 {
+                    let place = (time, ConversationId([u8::MAX; 16]), u64::MAX - 1);
+                    if ends_at(place) {
+                        return Ok(Some(place));
+                    }
+                    self.spent += OPEN_COST;
+                }
+                index.next(&edge.inner.groups)?;
+                if created <= start.0 {
+                    self.open(id)?;
+                }
+            } else if let Some(cursor) = cursor {
+                // A page token must not name a conversation that the reader may not read.
+                if ends_at(cursor) && self.admit(&cursor.1).await?.is_some() {
+                    return Ok(Some(cursor));
+                }
+                self.cursors.pop();
+                self.scan_batch(cursor).await?;
+            } else {
+                return Ok(None);
+            }
+            tokio::task::coop::consume_budget().await;
+        }
+    }
+
+    /// Returns a conversation if the reader may read it.
+    async fn admit(&self, id: &ConversationId) -> ApiResult<Option<Arc<CachedConversation>>> {
+        let tenant = self.edge.known_tenant(self.tenant_id).await?;
+        let admitted = self
+            .edge
+            .admitted((&tenant, &self.reader), id, self.purpose)
+            .await?;
+        Ok(admitted.map(|(cached, _)| cached))
+    }
+
+    async fn scan_batch(&mut self, (_, id, seq): Place) -> ApiResult<()> {
+        let edge = self.edge;
+        self.spent += BATCH_COST;
+        let Some(cached) = self.admit(&id).await? else {
+            return Ok(());
+        };
+        let (mut page, next) = edge.inner.groups.of(&id).with_view(|view| {
+            let sight = Sight::read(view, &id, &self.reader)?;
+            let page = sight.page(view, &id, (Seq(1), Seq(seq)), true, BATCH)?;
+            let next = Seq(page.messages.last().map_or(0, |(oldest, _)| oldest.0 - 1));
+            let row = (next > Seq(0))
+                .then(|| data::message(view, &id, sight.stored(next)))
+                .transpose()?;
+            Ok::<_, Fault>((page, row.flatten().map(|row| (row.time, id, next.0))))
+        })??;
+        self.cursors.extend(next.filter(|place| place.0 >= self.range.0));
+        self.spent += page.messages.len();
+        page.messages.retain(|(_, row)| row.time >= self.range.0);
+        edge.withhold(&cached, self.purpose, &mut page)?;
+        for message in edge.decrypt_page(&id, page)? {
+            if self.words.match_all(texts(&message), &mut self.buffer) {
+                self.matches.insert((message.time, id, message.seq.0));
+                if self.matches.len() > self.size {
+                    self.matches.pop_first();
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads the matches that no unscanned message precedes again, because the scan took time in which they may
+    /// have been erased, edited or withheld.
+    async fn finish(mut self, caller: &Caller, frontier: Option<Place>) -> ApiResult<(Vec<Hit>, String)> {
+        let (edge, mut hits, mut bytes) = (self.edge, Vec::new(), 0);
+        let places: Vec<Place> = self
+            .matches
+            .iter()
+            .rev()
+            .copied()
+            .filter(|place| Some(*place) > frontier)
+            .collect();
+        let mut next = match places.len() == self.size {
+            true => places.last().copied(),
+            false => frontier.map(|(time, id, seq)| (time, id, seq + 1)),
+        };
+        edge.inner.keys.barrier().await?;
+        for place @ (_, id, seq) in places {
+            let Some(cached) = self.admit(&id).await? else {
+                continue;
+            };
+            let visit = edge
+                .visit(self.tenant_id, caller, Object::Conversation(id), self.purpose)
+                .await?;
+            let (range, group) = ((Seq(seq), Seq(seq)), edge.inner.groups.of(&id));
+            let mut page = group.with_view(|view| {
+                Sight::read(view, &id, &self.reader)?.page(view, &id, range, false, BATCH)
+            })??;
+            edge.withhold(&cached, self.purpose, &mut page)?;
+            edge.note_page(visit.as_ref(), &cached, &page)?;
+            let message = edge.decrypt_page(&id, page)?.pop();
+            let Some(message) = message.filter(|it| self.words.match_all(texts(it), &mut self.buffer)) else {
+                continue;
+            };
+            let view = edge.permitted_view(&id, edge.rows(&id)?, (&self.reader, Some(self.purpose)))?;
+            bytes += message.response_bytes();
+            hits.push(Hit {
+                conversation: id,
+                external_ref: view.naming.ok().unwrap_or_default().external_ref,
+                message,
+            });
+            if bytes > RESPONSE_BYTES_MAX / 2 {
+                next = Some(place);
+                break;
+            }
+        }
+        Ok((hits, next.map(encode_place).unwrap_or_default()))
+    }
+}

@@ -1,0 +1,282 @@
+//! Streams the changes of an inbox. Each response is built when the caller polls for it, so no decrypted entry
+//! waits in a buffer while an erasure overtakes it.
+
+use std::collections::{BTreeSet, HashSet};
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use eunoe_core::control;
+use eunoe_core::data::{self, ChangesAfter};
+use eunoe_crypto::KeyKind;
+use eunoe_proto::desk::WatchInboxRequest;
+use eunoe_types::{ConversationId, DecodeError, Decoder, Encoder, Fault, Incarnation, Kid, TenantId, limits};
+use futures::stream::{self, BoxStream, StreamExt as _};
+use tokio::time::Instant;
+
+use super::entry::{Inbox, InboxEntry};
+use crate::api_error::{ApiError, ApiResult};
+use crate::chat::{Caller, Edge, Reader};
+use crate::groups::ask;
+
+/// Interval at which a stream looks for changes in this node's state.
+const INTERVAL: Duration = Duration::from_millis(100);
+/// Idle time after which an empty response is sent.
+const HEARTBEAT: Duration = Duration::from_secs(10);
+/// Maximum changed conversations per response, and per erasure or status that is followed up.
+const BATCH: usize = 32;
+/// Maximum conversations that a stream remembers as dropped.
+const DROPPED_MAX: usize = 4_096;
+
+/// The changes since the previous response.
+#[derive(Default)]
+pub struct InboxChanges {
+    /// The conversations that changed and match the filter.
+    pub entries: Vec<InboxEntry>,
+    /// Those that changed and do not.
+    pub removed: Vec<ConversationId>,
+    /// Those that were erased.
+    pub erased: Vec<ConversationId>,
+    /// Whether other entries may be outdated too.
+    pub reload: bool,
+    /// Where to resume.
+    pub position: String,
+}
+
+/// What a watcher has seen. The numbers are the same on every node.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct Position {
+    incarnation: Incarnation,
+    /// The number of the tenant's erasures.
+    erasures: u64,
+    /// The last change of any policy or status.
+    rule_change: u64,
+    /// The last change in each data group.
+    changes: Vec<u64>,
+}
+
+impl Position {
+    pub(super) fn encode(&self) -> String {
+        let mut e = Encoder::new();
+        e.u8(1)
+            .varint(self.incarnation.0.into())
+            .varint(self.erasures)
+            .varint(self.rule_change);
+        e.varint(self.changes.len() as u64);
+        for number in &self.changes {
+            e.varint(*number);
+        }
+        URL_SAFE_NO_PAD.encode(e.finish())
+    }
+
+    fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let mut d = Decoder::new(bytes.strip_prefix(&[1]).ok_or(DecodeError::Range)?);
+        let position = Self {
+            incarnation: Incarnation(d.varint_u32()?),
+            erasures: d.varint()?,
+            rule_change: d.varint()?,
+            changes: d.list(limits::DATA_GROUPS_MAX as usize, Decoder::varint)?,
+        };
+        d.finish().map(|()| position)
+    }
+
+    /// Whether it was issued no later than `now`, for the same groups.
+    fn precedes(&self, now: &Self) -> bool {
+        self.changes.len() == now.changes.len()
+            && self.erasures <= now.erasures
+            && self.rule_change <= now.rule_change
+            && self.changes.iter().zip(&now.changes).all(|(own, now)| own <= now)
+    }
+}
+
+struct Watch {
+    edge: Edge,
+    inbox: Inbox,
+    tenant: Kid,
+    position: Position,
+    /// When the next response is due even without changes.
+    due: Instant,
+    /// The conversations that were reported to an agent as removed. Repeating that would reveal their activity.
+    dropped: HashSet<ConversationId>,
+}
+
+impl Edge {
+    pub(super) fn watch_position(&self, tenant: Kid, changes: Vec<u64>) -> ApiResult<Position> {
+        let (newest, rule_change) = self.inner.groups.control().with_view(|view| {
+            Ok::<_, Fault>((
+                control::erasures_of(view, &tenant, None, 1)?,
+                control::last_rule_change(view)?,
+            ))
+        })??;
+        Ok(Position {
+            incarnation: self.incarnation()?,
+            erasures: newest.first().map_or(0, |(_, row)| row.number + 1),
+            rule_change,
+            changes,
+        })
+    }
+
+    /// Follows an inbox.
+    pub async fn watch_inbox(
+        &self,
+        tenant_id: &TenantId,
+        caller: &Caller,
+        request: WatchInboxRequest,
+    ) -> ApiResult<BoxStream<'static, ApiResult<InboxChanges>>> {
+        let inbox = Inbox::new(tenant_id, caller, request.filter)?;
+        let permit = self.inner.tails.acquire(tenant_id, &inbox.reader)?;
+        self.known_tenant(tenant_id).await?;
+        let changes = self.indexed().await?;
+        let tenant = self.desk_tenant(tenant_id, &inbox.filter.purpose).await?;
+        let mut position = self.watch_position(tenant, changes)?;
+        if !request.position.is_empty() {
+            let invalid = || ApiError::invalid("position", "must be a position of this inbox");
+            let given = URL_SAFE_NO_PAD
+                .decode(&request.position)
+                .ok()
+                .and_then(|bytes| Position::decode(&bytes).ok());
+            let given = given.ok_or_else(invalid)?;
+            self.check_incarnation(given.incarnation)?;
+            position = Some(given)
+                .filter(|given| given.precedes(&position))
+                .ok_or_else(invalid)?;
+        }
+        let watch = Watch {
+            edge: self.clone(),
+            inbox,
+            tenant,
+            position,
+            due: Instant::now(),
+            dropped: HashSet::new(),
+        };
+        let responses = stream::try_unfold((watch, permit), |(mut watch, permit)| async move {
+            let stopping = watch.edge.inner.stopping.clone();
+            let next = stopping.run_until_cancelled(Box::pin(watch.next())).await;
+            Ok(Some((next.ok_or_else(ApiError::stopping)??, (watch, permit))))
+        });
+        Ok(responses.boxed())
+    }
+}
+
+impl Watch {
+    async fn next(&mut self) -> ApiResult<InboxChanges> {
+        loop {
+            let is_due = Instant::now() >= self.due;
+            let mut changes = InboxChanges::default();
+            if is_due {
+                // A node that is cut off fails here, so that the caller resumes elsewhere.
+                self.edge.barrier_of_all().await?;
+            }
+            let mut ids = self.changed()?;
+            ids.extend(self.affected(&mut changes)?);
+            if !is_due && ids.is_empty() && !changes.reload {
+                tokio::time::sleep(INTERVAL).await;
+                continue;
+            }
+            self.edge.inner.keys.barrier().await?;
+            self.edge
+                .desk_tenant(&self.inbox.tenant_id, &self.inbox.filter.purpose)
+                .await?;
+            for id in ids {
+                self.classify(id, &mut changes).await?;
+            }
+            let has_news = changes.reload
+                || !(changes.entries.is_empty() && changes.removed.is_empty() && changes.erased.is_empty());
+            if has_news || is_due {
+                (changes.position, self.due) = (self.position.encode(), Instant::now() + HEARTBEAT);
+                return Ok(changes);
+            }
+        }
+    }
+
+    /// Advances through the data groups' changes, and returns their conversations.
+    fn changed(&mut self) -> ApiResult<BTreeSet<ConversationId>> {
+        let (mut ids, groups) = (BTreeSet::new(), self.edge.inner.groups.data());
+        for (group, after) in groups.iter().zip(&mut self.position.changes) {
+            let query = ChangesAfter {
+                tenant: self.tenant,
+                after: *after,
+                rows: BATCH.div_ceil(groups.len()),
+            };
+            for (number, id) in ask(group, &query)? {
+                *after = number;
+                ids.insert(id);
+            }
+        }
+        Ok(ids)
+    }
+
+    /// Advances through the erasures and changes of status, and returns the conversations that they affect. If
+    /// those are not all known, it asks for a reload.
+    fn affected(&mut self, changes: &mut InboxChanges) -> ApiResult<Vec<ConversationId>> {
+        let (groups, tenant) = (&self.edge.inner.groups, self.tenant);
+        let now = self.edge.watch_position(tenant, self.position.changes.clone())?;
+        let old = std::mem::replace(&mut self.position, now.clone());
+        if now == old {
+            return Ok(Vec::new());
+        }
+        let new = usize::try_from(now.erasures - old.erasures).unwrap_or(usize::MAX);
+        let (erasures, owners) = groups.control().with_view(|view| {
+            let erasures = control::erasures_of(view, &tenant, Some(now.erasures), new.min(BATCH))?;
+            Ok::<_, Fault>((erasures, control::rule_changes(view, old.rule_change)?))
+        })??;
+        changes.reload = new > BATCH || owners.is_none();
+        let (mut ids, mut people) = (Vec::new(), BTreeSet::new());
+        for (_, row) in erasures.into_iter().take(new) {
+            match row.kind == KeyKind::Conv.tag() {
+                true => ids.push(ConversationId(row.target.0)),
+                false => changes.reload = true,
+            }
+            people.extend((row.kind == KeyKind::Subject.tag()).then_some(row.target));
+        }
+        for owner in owners.unwrap_or_default() {
+            changes.reload |= owner == tenant;
+            people.extend(
+                groups
+                    .key_state(&owner)?
+                    .filter(|key| key.parent == Some(tenant))
+                    .map(|_| owner),
+            );
+        }
+        changes.reload |= people.len() > BATCH;
+        for kid in people.into_iter().take(BATCH) {
+            for group in groups.data() {
+                ids.extend(group.with_view(|view| data::conversations_of(view, &kid, None, BATCH + 1))??);
+            }
+        }
+        changes.reload |= ids.len() > BATCH;
+        ids.truncate(BATCH);
+        Ok(ids)
+    }
+
+    async fn classify(&mut self, id: ConversationId, changes: &mut InboxChanges) -> ApiResult<()> {
+        let edge = &self.edge;
+        if edge.cached(&id).await?.is_none() {
+            // It is already purged, so its participants are no longer known.
+            changes.reload = true;
+            return Ok(());
+        }
+        // An agent learns only of conversations in which they took part.
+        if let Reader::Participant(name) | Reader::Visitor(name) = &self.inbox.reader {
+            let own = edge.find_subject(&*edge.known_tenant(&self.inbox.tenant_id).await?, name)?;
+            if edge.rows(&id)?.2.iter().all(|row| Some(row.kid) != own) {
+                return Ok(());
+            }
+        }
+        match edge.inbox_entry(&self.inbox, &id).await? {
+            Some(entry) => {
+                self.dropped.remove(&id);
+                changes.entries.push(entry);
+            }
+            None if edge.inner.keys.key(id.kid())?.is_none() => changes.erased.push(id),
+            None if self.dropped.contains(&id) => {}
+            None => {
+                if self.inbox.reader != Reader::Tenant && self.dropped.len() < DROPPED_MAX {
+                    self.dropped.insert(id);
+                }
+                changes.removed.push(id);
+            }
+        }
+        Ok(())
+    }
+}
