@@ -147,6 +147,24 @@ events! {
     HoldReleased "a legal hold released";
     /// A deferred erasure erased its keys after the release.
     ErasedAfterRelease "a deferred erasure completed after the release";
+    /// A message was appended with its original time.
+    Backdated "a message with its original time";
+    /// An acknowledged conversation was in an inbox.
+    InInbox "a conversation listed in an inbox";
+    /// A search found an acknowledged message.
+    Found "a message found by a search";
+    /// A visitor read a conversation that has a private note, without seeing it.
+    NoteHidden "a note hidden from a visitor";
+    /// An agent who had handed a conversation over could not read it.
+    HandedOver "a read refused after a handover";
+    /// A participant who was removed could not read.
+    RemovedRefused "a read refused after a removal";
+    /// A conversation was listed under its label.
+    Labelled "a conversation listed under its label";
+    /// A reopened conversation accepted a message.
+    Reopened "a message in a reopened conversation";
+    /// An erased conversation was missing from an inbox or a search.
+    ErasedFromDesk "an erased conversation left out of an inbox or a search";
     /// A tail reported an edit or a redaction.
     ChangeReported "a tail that reported an edit or a redaction";
     /// A tail was reset by an erasure.

@@ -94,6 +94,8 @@ struct World {
     days: Option<faults::day_jumps::DayJumps>,
     /// The state of the rights workload, if enabled.
     rights: Option<workload::rights::Rights>,
+    /// The state of the desk workload, if enabled.
+    desk: Option<workload::desk::Desk>,
 }
 
 impl Drop for World {

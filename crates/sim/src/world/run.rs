@@ -21,6 +21,7 @@ use super::net::{Micros, NORMAL_CONDITIONS, Net};
 use super::node::Machines;
 use super::trace::Trace;
 use super::workload::clients::{Workload, read_everything};
+use super::workload::desk::Desk;
 use super::workload::ledger::Ledger;
 use super::workload::request::Caller;
 use super::workload::rights::Rights;
@@ -35,7 +36,7 @@ pub(super) const RECOVER_MAX: Micros = 90_000 * MS;
 /// In-flight commands have completed this long after the faults are healed, because a node abandons a command
 /// after 15 s.
 const SETTLE: Micros = 20_000 * MS;
-/// Separates the RNG of the optional workloads (attachments, day jumps and rights) from the main RNG.
+/// Separates the RNG of the optional workloads (attachments, day jumps, rights, desk) from the main RNG.
 const OPTIONAL_RNG_SALT: u64 = 0x6c61_7465_7220_6f6e;
 /// Number of concurrent clients.
 pub(super) const CLIENTS: u32 = 4;
@@ -49,8 +50,8 @@ pub struct Options {
     pub keeps_trace: bool,
     /// A bug to inject into the simulated environment.
     pub bug: Option<InjectedBug>,
-    /// Whether attachments, day jumps, rights and an uncallable node may occur. Regression seeds recorded
-    /// without them need this off.
+    /// Whether attachments, day jumps, rights, the desk and an uncallable node may occur. Regression seeds
+    /// recorded without them need this off.
     pub wide: bool,
     /// A bug to inject into the nodes' code.
     #[cfg(feature = "sabotage")]
@@ -127,6 +128,7 @@ impl World {
         };
         let [attachment_rng, days, rights] =
             [has(), has(), has()].map(|(has, random)| (has && options.wide).then_some(random));
+        let has_desk = options.wide && optional_rng.random_ratio(1, 4);
         let machines = Machines {
             control: Arc::new(ControlMachine),
             data: match options.bug {
@@ -168,6 +170,7 @@ impl World {
             attachment_rng,
             days: days.map(DayJumps::new),
             rights: rights.map(Rights::new),
+            desk: has_desk.then(|| Desk::new(optional_rng)),
         }
     }
 
@@ -288,6 +291,7 @@ impl World {
         }
         self.start_retention_client(&stop);
         self.start_rights_clients(&stop);
+        self.start_desk_clients(&stop);
         stop
     }
 
@@ -311,6 +315,7 @@ impl World {
             self.step();
         }
         violations.extend(self.await_rights());
+        violations.extend(self.await_desk());
         let erased = self.await_erasures();
         if let Some(late) = erased {
             violations.push(late);

@@ -70,6 +70,7 @@ impl Caller {
             .start(self.client, node, Operation::Upload(append.chat));
         let content = Bytes::from(names::file(append.text));
         let input = UploadInput {
+            time: None,
             conversation: chat.id,
             request_id: Some(names::request(append.request)),
             author: names::person(append.author),

@@ -52,6 +52,10 @@ pub(crate) struct ClientState {
     pub(crate) history: History,
     /// What the clients of the rights workload observed.
     pub(crate) rights: Vec<Entry>,
+    /// The calls of the desk workload with their answers, for the trace.
+    pub(crate) desk_calls: Vec<String>,
+    /// The violations that the clients of the desk workload found.
+    pub(crate) desk_violations: Vec<String>,
     /// Conversations that were created.
     pub(crate) chats: BTreeMap<Chat, KnownChat>,
     /// Conversations that expire. Only their creator writes to them.

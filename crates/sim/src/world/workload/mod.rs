@@ -2,6 +2,7 @@
 
 mod attachments;
 pub(crate) mod clients;
+pub(crate) mod desk;
 mod edits;
 mod erasures;
 pub(crate) mod ledger;

@@ -104,6 +104,7 @@ pub(super) fn conversation(create: &Create) -> NewConversation {
         Profile::Peer => (Owner::Peer, Vec::new()),
     };
     NewConversation {
+        time: None,
         profile,
         external_ref: format!("chat-{}", create.chat.0),
         request_id: String::new(),

@@ -140,7 +140,10 @@ impl Caller {
         let (tenant, name) = (names::tenant(chat.create.tenant), ConversationName::Id(chat.id));
         let result = self
             .call_edge(node, move |edge| {
-                boxed(async move { edge.close_conversation(&tenant, &name, names::PURPOSE).await })
+                boxed(async move {
+                    edge.close_conversation(&tenant, &name, names::PURPOSE, None)
+                        .await
+                })
             })
             .await;
         let outcome = match &result {
@@ -163,6 +166,8 @@ impl Caller {
             .ledger
             .start(self.client, node, Operation::Append(append.clone()));
         let message = MessageInput {
+            time: None,
+            is_private: false,
             conversation: chat.id,
             request_id: Some(names::request(append.request)),
             author: names::person(append.author),

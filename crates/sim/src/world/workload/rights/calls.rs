@@ -164,6 +164,7 @@ impl Case {
 
     async fn create(&mut self, edge: &Edge, tenant: &TenantId) -> ApiResult<()> {
         let new = NewConversation {
+            time: None,
             profile: Profile::Support,
             external_ref: format!("chat-{}", self.person.0),
             request_id: String::new(),
@@ -228,6 +229,8 @@ impl Case {
         text: Text,
     ) -> ApiResult<Answer> {
         let message = MessageInput {
+            time: None,
+            is_private: false,
             conversation: self.id(),
             request_id: Some(names::request(Request(text.0))),
             author: names::person(self.person),

@@ -1,0 +1,206 @@
+//! Performs the calls of the desk workload on a node's edge.
+
+use eunoe_core::data::ParticipantKind;
+use eunoe_node::api_error::ApiResult;
+use eunoe_node::chat::{
+    Caller, ConversationName, Edge, MessageInput, PageRequest, PageStart, Person as Named,
+};
+use eunoe_node::erasure::request::{ErasureRequest, ErasureTarget};
+use eunoe_proto::desk::{InboxFilter, ListInboxRequest, SearchMessagesRequest, UpdateConversationRequest};
+use eunoe_types::{ConversationId, Role, TenantId, TimeMs};
+
+use crate::history::rights::Scope;
+use crate::history::{Chat, Create, Person, Profile, Request, Tenant, Text};
+use crate::world::workload::names::{self, PURPOSE};
+
+/// The tenant of this workload.
+const TENANT: Tenant = Tenant(300);
+/// The label that conversations get.
+const LABEL: &str = "urgent";
+/// More messages than a conversation gets.
+const PAGE: usize = 50;
+
+/// Who reads or writes. Each conversation has its own visitor and agents.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Who {
+    Platform,
+    Visitor,
+    Agent(u32),
+}
+
+/// A call that changes a conversation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Change {
+    Create,
+    /// The visitor's message or an agent's private note, perhaps with an original time.
+    Write(Who, Text, Option<TimeMs>),
+    /// Assigns an agent, and removes the previous one.
+    Assign(Who),
+    Add(Who),
+    Remove(Who),
+    Label,
+    Close,
+    Reopen,
+    Erase(Scope),
+}
+
+/// A call that reads.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Look {
+    Messages,
+    Conversation,
+    Inbox,
+    LabelledInbox,
+    Search(Text),
+}
+
+/// What a read returned of one conversation.
+#[derive(Debug, Default)]
+pub(super) struct Seen {
+    /// The number of its last message, or else of its entries or hits.
+    pub(super) count: u64,
+    /// The sequence numbers and texts of its messages.
+    pub(super) messages: Vec<(u64, Option<Text>)>,
+}
+
+/// A conversation, with its id once that is known.
+#[derive(Clone, Copy)]
+pub(super) struct Ticket {
+    pub(super) number: u32,
+    pub(super) id: ConversationId,
+}
+
+impl Ticket {
+    fn person(self, who: Who) -> Named {
+        match who {
+            Who::Agent(agent) => Named {
+                subject: names::reference(Person(1_000 * (self.number + 1) + agent)),
+                kind: ParticipantKind::Agent,
+            },
+            Who::Platform | Who::Visitor => names::person(Person(self.number)),
+        }
+    }
+
+    fn caller(self, who: Who) -> Caller {
+        let role = match who {
+            Who::Platform => return Caller::PLATFORM,
+            Who::Visitor => Role::Subject,
+            Who::Agent(_) => Role::Agent,
+        };
+        Caller {
+            role,
+            name: Some(self.person(who).subject),
+            country: None,
+        }
+    }
+
+    /// Performs a change, and returns the conversation's id.
+    pub(super) async fn change(self, edge: &Edge, change: Change) -> ApiResult<ConversationId> {
+        let (tenant, name) = (&names::tenant(TENANT), &ConversationName::Id(self.id));
+        let target = (tenant, name, PURPOSE);
+        let view = match change {
+            Change::Create => {
+                let new = names::conversation(&Create {
+                    chat: Chat(self.number),
+                    tenant: TENANT,
+                    profile: Profile::Support(Person(self.number)),
+                });
+                Box::pin(edge.create_conversation(tenant, new)).await?.0
+            }
+            Change::Write(who, text, time) => {
+                let message = MessageInput {
+                    conversation: self.id,
+                    request_id: Some(names::request(Request(text.0))),
+                    author: self.person(who),
+                    parts: vec![names::part(text, &[])],
+                    purpose: PURPOSE.into(),
+                    time,
+                    is_private: who != Who::Visitor,
+                };
+                return Ok(Box::pin(edge.append(tenant, message)).await?.conversation);
+            }
+            Change::Assign(who) => {
+                Box::pin(edge.assign(target, Some(self.person(who).subject), true)).await?
+            }
+            Change::Add(who) => Box::pin(edge.add_participant(target, self.person(who))).await?,
+            Change::Remove(who) => {
+                Box::pin(edge.remove_participant(target, &self.person(who).subject)).await?
+            }
+            Change::Label => {
+                let request = UpdateConversationRequest {
+                    add_labels: vec![LABEL.into()],
+                    ..Default::default()
+                };
+                Box::pin(edge.update_conversation(target, &request)).await?
+            }
+            Change::Close => Box::pin(edge.close_conversation(tenant, name, PURPOSE, None)).await?,
+            Change::Reopen => Box::pin(edge.reopen(target)).await?,
+            Change::Erase(scope) => return Box::pin(self.erase(edge, tenant, scope)).await,
+        };
+        Ok(view.id)
+    }
+
+    async fn erase(self, edge: &Edge, tenant: &TenantId, scope: Scope) -> ApiResult<ConversationId> {
+        let request = ErasureRequest {
+            target: match scope {
+                Scope::Person => ErasureTarget::Subject(self.person(Who::Visitor).subject),
+                Scope::Chat => ErasureTarget::Conversation(ConversationName::Id(self.id)),
+            },
+            request_id: format!("erasure-{}", self.number),
+            reason: 1,
+            urgent: false,
+            hold_s: 0,
+            nonce: None,
+            may_start: true,
+            own_ids: false,
+            person: names::requester("dpo"),
+        };
+        edge.erase(tenant, request).await.map(|_| self.id)
+    }
+
+    /// Performs a read.
+    pub(super) async fn look(self, edge: &Edge, who: Who, look: Look) -> ApiResult<Seen> {
+        let (tenant, name) = (&names::tenant(TENANT), &ConversationName::Id(self.id));
+        let (caller, mut messages) = (&self.caller(who), Vec::new());
+        let count = match look {
+            Look::Messages => {
+                let request = PageRequest {
+                    backward: false,
+                    start: PageStart::End,
+                    size: PAGE,
+                };
+                let page = Box::pin(edge.messages(tenant, caller, name, PURPOSE, request)).await?;
+                let rows = page.messages.iter().map(names::row);
+                messages.extend(rows.map(|row| (row.seq, row.content.text())));
+                page.head.0
+            }
+            Look::Conversation => {
+                let view = Box::pin(edge.get_conversation(tenant, caller, name, PURPOSE)).await?;
+                view.head.0
+            }
+            Look::Inbox | Look::LabelledInbox => {
+                let label = if matches!(look, Look::Inbox) { "" } else { LABEL };
+                let request = ListInboxRequest {
+                    filter: Some(InboxFilter {
+                        purpose: PURPOSE.into(),
+                        label: label.into(),
+                        ..Default::default()
+                    }),
+                    ..Default::default()
+                };
+                let entries = Box::pin(edge.list_inbox(tenant, caller, request)).await?.entries;
+                entries.iter().filter(|it| it.conversation.id == self.id).count() as u64
+            }
+            Look::Search(text) => {
+                let request = SearchMessagesRequest {
+                    query: format!("text-{}", text.0),
+                    purpose: PURPOSE.into(),
+                    ..Default::default()
+                };
+                let (hits, _) = Box::pin(edge.search(tenant, caller, None, &request)).await?;
+                hits.iter().filter(|hit| hit.conversation == self.id).count() as u64
+            }
+        };
+        Ok(Seen { count, messages })
+    }
+}
