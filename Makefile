@@ -1,12 +1,18 @@
 # Each target runs a script in scripts/, which installs and builds what it needs.
 .DEFAULT_GOAL := help
-.PHONY: help build demo test test-all sim soak soak-disks upgrade compat reference lint bench bench-peers fuzz proofs
+.PHONY: help build dist test-dist demo test test-all sim soak soak-disks upgrade compat reference lint bench bench-peers fuzz proofs
 
 help: ## List the targets
-	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile | expand -t 16
+	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile | expand -t 20
 
 build: ## Build eunoed and eunoe
 	@scripts/build.sh
+
+dist: ## Build a tarball and a Debian package in target/dist (EUNOE_BINARIES=DIR skips compiling)
+	@scripts/dist/build.sh
+
+test-dist: dist ## Unpack both elsewhere and use them (EUNOE_DIST_CHROOT=1 also installs the package; needs root)
+	@scripts/dist/test.sh
 
 demo: ## Import chats into three nodes, kill a leader, show erasure, consent and export (CHATS=FILE.jsonl[.gz])
 	@scripts/demo.sh $(CHATS)

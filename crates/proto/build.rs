@@ -5,7 +5,7 @@ use std::{env, fs};
 
 use prost::Message as _;
 
-const FILES: [&str; 18] = [
+const FILES: [&str; 19] = [
     "eunoe/accountability/v1/breach.proto",
     "eunoe/accountability/v1/document.proto",
     "eunoe/accountability/v1/finding.proto",
@@ -15,6 +15,7 @@ const FILES: [&str; 18] = [
     "eunoe/audit/v1/audit.proto",
     "eunoe/chat/v1/chat.proto",
     "eunoe/cluster/v1/cluster.proto",
+    "eunoe/desk/v1/desk.proto",
     "eunoe/erasure/v1/erasure.proto",
     "eunoe/peer/v1/peer.proto",
     "eunoe/policy/v1/policy.proto",
@@ -27,7 +28,8 @@ const FILES: [&str; 18] = [
 ];
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let root = PathBuf::from(env::var("CARGO_MANIFEST_DIR")?).join("../../proto");
+    // A symbolic link in the repository, which `cargo package` replaces with the files.
+    let root = PathBuf::from(env::var("CARGO_MANIFEST_DIR")?).join("proto");
     println!("cargo::rerun-if-changed={}", root.display());
     let descriptors = protox::compile(FILES, [&root])?;
     let out = PathBuf::from(env::var("OUT_DIR")?);
