@@ -56,6 +56,9 @@ esac
 END
 chmod +x "$work/bin/"* "$work/systemctl"
 
+strip --strip-debug -o "$work/eunoed" "$programs/eunoed"
+cp "$programs/eunoe" "$work/bin/"
+
 ip link set lo up
 for address in 10.0.0.1 10.0.0.2 10.0.0.3 10.0.0.4; do
     ip address add "$address/32" dev lo
@@ -68,11 +71,14 @@ for address in 10.0.0.1 10.0.0.2 10.0.0.3 10.0.0.4; do
     mount --rbind /proc "$machine/root/proc"
     mount --rbind /dev "$machine/root/dev"
     cp "$work/systemctl" "$machine/root/usr/local/bin/"
+    # What the package installs.
+    unit="$repository/deploy/systemd/eunoed.service"
+    cp "$unit" "$machine/root/etc/systemd/system/"
+    cp "$work/eunoed" "$machine/root$(sed -n 's/^ExecStart=\([^ ]*\).*/\1/p' "$unit")"
+    chroot "$machine/root" /bin/bash -c 'id eunoe >/dev/null 2>&1 || useradd --system eunoe; install -d -o eunoe -m 700 /etc/eunoe'
 done
 
 cd "$work/desk"
-strip --strip-debug -o eunoed "$programs/eunoed"
-cp "$programs/eunoe" "$repository/deploy/systemd/eunoed.service" .
 awk '/^```sh$/ { on = 1; next } /^```$/ { on = 0 } on' "$repository/docs/operations/install.md" >"$work/page.sh"
 if ! timeout 600 bash -euo pipefail "$work/page.sh" 2>&1 | tee "$work/output"; then
     tail -n 5 "$MACHINES"/*/root/var/log/eunoed.log >&2

@@ -5,6 +5,7 @@ mod key_servers;
 mod lifecycle;
 mod outages;
 mod reflection;
+mod setup;
 mod telemetry;
 pub(crate) mod upgrade;
 mod vaults;

@@ -7,6 +7,7 @@ use serde::Serialize;
 use super::authority::{ca_name, cert_name, key_name};
 use super::issuer::{self, AUDIENCE, ISSUER};
 use super::layout::{Cluster, ErasureTiming, Layout, Node};
+use crate::common::config_tables::{Listen, Member, Placement, Tls};
 use crate::common::failure::Failure;
 use crate::common::files;
 
@@ -33,26 +34,6 @@ struct Config<'a> {
 }
 
 #[derive(Serialize)]
-struct Listen<'a> {
-    client: &'a str,
-    peer: &'a str,
-    admin: &'a str,
-}
-
-#[derive(Serialize)]
-struct Placement<'a> {
-    policy: &'a str,
-}
-
-#[derive(Serialize)]
-struct Tls {
-    ca: PathBuf,
-    cert: PathBuf,
-    key: PathBuf,
-    certificate_days_max: u32,
-}
-
-#[derive(Serialize)]
 struct Identity {
     oidc: Oidc,
 }
@@ -62,15 +43,6 @@ struct Oidc {
     issuer: &'static str,
     audience: &'static str,
     jwks_file: PathBuf,
-}
-
-#[derive(Serialize)]
-struct Member<'a> {
-    node_id: u64,
-    client: &'a str,
-    peer: &'a str,
-    spki_sha256: &'a str,
-    site: &'a str,
 }
 
 #[derive(Serialize)]
@@ -117,7 +89,7 @@ fn config<'a>(layout: &Layout, cluster: &'a Cluster, node: &'a Node) -> Config<'
             ca: tls.join(ca_name()),
             cert: tls.join(cert_name(&name)),
             key: tls.join(key_name(&name)),
-            certificate_days_max: CERTIFICATE_DAYS_MAX,
+            certificate_days_max: Some(CERTIFICATE_DAYS_MAX),
         },
         identity: Identity {
             oidc: Oidc {

@@ -1,0 +1,115 @@
+//! The arguments of `eunoe setup`.
+
+use std::path::{Path, PathBuf};
+
+use clap::{Args, Subcommand};
+
+use super::location::Location;
+
+/// Maximum length of a client's or a recipient's name, in bytes.
+const NAME_BYTES_MAX: usize = 200;
+
+/// `eunoe setup …`
+#[derive(Subcommand)]
+pub(crate) enum SetupCommand {
+    /// Create a certificate authority, the files of each initial node, and an operator's context
+    Cluster(ClusterArgs),
+    /// Create a key, a certificate and a context for --role, limited to --tenant if that is given
+    Client(ClientArgs),
+    /// Create the files of a node that joins the running cluster
+    Node {
+        /// Directory that `eunoe setup cluster` created
+        dir: PathBuf,
+        /// The node's IP address and site. It listens on PORT (default 7400) and the next two ports
+        #[arg(value_name = "ADDRESS[:PORT]=SITE", value_parser = Location::parse)]
+        location: Location,
+    },
+    /// Stop renewing a lost or removed node's certificate, and omit the node from new files
+    Forget {
+        /// Directory that `eunoe setup cluster` created
+        dir: PathBuf,
+        /// Id of the node
+        id: u64,
+    },
+    /// Issue new certificates for the nodes' existing keys. The private keys are not needed
+    Renew {
+        /// Directory that `eunoe setup cluster` created
+        dir: PathBuf,
+        /// Renew this client's certificate instead
+        #[arg(long, value_name = "NAME", value_parser = name)]
+        client: Option<String>,
+    },
+}
+
+/// `eunoe setup cluster`
+#[derive(Args)]
+pub(crate) struct ClusterArgs {
+    /// Directory to create; it must not exist
+    pub(super) dir: PathBuf,
+    /// IP address and site (<country>/<place>/<facility>) of each of 1 to 7 nodes. A node listens for
+    /// clients on PORT (default 7400), and for peers and probes on the next two ports
+    #[arg(required = true, value_name = "ADDRESS[:PORT]=SITE", value_parser = Location::parse)]
+    pub(super) locations: Vec<Location>,
+    /// Permanent identity of the data, as 32 hex digits [default: random]
+    #[arg(long, value_parser = realm)]
+    pub(super) realm: Option<String>,
+    /// Placement policy: EU27, EEA or EEA+ADEQUATE(<number of an adequacy decision>)
+    #[arg(long, default_value = "EU27", value_parser = policy)]
+    pub(super) policy: String,
+    /// Where a node's files will be on its machine; {id} stands for the node's id
+    #[arg(long, value_name = "PATH", default_value = "/etc/eunoe", value_parser = absolute)]
+    pub(super) config_dir: String,
+    /// A node's data directory on its machine; {id} stands for the node's id
+    #[arg(long, value_name = "PATH", default_value = "/var/lib/eunoe", value_parser = absolute)]
+    pub(super) data_dir: String,
+}
+
+/// `eunoe setup client`
+#[derive(Args)]
+pub(crate) struct ClientArgs {
+    /// Directory that `eunoe setup cluster` created
+    pub(super) dir: PathBuf,
+    /// Name of the client's directory [default: the role, tenant and recipient, joined by hyphens]
+    #[arg(long, value_parser = name)]
+    pub(super) name: Option<String>,
+    /// For the role recipient: its name in the tenant's policy
+    #[arg(long, value_name = "NAME", value_parser = name)]
+    pub(super) recipient: Option<String>,
+}
+
+/// Accepts only what is one segment of both a file path and a SPIFFE id.
+fn name(text: &str) -> Result<String, String> {
+    let is_valid = text.len() <= NAME_BYTES_MAX
+        && text.starts_with(|c: char| c.is_ascii_alphanumeric())
+        && text
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
+    is_valid.then(|| text.to_owned()).ok_or_else(|| {
+        format!(
+            "expected up to {NAME_BYTES_MAX} letters, digits, '-', '_' and '.', starting with a \
+             letter or digit"
+        )
+    })
+}
+
+fn realm(text: &str) -> Result<String, &'static str> {
+    let is_valid = text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+    is_valid
+        .then(|| text.to_ascii_lowercase())
+        .ok_or("expected 32 hex digits")
+}
+
+fn policy(text: &str) -> Result<String, &'static str> {
+    let is_valid =
+        matches!(text, "EU27" | "EEA") || (text.starts_with("EEA+ADEQUATE(") && text.ends_with(')'));
+    is_valid
+        .then(|| text.to_owned())
+        .ok_or("expected EU27, EEA or EEA+ADEQUATE(<number>)")
+}
+
+fn absolute(text: &str) -> Result<String, &'static str> {
+    Path::new(text)
+        .is_absolute()
+        .then(|| text.to_owned())
+        .ok_or("expected an absolute path")
+}

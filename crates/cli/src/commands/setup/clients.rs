@@ -1,0 +1,119 @@
+//! `eunoe setup client`: a client's key, certificate and context.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use eunoe_types::{Role, TenantId};
+use serde_json::json;
+
+use super::args::ClientArgs;
+use super::directory;
+use super::inventory::{Client, Inventory, SERVER_NAME, client_dir};
+use crate::common::certificates::{CA_CERT, Signer, Validity, create_key, pin};
+use crate::common::context::{ContextFile, Identity, NodeEndpoint};
+use crate::common::failure::Failure;
+use crate::common::files::{self, Access};
+use crate::common::options::Global;
+use crate::common::output;
+
+pub(super) const CERT: &str = "client.pem";
+pub(super) const KEY: &str = "client.key";
+pub(super) const CONTEXT: &str = "context.toml";
+pub(super) const VALIDITY: Validity = Validity {
+    hours_before: 1,
+    days_after: 365,
+};
+
+pub(super) fn run(global: &Global, arguments: &ClientArgs) -> Result<(), Failure> {
+    let role = global.role.ok_or_else(|| Failure::usage("--role is missing"))?;
+    let (tenant, recipient) = (global.tenant.as_deref(), arguments.recipient.as_deref());
+    if let Some(tenant) = tenant {
+        TenantId::new(tenant).map_err(|error| Failure::usage(format!("--tenant: {error}")))?;
+    }
+    if (role == Role::Recipient) != recipient.is_some() {
+        return Err(Failure::usage(
+            "--role recipient and --recipient must be given together",
+        ));
+    }
+    let suffix = recipient.map(|name| format!("/name/{name}")).unwrap_or_default();
+    let identity = format!("tenant/{}/role/{role}{suffix}", tenant.unwrap_or("*"));
+    let parts: Vec<&str> = [Some(role.name()), tenant, recipient]
+        .into_iter()
+        .flatten()
+        .collect();
+    let name = arguments.name.clone().unwrap_or_else(|| parts.join("-"));
+
+    let dir = &arguments.dir;
+    let (mut inventory, signer, _lock) = Inventory::open(dir)?;
+    if inventory.clients.contains_key(&name) {
+        return Err(Failure::usage(format!(
+            "client {name} already exists: choose another --name, or renew it with `eunoe setup renew`"
+        )));
+    }
+    create(&mut inventory, &signer, dir, &name, (role, identity.as_str()))?;
+    let own = client_dir(dir, &name);
+    inventory.write_or_remove(dir, &own)?;
+    let (context, key) = (
+        own.join(CONTEXT).display().to_string(),
+        own.join(KEY).display().to_string(),
+    );
+    let identity = format!("spiffe://{}/{identity}", inventory.realm);
+    let json = json!({"name": name, "identity": identity, "context": context, "secrets": [key]});
+    output::result(global.output, &json, || {
+        format!(
+            "client {name}  {identity}  {context}\nnext: give {} to the client, then delete the \
+             secret {key} here",
+            own.display()
+        )
+    })
+}
+
+/// Creates a client's directory, which works wherever it is copied, and lists the client in the inventory.
+pub(super) fn create(
+    inventory: &mut Inventory,
+    signer: &Signer,
+    dir: &Path,
+    name: &str,
+    (role, identity): (Role, &str),
+) -> Result<(), Failure> {
+    files::create_dir(&dir.join("clients"))?;
+    let context = context(inventory, role);
+    let spki_sha256 = directory::create(&client_dir(dir, name), |own| {
+        let key = create_key(&own.join(KEY))?;
+        let cert = signer.sign_client(&key, role, identity, VALIDITY)?;
+        files::write(&own.join(CERT), &cert, Access::Public)?;
+        files::write(
+            &own.join(CA_CERT),
+            &files::read(&dir.join(CA_CERT))?,
+            Access::Public,
+        )?;
+        context.write(&own.join(CONTEXT))?;
+        Ok(pin(&key))
+    })?;
+    let client = Client {
+        role: role.name().to_owned(),
+        identity: identity.to_owned(),
+        spki_sha256,
+    };
+    inventory.clients.insert(name.to_owned(), client);
+    Ok(())
+}
+
+fn context(inventory: &Inventory, role: Role) -> ContextFile {
+    let identity = Identity {
+        cert: CERT.into(),
+        key: KEY.into(),
+    };
+    let nodes = inventory.nodes.iter().map(|node| NodeEndpoint {
+        id: node.id,
+        endpoint: node.client.clone(),
+    });
+    ContextFile {
+        endpoints: inventory.nodes.iter().map(|node| node.client.clone()).collect(),
+        ca: CA_CERT.into(),
+        server_name: SERVER_NAME.to_owned(),
+        token_file: None,
+        roles: BTreeMap::from([(role.name().to_owned(), identity)]),
+        nodes: nodes.collect(),
+    }
+}

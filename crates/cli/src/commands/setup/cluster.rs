@@ -1,0 +1,115 @@
+//! `eunoe setup cluster`: the authority, the initial nodes and an operator.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use eunoe_types::Role;
+use serde_json::{Value, json};
+
+use super::args::ClusterArgs;
+use super::inventory::{Inventory, client_dir, node_dir};
+use super::location::Location;
+use super::{clients, directory, nodes};
+use crate::common::certificates::{CA_KEY, Signer, Validity};
+use crate::common::encoding::{hex, random};
+use crate::common::failure::Failure;
+use crate::common::output::{self, Output};
+
+/// The most nodes that can bootstrap a cluster.
+const INITIAL_NODES_MAX: usize = 7;
+const AUTHORITY_VALIDITY: Validity = Validity {
+    hours_before: 1,
+    days_after: 3_650,
+};
+const OPERATOR: &str = "operator";
+
+pub(super) fn run(output: Output, arguments: ClusterArgs) -> Result<(), Failure> {
+    let (dir, locations) = (arguments.dir, arguments.locations);
+    if locations.len() > INITIAL_NODES_MAX {
+        return Err(Failure::usage(format!(
+            "a cluster starts with at most {INITIAL_NODES_MAX} nodes"
+        )));
+    }
+    let realm = match arguments.realm {
+        Some(realm) => realm,
+        None => hex(&random::<16>()?),
+    };
+    let mut inventory = Inventory {
+        realm,
+        policy: arguments.policy,
+        config_dir: arguments.config_dir,
+        data_dir: arguments.data_dir,
+        last_id: 0,
+        nodes: Vec::new(),
+        clients: BTreeMap::new(),
+    };
+    directory::create(&dir, |staging| fill(&mut inventory, staging, &locations))?;
+    let sites: BTreeSet<&String> = locations.iter().map(|location| &location.site).collect();
+    if sites.len() < locations.len() {
+        output::warn(
+            output,
+            "several nodes are at one site, and fail together if that site fails",
+        );
+    }
+    report(output, &dir, &inventory)
+}
+
+fn fill(inventory: &mut Inventory, dir: &Path, locations: &[Location]) -> Result<(), Failure> {
+    let signer = Signer::create(dir, &inventory.realm, "Eunoe authority", AUTHORITY_VALIDITY)?;
+    for location in locations {
+        let id = nodes::reserve_id(inventory, location)?;
+        let node = directory::create(&node_dir(dir, id), |own| {
+            nodes::certify(&signer, own, id, location)
+        })?;
+        inventory.nodes.push(node);
+    }
+    // Every configuration pins the keys of all initial nodes.
+    for node in &inventory.nodes {
+        nodes::configure(inventory, dir, &node_dir(dir, node.id), node, false)?;
+    }
+    clients::create(
+        inventory,
+        &signer,
+        dir,
+        OPERATOR,
+        (Role::Operator, "tenant/*/role/operator"),
+    )?;
+    inventory.write(dir)
+}
+
+fn report(output: Output, dir: &Path, inventory: &Inventory) -> Result<(), Failure> {
+    let operator = client_dir(dir, OPERATOR);
+    let context = operator.join(clients::CONTEXT).display().to_string();
+    let node_keys = inventory
+        .nodes
+        .iter()
+        .map(|node| node_dir(dir, node.id).join(nodes::KEY));
+    let secrets = [dir.join(CA_KEY), operator.join(clients::KEY)]
+        .into_iter()
+        .chain(node_keys);
+    let secrets: Vec<String> = secrets.map(|path| path.display().to_string()).collect();
+    let described: Vec<Value> = inventory
+        .nodes
+        .iter()
+        .map(|node| nodes::describe(dir, node))
+        .collect();
+    let json = json!({"realm": inventory.realm, "nodes": described, "context": context, "secrets": secrets});
+    output::result(output, &json, || {
+        let lines: Vec<String> = inventory
+            .nodes
+            .iter()
+            .map(|node| nodes::line(dir, node))
+            .collect();
+        format!(
+            "realm {}\n{}\noperator context: {context}\nsecret: {}\n\
+             next: copy each node's files to {} on its machine, start it, and delete its node.key here. One \
+             node's key is enough to take over the cluster. Keep ca.key, which can issue any identity, and \
+             run `eunoe setup renew` weekly: node certificates expire after {} days",
+            inventory.realm,
+            lines.join("\n"),
+            secrets.join(" "),
+            inventory.config_dir,
+            nodes::VALIDITY.days_after
+        )
+    })
+}

@@ -1,0 +1,92 @@
+//! `setup.toml`: the identities that the authority has certified. It contains no secret.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::path::{Path, PathBuf};
+
+use rustix::fs::{FlockOperation, flock};
+use serde::{Deserialize, Serialize};
+
+use crate::common::certificates::Signer;
+use crate::common::failure::Failure;
+use crate::common::files::{self, Access};
+
+const FILE: &str = "setup.toml";
+/// The name in every node's certificate that clients verify.
+pub(super) const SERVER_NAME: &str = "eunoe.internal";
+
+/// The contents of `setup.toml`.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Inventory {
+    pub(super) realm: String,
+    pub(super) policy: String,
+    pub(super) config_dir: String,
+    pub(super) data_dir: String,
+    /// The highest node id so far, including forgotten nodes. Ids are never reused.
+    pub(super) last_id: u32,
+    pub(super) nodes: Vec<Node>,
+    pub(super) clients: BTreeMap<String, Client>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Node {
+    pub(super) id: u64,
+    pub(super) site: String,
+    pub(super) client: String,
+    pub(super) peer: String,
+    pub(super) admin: String,
+    pub(super) spki_sha256: String,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Client {
+    pub(super) role: String,
+    /// The path of its SPIFFE id.
+    pub(super) identity: String,
+    pub(super) spki_sha256: String,
+}
+
+impl Inventory {
+    /// Opens a setup directory and its authority. The returned file keeps other commands out until it is
+    /// dropped, so that two of them cannot assign the same id.
+    pub(super) fn open(dir: &Path) -> Result<(Self, Signer, File), Failure> {
+        let path = dir.join(FILE);
+        if !path.is_file() {
+            let dir = dir.display();
+            return Err(Failure::usage(format!(
+                "{dir} has no {FILE}: give the directory that `eunoe setup cluster` created"
+            )));
+        }
+        let lock = File::open(dir).map_err(|error| Failure::file("open", dir, &error))?;
+        flock(&lock, FlockOperation::LockExclusive).map_err(|error| Failure::file("lock", dir, &error))?;
+        let parsed = toml::from_str::<Self>(&files::read(&path)?);
+        let inventory = parsed.map_err(|error| Failure::file("read", &path, &error.message()))?;
+        let signer = Signer::open(dir, &inventory.realm)?;
+        Ok((inventory, signer, lock))
+    }
+
+    pub(super) fn write(&self, dir: &Path) -> Result<(), Failure> {
+        let path = dir.join(FILE);
+        let text = toml::to_string(self).map_err(|error| Failure::file("write", &path, &error))?;
+        files::write(&path, &text, Access::Public)
+    }
+
+    /// Writes the inventory, or else removes the directory that was just created for a new entry.
+    pub(super) fn write_or_remove(&self, dir: &Path, created: &Path) -> Result<(), Failure> {
+        self.write(dir).inspect_err(|_| {
+            // The first error is the one to report.
+            let _ = files::remove_dir(created);
+        })
+    }
+}
+
+pub(super) fn node_dir(dir: &Path, id: u64) -> PathBuf {
+    dir.join(format!("node-{id}"))
+}
+
+pub(super) fn client_dir(dir: &Path, name: &str) -> PathBuf {
+    dir.join("clients").join(name)
+}

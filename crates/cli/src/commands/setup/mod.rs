@@ -1,0 +1,27 @@
+//! `eunoe setup`: creates the certificate authority, certificates and configurations of a production
+//! cluster. It only writes local files, and contacts no node.
+
+mod args;
+mod clients;
+mod cluster;
+mod directory;
+mod inventory;
+mod location;
+mod nodes;
+mod renewal;
+
+pub(crate) use args::SetupCommand;
+
+use crate::common::failure::Failure;
+use crate::common::options::Global;
+
+/// Runs the command.
+pub(crate) fn run(global: &Global, command: SetupCommand) -> Result<(), Failure> {
+    match command {
+        SetupCommand::Cluster(arguments) => cluster::run(global.output, arguments),
+        SetupCommand::Client(arguments) => clients::run(global, &arguments),
+        SetupCommand::Node { dir, location } => nodes::add(global.output, &dir, &location),
+        SetupCommand::Forget { dir, id } => nodes::forget(global.output, &dir, id),
+        SetupCommand::Renew { dir, client } => renewal::run(global.output, &dir, client.as_deref()),
+    }
+}

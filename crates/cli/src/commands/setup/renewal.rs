@@ -1,0 +1,82 @@
+//! `eunoe setup renew`: new certificates for the public keys in the old ones.
+
+use std::path::{Path, PathBuf};
+
+use eunoe_types::Role;
+use rcgen::SubjectPublicKeyInfo;
+use serde_json::json;
+
+use super::inventory::{Inventory, client_dir, node_dir};
+use super::{clients, nodes};
+use crate::common::certificates::{Signer, pin, public_key};
+use crate::common::failure::Failure;
+use crate::common::files::{self, Access};
+use crate::common::output::{self, Output};
+
+/// A certificate's file and its new content.
+type Renewed = (PathBuf, String);
+
+pub(super) fn run(output: Output, dir: &Path, client: Option<&str>) -> Result<(), Failure> {
+    let (inventory, signer, _lock) = Inventory::open(dir)?;
+    // Everything is signed before anything is written, so that a refusal changes no file.
+    let (renewed, validity) = match client {
+        Some(name) => (
+            vec![renew_client(&inventory, &signer, dir, name)?],
+            clients::VALIDITY,
+        ),
+        None => (renew_nodes(&inventory, &signer, dir)?, nodes::VALIDITY),
+    };
+    let mut paths = Vec::new();
+    for (path, certificate) in &renewed {
+        files::write(path, certificate, Access::Public)?;
+        paths.push(path.display().to_string());
+    }
+    let days = validity.days_after;
+    output::result(
+        output,
+        &json!({"certificates": paths, "valid_days": days}),
+        || {
+            format!(
+                "valid for {days} days: {}\nnext: copy each certificate to its machine",
+                paths.join(" ")
+            )
+        },
+    )
+}
+
+fn renew_nodes(inventory: &Inventory, signer: &Signer, dir: &Path) -> Result<Vec<Renewed>, Failure> {
+    let mut renewed = Vec::new();
+    for node in &inventory.nodes {
+        let path = node_dir(dir, node.id).join(nodes::CERT);
+        let key = pinned_key(&path, &node.spki_sha256)?;
+        renewed.push((path, nodes::sign(signer, node, &key)?));
+    }
+    Ok(renewed)
+}
+
+fn renew_client(inventory: &Inventory, signer: &Signer, dir: &Path, name: &str) -> Result<Renewed, Failure> {
+    let client = inventory.clients.get(name);
+    let client = client.ok_or_else(|| Failure::usage(format!("{} lists no client {name}", dir.display())))?;
+    let role = Role::from_name(&client.role);
+    let role = role.ok_or_else(|| Failure::usage(format!("client {name} has an unknown role")))?;
+    let path = client_dir(dir, name).join(clients::CERT);
+    let key = pinned_key(&path, &client.spki_sha256)?;
+    Ok((
+        path,
+        signer.sign_client(&key, role, &client.identity, clients::VALIDITY)?,
+    ))
+}
+
+/// Reads a certificate's public key. Without the comparison, a misplaced file would give its key another
+/// identity.
+fn pinned_key(path: &Path, spki_sha256: &str) -> Result<SubjectPublicKeyInfo, Failure> {
+    let key = public_key(path)?;
+    if pin(&key) != spki_sha256 {
+        return Err(Failure::file(
+            "renew",
+            path,
+            &"its key is not the one that setup.toml lists",
+        ));
+    }
+    Ok(key)
+}
