@@ -14,6 +14,8 @@ use crate::commands::audit::AuditCommand;
 use crate::commands::chat::args::{
     AppendArgs, AttachCommand, ConversationCommand, EditArgs, ReadArgs, RedactArgs, TailArgs,
 };
+use crate::commands::chat::inbox::InboxArgs;
+use crate::commands::chat::search::SearchArgs;
 use crate::commands::cluster::ClusterCommand;
 use crate::commands::dev::DevArgs;
 use crate::commands::erasure::args::{ErasureCommand, SubjectCommand, TenantCommand};
@@ -26,6 +28,8 @@ use crate::commands::rights::hold::HoldCommand;
 use crate::commands::rights::notice::NoticeCommand;
 use crate::commands::rights::policy::PolicyCommand;
 use crate::commands::rights::subject::args::RightsCommand;
+use crate::commands::setup::SetupCommand;
+use crate::commands::tenant_export::ExportArgs;
 use crate::commands::verify::VerifyCommand;
 use crate::commands::witness::WitnessArgs;
 use crate::common::failure::Failure;
@@ -79,7 +83,10 @@ pub(crate) enum SubjectGroup {
 pub(crate) enum Command {
     /// Run a local cluster for development
     Dev(DevArgs),
-    /// Create, show, list, close or erase conversations
+    /// Create the certificates and configurations of a production cluster, and renew the certificates
+    #[command(subcommand)]
+    Setup(SetupCommand),
+    /// Create, show, list, assign, label, close, reopen or erase conversations
     #[command(subcommand)]
     Conversation(ConversationCommand),
     /// Append a message to a conversation
@@ -96,6 +103,12 @@ pub(crate) enum Command {
     Attach(AttachCommand),
     /// Follow a conversation
     Tail(TailArgs),
+    /// List conversations by last activity, newest first
+    Inbox(InboxArgs),
+    /// Find the messages that contain all of the words, newest first
+    Search(SearchArgs),
+    /// Write the tenant's conversations in the format that `eunoe import` reads
+    Export(ExportArgs),
     /// Import conversations from a file. Importing the same file again adds nothing
     Import(ImportArgs),
     /// Apply and show the processing policy: purposes, legal bases, notices and recipients
@@ -214,6 +227,35 @@ mod tests {
         assert_eq!(create.purposes, ["a", "b"]);
         let repeated = select("eunoe read --ref t --purpose a --purpose b");
         assert_eq!(repeated.err().unwrap().exit_code(), 2);
+    }
+
+    #[test]
+    fn the_desk_commands_accept_only_complete_arguments() {
+        for (line, is_valid) in [
+            ("conversation assign --ref t a", true),
+            ("conversation assign --ref t --assignee a --remove-previous", true),
+            ("conversation assign --ref t --clear", true),
+            ("conversation assign --ref t", false),
+            ("conversation assign --ref t a --clear", false),
+            ("conversation add --ref t --agent a --bot b", false),
+            ("conversation update --ref t --label a --field b=c", true),
+            ("conversation update --ref t", false),
+            ("append --ref t --private --text x", true),
+            ("append --ref t --text x", false),
+            ("append --ref t --from agent --react x --reply-to 00", true),
+            ("append --ref t --from agent --react x", false),
+            (
+                "append --ref t --from agent --react x --reply-to 00 --text x",
+                false,
+            ),
+            ("append --ref t --from bot --event transfer", true),
+            ("inbox --assignee a --unassigned", false),
+            ("search two words --since 2026-01-01", true),
+            ("search word --ref t --subject s", false),
+        ] {
+            let words = std::iter::once("eunoe").chain(line.split(' '));
+            assert_eq!(Arguments::try_parse_from(words).is_ok(), is_valid, "{line}");
+        }
     }
 
     #[test]

@@ -9,7 +9,7 @@ use crate::common::context::ContextFile;
 
 /// Parsers for the program's inputs.
 pub const READERS: &[Reader] = &[
-    ("import", |file| fuzzing::is_good(file)),
+    ("import", |file| fuzzing::is_good(file, "")),
     ("context", |bytes| {
         text(bytes).is_ok_and(|text| toml::from_str::<ContextFile>(text).is_ok())
     }),
@@ -21,4 +21,10 @@ pub const READERS: &[Reader] = &[
     ("seconds", |bytes| {
         text(bytes).is_ok_and(|text| crate::common::options::seconds(text).is_ok())
     }),
+    ("chatwoot", |file| fuzzing::is_good(file, "chatwoot")),
+    ("intercom", |file| fuzzing::is_good(file, "intercom")),
+    ("zendesk", |file| fuzzing::is_good(file, "zendesk")),
+    ("whatsapp", |file| fuzzing::is_good(file, "whatsapp")),
+    ("csv", |file| fuzzing::is_good(file, "csv")),
+    ("time", fuzzing::is_time),
 ];

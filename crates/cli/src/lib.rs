@@ -55,6 +55,9 @@ async fn dispatch(arguments: Arguments) -> Result<(), Failure> {
         Command::Redact(command) => Box::pin(commands::chat::revise::redact(global, command)).await,
         Command::Attach(command) => Box::pin(commands::chat::attach::run(global, command)).await,
         Command::Tail(command) => Box::pin(commands::chat::tail::run(global, command)).await,
+        Command::Inbox(command) => Box::pin(commands::chat::inbox::run(global, command)).await,
+        Command::Search(command) => Box::pin(commands::chat::search::run(global, command)).await,
+        Command::Export(command) => Box::pin(commands::tenant_export::run(global, command)).await,
         Command::Import(command) => Box::pin(commands::import::run(global, command)).await,
         Command::Policy(command) => Box::pin(commands::rights::policy::run(global, command)).await,
         Command::Notice(command) => Box::pin(commands::rights::notice::run(global, command)).await,
@@ -85,6 +88,7 @@ async fn dispatch(arguments: Arguments) -> Result<(), Failure> {
         Command::Verify(command) => commands::verify::run(global, command),
         Command::Witness(arguments) => Box::pin(commands::witness::run(global, arguments)).await,
         Command::Dev(command) => Box::pin(commands::dev::run(global, command)).await,
+        Command::Setup(command) => commands::setup::run(global, command),
         // Already handled before the runtime was started.
         Command::Completions { .. } => Ok(()),
     }

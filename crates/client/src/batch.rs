@@ -19,7 +19,7 @@ impl Client {
     /// Appends messages, using as many calls as necessary. The results are in the order of `messages`.
     ///
     /// If a message is rejected, the later messages of its conversation fail with `EARLIER_REFUSED`, so that
-    /// retrying them cannot reorder the conversation.
+    /// retrying them cannot reorder the conversation. `ALREADY_EXPIRED` affects only its own message.
     pub async fn append_many(&self, mut messages: Vec<MessageInput>) -> Vec<Result<Ack, ClientError>> {
         messages
             .iter_mut()
@@ -154,6 +154,10 @@ impl<'a> Batch<'a> {
                     to_resend.push_back(index);
                     cause.get_or_insert(error);
                 }
+                Err(error) if error.is_already_expired() => {
+                    self.progress = true;
+                    self.refuse(index, error);
+                }
                 Err(error) => {
                     self.refused.insert(conversation);
                     self.refuse(index, error);
@@ -241,6 +245,23 @@ mod tests {
                 messages,
             };
             assert!(request.encoded_len() <= limits::BATCH_BYTES_MAX);
+        }
+    }
+
+    #[test]
+    fn only_an_expired_message_lets_its_conversation_continue() {
+        use tonic_types::{ErrorDetails, StatusExt as _};
+
+        for (reason, next) in [("ALREADY_EXPIRED", Some(vec![1])), ("CONVERSATION_CLOSED", None)] {
+            let details = ErrorDetails::with_error_info(reason, "eunoe", std::collections::HashMap::new());
+            let status = tonic::Status::with_error_details(tonic::Code::FailedPrecondition, "", details);
+            let status = tonic_types::pb::Status::decode(status.details()).unwrap();
+            let result = Some(append_result::Result::Error(status));
+            let messages = [message("a", 5 * 1024 * 1024), message("a", 10)];
+            let mut batch = Batch::new(&messages);
+            let chunk = batch.next_chunk().unwrap();
+            assert_eq!(batch.record_results(&chunk, vec![AppendResult { result }]), None);
+            assert_eq!(batch.next_chunk(), next);
         }
     }
 

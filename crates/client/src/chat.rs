@@ -7,6 +7,7 @@ use eunoe_proto::chat::{
     GetMessageRequest, Message, MessageInput, Participant, RedactMessageRequest, RedactMessageResponse,
     TypingRequest,
 };
+use prost_types::Timestamp;
 
 use crate::client::chat;
 use crate::hints::HintKey;
@@ -77,11 +78,22 @@ impl Client {
         conversation: ConversationName,
         purpose: &str,
     ) -> Result<Conversation, ClientError> {
+        self.close_conversation_at(conversation, purpose, None).await
+    }
+
+    /// Closes a conversation at a time in the past, for an import. `None` means now. Idempotent.
+    pub async fn close_conversation_at(
+        &self,
+        conversation: ConversationName,
+        purpose: &str,
+        close_time: Option<Timestamp>,
+    ) -> Result<Conversation, ClientError> {
         let mut request = CloseConversationRequest {
             tenant: self.tenant().to_owned(),
             conversation: Some(conversation),
             request_id: String::new(),
             purpose: purpose.to_owned(),
+            close_time,
         };
         request_id::ensure(&mut request.request_id);
         let reply = self

@@ -171,6 +171,20 @@ impl ClientError {
         self.retry != Retry::Never
     }
 
+    /// Makes the end of a stream after a change of policy retryable. The resumed stream is checked against
+    /// the new policy, and is rejected if that forbids it.
+    pub(crate) fn resumable(mut self) -> Self {
+        if self.reason == "POLICY_CHANGED" && !self.is_retryable() {
+            self.retry = Retry::SameRequestId;
+        }
+        self
+    }
+
+    /// Returns whether a message's day has expired. No retry can store it, so later messages need not wait.
+    pub(crate) fn is_already_expired(&self) -> bool {
+        self.reason == "ALREADY_EXPIRED"
+    }
+
     /// Replaces the reason with a diagnosed cause, and prepends `why` to the message.
     pub(crate) fn with_cause(self, reason: &'static str, why: &str) -> Self {
         let message = format!("{why}; {}", self.message);

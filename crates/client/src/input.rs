@@ -1,9 +1,10 @@
 //! Constructors for the most common request messages.
 
 use eunoe_proto::chat::{
-    Attachment, ConversationName, CreateConversationRequest, MessageInput, Part, Participant,
+    Attachment, ConversationName, CreateConversationRequest, Data, MessageInput, Part, Participant,
     ParticipantKind, Profile, conversation_name, part,
 };
+use eunoe_types::content_type;
 
 /// Creates a participant from a role and a subject reference.
 pub fn participant(kind: ParticipantKind, subject: impl Into<String>) -> Participant {
@@ -35,6 +36,24 @@ pub fn attachment(id: impl Into<String>, name: impl Into<String>, content_type: 
     }
 }
 
+/// Creates a part that quotes a message of the same conversation.
+pub fn quote(message_id: impl Into<String>) -> Part {
+    Part {
+        content: Some(part::Content::QuotedMessageId(message_id.into())),
+        ..Default::default()
+    }
+}
+
+fn data(media_type: &str, value: String) -> Part {
+    Part {
+        content: Some(part::Content::Data(Data {
+            content_type: media_type.to_owned(),
+            value: value.into(),
+        })),
+        ..Default::default()
+    }
+}
+
 /// Creates a message with one text part and no request id.
 pub fn text_message(
     conversation_id: impl Into<String>,
@@ -42,12 +61,61 @@ pub fn text_message(
     purpose: impl Into<String>,
     content: impl Into<String>,
 ) -> MessageInput {
+    message(
+        conversation_id.into(),
+        author,
+        purpose.into(),
+        vec![text(content)],
+    )
+}
+
+/// Creates a message that quotes another and answers it with text.
+pub fn reply(
+    conversation_id: impl Into<String>,
+    author: Participant,
+    purpose: impl Into<String>,
+    quoted_message_id: impl Into<String>,
+    content: impl Into<String>,
+) -> MessageInput {
+    let parts = vec![quote(quoted_message_id), text(content)];
+    message(conversation_id.into(), author, purpose.into(), parts)
+}
+
+/// Creates a reaction to a message. To take it back, redact the reaction's own message.
+pub fn reaction(
+    conversation_id: impl Into<String>,
+    author: Participant,
+    purpose: impl Into<String>,
+    quoted_message_id: impl Into<String>,
+    emoji: impl Into<String>,
+) -> MessageInput {
+    let parts = vec![
+        quote(quoted_message_id),
+        data(content_type::REACTION, emoji.into()),
+    ];
+    message(conversation_id.into(), author, purpose.into(), parts)
+}
+
+/// Creates a system event, such as a hand-over.
+pub fn event(
+    conversation_id: impl Into<String>,
+    author: Participant,
+    purpose: impl Into<String>,
+    kind: impl Into<String>,
+    description: Option<String>,
+) -> MessageInput {
+    let mut parts = vec![data(content_type::EVENT, kind.into())];
+    parts.extend(description.map(text));
+    message(conversation_id.into(), author, purpose.into(), parts)
+}
+
+fn message(conversation_id: String, author: Participant, purpose: String, parts: Vec<Part>) -> MessageInput {
     MessageInput {
-        conversation_id: conversation_id.into(),
-        request_id: String::new(),
+        conversation_id,
         author: Some(author),
-        parts: vec![text(content)],
-        purpose: purpose.into(),
+        parts,
+        purpose,
+        ..Default::default()
     }
 }
 

@@ -30,6 +30,7 @@ mod attachments;
 mod audit;
 mod backup;
 mod batch;
+mod calls;
 mod certificate;
 mod channels;
 mod chat;
@@ -37,6 +38,7 @@ mod client;
 mod cluster;
 mod context;
 mod credentials;
+mod desk;
 mod erasure;
 mod erasure_watch;
 mod error;
@@ -60,6 +62,7 @@ pub use chat::Created;
 pub use client::Client;
 pub use cluster::Cluster;
 pub use context::{ClientCertificate, Context, Pem, Timeouts, Token};
+pub use desk::inbox_watch::InboxWatch;
 pub use erasure::{ErasurePages, Erasures, RequestedErasure, Waited};
 pub use erasure_watch::ErasureWatch;
 pub use error::ClientError;
@@ -76,9 +79,9 @@ pub mod types {
     pub use eunoe_proto::chat::{
         Ack, Attachment, AttachmentHeader, ContentState, Conversation, ConversationName, ConversationState,
         CreateConversationRequest, Data, EditMessageRequest, EditMessageResponse, ListMessagesResponse,
-        Message, MessageInput, Order, Part, Participant, ParticipantKind, Profile, RedactMessageRequest,
-        RedactMessageResponse, Redaction, RedactionReason, TypingNotice, conversation_name,
-        edit_message_request, part, redact_message_request,
+        Message, MessageInput, Order, Part, Participant, ParticipantKind, Profile, ReadMarker,
+        RedactMessageRequest, RedactMessageResponse, Redaction, RedactionReason, TypingNotice,
+        conversation_name, edit_message_request, part, redact_message_request,
     };
     pub use eunoe_proto::policy::{
         ConfirmRestoreRequest, ConfirmRestoreResponse, Controller, GetProcessingPolicyRequest,
@@ -122,6 +125,17 @@ pub mod accountability_types {
         RecordOfProcessing, RevokeDocumentRequest, RevokeDocumentResponse, Severity, Totals, TransferBasis,
         UnusualReader, UpdateBreachRequest, UpdateBreachResponse, WaiveNotificationRequest,
         WaiveNotificationResponse, WaiverGround, WriteBackRequest, WriteBackResponse,
+    };
+}
+
+/// The generated `eunoe.desk.v1` types that the API uses.
+pub mod desk_types {
+    pub use eunoe_proto::desk::{
+        AddParticipantRequest, AddParticipantResponse, AssignConversationRequest, AssignConversationResponse,
+        InboxEntry, InboxFilter, ListInboxRequest, ListInboxResponse, MarkReadRequest, MarkReadResponse,
+        RemoveParticipantRequest, RemoveParticipantResponse, ReopenConversationRequest,
+        ReopenConversationResponse, SearchHit, SearchMessagesRequest, SearchMessagesResponse,
+        UpdateConversationRequest, UpdateConversationResponse, WatchInboxResponse,
     };
 }
 

@@ -11,7 +11,7 @@ use prost_types::Timestamp;
 
 use crate::client::chat;
 use crate::resumable_stream::ResumableStream;
-use crate::{Client, ClientError, Retry};
+use crate::{Client, ClientError};
 
 /// Where a tail starts.
 #[derive(Clone)]
@@ -102,12 +102,8 @@ impl Tail {
                     return Some(Ok(event));
                 }
                 Ok(None) => {}
-                Err(mut error) => {
-                    // The resumed tail is checked against the new policy, and is rejected if that forbids it.
-                    if error.reason == "POLICY_CHANGED" && !error.is_retryable() {
-                        error.retry = Retry::SameRequestId;
-                    }
-                    if let Err(error) = self.stream.recover(error).await {
+                Err(error) => {
+                    if let Err(error) = self.stream.recover(error.resumable()).await {
                         self.ended = true;
                         return Some(Err(error));
                     }

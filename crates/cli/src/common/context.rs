@@ -144,6 +144,11 @@ fn for_tenant_as(global: &Global, default_role: Role) -> Result<Context, Failure
     Ok(context)
 }
 
+/// Returns whether the tenant's client presents a token.
+pub(crate) fn has_token(global: &Global) -> Result<bool, Failure> {
+    Ok(for_tenant(global)?.token.is_some())
+}
+
 /// Connects on behalf of the tenant.
 pub(crate) async fn tenant_client(global: &Global) -> Result<Client, Failure> {
     Ok(Client::connect(for_tenant(global)?).await?)

@@ -1,6 +1,8 @@
 //! What all commands share: options, connections, files, output and errors.
 
 pub(crate) mod annex;
+pub(crate) mod certificates;
+pub(crate) mod config_tables;
 pub(crate) mod context;
 pub(crate) mod cosignatures;
 pub(crate) mod encoding;

@@ -59,6 +59,14 @@ impl Global {
     }
 }
 
+/// The largest page of an inbox or a search.
+const DESK_PAGE_MAX: usize = 200;
+
+/// Returns the page size for an inbox or a search of which `wanted` more items are needed.
+pub(crate) fn desk_page_size(wanted: usize) -> i32 {
+    i32::try_from(wanted.clamp(1, DESK_PAGE_MAX)).unwrap_or(0)
+}
+
 /// Parses a role. Help and shell completions list the possible values.
 fn role_parser() -> impl TypedValueParser<Value = Role> {
     let names = Role::ALL.map(|role| PossibleValue::new(role.name()).help(role.about()));

@@ -1,7 +1,8 @@
 //! Recipients, the access ledger, breaches, documents and reports.
 //!
-//! Each RPC is a method of [`Client`] that takes the request and returns the response. The method sets the
-//! request's tenant. To read a paged list, repeat the call with each `next_page_token` until it is empty.
+//! Each RPC is a method of [`crate::Client`] that takes the request and returns the response. The method
+//! sets the request's tenant. To read a paged list, repeat the call with each `next_page_token` until it is
+//! empty.
 
 mod breach_report;
 
@@ -12,34 +13,7 @@ use eunoe_proto::accountability::ledger_service_client::LedgerServiceClient;
 use eunoe_proto::accountability::recipient_service_client::RecipientServiceClient;
 use eunoe_proto::accountability::report_service_client::ReportServiceClient;
 
-use crate::retry::Repeat;
-use crate::{Client, ClientError, request_id};
-
-/// Response size limit, larger than the largest evidence pack.
-const PACK_BYTES_MAX: usize = 48 * 1024 * 1024;
-
-/// Defines the methods of one service. `Request.field` marks a request id, which is generated if it is empty.
-macro_rules! calls {
-    ($stub:ident { $($(#[$doc:meta])* $method:ident($request:ident $(.$id:ident)?) -> $response:ident;)* }) => {
-        impl Client {
-            $(
-                $(#[$doc])*
-                pub async fn $method(
-                    &self,
-                    mut request: proto::$request,
-                ) -> Result<proto::$response, ClientError> {
-                    request.tenant = self.tenant().to_owned();
-                    $(request_id::ensure(&mut request.$id);)?
-                    let rpc = |channel, request| async move {
-                        let mut stub = $stub::new(channel).max_decoding_message_size(PACK_BYTES_MAX);
-                        stub.$method(request).await
-                    };
-                    self.call(Repeat::Safe, request, rpc).await
-                }
-            )*
-        }
-    };
-}
+use crate::calls::calls;
 
 calls! {
     RecipientServiceClient {

@@ -136,7 +136,9 @@ impl Queue {
                 oldest.sent = error.outcome == Outcome::Unknown;
                 return Err(error.clone());
             }
-            self.refused.insert(conversation);
+            if !error.is_already_expired() {
+                self.refused.insert(conversation);
+            }
         }
         if let Some(entry) = self.entries.pop_front() {
             entry.answer(result);

@@ -1,10 +1,11 @@
 //! `eunoe append`
 
+use eunoe_client::desk_types::{InboxFilter, ListInboxRequest};
 use eunoe_client::types::{ContentState, Conversation, Participant, ParticipantKind};
-use eunoe_client::{Client, input};
+use eunoe_client::{Client, ErrorCode, input};
 use serde_json::json;
 
-use super::args::AppendArgs;
+use super::args::{AppendArgs, AuthorRole};
 use super::show::content_state;
 use super::{kind_of, name_of};
 use crate::common::context::tenant_client;
@@ -12,16 +13,36 @@ use crate::common::failure::Failure;
 use crate::common::options::{ConversationSelector, Global};
 use crate::common::{output, reference};
 
+/// The first cluster version that stores private notes and the times of messages.
+const NOTES_VERSION: u32 = 7;
+
 /// Appends the message and prints its sequence number and id.
 pub(crate) async fn run(global: &Global, arguments: AppendArgs) -> Result<(), Failure> {
     reference::warn(
         global.output,
         arguments.author.iter().map(|author| ("--author", author)),
     );
+    let kind = kind_of(arguments.from.unwrap_or(AuthorRole::Agent));
+    if arguments.private && kind == ParticipantKind::Visitor {
+        return Err(Failure::usage(
+            "--private: only an agent or a bot can write a private note",
+        ));
+    }
     let client = tenant_client(global).await?;
-    let kind = kind_of(arguments.from);
+    if arguments.private || arguments.time.is_some() {
+        Box::pin(require_notes(&client, &global.purpose)).await?;
+    }
     let (conversation_id, author) = resolve(&client, global, arguments.which, kind, arguments.author).await?;
-    let mut message = input::text_message(conversation_id, author, &global.purpose, arguments.text);
+    let (purpose, text) = (&global.purpose, arguments.text);
+    let mut message = match (arguments.event, arguments.reply_to, arguments.react) {
+        (Some(event), _, _) => input::event(conversation_id, author, purpose, event, text),
+        (None, Some(id), Some(emoji)) => input::reaction(conversation_id, author, purpose, id, emoji),
+        (None, Some(id), None) => {
+            input::reply(conversation_id, author, purpose, id, text.unwrap_or_default())
+        }
+        (None, None, _) => input::text_message(conversation_id, author, purpose, text.unwrap_or_default()),
+    };
+    (message.private, message.time) = (arguments.private, arguments.time);
     message.request_id = arguments.request_id;
     let ack = client.append(message).await?;
     let json = json!({
@@ -37,6 +58,36 @@ pub(crate) async fn run(global: &Global, arguments: AppendArgs) -> Result<(), Fa
         let withheld = if is_withheld { "  [WITHHELD]" } else { "" };
         format!("{}  {}{replayed}{withheld}", ack.seq, ack.message_id)
     })
+}
+
+/// Fails if the cluster is too old. It would ignore the fields, and show a private note to the visitor.
+async fn require_notes(client: &Client, purpose: &str) -> Result<(), Failure> {
+    match client.cluster().status().await {
+        Ok(status) if status.cluster_version >= NOTES_VERSION => return Ok(()),
+        Ok(_) => {
+            return Err(Failure::local(
+                "the cluster cannot store times or private notes until it is fully upgraded",
+            ));
+        }
+        Err(error) if error.code == ErrorCode::PermissionDenied => {}
+        Err(error) => return Err(error.into()),
+    }
+    // The caller may not read the status, but only a cluster of that version serves an inbox.
+    let request = ListInboxRequest {
+        filter: Some(InboxFilter {
+            purpose: purpose.to_owned(),
+            ..Default::default()
+        }),
+        page_size: 1,
+        ..Default::default()
+    };
+    match client.list_inbox(request).await {
+        Err(error) if error.reason != "INDEX_BUILDING" => Err(Failure::Client {
+            prefix: "cannot confirm that the cluster stores times and private notes: ".to_owned(),
+            error,
+        }),
+        Ok(_) | Err(_) => Ok(()),
+    }
 }
 
 /// Returns the conversation's id and the author, looking up whichever was not given.
@@ -59,7 +110,7 @@ pub(super) async fn resolve(
 }
 
 fn first_of_kind(conversation: &Conversation, kind: ParticipantKind) -> Result<String, Failure> {
-    let mut participants = conversation.participants.iter();
+    let mut participants = conversation.assignee.iter().chain(&conversation.participants);
     participants
         .find(|participant| participant.kind() == kind && !participant.subject.is_empty())
         .map(|participant| participant.subject.clone())
@@ -91,5 +142,17 @@ mod tests {
         );
         let error = first_of_kind(&conversation, ParticipantKind::Bot).unwrap_err();
         assert_eq!(error.exit_code(), 2);
+        let assigned = Conversation {
+            assignee: Some(participant(ParticipantKind::Agent, "agent/3")),
+            ..conversation
+        };
+        assert_eq!(
+            first_of_kind(&assigned, ParticipantKind::Agent).unwrap(),
+            "agent/3"
+        );
+        assert_eq!(
+            first_of_kind(&assigned, ParticipantKind::Visitor).unwrap(),
+            "visitor/1"
+        );
     }
 }

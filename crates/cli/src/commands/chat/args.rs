@@ -2,10 +2,12 @@
 
 use std::path::PathBuf;
 
+use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand, ValueEnum};
+use eunoe_client::types::Timestamp;
 
 use crate::commands::erasure::args::EraseConversation;
-use crate::common::options::ConversationSelector;
+use crate::common::options::{ConversationSelector, date_or_time};
 
 /// Roles in a conversation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -47,6 +49,106 @@ pub(crate) enum ConversationCommand {
     Close(ConversationSelector),
     /// Erase a conversation. Its entry remains, but all its content becomes unreadable
     Erase(EraseConversation),
+    #[command(flatten)]
+    Desk(DeskCommand),
+}
+
+/// The changes of a conversation that a support desk makes.
+#[derive(Subcommand)]
+pub(crate) enum DeskCommand {
+    /// Make a closed conversation accept messages again
+    Reopen(ConversationSelector),
+    /// Make an agent a participant and the assignee, or end the assignment
+    Assign {
+        #[command(flatten)]
+        which: ConversationSelector,
+        #[command(flatten)]
+        assignee: Assignee,
+        /// Also remove the previous assignee from the conversation
+        #[arg(long)]
+        remove_previous: bool,
+    },
+    /// Add a participant, who can then read the whole conversation
+    Add {
+        #[command(flatten)]
+        which: ConversationSelector,
+        #[command(flatten)]
+        person: NewParticipant,
+    },
+    /// End a participant's access. Their messages stay
+    Remove {
+        #[command(flatten)]
+        which: ConversationSelector,
+        /// The participant's reference
+        subject: String,
+    },
+    /// Change labels and custom fields
+    Update {
+        #[command(flatten)]
+        which: ConversationSelector,
+        #[command(flatten)]
+        changes: DetailChanges,
+    },
+    /// Record how far a participant has read
+    MarkRead {
+        #[command(flatten)]
+        which: ConversationSelector,
+        /// The participant's reference. Defaults to the token's subject, or without a token to the assignee
+        subject: Option<String>,
+        /// The last message that they have read. Defaults to the newest
+        #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+        seq: Option<u64>,
+    },
+}
+
+/// The new assignee, or none.
+#[derive(Args)]
+#[group(required = true, multiple = false)]
+pub(crate) struct Assignee {
+    /// The agent's reference
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    pub(crate) agent: Option<String>,
+    /// The agent's reference, as an option
+    #[arg(
+        long,
+        value_name = "AGENT",
+        visible_aliases = ["agent", "assignee"],
+        value_parser = NonEmptyStringValueParser::new()
+    )]
+    pub(crate) to: Option<String>,
+    /// End the assignment
+    #[arg(long)]
+    pub(crate) clear: bool,
+}
+
+/// A participant with exactly one role.
+#[derive(Args)]
+#[group(required = true, multiple = false)]
+pub(crate) struct NewParticipant {
+    /// A person who serves visitors
+    #[arg(long, value_name = "SUBJECT")]
+    pub(crate) agent: Option<String>,
+    /// A person being served
+    #[arg(long, value_name = "SUBJECT")]
+    pub(crate) visitor: Option<String>,
+    /// A program
+    #[arg(long, value_name = "SUBJECT")]
+    pub(crate) bot: Option<String>,
+}
+
+/// At least one change of labels or custom fields.
+#[derive(Args)]
+#[group(required = true, multiple = true)]
+pub(crate) struct DetailChanges {
+    /// A label to add; may be repeated
+    #[arg(long)]
+    pub(crate) label: Vec<String>,
+    /// A label to remove; may be repeated
+    #[arg(long, value_name = "LABEL")]
+    pub(crate) unlabel: Vec<String>,
+    /// A custom field to set. An empty value deletes it; may be repeated
+    #[arg(long, value_name = "NAME=VALUE")]
+    pub(crate) field: Vec<String>,
 }
 
 /// `eunoe conversation create`
@@ -80,15 +182,42 @@ pub(crate) struct CreateArgs {
 pub(crate) struct AppendArgs {
     #[command(flatten)]
     pub(crate) which: ConversationSelector,
-    /// Role of the author
-    #[arg(long, value_enum)]
-    pub(crate) from: AuthorRole,
-    /// The author's reference. Defaults to the first participant with that role
+    /// Role of the author. With --private, it defaults to agent
+    #[arg(long, value_enum, required_unless_present = "private")]
+    pub(crate) from: Option<AuthorRole>,
+    /// The author's reference. Defaults to the assignee for an agent, or else to the first participant with
+    /// that role
     #[arg(long, value_name = "SUBJECT")]
     pub(crate) author: Option<String>,
     /// Text of the message
-    #[arg(long, allow_hyphen_values = true)]
-    pub(crate) text: String,
+    #[arg(long, allow_hyphen_values = true, required_unless_present_any = ["react", "event"])]
+    pub(crate) text: Option<String>,
+    /// Make it a private note, which visitors never see
+    #[arg(long)]
+    pub(crate) private: bool,
+    /// When the message was written. Its retention period counts from then. Defaults to now
+    #[arg(long, value_parser = date_or_time)]
+    pub(crate) time: Option<Timestamp>,
+    /// The id of the message that it answers or reacts to
+    #[arg(long, value_name = "MESSAGE_ID")]
+    pub(crate) reply_to: Option<String>,
+    /// React to the message in --reply-to. To take a reaction back, redact it
+    #[arg(
+        long,
+        value_name = "EMOJI",
+        requires = "reply_to",
+        conflicts_with_all = ["text", "event"],
+        value_parser = NonEmptyStringValueParser::new()
+    )]
+    pub(crate) react: Option<String>,
+    /// Make it a system event of this kind, which --text may describe
+    #[arg(
+        long,
+        value_name = "KIND",
+        conflicts_with = "reply_to",
+        value_parser = NonEmptyStringValueParser::new()
+    )]
+    pub(crate) event: Option<String>,
     /// Idempotency key: the same id never appends a second message. Defaults to a random id
     #[arg(long, value_name = "ID", default_value = "")]
     pub(crate) request_id: String,
@@ -174,7 +303,8 @@ pub(crate) struct AttachPut {
     /// Role of the author
     #[arg(long, value_enum)]
     pub(crate) from: AuthorRole,
-    /// The author's reference. Defaults to the first participant with that role
+    /// The author's reference. Defaults to the assignee for an agent, or else to the first participant with
+    /// that role
     #[arg(long, value_name = "SUBJECT")]
     pub(crate) author: Option<String>,
     /// File or pipe to upload, or - for standard input

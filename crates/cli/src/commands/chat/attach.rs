@@ -59,6 +59,7 @@ async fn put(global: &Global, arguments: AttachPut) -> Result<(), Failure> {
                 .chain([input::attachment(&id, name, arguments.content_type)])
                 .collect(),
             purpose: global.purpose.clone(),
+            ..Default::default()
         })
         .await?;
     let json = json!({

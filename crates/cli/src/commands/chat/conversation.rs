@@ -6,8 +6,8 @@ use eunoe_types::limits;
 use serde_json::Value;
 
 use super::args::{ConversationCommand, CreateArgs, ProfileName};
-use super::name_of;
 use super::show::{conversation_json, conversation_text};
+use super::{desk, name_of};
 use crate::commands::erasure;
 use crate::common::context::tenant_client;
 use crate::common::failure::Failure;
@@ -41,6 +41,9 @@ pub(crate) async fn run(global: &Global, command: ConversationCommand) -> Result
             &client.close_conversation(name_of(which), &global.purpose).await?,
         ),
         ConversationCommand::Erase(arguments) => erasure::conversation(global, &client, arguments).await,
+        ConversationCommand::Desk(command) => {
+            print(global, &Box::pin(desk::change(global, &client, command)).await?)
+        }
         ConversationCommand::List { subject, limit } => {
             let mut left = limit.unwrap_or(usize::MAX);
             let page_size = i32::try_from(left.min(limits::PAGE_MAX)).unwrap_or(0);
@@ -68,6 +71,7 @@ fn references(command: &ConversationCommand) -> Vec<(&'static str, &String)> {
             visitors.chain(agents).chain(bots).collect()
         }
         ConversationCommand::List { subject, .. } => vec![("--subject", subject)],
+        ConversationCommand::Desk(command) => desk::references(command),
         ConversationCommand::Show(_) | ConversationCommand::Close(_) | ConversationCommand::Erase(_) => {
             Vec::new()
         }

@@ -4,8 +4,11 @@ pub(crate) mod append;
 pub(crate) mod args;
 pub(crate) mod attach;
 pub(crate) mod conversation;
+mod desk;
+pub(crate) mod inbox;
 pub(crate) mod read;
 pub(crate) mod revise;
+pub(crate) mod search;
 mod show;
 pub(crate) mod tail;
 

@@ -1,16 +1,20 @@
 //! Formats conversations and messages as JSON and as text. The JSON is a stable interface: fields may be
 //! added, but never changed.
 
+#[cfg(test)]
+mod tests;
+
 use eunoe_client::types::part::Content;
 use eunoe_client::types::{
-    Attachment, ContentState, Conversation, ConversationState, Message, Part, Participant, ParticipantKind,
-    Profile, Redaction, Timestamp,
+    Attachment, ContentState, Conversation, ConversationState, Data, Message, Part, Participant,
+    ParticipantKind, Profile, Redaction, Timestamp,
 };
+use eunoe_types::content_type::{EVENT, REACTION};
 use serde_json::{Map, Value, json};
 
 use crate::common::encoding::hex;
 use crate::common::json::{insert_text, insert_time, short};
-use crate::common::output::printable;
+use crate::common::output::{labelled, printable};
 
 /// `OK`, `ERASED`, `PARTLY_ERASED`, `REDACTED` or `WITHHELD`.
 pub(super) fn content_state(state: ContentState) -> &'static str {
@@ -22,7 +26,8 @@ pub(super) fn redaction_reason(redaction: &Redaction) -> &'static str {
     short(redaction.reason().as_str_name(), "REDACTION_REASON_")
 }
 
-fn kind(participant: &Participant) -> String {
+/// `visitor`, `agent` or `bot`.
+pub(super) fn kind(participant: &Participant) -> String {
     short(participant.kind().as_str_name(), "PARTICIPANT_KIND_").to_lowercase()
 }
 
@@ -56,7 +61,47 @@ pub(super) fn conversation_json(conversation: &Conversation) -> Map<String, Valu
     object.insert("content_state".to_owned(), content.into());
     insert_time(&mut object, "create_time_ms", conversation.create_time.as_ref());
     insert_time(&mut object, "close_time_ms", conversation.close_time.as_ref());
+    insert_text(&mut object, "assignee", &assignee(conversation));
+    let former = conversation.former_participants.iter().map(participant_json);
+    let markers = conversation.read_markers.iter().map(|marker| {
+        let mut json = participant_json(&marker.participant.clone().unwrap_or_default());
+        json["seq"] = marker.seq.into();
+        json
+    });
+    for (name, value) in [
+        ("labels", json!(conversation.labels)),
+        ("fields", json!(conversation.fields)),
+        ("former_participants", former.collect::<Value>()),
+        ("read_markers", markers.collect::<Value>()),
+    ] {
+        if value != json!([]) && value != json!({}) {
+            object.insert(name.to_owned(), value);
+        }
+    }
     object
+}
+
+fn assignee(conversation: &Conversation) -> String {
+    conversation.assignee.clone().unwrap_or_default().subject
+}
+
+/// Formats what a support desk has set as further columns.
+fn desk_text(conversation: &Conversation) -> String {
+    let fields = conversation.fields.iter();
+    let fields = Vec::from_iter(fields.map(|(name, value)| format!("{name}={value}")));
+    let former = conversation.former_participants.iter();
+    let former = Vec::from_iter(former.map(|who| participant_text(who, &who.subject)));
+    let markers = Vec::from_iter(conversation.read_markers.iter().map(|marker| {
+        let who = marker.participant.clone().unwrap_or_default();
+        format!("{} up to {}", participant_text(&who, &who.subject), marker.seq)
+    }));
+    labelled(&[
+        ("assignee", &assignee(conversation)),
+        ("labels", &conversation.labels.join(", ")),
+        ("fields", &fields.join(", ")),
+        ("formerly", &former.join(", ")),
+        ("read by", &markers.join(", ")),
+    ])
 }
 
 fn state_name(conversation: &Conversation) -> &'static str {
@@ -76,15 +121,17 @@ pub(super) fn conversation_text(conversation: &Conversation) -> String {
         reference => printable(reference),
     };
     format!(
-        "{}  {reference}  {}  {} messages  {}",
+        "{}  {reference}  {}  {} messages  {}{}",
         conversation.id,
         state_name(conversation),
         conversation.head_seq,
-        participants.join(", ")
+        participants.join(", "),
+        desk_text(conversation)
     )
 }
 
-fn participant_text(participant: &Participant, subject: &str) -> String {
+/// Formats a participant as a reference and a role.
+pub(super) fn participant_text(participant: &Participant, subject: &str) -> String {
     match subject {
         "" => kind(participant),
         subject => format!("{} ({})", printable(subject), kind(participant)),
@@ -132,12 +179,40 @@ pub(super) fn message_json(message: &Message) -> Map<String, Value> {
             object.insert("attachments".to_owned(), attachments.into());
         }
     }
+    insert_meanings(&mut object, message);
     let is_plain = |part: &Part| matches!(part.content, Some(Content::Text(_) | Content::Attachment(_)));
     if !readable_parts(message).iter().all(is_plain) {
         let parts: Vec<Value> = message.parts.iter().map(part_json).collect();
         object.insert("parts".to_owned(), parts.into());
     }
     object
+}
+
+/// Inserts `private`, and `reply_to`, `reaction` and `event` from the first part of each kind.
+fn insert_meanings(object: &mut Map<String, Value>, message: &Message) {
+    if message.private {
+        object.insert("private".to_owned(), true.into());
+    }
+    for part in readable_parts(message) {
+        let meaning = match &part.content {
+            Some(Content::QuotedMessageId(id)) => Some(("reply_to", id.as_str())),
+            Some(Content::Data(data)) => meaning_of(data),
+            Some(Content::Text(_) | Content::Attachment(_)) | None => None,
+        };
+        if let Some((name, value)) = meaning {
+            object.entry(name).or_insert_with(|| value.into());
+        }
+    }
+}
+
+/// Returns whether data is a `reaction` or an `event`, with its value.
+fn meaning_of(data: &Data) -> Option<(&'static str, &str)> {
+    let name = match data.content_type.as_str() {
+        REACTION => "reaction",
+        EVENT => "event",
+        _ => return None,
+    };
+    Some((name, std::str::from_utf8(&data.value).ok()?))
 }
 
 /// Returns the parts if at least one of them is readable. An erased part has no content.
@@ -181,6 +256,9 @@ fn part_text(part: &Part) -> String {
         None => format!("[{}]", missing_state(part)),
         Some(Content::Text(text)) => text.clone(),
         Some(Content::Data(data)) => {
+            if let Some((name, value)) = meaning_of(data) {
+                return format!("[{name} {value}]");
+            }
             let text = std::str::from_utf8(&data.value).ok();
             let text = text.map(|text| format!(": {text}")).unwrap_or_default();
             format!("[{}, {} bytes{text}]", data.content_type, data.value.len())
@@ -226,8 +304,10 @@ pub(super) fn message_text(message: &Message) -> String {
     let state =
         (message.state() != ContentState::Ok).then(|| format!("[{}]", content_state(message.state())));
     let parts = readable_parts(message).iter().map(part_text);
-    let pieces: Vec<String> = state
+    let note = message.private.then(|| "[private note]".to_owned());
+    let pieces: Vec<String> = note
         .into_iter()
+        .chain(state)
         .chain(parts)
         .filter(|piece| !piece.is_empty())
         .collect();
@@ -235,176 +315,4 @@ pub(super) fn message_text(message: &Message) -> String {
     let author = participant_text(&author, &author.subject);
     let edited = if message.edits > 0 { "  (edited)" } else { "" };
     format!("{:>6}  {time}  {author}: {content}{edited}", message.seq)
-}
-
-#[cfg(test)]
-mod tests {
-    use eunoe_client::input;
-
-    use super::*;
-
-    fn message() -> Message {
-        let mut author = input::participant(ParticipantKind::Visitor, "visitor/7");
-        author.set_state(ContentState::Ok);
-        let mut message = Message {
-            id: "0a".repeat(16),
-            seq: 3,
-            time: Some(Timestamp {
-                seconds: 1_700_000_000,
-                nanos: 250_000_000,
-            }),
-            author: Some(author),
-            parts: vec![input::text("Where is my parcel?")],
-            ..Default::default()
-        };
-        message.set_state(ContentState::Ok);
-        message
-    }
-
-    fn line(message: &Message) -> String {
-        Value::from(message_json(message)).to_string()
-    }
-
-    #[test]
-    fn a_message_is_one_object() {
-        assert_eq!(
-            line(&message()),
-            r#"{"author":"visitor/7","from":"visitor","id":"0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a","seq":3,"state":"OK","text":"Where is my parcel?","time_ms":1700000000250}"#
-        );
-        assert_eq!(
-            message_text(&message()),
-            "     3  2023-11-14T22:13:20.250Z  visitor/7 (visitor): Where is my parcel?"
-        );
-    }
-
-    #[test]
-    fn an_erased_message_keeps_its_position_and_has_no_text() {
-        let mut message = message();
-        message.set_state(ContentState::Erased);
-        message.author = Some(input::participant(ParticipantKind::Visitor, ""));
-        message.parts.clear();
-        assert_eq!(
-            line(&message),
-            r#"{"from":"visitor","id":"0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a","seq":3,"state":"ERASED","time_ms":1700000000250}"#
-        );
-        assert_eq!(
-            message_text(&message),
-            "     3  2023-11-14T22:13:20.250Z  visitor: [ERASED]"
-        );
-    }
-
-    #[test]
-    fn edits_are_marked_and_redactions_show_their_reason() {
-        let time = Timestamp { seconds: 2, nanos: 0 };
-        let edited = Message {
-            edits: 2,
-            edit_time: Some(time),
-            ..message()
-        };
-        assert!(line(&edited).contains(r#""edit_time_ms":2000,"edits":2"#));
-        assert!(message_text(&edited).ends_with("Where is my parcel?  (edited)"));
-        let mut redaction = Redaction {
-            time: Some(time),
-            ..Default::default()
-        };
-        redaction.set_reason(eunoe_client::types::RedactionReason::Sensitive);
-        let mut redacted = Message {
-            parts: Vec::new(),
-            redaction: Some(redaction),
-            ..message()
-        };
-        redacted.set_state(ContentState::Redacted);
-        let json = line(&redacted);
-        assert!(json.contains(r#""reason":"SENSITIVE","redact_time_ms":2000"#) && !json.contains("text"));
-        assert!(message_text(&redacted).ends_with("visitor/7 (visitor): [REDACTED]"));
-    }
-
-    #[test]
-    fn a_partly_erased_message_shows_its_readable_parts() {
-        let mut message = message();
-        message.parts.push(Part::default());
-        message.set_state(ContentState::PartlyErased);
-        let json = message_json(&message);
-        assert_eq!(json["state"], "PARTLY_ERASED");
-        assert!(!json.contains_key("text"));
-        assert_eq!(
-            json["parts"],
-            json!([{"state": "OK", "text": "Where is my parcel?"}, {"state": "ERASED"}])
-        );
-        assert!(message_text(&message).ends_with(": [PARTLY_ERASED] Where is my parcel? [ERASED]"));
-    }
-
-    #[test]
-    fn withheld_content_has_no_text_and_is_not_shown_as_erased() {
-        let mut message = message();
-        message.parts.push(Part {
-            state: ContentState::Withheld.into(),
-            ..Default::default()
-        });
-        message.set_state(ContentState::PartlyErased);
-        assert_eq!(message_json(&message)["parts"][1], json!({"state": "WITHHELD"}));
-        message.set_state(ContentState::Withheld);
-        let json = message_json(&message);
-        assert_eq!(json["state"], "WITHHELD");
-        assert!(!json.contains_key("text") && !json.contains_key("parts"));
-        assert!(message_text(&message).ends_with("(visitor): [WITHHELD]"));
-    }
-
-    #[test]
-    fn data_parts_and_quotations_are_shown() {
-        let data = |content_type: &str, value: &'static [u8]| {
-            Content::Data(eunoe_client::types::Data {
-                content_type: content_type.to_owned(),
-                value: value.into(),
-            })
-        };
-        let contents = [
-            Content::QuotedMessageId("0c".to_owned()),
-            data("text/csv", b"a\nb"),
-            data("image/png", b"\x89P"),
-        ];
-        let parts = contents.map(|content| Part {
-            content: Some(content),
-            ..Default::default()
-        });
-        let message = Message {
-            parts: parts.to_vec(),
-            ..message()
-        };
-        assert_eq!(
-            message_json(&message)["parts"],
-            json!([
-                {"state": "OK", "quoted_message_id": "0c"},
-                {"state": "OK", "data": {"content_type": "text/csv", "bytes": 3, "text": "a\nb"}},
-                {"state": "OK", "data": {"content_type": "image/png", "bytes": 2, "hex": "8950"}},
-            ])
-        );
-        let expected = r": [quotes 0c] [text/csv, 3 bytes: a\nb] [image/png, 2 bytes]";
-        assert!(message_text(&message).ends_with(expected));
-    }
-
-    #[test]
-    fn a_conversation_is_one_object() {
-        let mut visitor = input::participant(ParticipantKind::Visitor, "visitor/7");
-        visitor.set_state(ContentState::Ok);
-        let conversation = Conversation {
-            id: "0b".repeat(16),
-            profile: Profile::Support.into(),
-            external_ref: "t-7".to_owned(),
-            participants: vec![visitor],
-            state: ConversationState::Open.into(),
-            purposes: vec!["support".to_owned()],
-            head_seq: 2,
-            content_state: ContentState::Ok.into(),
-            ..Default::default()
-        };
-        assert_eq!(
-            Value::from(conversation_json(&conversation)).to_string(),
-            r#"{"content_state":"OK","head_seq":2,"id":"0b0b0b0b0b0b0b0b0b0b0b0b0b0b0b0b","participants":[{"kind":"visitor","state":"OK","subject":"visitor/7"}],"profile":"SUPPORT","purposes":["support"],"ref":"t-7","state":"OPEN"}"#
-        );
-        assert_eq!(
-            conversation_text(&conversation),
-            "0b0b0b0b0b0b0b0b0b0b0b0b0b0b0b0b  t-7  OPEN  2 messages  visitor/7 (visitor)"
-        );
-    }
 }

@@ -66,7 +66,10 @@ fn event_json(event: &TailEvent) -> Map<String, Value> {
         TailEvent::Erased => ("erased", Map::new()),
         TailEvent::Withheld => ("withheld", Map::new()),
     };
-    object.insert("event".to_owned(), name.into());
+    // A system event's kind would collide with the name of the tail's own event.
+    if let Some(kind) = object.insert("event".to_owned(), name.into()) {
+        object.insert("event_kind".to_owned(), kind);
+    }
     object
 }
 

@@ -203,16 +203,25 @@ fn role(participant: &Participant) -> Option<String> {
 }
 
 pub(super) fn conversation(conversation: &Conversation) -> Value {
-    let participants = conversation.participants.iter();
-    let participants =
-        participants.map(|person| present(json!({"subject": person.subject, "kind": role(person)})));
+    let people = |people: &[Participant]| -> Value {
+        let each = |person: &Participant| present(json!({"subject": person.subject, "kind": role(person)}));
+        people.iter().map(each).collect()
+    };
+    let (former, labels, fields) = (
+        &conversation.former_participants,
+        &conversation.labels,
+        &conversation.fields,
+    );
     present(json!({
         "id": conversation.id,
         "ref": conversation.external_ref,
         "title": conversation.title,
         "profile": name(conversation.profile().as_str_name(), "PROFILE_"),
         "state": name(conversation.state().as_str_name(), "CONVERSATION_STATE_"),
-        "participants": participants.collect::<Value>(),
+        "participants": people(&conversation.participants),
+        "former_participants": (!former.is_empty()).then(|| people(former)),
+        "labels": (!labels.is_empty()).then_some(labels),
+        "fields": (!fields.is_empty()).then_some(fields),
         "purposes": conversation.purposes,
         "retention_class": conversation.retention_class,
         "create_time": time(conversation.create_time),
@@ -230,6 +239,7 @@ pub(super) fn message(conversation_id: &str, message: &Message, files: &[Named])
         "from": message.author.as_ref().and_then(role),
         "author": message.author.as_ref().map(|author| &author.subject),
         "state": state(message.state()),
+        "private": message.private.then_some(true),
         "edits": message.edits,
         "edit_time": time(message.edit_time),
         "reason": redaction.and_then(|redaction| name(redaction.reason().as_str_name(), "REDACTION_REASON_")),

@@ -130,16 +130,18 @@ pub(super) fn access(access: &Access) -> String {
 
 /// Formats the heading of a conversation. `subject` is the person's reference.
 pub(super) fn conversation(number: u64, conversation: &Conversation, subject: &str) -> String {
-    let people: Vec<_> = conversation
-        .participants
-        .iter()
-        .map(|each| person(each, subject))
-        .collect();
+    let people =
+        |people: &[Participant]| Vec::from_iter(people.iter().map(|each| person(each, subject))).join(", ");
+    let fields = conversation.fields.iter();
+    let fields = Vec::from_iter(fields.map(|(name, value)| format!("{name}: {value}")));
     let rows = [
         ("Title", inline(&conversation.title)),
         ("Reference", inline(&conversation.external_ref)),
         ("Conversation id", inline(&conversation.id)),
-        ("Participants", people.join(", ")),
+        ("Participants", people(&conversation.participants)),
+        ("Former participants", people(&conversation.former_participants)),
+        ("Labels", list(&conversation.labels)),
+        ("Further details", list(&fields)),
         ("Started", time(conversation.create_time)),
         ("Closed", time(conversation.close_time)),
         ("Purposes", list(&conversation.purposes)),
@@ -170,13 +172,19 @@ pub(super) fn message(message: &Message, subject: &str, files: &[Named]) -> Stri
         "message"
     };
     let edited = if message.edits > 0 { " (edited)" } else { "" };
+    let note = if message.private {
+        " (private note, not shown in the chat)"
+    } else {
+        ""
+    };
+    let marks = format!("{note}{edited}");
     let content = if message.parts.iter().any(|part| part.content.is_some()) {
         message.parts.iter().map(|each| part(each, files)).collect()
     } else {
         absent(message.state())
     };
     format!(
-        "<div class=\"{class}\" id=\"m-{}\"><p class=\"by\"><strong>{}</strong> {}{edited}</p>{content}</div>\n",
+        "<div class=\"{class}\" id=\"m-{}\"><p class=\"by\"><strong>{}</strong> {}{marks}</p>{content}</div>\n",
         anchor(&message.id),
         person(&author, subject),
         time(message.time)

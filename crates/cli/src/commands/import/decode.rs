@@ -6,6 +6,9 @@ use encoding_rs::{UTF_16BE, UTF_16LE, WINDOWS_1252};
 use encoding_rs_io::DecodeReaderBytesBuilder;
 use flate2::read::MultiGzDecoder;
 
+use super::chat::{Chat, role};
+use super::place::{Malformed, malformed};
+
 const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
 const UTF8_BOM: &[u8] = "\u{feff}".as_bytes();
 /// Length of `\uXXXX`.
@@ -23,13 +26,53 @@ pub(super) enum Encoding {
 }
 
 /// The text of one record.
+#[derive(Default)]
 pub(super) struct Decoded {
-    /// JSON, unless the record is malformed.
     pub(super) text: String,
     /// Whether the record was read as Windows-1252.
     pub(super) is_windows_1252: bool,
     /// Whether a lone surrogate or an invalid byte was replaced with U+FFFD.
     pub(super) has_replacements: bool,
+}
+
+impl Decoded {
+    /// Adds more text of the same record.
+    pub(super) fn append(&mut self, more: &Self) {
+        self.text.push_str(&more.text);
+        self.is_windows_1252 |= more.is_windows_1252;
+        self.has_replacements |= more.has_replacements;
+    }
+
+    /// Refuses the conversation that was read from this text if a reference is damaged, and otherwise warns
+    /// about what was repaired.
+    pub(super) fn verify_for(&self, chat: &mut Chat) -> Result<(), Malformed> {
+        if self.is_windows_1252 {
+            chat.warn("line", "is not UTF-8 and was read as Windows-1252");
+        }
+        if !self.has_replacements {
+            return Ok(());
+        }
+        chat.warn(
+            "line",
+            "has a lone surrogate or an invalid byte, which was replaced with U+FFFD",
+        );
+        let people = chat.people().into_iter().map(|who| (role(who), &who.subject));
+        let pieces = chat.turns.iter().flat_map(|turn| &turn.pieces);
+        let about = pieces
+            .flat_map(|piece| piece.about())
+            .map(|subject| ("about", subject));
+        for (field, reference) in [("id", &chat.external_ref)]
+            .into_iter()
+            .chain(people)
+            .chain(about)
+        {
+            // Replacement could give two people the same reference.
+            if reference.contains(char::REPLACEMENT_CHARACTER) {
+                return Err(malformed(field, "contains a lone surrogate or an invalid byte"));
+            }
+        }
+        Ok(())
+    }
 }
 
 /// Returns a reader that decompresses gzip, converts UTF-16 to UTF-8 and omits the byte order mark.
@@ -62,9 +105,17 @@ fn read_head(reader: &mut dyn Read) -> io::Result<Vec<u8>> {
     Ok(head)
 }
 
-/// Decodes one record. Valid UTF-8 without lone surrogates is never changed.
+/// Decodes one JSON record. Valid UTF-8 without lone surrogates is never changed.
 pub(super) fn record(bytes: &[u8], encoding: Encoding) -> Decoded {
-    let (mut text, is_windows_1252, has_replacements) = match std::str::from_utf8(bytes) {
+    let mut decoded = text(bytes, encoding);
+    let had_surrogates = replace_lone_surrogates(&mut decoded.text);
+    decoded.has_replacements |= had_surrogates;
+    decoded
+}
+
+/// Decodes plain text. Valid UTF-8 is never changed.
+pub(super) fn text(bytes: &[u8], encoding: Encoding) -> Decoded {
+    let (text, is_windows_1252, has_replacements) = match std::str::from_utf8(bytes) {
         Ok(text) => {
             let replaced = encoding == Encoding::Utf16 && text.contains(char::REPLACEMENT_CHARACTER);
             (text.to_owned(), false, replaced)
@@ -76,11 +127,10 @@ pub(super) fn record(bytes: &[u8], encoding: Encoding) -> Decoded {
         ),
         Err(_) => (String::from_utf8_lossy(bytes).into_owned(), false, true),
     };
-    let had_surrogates = replace_lone_surrogates(&mut text);
     Decoded {
         text,
         is_windows_1252,
-        has_replacements: has_replacements || had_surrogates,
+        has_replacements,
     }
 }
 

@@ -5,10 +5,13 @@ use std::fs::{self, File};
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
+use eunoe_client::input;
+use eunoe_client::types::{Participant, ParticipantKind, Profile};
 use eunoe_evidence::Ticket;
 use eunoe_types::{limits, text_file};
 use serde_json::{Deserializer, Value};
 
+use super::chat::{Chat, DEFAULT_AGENT, DEFAULT_BOT, Piece};
 use super::decode::{self, Encoding};
 use super::warnings::fingerprint;
 use crate::common::failure::Failure;
@@ -47,6 +50,61 @@ impl Erased {
     /// Returns whether a conversation is listed.
     pub(super) fn has_conversation(&self, external_ref: &str) -> bool {
         self.conversations.contains(&fingerprint(external_ref.trim()))
+    }
+
+    /// Removes listed people from a conversation, as erasing them would. Returns whether anything is left.
+    pub(super) fn filter(&self, chat: &mut Chat) -> bool {
+        let is_listed = |who: &Participant| self.has_subject(&who.subject);
+        if self.has_conversation(&chat.external_ref) || chat.principal().is_some_and(is_listed) {
+            return false;
+        }
+        if self.subjects.is_empty() {
+            return true;
+        }
+        if chat.profile == Profile::Support {
+            self.replace_staff(chat);
+        }
+        chat.participants.retain(|who| !is_listed(who));
+        let removed = chat.remove_turns(|turn| is_listed(&turn.author));
+        let mut emptied = 0;
+        for piece in chat.turns.iter_mut().flat_map(|turn| &mut turn.pieces) {
+            if piece.about().iter().any(|subject| self.has_subject(subject)) {
+                // The other parts keep their positions, by which the cluster compares a replay.
+                *piece = Piece::Inline(input::text(""));
+                emptied += 1;
+            }
+        }
+        if removed + emptied > 0 {
+            chat.warn(
+                "line",
+                "has turns by, or parts about, a person in --erased, which were left out",
+            );
+        }
+        !chat.participants.is_empty() && (removed == 0 || !chat.turns.is_empty())
+    }
+
+    /// Agents and bots own nothing in a support conversation, so their turns stay under another reference.
+    fn replace_staff(&self, chat: &mut Chat) {
+        let authors = chat.turns.iter_mut().flat_map(|turn| {
+            let plain = turn.plain.as_mut().map(|(author, _)| author);
+            plain.into_iter().chain([&mut turn.author])
+        });
+        for who in chat.participants.iter_mut().chain(authors) {
+            match who.kind() {
+                ParticipantKind::Agent if self.has_subject(&who.subject) => {
+                    DEFAULT_AGENT.clone_into(&mut who.subject)
+                }
+                ParticipantKind::Bot if self.has_subject(&who.subject) => {
+                    DEFAULT_BOT.clone_into(&mut who.subject)
+                }
+                ParticipantKind::Agent
+                | ParticipantKind::Bot
+                | ParticipantKind::Visitor
+                | ParticipantKind::Unspecified => {}
+            }
+        }
+        let mut seen = HashSet::new();
+        chat.participants.retain(|who| seen.insert(who.subject.clone()));
     }
 
     /// Returns whether a line looks like a row of a table, which would match no reference.

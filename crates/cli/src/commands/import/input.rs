@@ -99,6 +99,24 @@ impl Input {
     }
 }
 
+/// Starts passes over a file, and names it in errors.
+pub(super) struct Passes<'a> {
+    pub(super) path: &'a Path,
+    pub(super) start: &'a dyn Fn() -> io::Result<Box<dyn Read>>,
+}
+
+impl Passes<'_> {
+    /// Returns a reader at the start of the file.
+    pub(super) fn open(&self) -> Result<Box<dyn Read>, Failure> {
+        (self.start)().map_err(|error| self.failure(&error))
+    }
+
+    /// Returns the failure for a file that cannot be read any further.
+    pub(super) fn failure(&self, error: &io::Error) -> Failure {
+        Failure::file("read", self.path, error)
+    }
+}
+
 /// One pass over an input.
 pub(super) struct Pass {
     file: File,

@@ -17,7 +17,7 @@ const VISITOR_SUFFIXES: [&str; 8] = ["", "id", "uuid", "ref", "reference", "key"
 /// Keys under which exports group the properties of a turn.
 const TURN_DETAILS: [&str; 6] = ["meta", "metadata", "attributes", "properties", "flags", "extra"];
 const PRIVATE_NOTE: &str =
-    "marks a private note, which the visitor could read if it were imported: remove the note";
+    "marks a private note, which the visitor could read if it were imported: use private instead";
 
 /// How often each unknown key occurs.
 #[derive(Default)]
@@ -62,7 +62,7 @@ fn name(key: &str) -> &str {
 }
 
 /// Lowercases a word and drops its punctuation, so that `is_private` equals `isPrivate`.
-fn simplified(word: &str) -> String {
+pub(super) fn simplified(word: &str) -> String {
     let letters = word.chars().filter(|c| c.is_alphanumeric()).take(NAME_BYTES_MAX);
     letters.flat_map(char::to_lowercase).collect()
 }
@@ -70,7 +70,7 @@ fn simplified(word: &str) -> String {
 /// Refuses a line without `visitor` if another key appears to name the visitor.
 pub(super) fn refuse_misspelt_visitor(line: &Map<String, Value>) -> Result<(), Malformed> {
     let problem = "looks like a misspelling of visitor: rename the key, or add visitor";
-    refuse(line, "", problem, |key, value| {
+    refuse(line, problem, |key, value| {
         let mut stems = VISITOR_SUFFIXES
             .iter()
             .filter_map(|suffix| key.strip_suffix(*suffix));
@@ -80,13 +80,13 @@ pub(super) fn refuse_misspelt_visitor(line: &Map<String, Value>) -> Result<(), M
 
 /// Refuses a line that has a private note in addition to its turns.
 pub(super) fn refuse_private_note(line: &Map<String, Value>) -> Result<(), Malformed> {
-    let problem = "is a private note, which cannot be imported: remove the note";
-    refuse(line, "", problem, |key, value| is_note(key) && is_set(value))
+    let problem = "is a private note outside the turns: make it a turn with private";
+    refuse(line, problem, |key, value| is_note(key) && is_set(value))
 }
 
-/// Refuses a turn that is marked as a private note.
-pub(super) fn refuse_private_turn(index: usize, turn: &Map<String, Value>) -> Result<(), Malformed> {
-    refuse(turn, &format!("turns[{index}]."), PRIVATE_NOTE, |key, value| {
+/// Refuses a turn that a key other than `private` marks as a private note.
+pub(super) fn refuse_private_turn(turn: &Map<String, Value>) -> Result<(), Malformed> {
+    refuse(turn, PRIVATE_NOTE, |key, value| {
         // Other nested objects, such as an author or an attachment, do not describe the turn.
         let nested = value.as_object().filter(|_| TURN_DETAILS.contains(&key));
         let mut nested = nested.into_iter().flatten();
@@ -142,7 +142,7 @@ fn key_count(value: &Value) -> usize {
 /// Refuses an object that is no conversation but has a list of them, as in `{"chats": […]}`.
 pub(super) fn refuse_wrapper(line: &Map<String, Value>) -> Result<(), Malformed> {
     let problem = "is a list of conversations inside an object: import only the list, for example with jq";
-    refuse(line, "", problem, |_, value| {
+    refuse(line, problem, |_, value| {
         !line.contains_key("turns") && value.pointer("/0/turns").is_some()
     })
 }
@@ -150,7 +150,6 @@ pub(super) fn refuse_wrapper(line: &Map<String, Value>) -> Result<(), Malformed>
 /// Refuses the first key for which `is_refused` holds. It receives the simplified key.
 fn refuse(
     object: &Map<String, Value>,
-    prefix: &str,
     problem: &str,
     is_refused: impl Fn(&str, &Value) -> bool,
 ) -> Result<(), Malformed> {
@@ -158,7 +157,7 @@ fn refuse(
         .iter()
         .find(|(key, value)| is_refused(&simplified(key), value))
     {
-        Some((key, _)) => Err(malformed(format!("{prefix}{}", name(key)), problem)),
+        Some((key, _)) => Err(malformed(name(key), problem)),
         None => Ok(()),
     }
 }
@@ -171,7 +170,7 @@ fn is_note(word: &str) -> bool {
 }
 
 /// Returns whether a value is neither empty nor a spelling of false.
-fn is_set(value: &Value) -> bool {
+pub(super) fn is_set(value: &Value) -> bool {
     match value {
         Value::Null => false,
         Value::Bool(set) => *set,
@@ -200,14 +199,9 @@ mod tests {
     fn a_private_mark_is_found_in_the_details_of_a_turn() {
         let field = |text: &str| {
             let turn: Map<String, Value> = serde_json::from_str(text).unwrap();
-            refuse_private_turn(2, &turn)
-                .err()
-                .map(|malformed| malformed.field)
+            refuse_private_turn(&turn).err().map(|malformed| malformed.field)
         };
-        assert_eq!(
-            field(r#"{"metadata":{"isPrivate":true}}"#).unwrap(),
-            "turns[2].metadata"
-        );
+        assert_eq!(field(r#"{"metadata":{"isPrivate":true}}"#).unwrap(), "metadata");
         assert_eq!(field(r#"{"metadata":{"private":false}}"#), None);
         assert_eq!(field(r#"{"author":{"type":"internal"}}"#), None);
     }

@@ -4,18 +4,27 @@
 mod batch;
 mod chat;
 mod decode;
+mod ending;
 mod erased;
+mod expiry;
+mod formats;
+mod fragment;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
+mod groups;
 mod history;
 mod input;
 mod keys;
+mod opening;
 mod origin;
 mod pipeline;
 mod place;
 mod records;
+mod report;
+mod settings;
 mod source;
 mod tally;
+mod times;
 mod warnings;
 
 use std::path::PathBuf;
@@ -24,14 +33,16 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use eunoe_client::Client;
-use serde_json::json;
 
 use crate::common::failure::Failure;
 use crate::common::options::{Global, seconds};
-use crate::common::output::Output;
 use crate::common::{context, output};
 use erased::Erased;
+use opening::Opener;
 use pipeline::Pipeline;
+pub(crate) use records::RECORD_BYTES_MAX;
+use report::Preview;
+use settings::{ReadOptions, Settings};
 use source::Source;
 use tally::Tally;
 
@@ -41,11 +52,19 @@ const LINES_AHEAD: usize = 256;
 /// Imports the file and prints what was added, even if the import fails.
 pub(crate) async fn run(global: &Global, arguments: ImportArgs) -> Result<(), Failure> {
     let started = Instant::now();
-    let mut context = context::for_tenant(global)?;
-    context.timeouts.call = arguments.patience;
-    let source = Source::open(&arguments.file)?;
-    let client = Client::connect(context).await?;
-    let erased = Erased::read(&arguments.erased, client.tenant())?;
+    let context = (!arguments.dry_run).then(|| context::for_tenant(global));
+    let context = context.transpose()?;
+    let settings = Settings::new(arguments.read);
+    let now = settings.calendar.now;
+    let source = Source::open(&arguments.file, settings)?;
+    let client = match context {
+        Some(mut context) => {
+            context.timeouts.call = arguments.patience;
+            Some(Client::connect(context).await?)
+        }
+        None => None,
+    };
+    let erased = read_erased(global, &arguments.erased)?;
     let bar = output::progress_bar(0);
     let tally = Arc::new(Tally::new(arguments.skip_bad, global.output, bar.clone()));
     if erased.has_columns() {
@@ -67,9 +86,16 @@ pub(crate) async fn run(global: &Global, arguments: ImportArgs) -> Result<(), Fa
     std::thread::Builder::new()
         .spawn(reader)
         .map_err(|error| Failure::io("start reading the file", &error))?;
-    let pipeline = Pipeline::new(client.clone(), global.purpose.clone(), Arc::clone(&tally));
+    let (stored, preview) = match &client {
+        Some(client) => {
+            let opener = Opener::new(client.clone(), global.purpose.clone(), Arc::clone(&tally), now);
+            let pipeline = Pipeline::new(client.clone(), opener, Arc::clone(&tally));
+            (pipeline.run(lines).await, None)
+        }
+        None => (Ok(()), Some(Preview::of(lines, &tally, now).await)),
+    };
     // All lines before a malformed one are fully imported before its error is returned.
-    let imported = match pipeline.run(lines).await {
+    let imported = match stored {
         Ok(()) => reading
             .await
             .unwrap_or_else(|error| Err(Failure::io("read the file to its end", &error))),
@@ -78,48 +104,36 @@ pub(crate) async fn run(global: &Global, arguments: ImportArgs) -> Result<(), Fa
     bar.finish_and_clear();
     if arguments.erased.is_empty()
         && tally.counts().conversations > 0
-        && let Some(problem) = history::warning(&client).await
+        && let Some(client) = &client
+        && let Some(problem) = history::warning(client).await
     {
         tally.warnings().add_for_option("--erased", problem);
     }
     let imported = imported.and_then(|()| tally.require_a_good_line());
-    let printed = print(global, &tally, started.elapsed().as_secs_f64());
+    let printed = report::print(
+        global.output,
+        &tally,
+        preview.as_ref(),
+        started.elapsed().as_secs_f64(),
+    );
     imported.and(printed)
 }
 
-fn print(global: &Global, tally: &Tally, seconds: f64) -> Result<(), Failure> {
-    let counts = tally.counts();
-    let warnings = tally.warnings();
-    if global.output == Output::Text {
-        for warning in warnings.text() {
-            output::note(&format!("eunoe: warning: {warning}"));
-        }
+fn read_erased(global: &Global, paths: &[PathBuf]) -> Result<Erased, Failure> {
+    match &global.tenant {
+        Some(tenant) => Erased::read(paths, tenant),
+        None if paths.is_empty() => Ok(Erased::default()),
+        None => Err(Failure::usage(
+            "--tenant is missing: --erased needs it to select the tickets",
+        )),
     }
-    let json = json!({
-        "conversations": counts.conversations,
-        "messages": counts.messages,
-        "skipped": counts.skipped,
-        "erased": counts.erased,
-        "already_stored": counts.already_stored,
-        "unknown_keys": warnings.unknown_keys().counts(),
-        "warnings": warnings.to_json(),
-        // The measurement is only accurate to milliseconds.
-        "seconds": (seconds * 1_000.0).round() / 1_000.0,
-    });
-    output::result(global.output, &json, || {
-        format!(
-            "added {} conversations and {} messages in {seconds:.1} s; {} messages were already stored, {} \
-             lines skipped, {} lines left out as erased",
-            counts.conversations, counts.messages, counts.already_stored, counts.skipped, counts.erased
-        )
-    })
 }
 
 /// `eunoe import`
 #[derive(Args)]
 pub(crate) struct ImportArgs {
-    /// JSON lines or a JSON array, plain or gzip, or - for standard input:
-    /// {"id", "turns":[{"from":"visitor"|"agent"|"bot","text"}], "visitor"?, "agent"?}
+    /// JSON lines or a JSON array of {"id", "turns":[{"from","text","time"?}]}, CSV, or an export of
+    /// Chatwoot, Intercom, Zendesk Chat or WhatsApp; plain or gzip, or - for standard input
     pub(crate) file: PathBuf,
     /// Skip and name lines that are malformed or that the cluster rejects, instead of stopping
     #[arg(long)]
@@ -134,4 +148,9 @@ pub(crate) struct ImportArgs {
     /// Give up after this many seconds without progress, for example during a leader election
     #[arg(long, value_name = "SECONDS", default_value = "60", value_parser = seconds)]
     pub(crate) patience: Duration,
+    /// Read the file and report what it contains, without connecting to a cluster
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    #[command(flatten)]
+    read: ReadOptions,
 }

@@ -44,9 +44,14 @@ impl FileDigest {
 
     /// Returns the origin of the last record that was added, given the digest of the whole file.
     pub(super) fn origin(&self, file: &[u8; 32]) -> [u8; 32] {
-        let hasher = Sha256::new().chain_update(file);
-        hasher.chain_update(self.records.to_be_bytes()).finalize().into()
+        of(file, self.records)
     }
+}
+
+/// Returns the origin of a file's record. Ordinals start at 1.
+pub(super) fn of(file: &[u8; 32], ordinal: u64) -> [u8; 32] {
+    let hasher = Sha256::new().chain_update(file);
+    hasher.chain_update(ordinal.to_be_bytes()).finalize().into()
 }
 
 #[cfg(test)]

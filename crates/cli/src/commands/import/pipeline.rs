@@ -7,10 +7,11 @@ use std::sync::Arc;
 
 use eunoe_client::Client;
 use tokio::sync::mpsc::Receiver;
-use tokio::task::{JoinError, JoinSet};
+use tokio::task::JoinSet;
 
-use super::batch::{Batch, CreatedChat, is_fatal, skip_or_fail, worse};
+use super::batch::{Batch, CreatedChat, is_fatal, joined, skip_or_fail, worse};
 use super::chat::Chat;
+use super::opening::Opener;
 use super::tally::Tally;
 use crate::common::failure::Failure;
 
@@ -18,16 +19,13 @@ use crate::common::failure::Failure;
 const OPENING_MAX: usize = 64;
 /// Maximum number of batches in flight.
 const BATCHES_MAX: usize = 8;
-/// The warning for a line whose origin is not stored.
-const NOT_REMEMBERED: &str = "is not remembered until the cluster is fully upgraded; after an erasure, \
-                              importing it without --erased would store it again";
 
 /// An import in progress.
 pub(super) struct Pipeline {
     client: Client,
-    purpose: Arc<str>,
+    opener: Arc<Opener>,
     tally: Arc<Tally>,
-    /// A task returns `None` for a line that was erased.
+    /// A task returns `None` for a line that has expired or was erased.
     opening: JoinSet<Result<Option<CreatedChat>, Failure>>,
     sending: JoinSet<Result<(), Failure>>,
     filling: Batch,
@@ -35,10 +33,10 @@ pub(super) struct Pipeline {
 }
 
 impl Pipeline {
-    pub(super) fn new(client: Client, purpose: String, tally: Arc<Tally>) -> Self {
+    pub(super) fn new(client: Client, opener: Opener, tally: Arc<Tally>) -> Self {
         Self {
             client,
-            purpose: purpose.into(),
+            opener: Arc::new(opener),
             tally,
             opening: JoinSet::new(),
             sending: JoinSet::new(),
@@ -52,15 +50,21 @@ impl Pipeline {
     pub(super) async fn run(mut self, mut chats: Receiver<Chat>) -> Result<(), Failure> {
         let mut more = true;
         while more || !self.opening.is_empty() {
+            // A cluster that cannot store times is left with at most one empty conversation.
+            let opening_max = if self.opener.knows_the_cluster() {
+                OPENING_MAX
+            } else {
+                1
+            };
             tokio::select! {
-                chat = chats.recv(), if more && self.opening.len() < OPENING_MAX => match chat {
+                chat = chats.recv(), if more && self.opening.len() < opening_max => match chat {
                     Some(chat) => self.open(chat),
                     None => more = false,
                 },
                 Some(opened) = self.opening.join_next() => {
                     match joined(opened) {
                         Ok(Some(chat)) => self.filling.add(chat),
-                        Ok(None) => self.tally.line_erased(),
+                        Ok(None) => {}
                         Err(failure) => self.record(skip_or_fail(failure, &self.tally)),
                     }
                     if self.filling.is_full() {
@@ -85,37 +89,9 @@ impl Pipeline {
     }
 
     fn open(&mut self, chat: Chat) {
-        let (client, purpose, tally) = (
-            self.client.clone(),
-            Arc::clone(&self.purpose),
-            Arc::clone(&self.tally),
-        );
-        self.opening.spawn(async move {
-            let place = chat.place;
-            let created = client.import_conversation(chat.create_request(&purpose)).await;
-            if created
-                .as_ref()
-                .is_err_and(|error| error.reason == "ORIGIN_ERASED")
-            {
-                return Ok(None);
-            }
-            let (created, origin_stored) = created.map_err(|error| Failure::Client {
-                prefix: format!("{place}: "),
-                error,
-            })?;
-            if created.created {
-                tally.conversation_created();
-            }
-            if !origin_stored {
-                tally.warnings().add(place, "line", NOT_REMEMBERED);
-            }
-            let messages = chat.into_messages(&created.conversation.id, &purpose);
-            Ok(Some(CreatedChat::new(
-                place,
-                messages,
-                created.conversation.head_seq,
-            )))
-        });
+        let opener = Arc::clone(&self.opener);
+        self.opening
+            .spawn(async move { Box::pin(opener.open(chat)).await });
     }
 
     /// Sends the current batch once fewer than the maximum number are in flight. Drops it after a fatal
@@ -134,8 +110,4 @@ impl Pipeline {
         self.sending
             .spawn(async move { batch.send(&client, &tally).await });
     }
-}
-
-fn joined<T>(result: Result<Result<T, Failure>, JoinError>) -> Result<T, Failure> {
-    result.unwrap_or_else(|error| Err(Failure::io("complete an import task", &error)))
 }

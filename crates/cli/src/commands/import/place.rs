@@ -32,6 +32,14 @@ pub(super) struct Malformed {
 }
 
 impl Malformed {
+    /// Prefixes the field with that of the object which contains it. An empty field is that object.
+    pub(super) fn within(self, parent: &str) -> Self {
+        match self.field.as_str() {
+            "" => malformed(parent, self.problem),
+            field => malformed(format!("{parent}.{field}"), self.problem),
+        }
+    }
+
     /// Converts the reason into a failure that names the place.
     pub(super) fn at(self, place: Place) -> Failure {
         let field = match place.index {

@@ -6,11 +6,11 @@ use std::io::{self, BufRead as _, BufReader, Read};
 use super::place::{Malformed, Place, malformed};
 
 /// Maximum record length. A conversation is held in memory while it is sent.
-const RECORD_BYTES_MAX: usize = 64 * 1024 * 1024;
+pub(crate) const RECORD_BYTES_MAX: usize = 64 * 1024 * 1024;
 const BUFFER_BYTES: usize = 256 * 1024;
 
 /// A record's place, and its bytes or the reason why it is rejected.
-type Record = (Place, Result<Vec<u8>, Malformed>);
+pub(super) type Record = (Place, Result<Vec<u8>, Malformed>);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Layout {
@@ -36,14 +36,14 @@ pub(super) struct Records {
 
 /// Tracks the strings and brackets of a record.
 #[derive(Default)]
-struct Nesting {
-    depth: u64,
-    in_string: bool,
+pub(super) struct Nesting {
+    pub(super) depth: u64,
+    pub(super) in_string: bool,
     escaped: bool,
 }
 
 impl Nesting {
-    fn add(&mut self, byte: u8) {
+    pub(super) fn add(&mut self, byte: u8) {
         let escaped = std::mem::take(&mut self.escaped);
         match (self.in_string, byte) {
             // No string spans lines, so a stray quote affects only its own line.

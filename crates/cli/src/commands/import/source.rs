@@ -9,13 +9,16 @@ use std::path::{Path, PathBuf};
 use indicatif::ProgressBar;
 use tokio::sync::mpsc::Sender;
 
-use super::chat::Chat;
+use super::chat::{Chat, is_visitor};
 use super::decode::{self, Decoded, Encoding};
 use super::erased::Erased;
-use super::input::{self, Input, SPOOL_BYTES_MAX};
+use super::formats;
+use super::groups::{self, HELD_BYTES_MAX, Visitor};
+use super::input::{self, Input, Passes, SPOOL_BYTES_MAX};
 use super::origin::FileDigest;
 use super::place::{Malformed, Place, malformed};
 use super::records::Records;
+use super::settings::{Format, Settings};
 use super::tally::Tally;
 use super::warnings::fingerprint;
 use crate::common::failure::Failure;
@@ -25,20 +28,23 @@ pub(super) struct Source {
     path: PathBuf,
     /// `None` for standard input.
     file: Option<File>,
+    settings: Settings,
 }
 
 impl Source {
     /// Opens a file, or standard input if `path` is `-`.
-    pub(super) fn open(path: &Path) -> Result<Self, Failure> {
+    pub(super) fn open(path: &Path, settings: Settings) -> Result<Self, Failure> {
         if path == Path::new("-") {
             return Ok(Self {
                 path: "standard input".into(),
                 file: None,
+                settings,
             });
         }
         Ok(Self {
             path: path.to_owned(),
             file: Some(File::open(path).map_err(|error| Failure::file("open", path, &error))?),
+            settings,
         })
     }
 
@@ -53,10 +59,17 @@ impl Source {
         tally: &Tally,
         bar: &ProgressBar,
     ) -> Result<(), Failure> {
-        let Self { path, file } = self;
+        let Self {
+            path,
+            file,
+            mut settings,
+        } = self;
         let unreadable = |error: io::Error| Failure::file("read", &path, &error);
         let input = match file {
             Some(file) if file.metadata().map_err(unreadable)?.is_file() => {
+                // Resolving the file first keeps /dev/stdin from making /dev the directory.
+                let resolved = path.canonicalize().ok();
+                settings.directory = resolved.and_then(|path| path.parent().map(Path::to_owned));
                 Input::in_place(file).map_err(unreadable)?
             }
             Some(file) => Input::spool(file, &path, SPOOL_BYTES_MAX)?,
@@ -67,39 +80,81 @@ impl Source {
             bar.reset();
             Ok(Box::new(bar.wrap_read(input.read()?)))
         };
-        let digest = pass().and_then(FileDigest::of).map_err(unreadable)?;
-        let mut chats = pass()
-            .and_then(|raw| Chats::new(raw, digest))
-            .map_err(unreadable)?;
+        let passes = Passes {
+            path: &path,
+            start: &pass,
+        };
         let mut taken = 0;
-        while taken < limit
-            && let Some(next) = chats.next(tally).map_err(unreadable)?
-        {
+        read(&passes, &settings, tally, &mut |next| {
+            if taken == limit {
+                return Ok(false);
+            }
             let mut chat = match next {
                 Ok(chat) => chat,
-                Err(failure) => {
-                    tally.skip_or_fail(failure)?;
-                    continue;
-                }
+                Err(failure) => return tally.skip_or_fail(failure).map(|()| true),
             };
             taken += 1;
-            if erased.has_subject(&chat.visitor) || erased.has_conversation(&chat.external_ref) {
+            let is_left = erased.filter(&mut chat);
+            tally.warnings().inspect(&chat);
+            if !is_left {
                 tally.line_erased();
-                continue;
+            } else if sender.blocking_send(chat).is_err() {
+                return Ok(false);
             }
-            if erased.has_subject(&chat.agent) {
-                chat.replace_agent();
-            }
-            if sender.blocking_send(chat).is_err() {
-                return Ok(());
-            }
-        }
-        Ok(())
+            Ok(taken < limit)
+        })
     }
 }
 
-/// The conversations of a file.
-pub(super) struct Chats {
+/// Recognises the format of a file, and passes its conversations to `visit`.
+pub(super) fn read(
+    passes: &Passes<'_>,
+    settings: &Settings,
+    tally: &Tally,
+    visit: &mut Visitor<'_>,
+) -> Result<(), Failure> {
+    let format = match settings.options.format {
+        Some(format) => format,
+        None => formats::detect(passes, settings)?,
+    };
+    tally.set_format(format);
+    if format != Format::Native {
+        let mut checked = |next: Result<Chat, Failure>| match next {
+            Ok(chat) if chat.turns.is_empty() => {
+                let mut warnings = tally.warnings();
+                warnings.inspect(&chat);
+                // The system lines at the start of a WhatsApp chat are no conversation of their own.
+                if format != Format::Whatsapp {
+                    warnings.add(chat.place, "line", "has no messages and was left out");
+                }
+                Ok(true)
+            }
+            Ok(mut chat) if lacks_the_agents(&chat, settings) => {
+                chat.warn("--agent", "names no author of the conversation");
+                visit(Ok(chat))
+            }
+            next => visit(next),
+        };
+        return groups::read(passes, (format, settings), HELD_BYTES_MAX, &mut checked);
+    }
+    let unreadable = |error: io::Error| passes.failure(&error);
+    let digest = FileDigest::of(passes.open()?).map_err(unreadable)?;
+    let mut chats = Chats::new(passes.open()?, digest).map_err(unreadable)?;
+    while let Some(next) = chats.next(settings).map_err(unreadable)? {
+        if !visit(next)? {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Detects a misspelt `--agent`, which would make the agent a visitor.
+fn lacks_the_agents(chat: &Chat, settings: &Settings) -> bool {
+    !settings.options.agents.is_empty() && chat.turns.iter().all(|turn| is_visitor(&turn.author))
+}
+
+/// The conversations of a file in the native format.
+struct Chats {
     records: Records,
     encoding: Encoding,
     /// Maps the digest of each reference to its place. Two conversations with the same reference would be
@@ -113,7 +168,7 @@ pub(super) struct Chats {
 
 impl Chats {
     /// Detects the compression and the encoding.
-    pub(super) fn new(raw: Box<dyn Read>, file_digest: [u8; 32]) -> io::Result<Self> {
+    fn new(raw: Box<dyn Read>, file_digest: [u8; 32]) -> io::Result<Self> {
         let (reader, encoding) = decode::open(raw)?;
         Ok(Self {
             records: Records::new(reader),
@@ -124,8 +179,8 @@ impl Chats {
         })
     }
 
-    /// Returns the next conversation, or the reason why its line is rejected. Adds its warnings to `tally`.
-    pub(super) fn next(&mut self, tally: &Tally) -> io::Result<Option<Result<Chat, Failure>>> {
+    /// Returns the next conversation, or the reason why its line is rejected.
+    fn next(&mut self, settings: &Settings) -> io::Result<Option<Result<Chat, Failure>>> {
         let Some((place, record)) = self.records.next()? else {
             if self.read.finish() != self.file_digest {
                 return Err(input::changed());
@@ -136,26 +191,16 @@ impl Chats {
         self.read
             .add(decoded.as_ref().map_or("", |decoded| decoded.text.as_str()));
         let chat = decoded.and_then(|decoded| {
-            let mut chat = self.parse(place, &decoded)?;
+            let mut chat = self.parse(place, &decoded, settings)?;
             chat.origin = self.read.origin(&self.file_digest);
-            tally.warnings().inspect(&chat, &decoded);
             Ok(chat)
         });
         Ok(Some(chat.map_err(|malformed| malformed.at(place))))
     }
 
-    fn parse(&mut self, place: Place, decoded: &Decoded) -> Result<Chat, Malformed> {
-        let chat = Chat::parse(place, &decoded.text)?;
-        for (field, reference) in [
-            ("id", &chat.external_ref),
-            ("visitor", &chat.visitor),
-            ("agent", &chat.agent),
-        ] {
-            // Replacement could give two people the same reference.
-            if decoded.has_replacements && reference.contains(char::REPLACEMENT_CHARACTER) {
-                return Err(malformed(field, "contains a lone surrogate or an invalid byte"));
-            }
-        }
+    fn parse(&mut self, place: Place, decoded: &Decoded, settings: &Settings) -> Result<Chat, Malformed> {
+        let mut chat = formats::parse_native(place, &decoded.text, settings)?;
+        decoded.verify_for(&mut chat)?;
         match self.first_places.entry(fingerprint(&chat.external_ref)) {
             Entry::Vacant(entry) => {
                 entry.insert(place);
@@ -173,6 +218,7 @@ mod tests {
     use flate2::Compression;
     use flate2::write::GzEncoder;
 
+    use super::super::settings::ReadOptions;
     use super::*;
     use crate::common::output::Output;
 
@@ -187,7 +233,7 @@ mod tests {
         std::fs::write(&path, content).unwrap();
         let (sender, mut receiver) = tokio::sync::mpsc::channel(100);
         let tally = Tally::new(skip_bad, Output::Text, ProgressBar::hidden());
-        let source = Source::open(&path).unwrap();
+        let source = Source::open(&path, Settings::new(ReadOptions::default())).unwrap();
         let fed = source.feed(&sender, limit, &Erased::default(), &tally, &ProgressBar::hidden());
         let mut references = Vec::new();
         while let Ok(chat) = receiver.try_recv() {
@@ -304,9 +350,9 @@ mod tests {
     fn a_second_pass_with_other_records_is_an_error() {
         let digest = FileDigest::of(Box::new(io::Cursor::new(line("a")))).unwrap();
         let mut chats = Chats::new(Box::new(io::Cursor::new(line("b"))), digest).unwrap();
-        let tally = Tally::new(false, Output::Text, ProgressBar::hidden());
-        assert!(chats.next(&tally).unwrap().is_some());
-        let error = chats.next(&tally).err().unwrap();
+        let settings = Settings::new(ReadOptions::default());
+        assert!(chats.next(&settings).unwrap().is_some());
+        let error = chats.next(&settings).err().unwrap();
         assert_eq!(error.to_string(), "the file changed during the import");
     }
 

@@ -1,23 +1,18 @@
 //! Records the progress of an import: counters, skipped lines and warnings.
 
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use indicatif::ProgressBar;
 use serde_json::json;
 
+use super::settings::Format;
 use super::warnings::Warnings;
 use crate::common::failure::Failure;
 use crate::common::output::{self, Output};
 
 /// Counters shared by the reader and the workers.
 pub(super) struct Tally {
-    conversations: AtomicU64,
-    messages: AtomicU64,
-    already_stored: AtomicU64,
-    skipped: AtomicU64,
-    erased: AtomicU64,
-    imported_lines: AtomicU64,
+    counts: Mutex<Counts>,
     warnings: Mutex<Warnings>,
     skip_bad: bool,
     output: Output,
@@ -25,8 +20,10 @@ pub(super) struct Tally {
 }
 
 /// A snapshot of the counters.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Counts {
+    /// The file's format, once it is known.
+    pub(super) format: Option<Format>,
     /// Conversations that this import created.
     pub(super) conversations: u64,
     /// Messages that this import added.
@@ -37,18 +34,23 @@ pub(super) struct Counts {
     pub(super) skipped: u64,
     /// Lines that were left out because their person or conversation was erased.
     pub(super) erased: u64,
+    /// Attachments of the messages that this import added.
+    pub(super) attachments: u64,
+    /// Conversations that this import closed.
+    pub(super) closed: u64,
+    /// Messages that were left out because they have expired.
+    pub(super) expired: u64,
+    /// Conversations that were left out because they have expired.
+    pub(super) expired_conversations: u64,
+    /// Lines whose turns are all stored or expired.
+    imported_lines: u64,
 }
 
 impl Tally {
     /// Starts at zero. `bar` is hidden while a skipped line is named.
     pub(super) fn new(skip_bad: bool, output: Output, bar: ProgressBar) -> Self {
         Self {
-            conversations: AtomicU64::new(0),
-            messages: AtomicU64::new(0),
-            already_stored: AtomicU64::new(0),
-            skipped: AtomicU64::new(0),
-            erased: AtomicU64::new(0),
-            imported_lines: AtomicU64::new(0),
+            counts: Mutex::default(),
             warnings: Mutex::default(),
             skip_bad,
             output,
@@ -56,18 +58,41 @@ impl Tally {
         }
     }
 
+    fn lock(&self) -> MutexGuard<'_, Counts> {
+        self.counts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn set_format(&self, format: Format) {
+        self.lock().format = Some(format);
+    }
+
     pub(super) fn conversation_created(&self) {
-        self.conversations.fetch_add(1, Ordering::Relaxed);
+        self.lock().conversations += 1;
+    }
+
+    pub(super) fn conversation_closed(&self) {
+        self.lock().closed += 1;
     }
 
     /// Counts a line whose turns are all stored.
     pub(super) fn line_imported(&self) {
-        self.imported_lines.fetch_add(1, Ordering::Relaxed);
+        self.lock().imported_lines += 1;
     }
 
     /// Counts a line that is left out because of an erasure.
     pub(super) fn line_erased(&self) {
-        self.erased.fetch_add(1, Ordering::Relaxed);
+        self.lock().erased += 1;
+    }
+
+    /// Counts a line that is left out because it has expired.
+    pub(super) fn line_expired(&self) {
+        self.line_imported();
+        self.lock().expired_conversations += 1;
+    }
+
+    /// Counts messages that are left out because they have expired.
+    pub(super) fn expired(&self, messages: usize) {
+        self.lock().expired += messages as u64;
     }
 
     /// Counts a bad line and names it on standard error, or returns its failure without `--skip-bad`.
@@ -75,7 +100,7 @@ impl Tally {
         if !self.skip_bad {
             return Err(failure);
         }
-        self.skipped.fetch_add(1, Ordering::Relaxed);
+        self.lock().skipped += 1;
         let note = match self.output {
             Output::Text => format!("eunoe: skipped {failure}"),
             Output::Json => output::json_line(&json!({"skipped": failure.to_json()["error"]})),
@@ -87,7 +112,7 @@ impl Tally {
     /// Fails if there were lines and all of them were skipped.
     pub(super) fn require_a_good_line(&self) -> Result<(), Failure> {
         let counts = self.counts();
-        if counts.skipped > 0 && counts.erased == 0 && self.imported_lines.load(Ordering::Relaxed) == 0 {
+        if counts.skipped > 0 && counts.erased == 0 && counts.imported_lines == 0 {
             return Err(Failure::local("every line was skipped"));
         }
         Ok(())
@@ -98,22 +123,17 @@ impl Tally {
         self.warnings.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn message_acked(&self, replayed: bool) {
-        let counter = if replayed {
-            &self.already_stored
+    pub(super) fn message_acked(&self, replayed: bool, attachments: usize) {
+        let mut counts = self.lock();
+        if replayed {
+            counts.already_stored += 1;
         } else {
-            &self.messages
-        };
-        counter.fetch_add(1, Ordering::Relaxed);
+            counts.messages += 1;
+            counts.attachments += attachments as u64;
+        }
     }
 
     pub(super) fn counts(&self) -> Counts {
-        Counts {
-            conversations: self.conversations.load(Ordering::Relaxed),
-            messages: self.messages.load(Ordering::Relaxed),
-            already_stored: self.already_stored.load(Ordering::Relaxed),
-            skipped: self.skipped.load(Ordering::Relaxed),
-            erased: self.erased.load(Ordering::Relaxed),
-        }
+        *self.lock()
     }
 }

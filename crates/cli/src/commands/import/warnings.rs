@@ -6,8 +6,7 @@ use std::collections::{BTreeMap, HashMap};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use super::chat::Chat;
-use super::decode::Decoded;
+use super::chat::{Chat, role};
 use super::keys::Unknown;
 use super::place::Place;
 use crate::common::reference;
@@ -35,19 +34,13 @@ struct Occurrences {
 
 impl Warnings {
     /// Records the warnings for one conversation.
-    pub(super) fn inspect(&mut self, chat: &Chat, decoded: &Decoded) {
+    pub(super) fn inspect(&mut self, chat: &Chat) {
         self.unknown_keys.merge(&chat.unknown_keys);
-        if decoded.is_windows_1252 {
-            self.add(chat.place, "line", "is not UTF-8 and was read as Windows-1252");
+        for (place, field, problem) in chat.warnings.iter().copied() {
+            self.add(place, field, problem);
         }
-        if decoded.has_replacements {
-            self.add(
-                chat.place,
-                "line",
-                "has a lone surrogate or an invalid byte, which was replaced with U+FFFD",
-            );
-        }
-        for (field, subject) in [("visitor", &chat.visitor), ("agent", &chat.agent)] {
+        for who in chat.people() {
+            let (field, subject) = (role(who), &who.subject);
             for problem in reference::problems(subject) {
                 self.add(chat.place, field, problem);
             }
@@ -100,7 +93,7 @@ impl Warnings {
     pub(super) fn add(&mut self, place: Place, field: &'static str, problem: &'static str) {
         let found = self.found.entry((field, problem)).or_default();
         found.count += 1;
-        if found.first.len() < PLACES_MAX {
+        if found.first.len() < PLACES_MAX && found.first.last() != Some(&place) {
             found.first.push(place);
         }
     }

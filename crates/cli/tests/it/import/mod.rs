@@ -1,6 +1,8 @@
 //! Tests `eunoe import` against an in-process cluster: no duplicates, no reordering, and malformed lines are
 //! reported.
 
+mod history;
+mod policy;
 mod reports;
 mod service;
 
@@ -10,6 +12,7 @@ use std::process::{Command, Output};
 use std::sync::Arc;
 
 use eunoe_proto::chat::chat_service_server::ChatServiceServer;
+use eunoe_proto::policy::policy_service_server::PolicyServiceServer;
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
@@ -35,6 +38,7 @@ impl Cluster {
         runtime.spawn(
             tonic::transport::Server::builder()
                 .add_service(service)
+                .add_service(PolicyServiceServer::new(policy::Policy))
                 .serve_with_incoming(incoming),
         );
         let contexts: [(&str, &[&str]); 1] = [("context.toml", &["platform"])];

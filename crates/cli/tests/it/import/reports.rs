@@ -116,12 +116,12 @@ fn a_dash_reads_standard_input() {
 fn unknown_keys_repairs_and_confusable_references_are_reported() {
     let cluster = Cluster::start();
     let file = cluster.file(concat!(
-        r#"{"id":1,"visitor":"quill","status":"closed","turns":[{"from":"bot","text":"x\ud83d","time":1}]}"#,
+        r#"{"id":1,"visitor":"quill","channel":"web","turns":[{"from":"bot","text":"x\ud83d","mood":1}]}"#,
         "\n",
-        r#"{"id":2,"visitor":"Quill","turns":[{"from":"visitor","text":"","time":2}]}"#,
+        r#"{"id":2,"visitor":"Quill","turns":[{"from":"visitor","text":"","mood":2}]}"#,
     ));
     let summary = &lines(&cluster.import(&file, &[]).stdout)[0];
-    assert_eq!(summary["unknown_keys"], json!({"status": 1, "turns[].time": 2}));
+    assert_eq!(summary["unknown_keys"], json!({"channel": 1, "turns[].mood": 2}));
     let warnings = summary["warnings"].as_array().unwrap().iter();
     let warnings: Value = warnings
         .map(|warning| json!([warning["field"], warning["lines"]]))
@@ -131,7 +131,7 @@ fn unknown_keys_repairs_and_confusable_references_are_reported() {
     let output = cluster.command("text", &file).output().unwrap();
     let errors = String::from_utf8(output.stderr).unwrap();
     assert!(
-        errors.contains("unknown key turns[].time is not stored (count: 2)"),
+        errors.contains("unknown key turns[].mood is not stored (count: 2)"),
         "{errors}"
     );
     assert!(

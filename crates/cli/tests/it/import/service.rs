@@ -1,6 +1,6 @@
 //! A `ChatService` that stores one message per request id and drops responses on demand.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex};
 
 use eunoe_proto::chat::chat_service_server::ChatService;
@@ -20,8 +20,14 @@ struct StoreData {
     conversations: HashMap<String, String>,
     /// Texts by conversation, in order.
     messages: HashMap<String, Vec<String>>,
-    /// Message positions by conversation and request id.
-    positions: HashMap<(String, String), u64>,
+    /// Sequence numbers and indexes in `inputs`, by conversation and request id.
+    positions: HashMap<(String, String), (u64, usize)>,
+    /// The stored messages of all conversations, in order of arrival.
+    inputs: Vec<MessageInput>,
+    /// The ids of closed conversations.
+    closed: HashSet<String>,
+    /// Contents by request id, which also serves as the attachment's id.
+    uploads: HashMap<String, Vec<u8>>,
     calls: u64,
     forgets_origins: bool,
     drop_every: Option<u64>,
@@ -58,6 +64,22 @@ impl Store {
         texts.cloned().unwrap_or_default()
     }
 
+    /// Returns the stored messages of all conversations.
+    pub(crate) fn inputs(&self) -> Vec<MessageInput> {
+        self.0.lock().unwrap().inputs.clone()
+    }
+
+    /// Returns the contents of the uploads.
+    pub(crate) fn uploads(&self) -> Vec<Vec<u8>> {
+        self.0.lock().unwrap().uploads.values().cloned().collect()
+    }
+
+    /// Returns the number of conversations, and of closed ones.
+    pub(crate) fn conversations(&self) -> (usize, usize) {
+        let content = self.0.lock().unwrap();
+        (content.conversations.len(), content.closed.len())
+    }
+
     /// Asserts that there are `count` messages and that each text is `<reference> <n>`, with n counting from
     /// 1.
     pub(crate) fn assert_in_order(&self, count: usize) {
@@ -74,27 +96,30 @@ impl Store {
 
 impl StoreData {
     fn append(&mut self, message: MessageInput) -> Result<Ack, Status> {
-        let [part] = message.parts.as_slice() else {
-            panic!("expected exactly one part")
+        let Some(Content::Text(text)) = &message.parts[0].content else {
+            panic!("expected the first part to be text")
         };
-        let Some(Content::Text(text)) = &part.content else {
-            panic!("text")
-        };
-        if self.refused_text.as_ref() == Some(text) {
+        let key = (message.conversation_id.clone(), message.request_id.clone());
+        let known = self.positions.get(&key).copied();
+        let is_late = known.is_none() && self.closed.contains(&message.conversation_id);
+        if is_late || self.refused_text.as_ref() == Some(text) {
             return Err(status(Code::FailedPrecondition, "CONVERSATION_CLOSED"));
         }
-        let messages = self.messages.entry(message.conversation_id.clone()).or_default();
-        let key = (message.conversation_id, message.request_id);
-        let known = self.positions.get(&key).copied();
-        if known.is_some_and(|seq| messages[seq as usize - 1] != *text) {
+        let stored = known.map(|(_, index)| &self.inputs[index]);
+        if stored.is_some_and(|stored| stored.parts != message.parts || stored.author != message.author) {
             return Err(status(Code::AlreadyExists, "REQUEST_ID_REUSED"));
         }
-        let seq = known.unwrap_or_else(|| {
-            messages.push(text.clone());
-            let seq = messages.len() as u64;
-            self.positions.insert(key, seq);
-            seq
-        });
+        let seq = match known {
+            Some((seq, _)) => seq,
+            None => {
+                let messages = self.messages.entry(message.conversation_id.clone()).or_default();
+                messages.push(text.clone());
+                let seq = messages.len() as u64;
+                self.positions.insert(key, (seq, self.inputs.len()));
+                self.inputs.push(message);
+                seq
+            }
+        };
         let replayed = known.is_some();
         Ok(Ack {
             seq,
@@ -123,9 +148,9 @@ fn result_of(appended: Result<Ack, Status>) -> AppendResult {
 
 pub(crate) struct Chat(pub(crate) Arc<Store>);
 
-type RpcResult<T> = Result<Response<T>, Status>;
+pub(crate) type RpcResult<T> = Result<Response<T>, Status>;
 
-fn unused<T>() -> RpcResult<T> {
+pub(crate) fn unused<T>() -> RpcResult<T> {
     Err(Status::unimplemented("not used by an import"))
 }
 
@@ -144,8 +169,13 @@ impl ChatService for Chat {
         let known = content.conversations.entry(request.external_ref);
         let id = known.or_insert(next).clone();
         let head_seq = content.messages.get(&id).map_or(0, Vec::len) as u64;
+        let state = match content.closed.contains(&id) {
+            true => ConversationState::Closed,
+            false => ConversationState::Open,
+        };
         let conversation = Some(Conversation {
             id,
+            state: state.into(),
             head_seq,
             ..Default::default()
         });
@@ -224,9 +254,15 @@ impl ChatService for Chat {
 
     async fn close_conversation(
         &self,
-        _: Request<CloseConversationRequest>,
+        request: Request<CloseConversationRequest>,
     ) -> RpcResult<CloseConversationResponse> {
-        unused()
+        let Some(conversation_name::Name::Id(id)) = request.into_inner().conversation.unwrap().name else {
+            panic!("expected an id")
+        };
+        self.0.0.lock().unwrap().closed.insert(id);
+        Ok(Response::new(CloseConversationResponse {
+            conversation: Some(Conversation::default()),
+        }))
     }
 
     async fn append_message(&self, _: Request<AppendMessageRequest>) -> RpcResult<AppendMessageResponse> {
@@ -243,9 +279,22 @@ impl ChatService for Chat {
 
     async fn put_attachment(
         &self,
-        _: Request<Streaming<PutAttachmentRequest>>,
+        request: Request<Streaming<PutAttachmentRequest>>,
     ) -> RpcResult<PutAttachmentResponse> {
-        unused()
+        let (mut stream, mut attachment_id, mut bytes) = (request.into_inner(), String::new(), Vec::new());
+        while let Some(next) = stream.message().await? {
+            match next.content.unwrap() {
+                put_attachment_request::Content::Header(header) => attachment_id = header.request_id,
+                put_attachment_request::Content::Chunk(chunk) => bytes.extend_from_slice(&chunk),
+            }
+        }
+        self.0
+            .0
+            .lock()
+            .unwrap()
+            .uploads
+            .insert(attachment_id.clone(), bytes);
+        Ok(Response::new(PutAttachmentResponse { attachment_id }))
     }
 
     async fn get_attachment(&self, _: Request<GetAttachmentRequest>) -> RpcResult<Self::GetAttachmentStream> {

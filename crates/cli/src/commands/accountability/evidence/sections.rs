@@ -108,7 +108,10 @@ fn findings(outline: &mut Outline, findings: &[Finding]) {
     let mut sorted: Vec<&Finding> = findings.iter().collect();
     sorted.sort_by_key(|finding| result(finding).0);
     let rows = sorted.into_iter().map(|finding| {
-        let check = capitalized(&finding.check.replace(['-', '_'], " "));
+        let check = match finding.check.as_str() {
+            "dpo" | "dpia" => finding.check.to_uppercase(),
+            other => capitalized(&other.replace(['-', '_'], " ")),
+        };
         let check = format!("{}: {check}\n{}", result(finding).1, finding.article);
         [
             check.trim_end().to_owned(),

@@ -1,0 +1,232 @@
+//! Builds one conversation's line in the native import format.
+
+use std::collections::HashMap;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use eunoe_client::types::part::Content;
+use eunoe_client::types::{
+    ContentState, Conversation, ConversationState, Message, Part, Participant, ParticipantKind, Profile,
+};
+use serde_json::{Value, json};
+
+use super::summary::Counts;
+use crate::commands::import::RECORD_BYTES_MAX;
+use crate::common::json::{insert_text, object, short, time_text};
+use crate::common::output::json_line;
+
+/// What closes the list of turns and the object.
+const END: &str = "]}\n";
+
+/// A line whose list of turns is still open.
+pub(super) struct Line {
+    text: String,
+    purposes: Vec<String>,
+    /// The index of each turn, by the id of its message.
+    indexes: HashMap<String, usize>,
+    counts: Counts,
+}
+
+impl Line {
+    /// Returns `None` if the people to whom the conversation belongs are erased or withheld.
+    pub(super) fn new(conversation: &Conversation) -> Option<Self> {
+        let participants = people(&conversation.participants);
+        let former = people(&conversation.former_participants);
+        let is_peer = conversation.profile() == Profile::Peer;
+        let has_principal = conversation
+            .participants
+            .first()
+            .is_some_and(|who| !who.subject.is_empty());
+        let listed = participants.len() + former.len();
+        if conversation.content_state() != ContentState::Ok || listed == 0 || !(is_peer || has_principal) {
+            return None;
+        }
+        let id = match conversation.external_ref.as_str() {
+            "" => format!("eunoe/{}", conversation.id),
+            reference => reference.to_owned(),
+        };
+        let is_closed = conversation.state() == ConversationState::Closed;
+        let mut head = object([
+            ("id", json!(id)),
+            ("profile", json!(if is_peer { "peer" } else { "support" })),
+            ("status", json!(if is_closed { "closed" } else { "open" })),
+            ("purposes", json!(conversation.purposes)),
+            ("participants", json!(participants)),
+            ("former_participants", json!(former)),
+            ("labels", json!(conversation.labels)),
+            ("fields", json!(conversation.fields)),
+        ]);
+        head.retain(|_, value| *value != json!([]) && *value != json!({}));
+        insert_text(&mut head, "title", &conversation.title);
+        insert_text(&mut head, "retention_class", &conversation.retention_class);
+        insert_text(
+            &mut head,
+            "created_at",
+            &time_text(conversation.create_time.as_ref()),
+        );
+        insert_text(
+            &mut head,
+            "closed_at",
+            &time_text(conversation.close_time.as_ref()),
+        );
+        if let Some(assignee) = &conversation.assignee {
+            insert_text(&mut head, "assignee", &assignee.subject);
+        }
+        let mut text = json_line(&head.into());
+        text.pop();
+        text.push_str(r#","turns":["#);
+        let everyone = conversation.participants.len() + conversation.former_participants.len();
+        Some(Self {
+            text,
+            purposes: conversation.purposes.clone(),
+            indexes: HashMap::new(),
+            counts: Counts {
+                lost_participants: (everyone - listed) as u64,
+                ..Counts::default()
+            },
+        })
+    }
+
+    /// Adds a message, or counts it as left out. `files` has the attachments by the index of their parts.
+    pub(super) fn add(&mut self, message: &Message, mut files: HashMap<usize, Value>) {
+        if !has_content(message) {
+            return self.counts.leave_out(message.state());
+        }
+        self.counts.attachments += files.len() as u64;
+        let parts = message.parts.iter().enumerate();
+        let parts: Vec<Value> = parts
+            .filter_map(|(index, part)| self.part(part, files.remove(&index)))
+            .collect();
+        self.counts.lost_parts += (message.parts.len() - parts.len()) as u64;
+        if parts.is_empty() {
+            return self.counts.leave_out(ContentState::Erased);
+        }
+        let author = message.author.clone().unwrap_or_default();
+        let mut turn = object([("from", json!(role(&author)))]);
+        insert_text(&mut turn, "author", &author.subject);
+        insert_text(&mut turn, "time", &time_text(message.time.as_ref()));
+        if let Some(purpose) = self.purposes.get(message.purpose_index as usize) {
+            insert_text(&mut turn, "purpose", purpose);
+        }
+        if message.private {
+            turn.insert("private".to_owned(), true.into());
+        }
+        let is_plain = parts.len() == 1 && parts[0]["text"].is_string() && parts[0]["about"].is_null();
+        match is_plain {
+            true => turn.insert("text".to_owned(), parts[0]["text"].clone()),
+            false => turn.insert("parts".to_owned(), parts.into()),
+        };
+        let index = self.counts.messages as usize;
+        if index > 0 {
+            self.text.push(',');
+        }
+        self.text.push_str(&json_line(&turn.into()));
+        self.indexes.insert(message.id.clone(), index);
+        self.counts.messages += 1;
+        self.counts.lost_authors += u64::from(author.subject.is_empty());
+    }
+
+    fn part(&self, part: &Part, file: Option<Value>) -> Option<Value> {
+        let mut json = match part.content.as_ref()? {
+            Content::Text(text) => json!({"text": text}),
+            Content::Data(data) => {
+                json!({"data": STANDARD.encode(&data.value), "media_type": data.content_type})
+            }
+            Content::QuotedMessageId(id) => self.indexes.get(id).map(|index| json!({"quote": index}))?,
+            Content::Attachment(_) => Value::from(object([("attachment", file?)])),
+        };
+        if !part.about.is_empty() {
+            json["about"] = json!(part.about);
+        }
+        Some(json)
+    }
+
+    /// Returns whether an import would reject the line.
+    pub(super) fn is_too_large(&self) -> bool {
+        self.text.len() + END.len() > RECORD_BYTES_MAX
+    }
+
+    /// Returns the line with its line feed.
+    pub(super) fn finish(mut self) -> (String, Counts) {
+        self.text.push_str(END);
+        (self.text, self.counts)
+    }
+}
+
+/// Returns whether a message can be exported. An import would attribute the message of a visitor without a
+/// reference to another visitor.
+pub(super) fn has_content(message: &Message) -> bool {
+    let is_attributable = |who: &Participant| {
+        !who.subject.is_empty() || matches!(who.kind(), ParticipantKind::Agent | ParticipantKind::Bot)
+    };
+    matches!(message.state(), ContentState::Ok | ContentState::PartlyErased)
+        && message.author.as_ref().is_some_and(is_attributable)
+}
+
+fn role(who: &Participant) -> String {
+    short(who.kind().as_str_name(), "PARTICIPANT_KIND_").to_lowercase()
+}
+
+fn people(participants: &[Participant]) -> Vec<Value> {
+    let readable = participants.iter().filter(|who| !who.subject.is_empty());
+    readable
+        .map(|who| json!({"subject": who.subject, "kind": role(who)}))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use eunoe_client::input;
+
+    use super::*;
+
+    #[test]
+    fn quotes_count_only_the_exported_turns_and_what_is_left_out_is_counted() {
+        let visitor = input::participant(ParticipantKind::Visitor, "v");
+        let conversation = Conversation {
+            id: "0c".to_owned(),
+            participants: vec![visitor.clone(), input::participant(ParticipantKind::Agent, "")],
+            purposes: vec!["support".to_owned()],
+            content_state: ContentState::Ok.into(),
+            ..Default::default()
+        };
+        let mut line = Line::new(&conversation).unwrap();
+        for (id, state, parts) in [
+            ("01", ContentState::Redacted, vec![]),
+            ("02", ContentState::Ok, vec![input::text("Hi")]),
+            (
+                "03",
+                ContentState::PartlyErased,
+                vec![input::quote("01"), input::quote("02"), Part::default()],
+            ),
+        ] {
+            let message = Message {
+                id: id.to_owned(),
+                author: Some(visitor.clone()),
+                state: state.into(),
+                parts,
+                ..Default::default()
+            };
+            line.add(&message, HashMap::new());
+        }
+        let (text, counts) = line.finish();
+        let expected = json!({
+            "id": "eunoe/0c", "profile": "support", "status": "open", "purposes": ["support"],
+            "participants": [{"subject": "v", "kind": "visitor"}],
+            "turns": [
+                {"from": "visitor", "author": "v", "purpose": "support", "text": "Hi"},
+                {"from": "visitor", "author": "v", "purpose": "support", "parts": [{"quote": 0}]},
+            ],
+        });
+        assert_eq!(serde_json::from_str::<Value>(&text).unwrap(), expected);
+        assert_eq!(
+            (
+                counts.messages,
+                counts.redacted,
+                counts.lost_parts,
+                counts.lost_participants
+            ),
+            (2, 1, 2, 1)
+        );
+    }
+}

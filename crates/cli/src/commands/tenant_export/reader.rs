@@ -1,0 +1,149 @@
+//! Reads one conversation with its messages and attachments.
+
+use std::collections::HashMap;
+
+use eunoe_client::types::Message;
+use eunoe_client::types::part::Content;
+use eunoe_client::{Client, ClientError, ErrorCode, MessageQuery, input};
+use eunoe_types::limits;
+use serde_json::{Value, json};
+
+use super::destination::Destination;
+use super::line::{Line, has_content};
+use super::summary::Counts;
+use crate::common::failure::Failure;
+
+/// How often a download continues after an erasure elsewhere in its conversation has aborted it.
+const RESUMPTIONS_MAX: usize = 3;
+/// Reasons why content may not be read, or not for one purpose.
+const UNREADABLE_REASONS: [&str; 6] = [
+    "CONSENT_REQUIRED",
+    "ERASED",
+    "PURPOSE_ENDED",
+    "PURPOSE_NOT_ALLOWED",
+    "PURPOSE_UNDECLARED",
+    "RESTRICTED",
+];
+
+/// The result of reading a conversation.
+pub(super) enum Outcome {
+    Line(String, Counts),
+    /// It was erased or became withheld after it was listed.
+    Unreadable,
+    /// It exceeds the longest line that an import accepts.
+    TooLarge,
+}
+
+/// Reads a conversation for the first of `purposes` that is permitted.
+pub(super) async fn read(
+    client: &Client,
+    destination: &Destination,
+    id: &str,
+    purposes: &[String],
+) -> Result<Outcome, Failure> {
+    for purpose in purposes {
+        let reader = Reader {
+            client,
+            destination,
+            id,
+            purpose,
+        };
+        match Box::pin(reader.conversation()).await {
+            Err(Failure::Client { error, .. }) if is_unreadable(&error) => {
+                destination.discard_attachments(id)?
+            }
+            Err(Failure::Client { error, .. }) => {
+                let prefix = format!("conversation {id}: ");
+                return Err(Failure::Client { prefix, error });
+            }
+            outcome => return outcome,
+        }
+    }
+    Ok(Outcome::Unreadable)
+}
+
+fn is_unreadable(error: &ClientError) -> bool {
+    error.code == ErrorCode::NotFound || UNREADABLE_REASONS.contains(&&*error.reason)
+}
+
+struct Reader<'a> {
+    client: &'a Client,
+    destination: &'a Destination,
+    id: &'a str,
+    purpose: &'a str,
+}
+
+impl Reader<'_> {
+    async fn conversation(&self) -> Result<Outcome, Failure> {
+        let name = input::by_id(self.id);
+        let conversation = self.client.get_conversation(name.clone(), self.purpose).await?;
+        let Some(mut line) = Line::new(&conversation) else {
+            return Ok(Outcome::Unreadable);
+        };
+        let mut pages = self.client.list_messages(MessageQuery {
+            page_size: i32::try_from(limits::PAGE_MAX).unwrap_or(0),
+            ..MessageQuery::all(name, self.purpose)
+        });
+        while let Some(page) = pages.next_page().await? {
+            for message in page.messages {
+                // Later messages could contradict the participants and the state that were read.
+                if message.seq > conversation.head_seq {
+                    return Ok(finished(line));
+                }
+                let files = Box::pin(self.attachments(&message)).await?;
+                line.add(&message, files);
+                if line.is_too_large() {
+                    return Ok(Outcome::TooLarge);
+                }
+            }
+        }
+        Ok(finished(line))
+    }
+
+    /// Stores a message's readable attachments, and describes each by the index of its part.
+    async fn attachments(&self, message: &Message) -> Result<HashMap<usize, Value>, Failure> {
+        let mut files = HashMap::new();
+        if !has_content(message) {
+            return Ok(files);
+        }
+        for (index, part) in message.parts.iter().enumerate() {
+            let Some(Content::Attachment(attachment)) = &part.content else {
+                continue;
+            };
+            let content = match self.download(&attachment.id).await {
+                Err(error) if is_unreadable(&error) => continue,
+                content => content?,
+            };
+            let name = format!("{}-{index}", message.seq);
+            let (key, value) = self.destination.attach(self.id, &name, &content)?;
+            let mut file = json!({"name": attachment.name, "media_type": attachment.content_type});
+            file[key] = value.into();
+            files.insert(index, file);
+        }
+        Ok(files)
+    }
+
+    async fn download(&self, attachment_id: &str) -> Result<Vec<u8>, ClientError> {
+        let start = |offset: usize| {
+            self.client
+                .get_attachment(input::by_id(self.id), attachment_id, self.purpose, offset as u64)
+        };
+        let (mut download, mut content, mut resumptions) = (start(0), Vec::new(), 0);
+        loop {
+            match download.next().await {
+                Ok(Some(chunk)) => content.extend_from_slice(&chunk),
+                Ok(None) => return Ok(content),
+                Err(error) if error.code == ErrorCode::Aborted && resumptions < RESUMPTIONS_MAX => {
+                    resumptions += 1;
+                    download = start(content.len());
+                }
+                Err(error) => return Err(error),
+            }
+        }
+    }
+}
+
+fn finished(line: Line) -> Outcome {
+    let (text, counts) = line.finish();
+    Outcome::Line(text, counts)
+}
