@@ -17,13 +17,5 @@ python_tool mypy 1.18.2 mypy
 python3 -B -m unittest discover -q -s scripts/docs
 python3 -B scripts/docs/links.py
 python3 -B scripts/docs/wording.py
-if command -v promtool >/dev/null; then
-    scripts/alerts.sh
-else
-    echo "promtool is missing (Debian: prometheus): skipping the alert tests"
-fi
-if command -v helm >/dev/null; then
-    scripts/chart.sh
-else
-    echo "helm is missing (conda-forge: kubernetes-helm): skipping the chart check"
-fi
+scripts/alerts.sh
+scripts/chart.sh

@@ -33,3 +33,5 @@ fi
 [ $# -gt 0 ] && [ "$all" != all ] || python3 -B scripts/docs/reference.py "$CARGO_TARGET_DIR/debug" --check
 # Check the instruction limits per message.
 [ $# -gt 0 ] && [ "$all" != all ] || scripts/instructions.sh
+# The dashboard's queries must return data from a real Prometheus.
+[ $# -gt 0 ] && [ "$all" != all ] || python3 -B scripts/chart/dashboard.py "$CARGO_TARGET_DIR/debug"

@@ -1,5 +1,5 @@
 # Checks that the most important alerts fire when they should, and only then. `scripts/alerts.sh` runs this
-# file with `promtool test rules` (Debian package: prometheus).
+# file with `promtool test rules`.
 rule_files:
   - eunoe.rules.yml
 evaluation_interval: 15s

@@ -1,11 +1,17 @@
-# Evict one node at a time: a three-node cluster tolerates one failure.
+# Evict one node at a time, and never one that the majority needs. With `maxUnavailable`, Kubernetes would count
+# only the StatefulSets that have pods, and allow an eviction while another node is scaled to zero.
+{{- $count := len .Values.nodes }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ .Release.Name }}
   labels: {{- include "eunoe.labels" . | nindent 4 }}
 spec:
-  maxUnavailable: 1
+  {{- if kindIs "invalid" (.Values.podDisruptionBudget).minAvailable }}
+  minAvailable: {{ max (sub $count 1) (include "eunoe.majority" $count) }}
+  {{- else }}
+  minAvailable: {{ .Values.podDisruptionBudget.minAvailable }}
+  {{- end }}
   selector:
     matchLabels: {{- include "eunoe.selector" . | nindent 6 }}
 {{- if .Values.networkPolicy.enabled }}
@@ -24,6 +30,10 @@ spec:
         - podSelector:
             matchLabels: {{- include "eunoe.selector" . | nindent 14 }}
       ports: [{port: client}, {port: peer}]
+    - from:
+        - podSelector:
+            matchLabels: {{- include "eunoe.hookLabels" (list . "test") | nindent 14 }}
+      ports: [{port: admin}]
     {{- /* Omit the rule if its list is empty: an empty `from` allows all sources. */}}
     {{- with .Values.networkPolicy.clients }}
     - from: {{- toYaml . | nindent 8 }}

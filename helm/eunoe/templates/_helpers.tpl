@@ -1,3 +1,5 @@
+{{/* Templates must tolerate absent values: `helm upgrade --reuse-values` ignores the defaults of a newer chart. */}}
+
 {{/* Selector labels for all objects of a release. */}}
 {{- define "eunoe.selector" -}}
 app.kubernetes.io/name: eunoe
@@ -19,4 +21,20 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{/* A node's in-cluster address. Arguments: (list $ node port). */}}
 {{- define "eunoe.address" -}}
 {{ include "eunoe.node" . }}.{{ (index . 0).Release.Namespace }}.svc:{{ index . 2 }}
+{{- end }}
+
+{{/* Labels of hook pods, which no selector of the nodes may match. Arguments: (list $ purpose). */}}
+{{- define "eunoe.hookLabels" -}}
+app.kubernetes.io/name: eunoe-{{ index . 1 }}
+app.kubernetes.io/instance: {{ (index . 0).Release.Name }}
+{{- end }}
+
+{{/* The nodes' service account, or nothing for the namespace's default. */}}
+{{- define "eunoe.serviceAccount" -}}
+{{- $account := .Values.serviceAccount | default dict }}
+{{- if or $account.create $account.name }}{{ $account.name | default .Release.Name }}{{ end }}
+{{- end }}
+
+{{- define "eunoe.majority" -}}
+{{ add1 (div . 2) }}
 {{- end }}

@@ -1,3 +1,5 @@
+{{- $service := .Values.service | default dict }}
+{{- $external := ne ($service.type | default "ClusterIP") "ClusterIP" }}
 {{- range .Values.nodes }}
 ---
 # Addresses one node even while it is not ready, because it needs its peers to become ready.
@@ -23,8 +25,31 @@ metadata:
   name: {{ .Release.Name }}
   labels: {{- include "eunoe.labels" . | nindent 4 }}
     eunoe/all: "true"
+  {{- if and $service.annotations (not $external) }}
+  annotations: {{- toYaml $service.annotations | nindent 4 }}
+  {{- end }}
 spec:
   selector: {{- include "eunoe.selector" . | nindent 4 }}
   ports:
     - {name: client, port: 7400, targetPort: client}
     - {name: admin, port: 7402, targetPort: admin}
+{{- if $external }}
+---
+# A separate service, so that the admin port, which is plain HTTP, stays inside Kubernetes.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}-external
+  labels: {{- include "eunoe.labels" . | nindent 4 }}
+  {{- with $service.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  type: {{ $service.type }}
+  {{- with $service.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{- toYaml . | nindent 4 }}
+  {{- end }}
+  selector: {{- include "eunoe.selector" . | nindent 4 }}
+  ports:
+    - {name: client, port: 7400, targetPort: client}
+{{- end }}

@@ -18,45 +18,18 @@ spec:
     metadata:
       labels: {{- include "eunoe.labels" $ | nindent 8 }}
         eunoe/node: {{ .id | quote }}
+        {{- include "eunoe.podMetadata" $ | nindent 6 }}
     spec:
-      {{- if or $.Values.serviceAccount.create $.Values.serviceAccount.name }}
-      serviceAccountName: {{ $.Values.serviceAccount.name | default $.Release.Name | quote }}
+      {{- with include "eunoe.serviceAccount" $ }}
+      serviceAccountName: {{ quote . }}
       {{- end }}
-      automountServiceAccountToken: false
-      enableServiceLinks: false
+      {{- include "eunoe.pod" (list $ .) | nindent 6 }}
       # Allow time to transfer leaderships before stopping.
       terminationGracePeriodSeconds: 90
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        # Avoid loosening file permissions on each mount: root key shares must stay private.
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
-      {{- with $.Values.imagePullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with $.Values.priorityClassName }}
-      priorityClassName: {{ . }}
-      {{- end }}
-      {{- with .nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with $.Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      # Two nodes on one machine would fail together.
-      affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels: {{- include "eunoe.selector" $ | nindent 18 }}
+      affinity: {{- include "eunoe.affinity" (list $ .) | nindent 8 }}
       containers:
         - name: eunoed
-          image: "{{ $.Values.image.repository }}:{{ $.Values.image.tag | default $.Chart.AppVersion }}"
-          imagePullPolicy: {{ $.Values.image.pullPolicy }}
+          {{- include "eunoe.container" $ | nindent 10 }}
           args: [--config, /etc/eunoe/eunoed.toml]
           {{- with $.Values.extraEnv }}
           env: {{- toYaml . | nindent 12 }}
@@ -80,10 +53,6 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           resources: {{- toYaml $.Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/eunoe}
             - {name: config, mountPath: /etc/eunoe, readOnly: true}
@@ -91,23 +60,7 @@ spec:
             {{- toYaml . | nindent 12 }}
             {{- end }}
       volumes:
-        # Kubernetes updates renewed certificates in this volume, and the node reloads them.
-        - name: config
-          projected:
-            defaultMode: 0440
-            sources:
-              - configMap:
-                  name: {{ $.Release.Name }}
-                  items: [{key: node-{{ .id }}.toml, path: eunoed.toml}]
-              - secret:
-                  name: {{ include "eunoe.node" (list $ .) }}
-                  items:
-                    - {key: ca.crt, path: ca.crt}
-                    - {key: tls.crt, path: tls.crt}
-                    - {key: tls.key, path: tls.key}
-        {{- with $.Values.extraVolumes }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+        {{- include "eunoe.volumes" (list $ . $.Release.Name) | nindent 8 }}
   volumeClaimTemplates:
     - metadata:
         name: data

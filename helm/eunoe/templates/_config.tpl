@@ -1,7 +1,5 @@
-{{- /* Bootstrap nodes list only each other, so they do not wait for nodes that join later. */}}
-apiVersion: v1
-kind: ConfigMap
-metadata:
+{{/* Each node's eunoed.toml. Bootstrap nodes list only each other, so they do not wait for nodes that join later. */}}
+{{- define "eunoe.configFiles" }}
   name: {{ .Release.Name }}
   labels: {{- include "eunoe.labels" . | nindent 4 }}
 data:
@@ -40,4 +38,5 @@ data:
 
 {{ . | indent 4 }}
     {{- end }}
+{{- end }}
 {{- end }}

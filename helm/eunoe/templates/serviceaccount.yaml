@@ -1,9 +1,9 @@
-{{- if .Values.serviceAccount.create }}
+{{- if (.Values.serviceAccount).create }}
 # The nodes' identity towards a cloud provider. It needs no rights in Kubernetes.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: {{ .Values.serviceAccount.name | default .Release.Name | quote }}
+  name: {{ include "eunoe.serviceAccount" . | quote }}
   labels: {{- include "eunoe.labels" . | nindent 4 }}
   {{- with .Values.serviceAccount.annotations }}
   annotations: {{- toYaml . | nindent 4 }}

@@ -19,6 +19,22 @@ nodes: []
 #      topology.kubernetes.io/zone: europe-west3-a
 #    join: true                       # join a running cluster instead of bootstrapping
 
+# Ids that `eunoe cluster remove` has removed. An upgrade that drops several nodes, or one of two, must list them.
+removedNodes: []
+
+# Schedules each node only on machines in the country of its site.
+residency:
+  # false lets a pod run on any machine that `nodeSelector` and `affinity` allow, even outside the EU.
+  enabled: true
+  # The label that holds a machine's region.
+  regionLabel: topology.kubernetes.io/region
+  # Values of that label by country, in addition to the EU regions in files/regions.json.
+  extraRegions: {}
+  #  de: [fra-dc1, muc-dc2]
+  #  "no": [norwayeast]               # quoted, because YAML reads no as false
+  # Refuses an upgrade whose affinity excludes a node's machine. Needs permission to get and list Node objects.
+  checkMachines: true
+
 # Number of Raft groups that store messages. Fixed permanently at the first start. Defaults to 4.
 dataGroups: null
 
@@ -52,10 +68,37 @@ resources:
 
 priorityClassName: ""
 tolerations: []
+podAnnotations: {}
+podLabels: {}
+# Applies to all nodes. A node's own `nodeSelector` overrides equal keys.
+nodeSelector: {}
+# Applies in addition to `residency` and to the rule of one node per machine.
+affinity: {}
+
+podDisruptionBudget:
+  # Defaults to all nodes but one, and at least a majority.
+  minAvailable: null
+
+# The service for clients.
+service:
+  # NodePort and LoadBalancer create the service RELEASE-external, with only the client port.
+  type: ClusterIP
+  annotations: {}
+  loadBalancerSourceRanges: []
+
+hooks:
+  # Runs `eunoed check-config` for each node before an install or upgrade changes anything.
+  checkConfig: true
+  # The limit for each check and for `helm test`, including scheduling and pulling the image.
+  timeoutSeconds: 240
+  resources:
+    # No processor request, so that a check fits on a machine whose cores are all reserved.
+    requests: {cpu: "0", memory: 64Mi}
+    limits: {memory: 256Mi}
 
 networkPolicy:
   # Nodes can always reach each other. `clients` may reach the client port, and `metrics` the admin port.
-  # Both are lists of NetworkPolicyPeer. An empty list allows no traffic.
+  # Both are lists of NetworkPolicyPeer. An empty list allows no traffic, except that of `helm test`.
   enabled: true
   clients:
     - namespaceSelector: {}
@@ -65,3 +108,10 @@ prometheus:
   # Creates a ServiceMonitor and a PrometheusRule for Prometheus Operator.
   enabled: false
   labels: {}
+
+grafana:
+  # Creates a ConfigMap with the dashboard, for Grafana's sidecar.
+  enabled: false
+  # Added to the label grafana_dashboard: "1", or overriding it.
+  labels: {}
+  annotations: {}

@@ -1,1 +1,0 @@
-../../../prometheus/eunoe.rules.yml

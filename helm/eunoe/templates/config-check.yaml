@@ -1,0 +1,64 @@
+{{- $hooks := .Values.hooks | default dict }}
+{{- if dig "checkConfig" true $hooks }}
+{{- /* On a first install, an account that the chart creates does not exist yet. */}}
+{{- $account := include "eunoe.serviceAccount" . }}
+{{- if (.Values.serviceAccount).create }}
+  {{- $account = (include "eunoe.lookup" (list "ServiceAccount" .Release.Namespace $account) | fromJson).metadata | default dict | dig "name" "" }}
+{{- end }}
+# A copy of the new configuration. Running pods see it only after all checks have passed.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ .Release.Name }}-check
+  labels: {{- include "eunoe.hookLabels" (list . "check") | nindent 4 }}
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-weight: "-1"
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+data: {{- include "eunoe.configFiles" . }}
+{{- range .Values.nodes }}
+---
+# One job per node, scheduled like that node, so that its key reaches no other site.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ include "eunoe.node" (list $ .) }}-check
+  labels: {{- include "eunoe.hookLabels" (list $ "check") | nindent 4 }}
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
+spec:
+  backoffLimit: 0
+  activeDeadlineSeconds: {{ $hooks.timeoutSeconds | default 240 }}
+  template:
+    metadata:
+      labels: {{- include "eunoe.hookLabels" (list $ "check") | nindent 8 }}
+        {{- include "eunoe.podMetadata" $ | nindent 6 }}
+    spec:
+      restartPolicy: Never
+      {{- with $account }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
+      {{- include "eunoe.pod" (list $ .) | nindent 6 }}
+      {{- with include "eunoe.nodeAffinity" (list $ .) | fromYaml }}
+      affinity:
+        nodeAffinity: {{- toYaml . | nindent 10 }}
+      {{- end }}
+      containers:
+        - name: check-config
+          {{- include "eunoe.container" $ | nindent 10 }}
+          args: [check-config, --config, /etc/eunoe/eunoed.toml]
+          {{- with $.Values.extraEnv }}
+          env: {{- toYaml . | nindent 12 }}
+          {{- end }}
+          resources: {{- toYaml ($hooks.resources | default dict) | nindent 12 }}
+          volumeMounts:
+            - {name: config, mountPath: /etc/eunoe, readOnly: true}
+            {{- with $.Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+      volumes:
+        {{- include "eunoe.volumes" (list $ . (printf "%s-check" $.Release.Name)) | nindent 8 }}
+{{- end }}
+{{- end }}

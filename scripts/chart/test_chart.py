@@ -1,0 +1,197 @@
+"""Tests what the Helm chart renders and refuses. scripts/chart.sh runs this; it needs no Kubernetes."""
+
+import json
+import os
+import shutil
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+from typing import Any
+
+import yaml  # type: ignore[import-untyped]
+from regions import ROOT
+
+Object = dict[str, Any]
+REGION = "topology.kubernetes.io/region"
+REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
+# Replaces the chart's access to the API server: live objects come from a table, by "KIND/NAME".
+LOOKUP = """{{- define "eunoe.lookup" -}}
+{{ get (fromJson %s) (printf "%%s/%%s" (index . 0) (index . 2)) | default dict | toJson }}
+{{- end }}"""
+
+
+class Refused(Exception):
+    pass
+
+
+def nodes(*ids: int, site: str = "de/fra/fra1", **more: Any) -> list[Object]:
+    return [{"id": number, "site": site, "spkiSha256": f"{number:064}", **more} for number in ids]
+
+
+def helm(*arguments: str, values: Object) -> str:
+    result = subprocess.run(
+        [str(ROOT / "scripts/tools/helm.sh"), *arguments, "--values", "-"],
+        input=json.dumps({"realm": "a" * 32, "nodes": nodes(1, 2, 3), **values}),
+        env={**os.environ, "KUBECONFIG": os.devnull},
+        capture_output=True,
+        text=True,
+    )
+    if result.returncode:
+        raise Refused(result.stdout + result.stderr)
+    return result.stdout
+
+
+def render(live: Object | None = None, chart: str = "helm/eunoe", **values: Any) -> Object:
+    """Returns the rendered objects by "KIND/NAME". `live` has those that the API server would return."""
+    with tempfile.TemporaryDirectory() as work:
+        if live:
+            chart = str(shutil.copytree(ROOT / chart, f"{work}/eunoe"))
+            Path(chart, "templates/_lookup.tpl").write_text(LOOKUP % json.dumps(json.dumps(live)))
+        documents = yaml.safe_load_all(helm("template", "chats", chart, values=values))
+    return {f"{each['kind']}/{each['metadata']['name']}": each for each in documents if each}
+
+
+def pod(objects: Object, name: str = "StatefulSet/chats-1") -> Any:
+    return objects[name]["spec"]["template"]["spec"]
+
+
+def terms(spec: Object) -> list[Object]:
+    found = spec["affinity"]["nodeAffinity"][REQUIRED]["nodeSelectorTerms"]
+    return [{rule["key"]: rule["values"] for rule in term["matchExpressions"]} for term in found]
+
+
+def release(region: str = "europe-west3", **values: Any) -> Object:
+    """The live objects of a release whose pods have no node affinity and share a machine in `region`."""
+    config = render(**values)["ConfigMap/chats"]
+    pods = {f"Pod/chats-{number}-0": {"spec": {"nodeName": "m"}} for number in range(1, 6)}
+    return {"ConfigMap/chats": config, "Node/m": {"metadata": {"labels": {REGION: region}}}, **pods}
+
+
+class Chart(unittest.TestCase):
+    def refuses(self, message: str, live: Object | None = None, **values: Any) -> None:
+        with self.assertRaisesRegex(Refused, message):
+            render(live, **values)
+
+    def test_both_paths_render_the_same(self) -> None:
+        values: Object = {"prometheus": {"enabled": True}, "grafana": {"enabled": True}}
+        helm("lint", "--strict", "helm/eunoe", values=values)
+        objects = render(**values)
+        self.assertEqual(objects, render(chart="deploy/helm/eunoe", **values))
+        self.assertEqual(len(objects["PrometheusRule/chats"]["spec"]["groups"]), 2)
+        dashboard = objects["ConfigMap/chats-dashboard"]["data"]["eunoe.json"]
+        self.assertEqual(dashboard, (ROOT / "deploy/grafana/eunoe.json").read_text())
+
+    def test_immutable_fields_stay_as_released(self) -> None:
+        objects = render(podLabels={"team": "chat"}, service={"type": "LoadBalancer"})
+        spec = objects["StatefulSet/chats-1"]["spec"]
+        labels = {"app.kubernetes.io/name": "eunoe", "app.kubernetes.io/instance": "chats", "eunoe/node": "1"}
+        claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "100Gi"}}}
+        self.assertEqual(spec["selector"], {"matchLabels": labels})
+        self.assertEqual(spec["serviceName"], "chats-1")
+        self.assertEqual(spec["volumeClaimTemplates"], [{"metadata": {"name": "data"}, "spec": claim}])
+        self.assertEqual(objects["Service/chats-1"]["spec"]["clusterIP"], "None")
+        self.assertNotIn("type", objects["Service/chats"]["spec"])
+        self.assertEqual([port["port"] for port in objects["Service/chats-external"]["spec"]["ports"]], [7400])
+
+    def test_values_of_an_older_chart_get_the_safe_defaults(self) -> None:
+        absent: Object = dict.fromkeys(["residency", "hooks", "service", "serviceAccount", "affinity", "grafana"])
+        objects = render(release(), **absent)
+        self.assertEqual(pod(objects), pod(render()))
+        self.assertIn("Job/chats-1-check", objects)
+
+    def test_a_node_runs_in_the_country_of_its_site(self) -> None:
+        objects = render(nodes=nodes(1, site="ie/dub/dub1") + nodes(2, site="nl/ams/ams1"))
+        self.assertEqual(terms(pod(objects)), [{REGION: ["eu-west-1", "northeurope"]}])
+        self.assertEqual(terms(pod(objects, "StatefulSet/chats-2")), [{REGION: ["europe-west4", "westeurope"]}])
+        for site in ["us/iad/iad1", "gb/lon/lon1", "ch/zrh/zrh1", "no/osl/osl1", "pt/lis/lis1"]:
+            self.refuses(f"no EU region for the site {site}", nodes=nodes(1, site=site))
+        self.refuses("selects the region us-east1", nodes=nodes(1, nodeSelector={REGION: "us-east1"}))
+
+    def test_own_regions_and_the_opt_out(self) -> None:
+        residency = {"regionLabel": "dc", "extraRegions": {"gr": ["ath"], "de": ["fra"]}}
+        self.assertEqual(terms(pod(render(nodes=nodes(1, site="el/ath/a"), residency=residency))), [{"dc": ["ath"]}])
+        self.refuses("us-east1 is in us, not in de", residency={"extraRegions": {"de": ["us-east1"]}})
+        self.assertEqual(list(pod(render(residency={"enabled": False}))["affinity"]), ["podAntiAffinity"])
+
+    def test_a_users_scheduling_rules_only_narrow(self) -> None:
+        pools = [{"matchExpressions": [{"key": "pool", "operator": "In", "values": [name]}]} for name in "ab"]
+        affinity = {
+            "nodeAffinity": {REQUIRED: {"nodeSelectorTerms": pools}},
+            "podAntiAffinity": {REQUIRED: [{"topologyKey": "rack"}]},
+        }
+        members = nodes(2) + nodes(1, site="nl/ams/ams1", nodeSelector={"zone": "own"})
+        spec = pod(render(nodes=members, affinity=affinity, nodeSelector={"zone": "all", "disk": "ssd"}))
+        self.assertEqual(terms(spec), [{"pool": [name], REGION: ["europe-west4", "westeurope"]} for name in "ab"])
+        self.assertEqual(spec["nodeSelector"], {"zone": "own", "disk": "ssd"})
+        apart = [rule["topologyKey"] for rule in spec["affinity"]["podAntiAffinity"][REQUIRED]]
+        self.assertEqual(apart, ["rack", "kubernetes.io/hostname"])
+
+    def test_an_upgrade_strands_no_pod(self) -> None:
+        live = release(region="")
+        self.refuses("node 1 would stay Pending.*kubectl label node m", live)
+        render(live, residency={"enabled": False})
+        render(live, residency={"checkMachines": False})
+        # Pods that were scheduled under the same rule need no check of the machines.
+        render(live | {f"Pod/chats-{n}-0": {"spec": {"nodeName": "m", **pod(render())}} for n in (1, 2, 3)})
+        pending = release() | {"Pod/chats-2-0": {}}
+        self.refuses("node 2 would stay Pending.*there is none", pending | {"Node/": {"items": [live["Node/m"]]}})
+        render(pending | {"Node/": {"items": [live["Node/m"], pending["Node/m"]]}})
+
+    def test_the_budget_keeps_a_majority(self) -> None:
+        for count, available in [(1, 1), (2, 2), (3, 2), (5, 4)]:
+            budget = render(nodes=nodes(*range(1, count + 1)))["PodDisruptionBudget/chats"]["spec"]
+            self.assertEqual((budget["minAvailable"], budget.get("maxUnavailable")), (available, None))
+        objects = render(podDisruptionBudget={"minAvailable": 0})
+        self.assertEqual(objects["PodDisruptionBudget/chats"]["spec"]["minAvailable"], 0)
+
+    def test_invalid_values(self) -> None:
+        self.refuses("site", nodes=nodes(1, site="Frankfurt"))
+        self.refuses("id 2 is given twice", nodes=nodes(1, 2, 2))
+        self.refuses("Never reuse an id", removedNodes=[3])
+        self.refuses("the chart sets eunoe/node", podLabels={"eunoe/node": "1"})
+
+    def test_permanent_values(self) -> None:
+        self.refuses("realm cannot change", release(), realm="b" * 32)
+        self.refuses("dataGroups cannot change: this release has 4", release(), dataGroups=8)
+        self.refuses("dataGroups cannot change: this release has 8", release(dataGroups=8))
+        render(release(), dataGroups=4)
+
+    def test_dropping_nodes(self) -> None:
+        five = release(nodes=nodes(1, 2, 3, 4, 5))
+        self.refuses("keeps 3 of 5 nodes.*4, 5", five)
+        self.refuses("keeps 1 of 2 nodes", release(nodes=nodes(1, 2)), nodes=nodes(1))
+        self.refuses("keeps 1 of 3 nodes", release(), nodes=nodes(1, 4, 5))
+        render(five, removedNodes=[4, 5])
+        render(release(), nodes=nodes(1, 2))
+
+    def test_the_check_sees_what_the_node_will_see(self) -> None:
+        objects = render(
+            config="[limits]\nclient_connections = 100\n",
+            extraEnv=[{"name": "A", "value": "b"}],
+            extraVolumes=[{"name": "keys", "secret": {"secretName": "keys"}}],
+            extraVolumeMounts=[{"name": "keys", "mountPath": "/keys"}],
+            serviceAccount={"create": True, "annotations": {"role": "backup"}},
+            podAnnotations={"a": "b"},
+        )
+        node, check = pod(objects), pod(objects, "Job/chats-1-check")
+        self.assertEqual(objects["ConfigMap/chats-check"]["data"], objects["ConfigMap/chats"]["data"])
+        self.assertIn("client_connections = 100", objects["ConfigMap/chats"]["data"]["node-1.toml"])
+        self.assertEqual(check["volumes"][0]["projected"]["sources"][0]["configMap"]["name"], "chats-check")
+        self.assertEqual((terms(check), check["volumes"][1]), (terms(node), node["volumes"][1]))
+        self.assertEqual(check["containers"][0]["env"], node["containers"][0]["env"])
+        self.assertEqual(check["containers"][0]["volumeMounts"], node["containers"][0]["volumeMounts"][1:])
+        self.assertEqual((node["serviceAccountName"], check.get("serviceAccountName")), ("chats", None))
+        self.assertEqual(objects["ServiceAccount/chats"]["metadata"]["annotations"], {"role": "backup"})
+        for name, label in [("StatefulSet/chats-1", "eunoe"), ("Job/chats-1-check", "eunoe-check")]:
+            metadata = objects[name]["spec"]["template"]["metadata"]
+            self.assertEqual((metadata["labels"]["app.kubernetes.io/name"], metadata["annotations"]), (label, {"a": "b"}))
+        self.assertNotIn("Job/chats-1-check", render(hooks={"checkConfig": False}))
+
+    def test_every_pod_is_restricted(self) -> None:
+        objects = render()
+        for spec in [pod(objects), pod(objects, "Job/chats-1-check"), objects["Pod/chats-test"]["spec"]]:
+            context = spec["securityContext"] | spec["containers"][0]["securityContext"]
+            self.assertEqual((context["runAsNonRoot"], context["allowPrivilegeEscalation"]), (True, False))
+            self.assertEqual(context["seccompProfile"], {"type": "RuntimeDefault"})
+            self.assertEqual(context["capabilities"], {"drop": ["ALL"]})

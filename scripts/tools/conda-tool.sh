@@ -1,0 +1,26 @@
+# Sourced by scripts that run a program built by conda-forge. Sets $prefix to the package's own directory in the
+# build cache, and installs it if the program is missing. The conda client is py-rattler, a Python package.
+#   conda_tool PROGRAM VERSION PACKAGE
+. scripts/tools/python-tool.sh
+conda_tool() {
+    local program="$1" version="$2" package="$3"
+    prefix="$EUNOE_CACHE/${package%%-*}-$version"
+    [ ! -x "$prefix/bin/$program" ] || return 0
+    # Install under a temporary name, so that a failed download does not look like a complete one.
+    rm -rf "$prefix" "$prefix.tmp"
+    python_tool python3 0.28.0 py-rattler
+    "$venv/bin/python3" - "$package==$version" "$prefix.tmp" <<'PY'
+import asyncio, sys
+import rattler
+
+async def install(package: str, work: str) -> None:
+    gateway = rattler.Gateway(cache_dir=f"{work}/cache")
+    machine = rattler.VirtualPackage.detect()
+    records = await rattler.solve(["conda-forge"], [package], gateway=gateway, virtual_packages=machine)
+    await rattler.install(records, f"{work}/prefix", cache_dir=f"{work}/cache", show_progress=False)
+
+asyncio.run(install(*sys.argv[1:]))
+PY
+    mv "$prefix.tmp/prefix" "$prefix"
+    rm -rf "$prefix.tmp"
+}
