@@ -3,26 +3,33 @@
 //! compared. Absolute times from different machines are not comparable.
 //!
 //! Arguments select the parts: `calls`, `fences`, `uploads`, `destruction`, `disk`, `expiry`, `growth`,
-//! `policy` and `export`. Without arguments, all but the last four run. The last two use a single node.
+//! `ledger`, `policy`, `export`, `inbox`, `indexing` and `search`. Without arguments, the first five run. The
+//! last five use single nodes.
 //!
 //! - `EUNOE_BENCH_SECONDS` (default 5): the duration of each case of `calls`.
 //! - `EUNOE_BENCH_PEOPLE` and `EUNOE_BENCH_ERASURES`: the size of `destruction`.
 //! - `EUNOE_BENCH_LOAD`: the background appends per second during `destruction` and other parts.
-//! - `EUNOE_BENCH_MESSAGES`: the size of `expiry`, `growth` and `export`.
-//! - `EUNOE_BENCH_ROUNDS` and `EUNOE_BENCH_CALLS`: the size of `policy`.
+//! - `EUNOE_BENCH_MESSAGES`: the size of `expiry`, `growth`, `export` and `search`.
+//! - `EUNOE_BENCH_CONVERSATIONS`: the size of the large inbox in `inbox`.
+//! - `EUNOE_BENCH_ROUNDS`: the rounds of `ledger`, `policy`, `inbox`, `indexing` and `search`.
+//! - `EUNOE_BENCH_CALLS`: the calls per round of `policy`, `inbox` and `indexing`.
 //! - `EUNOE_BENCH_BIN`: the directory of `eunoe` and `eunoed` (default: the release builds next to this one).
 //! - `EUNOE_BENCH_JSON`: a file to write all figures to.
 //! - `EUNOE_BENCH_CASES`: runs only the cases of `calls` whose names contain one of its parts, for example
 //!   `8 streams|page`.
 
+mod desk;
 mod destruction;
 mod disk;
 mod expiry;
 mod export;
 mod fences;
 mod growth;
+mod inbox;
+mod indexing;
 mod ledger;
 mod policy;
+mod search;
 mod uploads;
 
 use std::error::Error;
@@ -37,6 +44,9 @@ use eunoe_benches::setting;
 use eunoe_client::Client;
 use serde_json::Value;
 
+/// The parts that start their own nodes.
+const SEPARATE: [&str; 6] = ["policy", "ledger", "export", "inbox", "indexing", "search"];
+
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     // Cargo adds its own arguments.
@@ -49,7 +59,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     if named.is_empty() {
         eprintln!(
             "skipping `expiry`, which needs differently configured nodes, and `growth`, `policy`, \
-             `ledger` and `export`, which are slow; name them to run them"
+             `ledger`, `export`, `inbox`, `indexing` and `search`, which are slow; name them to run them"
         );
     }
     let clocks = is_named("expiry").then(Clocks::find).transpose()?;
@@ -60,20 +70,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
     };
     let length = Duration::from_secs(setting("EUNOE_BENCH_SECONDS", 5) as u64);
     let mut record = Record::from_env();
-    if is_named("policy") {
-        policy::run(&mut record).await?;
-    }
-    if is_named("ledger") {
-        ledger::run(&mut record, length).await?;
-    }
-    if is_named("export") {
-        export::run(&mut record).await?;
-    }
-    if !named.is_empty()
-        && named
-            .iter()
-            .all(|name| ["policy", "ledger", "export"].contains(&name.as_str()))
-    {
+    Box::pin(separate(is_named, &mut record, length)).await?;
+    if !named.is_empty() && named.iter().all(|name| SEPARATE.contains(&name.as_str())) {
         return Ok(());
     }
     let mut cluster = Cluster::start(arguments)?;
@@ -103,6 +101,33 @@ async fn main() -> Result<(), Box<dyn Error>> {
     }
     if is_named("growth") {
         growth::run(&mut cluster, &conversations, &mut record).await?;
+    }
+    Ok(())
+}
+
+/// Runs the named ones of [`SEPARATE`].
+async fn separate(
+    is_named: impl Fn(&str) -> bool,
+    record: &mut Record,
+    length: Duration,
+) -> Result<(), Box<dyn Error>> {
+    if is_named("policy") {
+        policy::run(record).await?;
+    }
+    if is_named("ledger") {
+        ledger::run(record, length).await?;
+    }
+    if is_named("export") {
+        export::run(record).await?;
+    }
+    if is_named("inbox") {
+        Box::pin(inbox::run(record)).await?;
+    }
+    if is_named("indexing") {
+        Box::pin(indexing::run(record)).await?;
+    }
+    if is_named("search") {
+        Box::pin(search::run(record)).await?;
     }
     Ok(())
 }

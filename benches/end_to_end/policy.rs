@@ -2,12 +2,11 @@
 //! fails if a policy adds more than 5%. One node runs under Callgrind, and its tenants take turns.
 
 use std::error::Error;
-use std::time::{Duration, Instant};
 
 use eunoe_benches::cases::{self, PAGE, PURPOSE};
 use eunoe_benches::node::{NodeProcess, SingleNode};
 use eunoe_benches::record::Record;
-use eunoe_benches::{median, setting};
+use eunoe_benches::{median, range, setting};
 use eunoe_client::types::{
     ConsentMethod, ContentState, Controller, LegalBasis, Notice, Participant, ParticipantKind,
     ProcessingPolicy, Purpose, PutProcessingPolicyRequest, RecordConsentRequest, RecordNoticeShownRequest,
@@ -20,7 +19,6 @@ const RATIO_MAX: f64 = 1.05;
 const ROUNDS: usize = 7;
 /// Calls per tenant and round.
 const CALLS: usize = 100;
-const IDLE: Duration = Duration::from_secs(2);
 const PERSON: &str = "visitor/1";
 const NOTICE: &str = "chat";
 /// The purpose to which the person consents in every tenant with a policy.
@@ -65,8 +63,7 @@ pub(crate) async fn run(record: &mut Record) -> Result<(), Box<dyn Error>> {
         let counts = measure(&mut process, &tenants, call).await?;
         for ((name, basis), own) in TENANTS.into_iter().zip(&counts) {
             let ratios: Vec<f64> = own.iter().zip(&counts[0]).map(|(own, base)| own / base).collect();
-            let lowest = ratios.iter().copied().fold(f64::INFINITY, f64::min);
-            let highest = ratios.iter().copied().fold(0.0, f64::max);
+            let (lowest, highest) = range(&ratios);
             let (instructions, ratio) = (median(own.clone()), median(ratios));
             print(&format!(
                 "| {label} | {name} | {instructions:.0} | {ratio:.3} | {lowest:.3} to {highest:.3} |"
@@ -96,17 +93,11 @@ async fn measure(
     }
     let mut counts = vec![Vec::new(); tenants.len()];
     for round in 0..setting("EUNOE_BENCH_ROUNDS", ROUNDS).max(1) {
-        process.instructions()?;
-        let started = Instant::now();
-        tokio::time::sleep(IDLE).await;
-        let idle_per_second = process.instructions()? as f64 / started.elapsed().as_secs_f64();
+        let idle_rate = process.idle_rate().await?;
         // The order rotates, so that no tenant always runs on the largest state.
         for turn in (0..tenants.len()).map(|turn| (turn + round) % tenants.len()) {
-            let started = Instant::now();
-            tenants[turn].repeat(call, calls).await?;
-            let all = process.instructions()? as f64;
-            let idle = idle_per_second * started.elapsed().as_secs_f64();
-            counts[turn].push((all - idle) / calls as f64);
+            let work = tenants[turn].repeat(call, calls);
+            counts[turn].push(process.instructions_of(idle_rate, work).await? / calls as f64);
         }
     }
     Ok(counts)

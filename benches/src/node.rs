@@ -13,6 +13,8 @@ use crate::cluster::{Cluster, binaries};
 
 /// Longest wait for a node to become ready. Callgrind slows it down about fifty times.
 const START_TIMEOUT: Duration = Duration::from_secs(180);
+/// How long the idle work of a node is counted.
+const IDLE: Duration = Duration::from_secs(2);
 
 /// A stopped cluster of one node.
 pub struct SingleNode {
@@ -125,6 +127,27 @@ impl NodeProcess<'_> {
         fs::remove_file(file)?;
         let total = dump.lines().find_map(|line| line.strip_prefix("totals:"));
         Ok(total.ok_or("Callgrind's dump has no total")?.trim().parse()?)
+    }
+
+    /// Waits, and returns the instructions per second that the node executes without calls.
+    pub async fn idle_rate(&mut self) -> Result<f64, Box<dyn Error>> {
+        self.instructions()?;
+        let started = Instant::now();
+        tokio::time::sleep(IDLE).await;
+        Ok(self.instructions()? as f64 / started.elapsed().as_secs_f64())
+    }
+
+    /// The instructions that the node executes for `work`, without its idle work. The count starts at the
+    /// previous one, so call it directly after that or after [`Self::idle_rate`].
+    pub async fn instructions_of(
+        &mut self,
+        idle_rate: f64,
+        work: impl Future<Output = Result<(), Box<dyn Error>>>,
+    ) -> Result<f64, Box<dyn Error>> {
+        let started = Instant::now();
+        work.await?;
+        let all = self.instructions()? as f64;
+        Ok(all - idle_rate * started.elapsed().as_secs_f64())
     }
 
     /// Stops the node gracefully.

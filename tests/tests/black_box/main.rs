@@ -5,6 +5,7 @@ mod accountability;
 mod chat;
 mod clocks;
 mod compat;
+mod desk;
 mod erasure;
 mod faults;
 mod load;

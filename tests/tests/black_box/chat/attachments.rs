@@ -59,6 +59,7 @@ async fn send(
         author: Some(anna()),
         parts: vec![input::text("look"), part],
         purpose: PURPOSE.into(),
+        ..Default::default()
     };
     Ok(client.append(message).await?.seq)
 }

@@ -1,4 +1,4 @@
-//! Callers that may not use the methods for policies, rights and accountability, and invalid requests to them.
+//! Callers that may not use the methods for policies, rights, accountability and the desk, and invalid requests.
 
 use eunoe_proto::policy::ListRetentionsRequest;
 use eunoe_proto::rights::{
@@ -30,6 +30,12 @@ macro_rules! rights {
 macro_rules! duty {
     ($method:literal) => {
         concat!("/eunoe.accountability.v1.", $method)
+    };
+}
+
+macro_rules! desk {
+    ($method:literal) => {
+        concat!("/eunoe.desk.v1.DeskService/", $method)
     };
 }
 
@@ -88,6 +94,13 @@ const METHODS: &[(&str, &str)] = &[
     (duty!("ReportService/GetRecordOfProcessing"), "dpo auditor"),
     (duty!("ReportService/GetEvidencePack"), "dpo auditor"),
     (duty!("ReportService/CheckTenant"), "dpo auditor"),
+    (desk!("ListInbox"), "platform agent"),
+    (desk!("WatchInbox"), "platform agent"),
+    (desk!("ReopenConversation"), "platform"),
+    (desk!("AddParticipant"), "platform"),
+    (desk!("RemoveParticipant"), "platform"),
+    (desk!("AssignConversation"), "platform"),
+    (desk!("UpdateConversation"), "platform"),
 ];
 
 pub(super) fn unauthorised(world: &World) -> Vec<Row> {

@@ -23,6 +23,7 @@ pub(super) fn header(conversation: &str, author: &str) -> AttachmentHeader {
         purpose: PURPOSE.into(),
         size: 0,
         edited_message_id: String::new(),
+        time: None,
     }
 }
 

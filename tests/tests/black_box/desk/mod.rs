@@ -1,0 +1,8 @@
+//! The support desk and moving a tenant's history, on three nodes.
+
+mod access;
+mod history;
+mod inbox;
+mod search;
+mod ticket;
+mod watch;
