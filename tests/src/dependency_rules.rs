@@ -242,6 +242,7 @@ const PURE_MAY_USE: &[&str] = &[
     "base64",
     "bytes",
     "ed25519-dalek",
+    "percent-encoding",
     "quick_cache",
     "sha2",
     "thiserror",

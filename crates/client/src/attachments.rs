@@ -15,8 +15,8 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use crate::client::chat;
 use crate::resumable_stream::ResumableStream;
-use crate::retry::{Attempts, Repeat};
-use crate::{Client, ClientError, request_id};
+use crate::retry::{Attempts, Repeat, ensure_request_id};
+use crate::{Client, ClientError};
 
 /// Number of chunks queued for the connection. One chunk is read while another is in flight.
 const QUEUED_CHUNKS: usize = 1;
@@ -43,7 +43,7 @@ impl Client {
         mut progress: impl FnMut(u64) + Send,
     ) -> Result<String, ClientError> {
         header.tenant = self.tenant().to_owned();
-        request_id::ensure(&mut header.request_id);
+        ensure_request_id(&mut header.request_id);
         header.size = content.seek(SeekFrom::End(0)).await.map_err(unreadable)?;
         let mut attempts = Attempts::within(self.timeouts().call);
         let (mut avoid, mut furthest) = (None, 0);

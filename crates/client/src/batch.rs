@@ -9,8 +9,8 @@ use prost::Message as _;
 
 use crate::client::chat;
 use crate::hints::HintKey;
-use crate::retry::{Attempts, Repeat};
-use crate::{Client, ClientError, request_id};
+use crate::retry::{Attempts, Repeat, ensure_request_id};
+use crate::{Client, ClientError};
 
 /// Upper bound on the tag and length that precede each message and the tenant field.
 const FRAMING_BYTES: usize = 16;
@@ -23,7 +23,7 @@ impl Client {
     pub async fn append_many(&self, mut messages: Vec<MessageInput>) -> Vec<Result<Ack, ClientError>> {
         messages
             .iter_mut()
-            .for_each(|message| request_id::ensure(&mut message.request_id));
+            .for_each(|message| ensure_request_id(&mut message.request_id));
         let mut batch = Batch::new(&messages);
         let mut attempts = Attempts::within(self.timeouts().call);
         while let Some(chunk) = batch.next_chunk() {

@@ -15,7 +15,7 @@ macro_rules! calls {
                     mut request: proto::$request,
                 ) -> Result<proto::$response, $crate::ClientError> {
                     request.tenant = self.tenant().to_owned();
-                    $($crate::request_id::ensure(&mut request.$id);)?
+                    $($crate::retry::ensure_request_id(&mut request.$id);)?
                     let rpc = |channel, request| async move {
                         let bytes_max = $crate::calls::PACK_BYTES_MAX;
                         let mut stub = $stub::new(channel).max_decoding_message_size(bytes_max);

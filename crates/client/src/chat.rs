@@ -11,8 +11,8 @@ use prost_types::Timestamp;
 
 use crate::client::chat;
 use crate::hints::HintKey;
-use crate::retry::Repeat;
-use crate::{Client, ClientError, request_id};
+use crate::retry::{Repeat, ensure_request_id};
+use crate::{Client, ClientError};
 
 /// The result of [`Client::create_conversation`].
 #[derive(Clone)]
@@ -39,7 +39,7 @@ impl Client {
         mut request: CreateConversationRequest,
     ) -> Result<(Created, bool), ClientError> {
         request.tenant = self.tenant().to_owned();
-        request_id::ensure(&mut request.request_id);
+        ensure_request_id(&mut request.request_id);
         let reply = self
             .call(Repeat::Safe, request, |channel, request| async move {
                 chat(channel).create_conversation(request).await
@@ -95,7 +95,7 @@ impl Client {
             purpose: purpose.to_owned(),
             close_time,
         };
-        request_id::ensure(&mut request.request_id);
+        ensure_request_id(&mut request.request_id);
         let reply = self
             .call(Repeat::Safe, request, |channel, request| async move {
                 chat(channel).close_conversation(request).await
@@ -106,7 +106,7 @@ impl Client {
 
     /// Appends one message. Generates a random request id if it is empty.
     pub async fn append(&self, mut message: MessageInput) -> Result<Ack, ClientError> {
-        request_id::ensure(&mut message.request_id);
+        ensure_request_id(&mut message.request_id);
         let hint_key = HintKey::of(&message.conversation_id);
         let request = AppendMessageRequest {
             tenant: self.tenant().to_owned(),
@@ -165,7 +165,7 @@ impl Client {
         mut request: EditMessageRequest,
     ) -> Result<EditMessageResponse, ClientError> {
         request.tenant = self.tenant().to_owned();
-        request_id::ensure(&mut request.request_id);
+        ensure_request_id(&mut request.request_id);
         self.call(Repeat::Safe, request, |channel, request| async move {
             chat(channel).edit_message(request).await
         })
@@ -181,7 +181,7 @@ impl Client {
         mut request: RedactMessageRequest,
     ) -> Result<RedactMessageResponse, ClientError> {
         request.tenant = self.tenant().to_owned();
-        request_id::ensure(&mut request.request_id);
+        ensure_request_id(&mut request.request_id);
         self.call(Repeat::Safe, request, |channel, request| async move {
             chat(channel).redact_message(request).await
         })

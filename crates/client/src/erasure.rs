@@ -13,8 +13,8 @@ use crate::channels::Connection;
 use crate::chat::present;
 use crate::erasure_watch::ErasureWatch;
 use crate::pages::advance;
-use crate::retry::Repeat;
-use crate::{Client, ClientError, request_id};
+use crate::retry::{Repeat, ensure_request_id};
+use crate::{Client, ClientError};
 
 /// The erasure API. See [`Client::erasures`].
 pub struct Erasures<'a> {
@@ -71,7 +71,7 @@ impl<'a> Erasures<'a> {
     /// attempt with an unknown outcome can be retried and returns the same erasure.
     pub async fn request(&self, mut request: RequestErasureRequest) -> Result<RequestedErasure, ClientError> {
         request.tenant = self.client.tenant().to_owned();
-        request_id::ensure(&mut request.request_id);
+        ensure_request_id(&mut request.request_id);
         let request_id = request.request_id.clone();
         let rpc = |channel, request| async move { stub(channel).request_erasure(request).await };
         let reply = self.client.call(Repeat::Safe, request, rpc).await?;

@@ -48,7 +48,6 @@ mod hints;
 pub mod input;
 mod pages;
 mod policy;
-mod request_id;
 mod resumable_stream;
 mod retry;
 mod rights;

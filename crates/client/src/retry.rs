@@ -81,6 +81,15 @@ impl Attempts {
     }
 }
 
+/// Sets an empty request id to a random value. Without an id, an attempt could not be retried safely.
+pub(crate) fn ensure_request_id(id: &mut String) {
+    if id.is_empty() {
+        let mut random = [0u8; 16];
+        getrandom::fill(&mut random).expect("the system has a source of randomness");
+        *id = format!("{:032x}", u128::from_be_bytes(random));
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::HashMap;

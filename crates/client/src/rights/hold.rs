@@ -8,8 +8,8 @@ use eunoe_proto::rights::{
 
 use crate::channels::Connection;
 use crate::client::RESPONSE_BYTES_MAX;
-use crate::retry::Repeat;
-use crate::{Client, ClientError, request_id};
+use crate::retry::{Repeat, ensure_request_id};
+use crate::{Client, ClientError};
 
 fn stub(channel: Connection) -> HoldServiceClient<Connection> {
     HoldServiceClient::new(channel).max_decoding_message_size(RESPONSE_BYTES_MAX)
@@ -20,7 +20,7 @@ impl Client {
     /// empty.
     pub async fn place_hold(&self, mut request: PlaceHoldRequest) -> Result<PlaceHoldResponse, ClientError> {
         request.tenant = self.tenant().to_owned();
-        request_id::ensure(&mut request.request_id);
+        ensure_request_id(&mut request.request_id);
         let rpc = |channel, request| async move { stub(channel).place_hold(request).await };
         self.call(Repeat::Safe, request, rpc).await
     }

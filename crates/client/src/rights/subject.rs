@@ -12,8 +12,8 @@ use eunoe_proto::rights::{
 
 use crate::channels::Connection;
 use crate::client::RESPONSE_BYTES_MAX;
-use crate::retry::Repeat;
-use crate::{Client, ClientError, request_id};
+use crate::retry::{Repeat, ensure_request_id};
+use crate::{Client, ClientError};
 
 pub(super) fn stub(channel: Connection) -> SubjectServiceClient<Connection> {
     SubjectServiceClient::new(channel).max_decoding_message_size(RESPONSE_BYTES_MAX)
@@ -37,7 +37,7 @@ impl Client {
         mut request: RectifyMessageRequest,
     ) -> Result<RectifyMessageResponse, ClientError> {
         request.tenant = self.tenant().to_owned();
-        request_id::ensure(&mut request.request_id);
+        ensure_request_id(&mut request.request_id);
         let rpc = |channel, request| async move { stub(channel).rectify_message(request).await };
         self.call(Repeat::Safe, request, rpc).await
     }
@@ -90,7 +90,7 @@ impl Client {
         mut request: RecordDecisionRequest,
     ) -> Result<RecordDecisionResponse, ClientError> {
         request.tenant = self.tenant().to_owned();
-        request_id::ensure(&mut request.request_id);
+        ensure_request_id(&mut request.request_id);
         let rpc = |channel, request| async move { stub(channel).record_decision(request).await };
         self.call(Repeat::Safe, request, rpc).await
     }

@@ -15,7 +15,8 @@ use prost::Message as _;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::task::JoinHandle;
 
-use crate::{Client, ClientError, request_id};
+use crate::retry::ensure_request_id;
+use crate::{Client, ClientError};
 use driver::Driver;
 use queue::Entry;
 
@@ -83,7 +84,7 @@ impl StreamAppender {
     /// Waits for capacity in the window, then queues the message. Generates a random request id if it is
     /// empty.
     pub async fn send(&mut self, mut message: MessageInput) -> Result<PendingAck, ClientError> {
-        request_id::ensure(&mut message.request_id);
+        ensure_request_id(&mut message.request_id);
         let size = u32::try_from(message.encoded_len().clamp(1, self.bytes_max)).unwrap_or(u32::MAX);
         let closed = "the window is never closed while the appender exists";
         let permit = WindowPermit {

@@ -3,7 +3,7 @@
 use eunoe_types::{TenantId, limits};
 
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::edit::Revision;
+use crate::chat::revision::edit::Revision;
 use crate::chat::{ConversationName, Edge, EditAck, MessageRef, PartInput};
 use crate::records::retry_conflicts;
 use crate::wire::bounded;

@@ -57,9 +57,13 @@ where
     net.send(from, to, move |process| match process {
         Some(process) => {
             let serving = serve(process);
+            let answer = Arc::new(Mutex::new(Some(answer)));
+            process.keep(Arc::clone(&answer) as _);
             process.runtime.spawn(async move {
                 let result = serving.await;
-                reply(&back, (to, from), answer, Ok(result));
+                if let Some(answer) = answer.lock().unwrap_or_else(PoisonError::into_inner).take() {
+                    reply(&back, (to, from), answer, Ok(result));
+                }
             });
         }
         None => reply(&back, (to, from), answer, Err(TransportError::Unreachable)),
@@ -252,6 +256,7 @@ mod tests {
         let route = (Host(1), Host(2));
         for host in [route.0, route.1] {
             let process = Process {
+                replies: Arc::default(),
                 runtime: runtime.handle().clone(),
                 core: None,
                 edge: Arc::default(),

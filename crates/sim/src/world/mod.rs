@@ -123,6 +123,7 @@ impl World {
                 .push(Node::new(settings::node(*id, &bootstrap_nodes), disk));
         }
         let clients = Process {
+            replies: Arc::default(),
             runtime: self.clients.handle().clone(),
             core: None,
             edge: Arc::default(),

@@ -33,9 +33,19 @@ pub(super) struct Process {
     pub(super) core: Option<Node>,
     /// The edge that serves clients, once the node is serving.
     pub(super) edge: Arc<Mutex<Option<eunoe_node::chat::Edge>>>,
+    /// The reply channels of the calls that it serves, in the order of arrival.
+    pub(super) replies: Arc<Mutex<Vec<Arc<dyn Send + Sync>>>>,
 }
 
 impl Process {
+    /// Keeps a call's reply channel open until the process exits. A runtime drops its tasks in an order that
+    /// depends on process-wide task ids, and the callers would otherwise be woken in that order.
+    pub(super) fn keep(&self, reply: Arc<dyn Send + Sync>) {
+        let mut replies = self.replies.lock().unwrap_or_else(PoisonError::into_inner);
+        replies.retain(|reply| Arc::strong_count(reply) > 1);
+        replies.push(reply);
+    }
+
     /// The edge that serves clients, once the node is serving.
     pub(super) fn edge(&self) -> Option<eunoe_node::chat::Edge> {
         self.edge.lock().unwrap_or_else(PoisonError::into_inner).clone()

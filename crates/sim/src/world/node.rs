@@ -128,6 +128,7 @@ impl Node {
         };
         let (edge, fault) = (Arc::default(), Arc::default());
         let process = Process {
+            replies: Arc::default(),
             runtime: runtime.handle().clone(),
             core: Some(core.clone()),
             edge: Arc::clone(&edge),

@@ -70,7 +70,7 @@ async fn history_keeps_its_times_and_moves_to_another_cluster() {
         "{counts}"
     );
     assert_eq!(source.run(&import).await["already_stored"], 4);
-    assert_column(source, "inbox", "state", json!(["open", "closed"])).await;
+    assert_column(source, "inbox", "state", json!(["OPEN", "CLOSED"])).await;
     assert_column(source, "read --ref full", "author", json!(["anna", "ida", "jon"])).await;
     let append = |time: String| format!("append --ref full --from visitor --text late --time {time}");
     source

@@ -7,16 +7,16 @@ use eunoe_crypto::{EditAad, KeyKind, KeyRefs, MessageAad};
 use eunoe_custody::{Conversation, Tenant};
 use eunoe_types::{ConversationId, Day, ErrorCode, Fault, Kid, MessageId, Seq, TenantId, TimeMs, limits};
 
-use super::cache::CachedConversation;
-use super::content::PartInput;
-use super::conversations::reply_error;
-use super::encrypt::EncryptedSection;
-use super::idempotency::request_id;
-use super::ownership::Writer;
-use super::read::page_of;
-use super::rejection::{no_such_message, rejection_error};
-use super::{ConversationName, Edge, MessageRef, Person, Reader};
 use crate::api_error::{ApiError, ApiResult};
+use crate::chat::cache::CachedConversation;
+use crate::chat::content::PartInput;
+use crate::chat::conversations::reply_error;
+use crate::chat::encrypt::EncryptedSection;
+use crate::chat::idempotency::request_id;
+use crate::chat::ownership::Writer;
+use crate::chat::read::page_of;
+use crate::chat::rejection::{no_such_message, rejection_error};
+use crate::chat::{ConversationName, Edge, MessageRef, Person, Reader};
 use crate::rights::holds::held;
 use crate::rights::permit::{self, Refusal};
 

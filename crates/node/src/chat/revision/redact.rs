@@ -3,9 +3,9 @@
 use eunoe_core::data::{self, Operation, Redact, RedactionReason, Reply};
 use eunoe_types::{MessageId, Seq, TenantId, TimeMs};
 
-use super::conversations::reply_error;
-use super::{ConversationName, Edge, MessageRef, Reader};
 use crate::api_error::ApiResult;
+use crate::chat::conversations::reply_error;
+use crate::chat::{ConversationName, Edge, MessageRef, Reader};
 use crate::rights::holds::held;
 
 /// Acknowledges that a message's content was removed.

@@ -1,0 +1,4 @@
+//! Changes to stored messages.
+
+pub(crate) mod edit;
+pub(super) mod redact;
