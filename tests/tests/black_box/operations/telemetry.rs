@@ -214,8 +214,9 @@ fn documented() -> Vec<DocumentedMetric> {
 /// Metrics that are absent in this test because their events do not occur: no span is dropped, no erasure is
 /// fenced, no invariant is violated, no reload fails, no vault is rolled back, no cosignature is missed, no
 /// receipt is incomplete, no address exceeds its connection limit, no legal basis of the placement expires,
-/// and there is no backup destination to export to.
-const ONLY_IF_IT_HAPPENS: [&str; 10] = [
+/// no breach is open, and there is no backup destination to export to.
+const ONLY_IF_IT_HAPPENS: [&str; 11] = [
+    "eunoe_breach_deadline_left_seconds",
     "eunoe_key_trees_exported",
     "eunoe_invariant_violations_total",
     "eunoe_connections_over_limit_total",
