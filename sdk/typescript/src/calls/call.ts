@@ -1,0 +1,214 @@
+// One call or stream with all its attempts: the choice of a node, the backoff, and when to give up.
+import type { Transport } from "@connectrpc/connect";
+
+import { amend, badContext, combine, connectFailed, EunoeError, type Outcome, timedOut } from "../error.js";
+import type { Link, Pool } from "./pool.js";
+import type { CallOptions } from "./settings.js";
+import { fromThrown } from "./status.js";
+
+const BACKOFF_MIN_MS = 20;
+const BACKOFF_MAX_MS = 1_000;
+
+/** How a call is routed and retried. */
+export interface Plan {
+  /** The conversation whose leader is tried first. */
+  conversationId?: string | undefined;
+  /** Reported in errors. */
+  requestId?: string | undefined;
+  /** Overrides whether an error is retried. */
+  retries?: (error: EunoeError) => boolean;
+}
+
+/** What one attempt needs to send its request. */
+export interface Attempt {
+  link: Link;
+  transport: Transport;
+  headers: Headers;
+  signal: AbortSignal;
+}
+
+/** Use it as: `begin`, `wait` for the response, `recover` and repeat after a failure, and always `end`. */
+export class Call {
+  /** What the failed attempts may have changed. */
+  outcome: Outcome = "no_effect";
+  readonly #pool: Pool;
+  readonly #options: CallOptions;
+  readonly #plan: Plan;
+  #attempt = new AbortController();
+  #link: Link | undefined;
+  #avoid: Link | undefined;
+  #token: string | undefined;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+  #until: number | undefined;
+  #backoffMs = BACKOFF_MIN_MS;
+  #hasRenewed = false;
+  #lastRejection: EunoeError | undefined;
+
+  constructor(pool: Pool, options: CallOptions = {}, plan: Plan = {}) {
+    const { traceparent } = options;
+    if (traceparent !== undefined && !/^00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}$/.test(traceparent)) {
+      throw badContext("traceparent is not a W3C trace context of version 00");
+    }
+    this.#pool = pool;
+    this.#options = options;
+    this.#plan = plan;
+    options.signal?.addEventListener("abort", this.#cancel);
+    pool.running.add(this.#cancel);
+  }
+
+  /** Returns the time for the next attempt. The retry budget runs from the first use, or the first failure. */
+  attemptMs(): number {
+    return Math.ceil(Math.max(1, Math.min(this.#remainingMs(), this.#pool.timeouts.attemptMs)));
+  }
+
+  /** Starts an attempt on the best node that can be reached. */
+  async begin(): Promise<Attempt> {
+    if (this.#isCancelled()) throw this.#cancelled();
+    const headers = new Headers();
+    const { tokens } = this.#pool;
+    this.#token = tokens && (await this.#awaitToken(tokens.get()));
+    if (this.#token !== undefined) headers.set("authorization", `Bearer ${this.#token}`);
+    if (this.#options.traceparent !== undefined) headers.set("traceparent", this.#options.traceparent);
+    const late = (): EunoeError =>
+      amend(connectFailed("no node could be reached in time"), { code: "DEADLINE_EXCEEDED" });
+    const [link, transport] = await this.wait(this.#reach(), this.#remainingMs(), late);
+    this.#link = link;
+    return { link, transport, headers, signal: this.#attempt.signal };
+  }
+
+  /** Waits for `work`, unless the attempt times out or the call is cancelled. */
+  async wait<T>(work: Promise<T>, ms: number, late: () => EunoeError = timedOut): Promise<T> {
+    const { signal } = this.#attempt;
+    const finished = new AbortController();
+    const aborted = new Promise<never>((_, reject) => {
+      const fail = (): void => {
+        reject(signal.reason as Error);
+      };
+      if (signal.aborted) fail();
+      signal.addEventListener("abort", fail, { signal: finished.signal });
+    });
+    this.extend(ms, late);
+    try {
+      return await Promise.race([aborted, work]);
+    } finally {
+      clearTimeout(this.#timer);
+      finished.abort(null);
+    }
+  }
+
+  /** Restarts the timer of the current `wait`. */
+  extend(ms: number, late: () => EunoeError = timedOut): void {
+    const attempt = this.#attempt;
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => {
+      attempt.abort(late());
+    }, ms);
+  }
+
+  /** Resets the retry budget. */
+  progress(): void {
+    this.#until = this.#lastRejection = undefined;
+    this.#backoffMs = BACKOFF_MIN_MS;
+    this.#hasRenewed = false;
+  }
+
+  /** Ends the failed attempt and waits for the backoff. Throws the call's error if there will be no retry. */
+  async recover(thrown: unknown): Promise<void> {
+    const link = this.#link;
+    let error = fromThrown(thrown);
+    if (link && !error.fromNode) error = link.explain?.(error) ?? error;
+    this.outcome = combine(this.outcome, error.outcome);
+    if (this.#isCancelled()) throw this.#report(this.#cancelled());
+    this.#attempt.abort();
+    this.#attempt = new AbortController();
+    [this.#avoid, this.#link] = [link, undefined];
+    const isNodeAtFault = !error.fromNode || (error.code === "UNAVAILABLE" && error.outcome === "no_effect");
+    if (link && error.retryable && error.retryAfterMs === undefined && isNodeAtFault) this.#pool.penalise(link);
+    if (link && error.code === "UNAUTHENTICATED" && (await this.#renewToken())) return;
+    if (error.fromNode && error.code !== "DEADLINE_EXCEEDED") this.#lastRejection = error;
+    const delayMs = this.#nextBackoffMs(error);
+    if (!(this.#plan.retries?.(error) ?? error.retryable) || delayMs >= this.#remainingMs()) {
+      // The last attempt often times out before a node can say why.
+      throw this.#report(error.code === "DEADLINE_EXCEEDED" ? (this.#lastRejection ?? error) : error);
+    }
+    await this.#sleep(delayMs);
+  }
+
+  /** Releases the stream and the timers. */
+  end(): void {
+    clearTimeout(this.#timer);
+    this.#attempt.abort();
+    this.#options.signal?.removeEventListener("abort", this.#cancel);
+    this.#pool.running.delete(this.#cancel);
+  }
+
+  readonly #cancel = (): void => {
+    this.#attempt.abort(amend(this.#cancelled(), { outcome: this.#link ? "unknown" : "no_effect" }));
+  };
+
+  #isCancelled(): boolean {
+    return this.#pool.isClosed || this.#options.signal?.aborted === true;
+  }
+
+  #cancelled(): EunoeError {
+    const description = this.#pool.isClosed ? "the client is closed" : "the caller cancelled the call";
+    return new EunoeError({ code: "ABORTED", reason: "CALL_CANCELLED", description });
+  }
+
+  #report(error: EunoeError): EunoeError {
+    return amend(error, { outcome: this.outcome, requestId: this.#plan.requestId });
+  }
+
+  #remainingMs(): number {
+    this.#until ??= performance.now() + this.#pool.timeouts.callMs;
+    return Math.max(0, this.#until - performance.now());
+  }
+
+  #nextBackoffMs({ retryAfterMs }: EunoeError): number {
+    const delayMs = this.#backoffMs * (1 + Math.random());
+    this.#backoffMs = Math.min(2 * this.#backoffMs, BACKOFF_MAX_MS);
+    return retryAfterMs === undefined ? delayMs : retryAfterMs + Math.random() * 2 * BACKOFF_MIN_MS;
+  }
+
+  /** Returns early if the call is cancelled, which the next `begin` reports. */
+  async #sleep(ms: number): Promise<void> {
+    await this.wait(new Promise<never>(() => undefined), ms).catch(() => undefined);
+    this.#attempt = new AbortController();
+  }
+
+  async #reach(): Promise<[Link, Transport]> {
+    const { signal } = this.#attempt;
+    let failure: unknown;
+    for (const link of this.#pool.order(this.#avoid, this.#plan.conversationId)) {
+      if (signal.aborted) break;
+      try {
+        return [link, await link.open()];
+      } catch (error) {
+        failure = error;
+        this.#pool.penalise(link, this.#pool.timeouts.connectMs);
+      }
+    }
+    throw failure;
+  }
+
+  #awaitToken(token: Promise<string>): Promise<string> {
+    return this.wait(token, this.#pool.timeouts.attemptMs, () => {
+      this.#pool.tokens?.discard(undefined);
+      const description = "the token function did not return in time";
+      return new EunoeError({ code: "UNAUTHENTICATED", reason: "TOKEN_UNAVAILABLE", description });
+    });
+  }
+
+  /** Returns whether there is another token. A source of tokens that are all rejected is asked only once. */
+  async #renewToken(): Promise<boolean> {
+    const { tokens } = this.#pool;
+    if (tokens === undefined || this.#hasRenewed) return false;
+    this.#hasRenewed = true;
+    tokens.discard(this.#token);
+    try {
+      return (await this.#awaitToken(tokens.get())) !== this.#token;
+    } catch (error) {
+      throw this.#report(fromThrown(error));
+    }
+  }
+}

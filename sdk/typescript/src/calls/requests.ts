@@ -1,0 +1,44 @@
+import {
+  create,
+  type DescMessage,
+  fromBinary,
+  type MessageInitShape,
+  type MessageShape,
+  toBinary,
+} from "@bufbuild/protobuf";
+
+import { EunoeError } from "../error.js";
+
+/**
+ * Copies a request, so that the caller cannot change it between attempts. Sets its tenant, and generates its
+ * request id if that is empty.
+ */
+export function prepare<Schema extends DescMessage>(
+  schema: Schema,
+  request: MessageInitShape<Schema>,
+  tenant: string,
+): MessageShape<Schema> {
+  let copy: MessageShape<Schema>;
+  try {
+    copy = fromBinary(schema, toBinary(schema, create(schema, request)));
+  } catch (cause) {
+    // The encoder's text quotes the value.
+    const field = cause instanceof Error ? /^cannot encode field ([\w.]+)/.exec(cause.message)?.[1] : undefined;
+    const description = `a field of ${schema.name} has the wrong type or is out of range`;
+    throw new EunoeError({ code: "INVALID_ARGUMENT", reason: "BAD_REQUEST", description, field });
+  }
+  if ("tenant" in copy) Object.assign(copy, { tenant });
+  if (requestIdOf(copy) === "") Object.assign(copy, { requestId: newRequestId() });
+  return copy;
+}
+
+/** Returns the request id of a request that has such a field. */
+export function requestIdOf(request: object): string | undefined {
+  return "requestId" in request && typeof request.requestId === "string" ? request.requestId : undefined;
+}
+
+/** Returns 32 random hex digits. */
+export function newRequestId(): string {
+  const bytes = crypto.getRandomValues(new Uint8Array(16));
+  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+}

@@ -1,0 +1,39 @@
+import { badContext } from "../error.js";
+
+/** The client's timeouts, in milliseconds. */
+export interface Timeouts {
+  /** The TCP and TLS handshakes with one node. Not used in browsers. Default: 5,000. */
+  connectMs: number;
+  /** One attempt of a call. It is sent to the node as the deadline. Default: 10,000. */
+  attemptMs: number;
+  /** A whole call with its retries. For a stream, how long it retries without progress. Default: 30,000. */
+  callMs: number;
+  /** The silence after which a stream resumes on another node. Heartbeats reset it. Default: 30,000. */
+  silenceMs: number;
+}
+
+/** The options that every call takes as its last argument. */
+export interface CallOptions {
+  /** Ends the call or the stream with the reason `CALL_CANCELLED`. */
+  signal?: AbortSignal | undefined;
+  /** A W3C Trace Context header. Its ids reach the cluster's trace collector, so they must be random. */
+  traceparent?: string | undefined;
+}
+
+/** Timers fire at once if their delay is longer. */
+export const TIMER_MS_MAX = 2 ** 31 - 1;
+
+/** Applies the defaults. */
+export function resolveTimeouts(given: Partial<Timeouts> = {}): Timeouts {
+  const { connectMs = 5_000, attemptMs = 10_000, callMs = 30_000, silenceMs = 30_000 } = given;
+  const timeouts = { connectMs, attemptMs, callMs, silenceMs };
+  for (const [name, ms] of Object.entries(timeouts)) checkTimeout(name, ms);
+  return timeouts;
+}
+
+/** Fails unless a timer can wait for `ms`. */
+export function checkTimeout(name: string, ms: number): void {
+  if (!(ms >= 1 && ms <= TIMER_MS_MAX)) {
+    throw badContext(`${name} must be from 1 to ${String(TIMER_MS_MAX)} milliseconds`);
+  }
+}

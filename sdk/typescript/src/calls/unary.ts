@@ -1,0 +1,41 @@
+import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+
+import type { Outcome } from "../error.js";
+import { Call, type Plan } from "./call.js";
+import type { Pool } from "./pool.js";
+import { prepare, requestIdOf } from "./requests.js";
+import type { CallOptions } from "./settings.js";
+
+/** A response, and what earlier attempts may have changed. */
+export interface Answer<Response> {
+  response: Response;
+  earlier: Outcome;
+}
+
+/** Makes a unary call, and retries it on other nodes with the same request id. */
+export async function unary<I extends DescMessage, O extends DescMessage>(
+  pool: Pool,
+  method: DescMethodUnary<I, O>,
+  init: MessageInitShape<I>,
+  options?: CallOptions,
+  plan: Plan = {},
+): Promise<Answer<MessageShape<O>>> {
+  const request = prepare(method.input, init, pool.tenant);
+  const call = new Call(pool, options, { requestId: requestIdOf(request), ...plan });
+  try {
+    for (;;) {
+      try {
+        const { link, transport, headers, signal } = await call.begin();
+        const ms = call.attemptMs();
+        const sent = transport.unary(method, signal, ms, headers, request as MessageInitShape<I>);
+        const { header, message } = await call.wait(sent, ms);
+        pool.learn(plan.conversationId, header.get("eunoe-leader") ?? link.address);
+        return { response: message, earlier: call.outcome };
+      } catch (error) {
+        await call.recover(error);
+      }
+    }
+  } finally {
+    call.end();
+  }
+}

@@ -1,0 +1,65 @@
+import type { Pool } from "./calls/pool.js";
+import { bind, type Service } from "./calls/service.js";
+import { BreachService } from "./generated/eunoe/accountability/v1/breach_pb.js";
+import { DocumentService } from "./generated/eunoe/accountability/v1/document_pb.js";
+import { LedgerService } from "./generated/eunoe/accountability/v1/ledger_pb.js";
+import { RecipientService } from "./generated/eunoe/accountability/v1/recipient_pb.js";
+import { ReportService } from "./generated/eunoe/accountability/v1/report_pb.js";
+import { AuditService } from "./generated/eunoe/audit/v1/audit_pb.js";
+import { ClusterService } from "./generated/eunoe/cluster/v1/cluster_pb.js";
+import { PolicyService } from "./generated/eunoe/policy/v1/policy_pb.js";
+import { CaseService } from "./generated/eunoe/rights/v1/case_pb.js";
+import { ConsentService } from "./generated/eunoe/rights/v1/consent_pb.js";
+import { HoldService } from "./generated/eunoe/rights/v1/hold_pb.js";
+import { bindChat, type Chat } from "./services/chat.js";
+import { bindDesk, type Desk } from "./services/desk.js";
+import { bindErasures, type Erasures } from "./services/erasure.js";
+import { bindSubjects, type Subjects } from "./services/subjects.js";
+
+/** A client for one cluster and one tenant, acting in one role. Calls fail with an `EunoeError`. */
+export interface Client {
+  /** The tenant (data controller) that the client sets in every request. */
+  readonly tenant: string;
+  readonly chat: Chat;
+  readonly desk: Desk;
+  readonly erasures: Erasures;
+  /** Notices and consent. */
+  readonly consents: Service<typeof ConsentService>;
+  readonly subjects: Subjects;
+  readonly cases: Service<typeof CaseService>;
+  readonly holds: Service<typeof HoldService>;
+  readonly policies: Service<typeof PolicyService>;
+  readonly recipients: Service<typeof RecipientService>;
+  readonly ledger: Service<typeof LedgerService>;
+  readonly breaches: Service<typeof BreachService>;
+  readonly documents: Service<typeof DocumentService>;
+  readonly reports: Service<typeof ReportService>;
+  readonly audit: Service<typeof AuditService>;
+  readonly cluster: Service<typeof ClusterService>;
+  /** Cancels all calls and streams, and closes the connections. */
+  close(): void;
+}
+
+export function createClient(pool: Pool): Client {
+  return {
+    tenant: pool.tenant,
+    chat: bindChat(pool),
+    desk: bindDesk(pool),
+    erasures: bindErasures(pool),
+    consents: bind(pool, ConsentService),
+    subjects: bindSubjects(pool),
+    cases: bind(pool, CaseService),
+    holds: bind(pool, HoldService),
+    policies: bind(pool, PolicyService),
+    recipients: bind(pool, RecipientService),
+    ledger: bind(pool, LedgerService),
+    breaches: bind(pool, BreachService),
+    documents: bind(pool, DocumentService),
+    reports: bind(pool, ReportService),
+    audit: bind(pool, AuditService),
+    cluster: bind(pool, ClusterService),
+    close() {
+      pool.close();
+    },
+  };
+}

@@ -1,0 +1,20 @@
+// What both entry points export. The other generated types are in @eunoe/client/proto/*.
+export { timestampDate, timestampFromDate } from "@bufbuild/protobuf/wkt";
+
+export { newRequestId } from "./calls/requests.js";
+export type { CallOptions, Timeouts } from "./calls/settings.js";
+export type { TokenSource } from "./calls/tokens.js";
+export type { Client } from "./client.js";
+export { type ErrorCode, EunoeError, type Outcome } from "./error.js";
+export * from "./generated/eunoe/chat/v1/chat_pb.js";
+export * from "./generated/eunoe/desk/v1/desk_pb.js";
+export * from "./generated/eunoe/erasure/v1/erasure_pb.js";
+export * from "./generated/eunoe/policy/v1/processing_pb.js";
+export * from "./generated/eunoe/rights/v1/consent_pb.js";
+export * from "./generated/eunoe/rights/v1/subject_pb.js";
+export * from "./input.js";
+export { pages } from "./pages.js";
+export type { Chat } from "./services/chat.js";
+export type { Desk } from "./services/desk.js";
+export type { Erasures, RequestedErasure } from "./services/erasure.js";
+export type { Subjects } from "./services/subjects.js";

@@ -1,0 +1,44 @@
+// The entry point for Node.js: gRPC over HTTP/2, with mutual TLS or a token.
+import { Call } from "./calls/call.js";
+import { Pool } from "./calls/pool.js";
+import { resolveTimeouts, type Timeouts } from "./calls/settings.js";
+import { Tokens } from "./calls/tokens.js";
+import { type Client, createClient } from "./client.js";
+import { badContext } from "./error.js";
+import type { Context } from "./node/context.js";
+import { Credentials } from "./node/credentials.js";
+import { NodeLink } from "./node/link.js";
+
+export * from "./common.js";
+export { type Context, type ContextOptions, readContext, type Role } from "./node/context.js";
+export type { ClientCertificate, Pem } from "./node/credentials.js";
+
+/** The settings for {@link connect}. */
+export interface NodeOptions extends Context {
+  /** The tenant (data controller) on whose behalf calls are made. An operator may leave it empty. */
+  tenant: string;
+  timeouts?: Partial<Timeouts>;
+}
+
+/** Loads the credentials, and connects to the first node that can be reached. */
+export async function connect(options: NodeOptions): Promise<Client> {
+  const { certificate, token, serverName = "localhost" } = options;
+  if (certificate === undefined && token === undefined) {
+    throw badContext("there is neither a client certificate nor a token");
+  }
+  const timeouts = resolveTimeouts(options.timeouts);
+  const credentials = new Credentials(options.ca, certificate);
+  await credentials.context();
+  const links = options.endpoints.map((it) => new NodeLink(it, credentials, serverName, timeouts.connectMs));
+  const pool = new Pool(links, options.tenant, timeouts, token === undefined ? undefined : new Tokens(token));
+  const call = new Call(pool);
+  try {
+    await call.begin();
+  } catch (error) {
+    pool.close();
+    throw error;
+  } finally {
+    call.end();
+  }
+  return createClient(pool);
+}

@@ -1,0 +1,90 @@
+import type { MessageInitShape as Init } from "@bufbuild/protobuf";
+
+import type { Pool } from "../calls/pool.js";
+import { prepare } from "../calls/requests.js";
+import { bind, type Service } from "../calls/service.js";
+import type { CallOptions } from "../calls/settings.js";
+import { unary } from "../calls/unary.js";
+import { type EunoeError, present } from "../error.js";
+import * as pb from "../generated/eunoe/chat/v1/chat_pb.js";
+import { type Items, items } from "../pages.js";
+import { download, upload } from "./attachments.js";
+import { appendBatch } from "./batch.js";
+import { requireNotes } from "./notes.js";
+import { openTail } from "./tail.js";
+
+const REPLACED = [
+  "appendMessage",
+  "appendMessages",
+  "streamAppend",
+  "tailConversation",
+  "putAttachment",
+  "getAttachment",
+] as const;
+
+/** Conversations, messages and attachments. */
+export interface Chat extends Service<typeof pb.ChatService, (typeof REPLACED)[number]> {
+  /** Creates a conversation, or returns the one with the same `externalRef` or `requestId`. */
+  create(request: Init<typeof pb.CreateConversationRequestSchema>, options?: CallOptions): Promise<pb.Conversation>;
+  /** Appends one message. With `private: true` it is a note, which is never sent to a cluster that is too old. */
+  append(message: Init<typeof pb.MessageInputSchema>, options?: CallOptions): Promise<pb.Ack>;
+  /**
+   * Appends any number of messages, and returns an ack or an error for each. After a message is rejected, the
+   * later ones of its conversation fail too, so that repeating them cannot reorder it.
+   */
+  appendMany(
+    messages: Init<typeof pb.MessageInputSchema>[],
+    options?: CallOptions,
+  ): Promise<(pb.Ack | EunoeError)[]>;
+  /** Yields the messages of every page. */
+  readonly messages: Items<Init<typeof pb.ListMessagesRequestSchema>, pb.Message>;
+  /** Yields all conversations of a person. */
+  readonly conversations: Items<Init<typeof pb.ListConversationsRequestSchema>, pb.Conversation>;
+  /**
+   * Follows a conversation until it is closed, and delivers each message once and in order. Without `start`,
+   * it starts after the message that is last when the promise resolves. Heartbeats are left out.
+   */
+  tail(
+    request: Init<typeof pb.TailConversationRequestSchema>,
+    options?: CallOptions,
+  ): Promise<AsyncGenerator<pb.TailConversationResponse, void>>;
+  /** Uploads at most 64 MiB, and returns the id by which a part references it. Sets the header's size. */
+  upload(
+    header: Init<typeof pb.AttachmentHeaderSchema>,
+    content: Blob | Uint8Array,
+    options?: CallOptions,
+  ): Promise<string>;
+  /** Yields the chunks of an attachment. */
+  readonly download: Items<Init<typeof pb.GetAttachmentRequestSchema>, Uint8Array<ArrayBuffer>>;
+}
+
+export function bindChat(pool: Pool): Chat {
+  const rpcs = bind(pool, pb.ChatService, REPLACED);
+  const listMessages: Chat["listMessages"] = async (request, options) => {
+    const name = request.conversation?.name;
+    const plan = { conversationId: name?.case === "id" ? name.value : undefined };
+    return (await unary(pool, pb.ChatService.method.listMessages, request, options, plan)).response;
+  };
+  return {
+    ...rpcs,
+    listMessages,
+    create: async (request, options) => present((await rpcs.createConversation(request, options)).conversation),
+    async append(init, options) {
+      const message = prepare(pb.MessageInputSchema, init, pool.tenant);
+      await requireNotes(pool, [message], options);
+      const plan = { conversationId: message.conversationId, requestId: message.requestId };
+      const { response } = await unary(pool, pb.ChatService.method.appendMessage, { message }, options, plan);
+      return present(response.ack);
+    },
+    async appendMany(inits, options) {
+      const messages = inits.map((init) => prepare(pb.MessageInputSchema, init, pool.tenant));
+      await requireNotes(pool, messages, options);
+      return appendBatch(pool, messages, options);
+    },
+    messages: items(listMessages, (page) => page.messages),
+    conversations: items(rpcs.listConversations, (page) => page.conversations),
+    tail: (request, options) => openTail(pool, request, options),
+    upload: (header, content, options) => upload(pool, header, content, options),
+    download: (request, options) => download(pool, request, options),
+  };
+}

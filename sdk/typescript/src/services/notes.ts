@@ -1,0 +1,57 @@
+// A node of an older release ignores `private` and `time`, and would show a private note to the visitor.
+import type { Pool } from "../calls/pool.js";
+import type { CallOptions } from "../calls/settings.js";
+import { fromThrown } from "../calls/status.js";
+import { unary } from "../calls/unary.js";
+import { amend, EunoeError } from "../error.js";
+import type { MessageInput } from "../generated/eunoe/chat/v1/chat_pb.js";
+import { ClusterService } from "../generated/eunoe/cluster/v1/cluster_pb.js";
+import { DeskService } from "../generated/eunoe/desk/v1/desk_pb.js";
+
+const NOTES_VERSION = 7;
+/** The version of a cluster never decreases, so one confirmation is enough. */
+const confirmed = new WeakSet<Pool>();
+
+/** Fails, before anything is sent, unless the cluster stores the private notes and times of `messages`. */
+export async function requireNotes(pool: Pool, messages: MessageInput[], options?: CallOptions): Promise<void> {
+  const first = messages.find((message) => message.private || message.time !== undefined);
+  if (first === undefined || confirmed.has(pool)) return;
+  let isSupported;
+  try {
+    isSupported = (await byStatus(pool, options)) ?? (await byInbox(pool, first.purpose, options));
+  } catch (thrown) {
+    const error = fromThrown(thrown);
+    const description = `cannot confirm that the cluster stores private notes and times: ${error.description}`;
+    throw amend(error, { description, outcome: "no_effect" });
+  }
+  if (!isSupported) {
+    const description = "the cluster cannot store private notes or times until it is fully upgraded";
+    throw new EunoeError({ code: "FAILED_PRECONDITION", reason: "NOTES_UNSUPPORTED", description });
+  }
+  confirmed.add(pool);
+}
+
+/** Returns `undefined` if the caller may not read the status. */
+async function byStatus(pool: Pool, options?: CallOptions): Promise<boolean | undefined> {
+  try {
+    const { response } = await unary(pool, ClusterService.method.getStatus, {}, options);
+    return response.clusterVersion >= NOTES_VERSION;
+  } catch (error) {
+    if (fromThrown(error).code === "PERMISSION_DENIED") return undefined;
+    throw error;
+  }
+}
+
+/** Only a cluster that stores notes serves an inbox. */
+async function byInbox(pool: Pool, purpose: string, options?: CallOptions): Promise<boolean> {
+  const retries = (error: EunoeError): boolean => error.retryable && error.reason !== "INDEX_BUILDING";
+  try {
+    await unary(pool, DeskService.method.listInbox, { filter: { purpose }, pageSize: 1 }, options, { retries });
+    return true;
+  } catch (error) {
+    const { reason } = fromThrown(error);
+    if (reason === "INDEX_BUILDING") return true;
+    if (reason === "UNIMPLEMENTED") return false;
+    throw error;
+  }
+}
