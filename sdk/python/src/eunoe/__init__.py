@@ -1,0 +1,33 @@
+"""The Python SDK for Eunoe. `Client` blocks, and `AsyncClient` has the same methods for asyncio.
+
+Every call that has a request id keeps it across retries, so it takes effect at most once. Message content never
+appears in an error, or in the `repr` or `str` of a message.
+"""
+
+from . import _opaque, errors, types
+from .aio import Client as AsyncClient
+from .content import agent, attachment, bot, by_ref, message, quote, text_of, visitor
+from .context import Context, Timeouts
+from .errors import EunoeError, Outcome
+from .sync import Client
+
+__all__ = [
+    "AsyncClient",
+    "Client",
+    "Context",
+    "EunoeError",
+    "Outcome",
+    "Timeouts",
+    "agent",
+    "attachment",
+    "bot",
+    "by_ref",
+    "errors",
+    "message",
+    "quote",
+    "text_of",
+    "types",
+    "visitor",
+]
+
+_opaque.hide_fields()

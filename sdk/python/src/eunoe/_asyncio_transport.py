@@ -1,0 +1,103 @@
+"""Single attempts over `grpc.aio`. `_blocking_transport` has the same interface."""
+
+import asyncio
+import weakref
+from asyncio import sleep as sleep
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from typing import Any, Generic
+
+import grpc
+from google.protobuf.empty_pb2 import Empty
+from google.protobuf.message import Message
+
+from . import _status
+from ._channel_options import PROBE, options
+from ._credentials import Metadata, Tls
+from ._method import Method, Response
+from ._upload import Upload
+from .context import Context
+from .errors import EunoeError
+
+
+@contextmanager
+def _typed_errors() -> Iterator[None]:
+    task = asyncio.current_task()
+    cancellations = task.cancelling() if task else 0
+    try:
+        yield
+    except grpc.aio.AioRpcError as error:
+        raise _status.from_trailers(error.code(), dict(tuple(error.trailing_metadata() or ()))) from None
+    except TimeoutError:
+        raise _status.timed_out() from None
+    except (asyncio.CancelledError, grpc.aio.UsageError):
+        # gRPC raises CancelledError too if only the call was cancelled, or its channel was closed.
+        if task and task.cancelling() > cancellations:
+            raise
+        raise _status.interrupted("the call was cancelled") from None
+
+
+def _cancel(call: Any) -> None:
+    # The event loop may be closed before an abandoned stream is collected.
+    with suppress(RuntimeError):
+        call.cancel()
+
+
+class Stream(Generic[Response]):
+    def __init__(self, call: Any, silence: float) -> None:
+        self._call, self._silence = call, silence
+        self.cancel = weakref.finalize(self, _cancel, call)
+
+    async def read(self) -> Response | None:
+        with _typed_errors():
+            async with asyncio.timeout(self._silence):
+                response = await self._call.read()
+        return response if isinstance(response, Message) else None  # type: ignore[return-value]
+
+
+class Channel:
+    def __init__(self, address: str, tls: Tls, context: Context) -> None:
+        self._channel = grpc.aio.secure_channel(f"dns:///{address}", tls.for_grpc(), options(context))
+
+    async def probe(self, timeout: float) -> tuple[grpc.StatusCode, str]:
+        with suppress(EunoeError), _typed_errors():
+            try:
+                await self._channel.unary_unary(PROBE.path, **PROBE.codec())(Empty(), timeout=timeout)
+            except grpc.aio.AioRpcError as error:
+                return error.code(), error.details() or ""
+            return grpc.StatusCode.OK, ""
+        return grpc.StatusCode.CANCELLED, ""
+
+    async def unary(
+        self, method: Method[Response], request: Message, metadata: Metadata, timeout: float
+    ) -> tuple[Response, dict[str, str | bytes]]:
+        with _typed_errors():
+            rpc: Any = self._channel.unary_unary(method.path, **method.codec())
+            call = rpc(request, timeout=timeout, metadata=metadata)
+            return await call, dict(tuple(await call.initial_metadata()))
+
+    def stream(
+        self, method: Method[Response], request: Message, metadata: Metadata, silence: float
+    ) -> Stream[Response]:
+        with _typed_errors():
+            rpc: Any = self._channel.unary_stream(method.path, **method.codec())
+            return Stream(rpc(request, metadata=metadata), silence)
+
+    async def upload(self, method: Method[Response], upload: Upload, metadata: Metadata, timeout: float) -> Response:
+        """Fails if `timeout` passes without progress."""
+        with _typed_errors():
+            rpc: Any = self._channel.stream_unary(method.path, **method.codec())
+            call, sent = rpc(iter(upload), metadata=metadata), -1
+            result: asyncio.Future[Response] = asyncio.ensure_future(call)
+            try:
+                while sent < (sent := upload.sent):
+                    await asyncio.wait([result], timeout=timeout)
+                    if result.done():
+                        return result.result()
+                raise _status.timed_out()
+            finally:
+                result.cancel()
+                call.cancel()
+
+    async def close(self) -> None:
+        await self._channel.close(None)

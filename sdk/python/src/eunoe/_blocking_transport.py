@@ -1,0 +1,116 @@
+"""Single attempts over `grpc`. `_asyncio_transport` has the same interface."""
+
+import math
+import threading
+import time
+import weakref
+from collections.abc import Iterator
+from contextlib import contextmanager
+from time import sleep as sleep
+from typing import Any, Generic
+
+import grpc
+from google.protobuf.empty_pb2 import Empty
+from google.protobuf.message import Message
+
+from . import _status
+from ._channel_options import PROBE, options
+from ._credentials import Metadata, Tls
+from ._method import Method, Response
+from ._upload import Upload
+from .context import Context
+
+
+@contextmanager
+def _typed_errors() -> Iterator[None]:
+    try:
+        yield
+    except grpc.RpcError as error:
+        call: Any = error
+        raise _status.from_trailers(call.code(), dict(call.trailing_metadata() or ())) from None
+    except (grpc.FutureCancelledError, ValueError):
+        # gRPC raises ValueError for a channel that another thread has closed.
+        raise _status.interrupted("the call was cancelled") from None
+
+
+class _Watchdog:
+    """Cancels a call whose next response is overdue. A blocking read has no timeout of its own."""
+
+    def __init__(self, call: Any, silence: float) -> None:
+        self._call, self._silence = call, silence
+        self._stopped = threading.Event()
+        self.deadline = math.inf
+        threading.Thread(target=self._watch, name="eunoe-watchdog", daemon=True).start()
+
+    def _watch(self) -> None:
+        while (left := self.deadline - time.monotonic()) > 0:
+            if self._stopped.wait(min(left, self._silence)):
+                break
+        self._call.cancel()
+
+    def stop(self) -> None:
+        self._stopped.set()
+
+
+class Stream(Generic[Response]):
+    def __init__(self, call: Iterator[Response], silence: float) -> None:
+        self._call, self._silence = call, silence
+        self._watchdog = _Watchdog(call, silence)
+        self.cancel = weakref.finalize(self, self._watchdog.stop)
+
+    def read(self) -> Response | None:
+        self._watchdog.deadline = time.monotonic() + self._silence
+        try:
+            with _typed_errors():
+                return next(self._call, None)
+        finally:
+            self._watchdog.deadline = math.inf
+
+
+class Channel:
+    def __init__(self, address: str, tls: Tls, context: Context) -> None:
+        self._channel = grpc.secure_channel(f"dns:///{address}", tls.for_grpc(), options(context))
+
+    def probe(self, timeout: float) -> tuple[grpc.StatusCode, str]:
+        try:
+            self._channel.unary_unary(PROBE.path, **PROBE.codec())(Empty(), timeout=timeout)
+        except grpc.RpcError as error:
+            call: Any = error
+            return call.code(), call.details() or ""
+        except ValueError:
+            return grpc.StatusCode.CANCELLED, ""
+        return grpc.StatusCode.OK, ""
+
+    def unary(
+        self, method: Method[Response], request: Message, metadata: Metadata, timeout: float
+    ) -> tuple[Response, dict[str, str | bytes]]:
+        with _typed_errors():
+            rpc: Any = self._channel.unary_unary(method.path, **method.codec())
+            response, call = rpc.with_call(request, timeout=timeout, metadata=metadata)
+            return response, dict(call.initial_metadata() or ())
+
+    def stream(
+        self, method: Method[Response], request: Message, metadata: Metadata, silence: float
+    ) -> Stream[Response]:
+        with _typed_errors():
+            rpc: Any = self._channel.unary_stream(method.path, **method.codec())
+            return Stream(rpc(request, metadata=metadata), silence)
+
+    def upload(self, method: Method[Response], upload: Upload, metadata: Metadata, timeout: float) -> Response:
+        """Fails if `timeout` passes without progress."""
+        with _typed_errors():
+            rpc: Any = self._channel.stream_unary(method.path, **method.codec())
+            call, sent = rpc.future(iter(upload), metadata=metadata), -1
+            try:
+                while sent < (sent := upload.sent):
+                    try:
+                        response: Response = call.result(timeout)
+                        return response
+                    except grpc.FutureTimeoutError:
+                        continue
+                raise _status.timed_out()
+            finally:
+                call.cancel()
+
+    def close(self) -> None:
+        self._channel.close()

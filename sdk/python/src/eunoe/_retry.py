@@ -1,0 +1,49 @@
+"""The retry policy: the backoff between attempts, when to give up, and which error to report then."""
+
+import random
+import time
+
+from .errors import DeadlineExceededError, EunoeError, Outcome
+
+_BACKOFF_MIN = 0.02
+_BACKOFF_MAX = 1.0
+
+
+class Attempts:
+    """The retry budget of one call, or of a stream since it last made progress."""
+
+    def __init__(self, seconds: float, request_id: str | None = None) -> None:
+        self._seconds = seconds
+        self._request_id = request_id
+        self._rejection: EunoeError | None = None
+        self.outcome = Outcome.NO_EFFECT
+        """What the failed attempts may have done. It never goes back."""
+        self.renew()
+
+    def renew(self) -> None:
+        """Starts the budget again after progress."""
+        self._until = time.monotonic() + self._seconds
+        self._delay = _BACKOFF_MIN
+
+    def time_left(self, limit: float) -> float:
+        return max(0, min(limit, self._until - time.monotonic()))
+
+    def backoff(self, error: EunoeError, *, idempotent: bool = True) -> float:
+        """Returns the seconds to wait after `error`. Raises if a retry would be useless, unsafe or too late."""
+        if self.outcome is not Outcome.UNKNOWN and error.outcome is not Outcome.NO_EFFECT:
+            self.outcome = error.outcome
+        if not isinstance(error, DeadlineExceededError):
+            self._rejection = error if error.from_node else self._rejection
+        delay = self._delay * random.uniform(1, 2)
+        self._delay = min(self._delay * 2, _BACKOFF_MAX)
+        if error.retry_after is not None:
+            delay = error.retry_after + min(delay, 2 * _BACKOFF_MIN)
+        is_safe = idempotent or self.outcome is Outcome.NO_EFFECT
+        if error.retryable and is_safe and time.monotonic() + delay < self._until:
+            return delay
+        # The last attempt often times out before a node can give a reason.
+        if isinstance(error, DeadlineExceededError) and self._rejection is not None:
+            error = self._rejection
+        error.outcome, error.request_id = self.outcome, self._request_id
+        error.retryable = error.retryable and is_safe
+        raise error from None

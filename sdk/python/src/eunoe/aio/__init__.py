@@ -1,0 +1,6 @@
+"""The client. `eunoe.aio` is written by hand, and the build derives `eunoe.sync` from it."""
+
+from ._client import Client
+from ._streams import InboxWatch, Tail
+
+__all__ = ["Client", "InboxWatch", "Tail"]

@@ -1,0 +1,91 @@
+"""Tries a call on one node after another, until it succeeds, is rejected or times out."""
+
+from collections.abc import AsyncIterator
+from typing import Any
+
+from google.protobuf.message import Message
+
+from .. import _method, types
+from .._asyncio_transport import sleep
+from .._method import Method, Response
+from .._retry import Attempts
+from .._upload import Upload
+from ..context import Context
+from ..errors import EunoeError, FailedPreconditionError, Outcome
+from ._pool import Pool
+
+_LEADER = "eunoe-leader"
+# The first cluster version that stores private notes and the times of messages.
+_NOTES_VERSION = 7
+_GET_STATUS = Method("/eunoe.cluster.v1.ClusterService/GetStatus", types.GetStatusResponse)
+_PUT_ATTACHMENT = Method("/eunoe.chat.v1.ChatService/PutAttachment", types.PutAttachmentResponse)
+
+
+class Calls:
+    def __init__(self, context: Context) -> None:
+        self.tenant, self.timeouts = context.tenant, context.timeouts
+        self.pool = Pool(context)
+        self._stores_notes = False
+
+    async def unary(self, method: Method[Response], request: Message, attempts: Attempts | None = None) -> Response:
+        request = _method.completed(request, self.tenant)
+        if any(message.private or message.HasField("time") for message in _method.messages_of(request)):
+            await self._require_notes()
+        attempts = attempts or Attempts(self.timeouts.call, _method.request_id_of(request))
+        shard, avoid = _method.shard_of(request), None
+        while True:
+            connection = None
+            try:
+                connection = await self.pool.checkout(attempts, shard, avoid)
+                timeout = attempts.time_left(self.timeouts.attempt)
+                response, headers = await connection.channel.unary(method, request, connection.metadata, timeout)
+            except EunoeError as error:
+                avoid = self.pool.report(connection, error)
+                await sleep(attempts.backoff(error, idempotent=_method.is_idempotent(request)))
+                continue
+            if shard is not None:
+                # The responding node is the leader unless it names another.
+                self.pool.routing.learn(shard, str(headers.get(_LEADER, connection.address)))
+            return response
+
+    async def pages(self, method: Method[Response], request: Message) -> AsyncIterator[Response]:
+        following: Any = _method.completed(request, self.tenant)
+        while True:
+            page: Any = await self.unary(method, following)
+            following.page_token = page.next_page_token
+            yield page
+            if not following.page_token:
+                return
+
+    async def upload(self, header: types.AttachmentHeader, content: bytes) -> str:
+        header = _method.completed(header, self.tenant)
+        attempts, avoid, furthest = Attempts(self.timeouts.call, header.request_id), None, 0
+        while True:
+            connection, upload = None, Upload(header, content)
+            try:
+                connection = await self.pool.checkout(attempts, None, avoid)
+                channel, timeout = connection.channel, self.timeouts.attempt
+                response = await channel.upload(_PUT_ATTACHMENT, upload, connection.metadata, timeout)
+                return response.attachment_id
+            except EunoeError as error:
+                avoid = self.pool.report(connection, error)
+                if upload.sent > furthest:
+                    furthest = upload.sent
+                    attempts.renew()
+                await sleep(attempts.backoff(error))
+
+    async def _require_notes(self) -> None:
+        """Fails if the cluster is too old. It would ignore the fields, and show a private note to the visitor."""
+        if self._stores_notes:
+            return
+        try:
+            status = await self.unary(_GET_STATUS, types.GetStatusRequest())
+        except EunoeError as error:
+            # The message was not sent, whatever happened to this read.
+            error.outcome = Outcome.NO_EFFECT
+            raise
+        if status.cluster_version < _NOTES_VERSION:
+            problem = "the cluster cannot store times or private notes until it is fully upgraded"
+            raise FailedPreconditionError("UPGRADE_UNDER_WAY", problem)
+        # A cluster's version never decreases.
+        self._stores_notes = True

@@ -1,0 +1,22 @@
+"""The client handle."""
+
+from typing import Self
+
+from ._chat import Chat
+from ._desk import Desk
+from ._erasure import Erasures
+from ._rights import Rights
+
+
+class Client(Chat, Desk, Rights, Erasures):
+    """A client for one cluster, acting in one role. Share it between threads, or between the tasks of one loop."""
+
+    async def close(self) -> None:
+        """Closes the connections. Calls and streams in progress fail with the reason `CLIENT_CLOSED`."""
+        await self._calls.pool.close()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
