@@ -50,7 +50,8 @@ function webTransport(baseUrl: string, send: typeof fetch): Transport {
   return {
     unary: plain.unary.bind(plain),
     async stream(method, signal, timeoutMs, headers, input) {
-      if (method.methodKind === "server_streaming") return plain.stream(method, signal, timeoutMs, headers, input);
+      if (method.methodKind === "server_streaming")
+        return plain.stream(method, signal, timeoutMs, headers, input);
       const frames: BlobPart[] = [];
       for await (const request of input) {
         const bytes = toBinary(method.input, create(method.input, request));

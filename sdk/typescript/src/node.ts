@@ -10,8 +10,8 @@ import { Credentials } from "./node/credentials.js";
 import { NodeLink } from "./node/link.js";
 
 export * from "./common.js";
-export { type Context, type ContextOptions, readContext, type Role } from "./node/context.js";
-export type { ClientCertificate, Pem } from "./node/credentials.js";
+export { readContext } from "./node/context.js";
+export type { ClientCertificate, Context, ContextOptions, Pem, Role } from "./node/context.js";
 
 /** The settings for {@link connect}. */
 export interface NodeOptions extends Context {
@@ -33,7 +33,7 @@ export async function connect(options: NodeOptions): Promise<Client> {
   const pool = new Pool(links, options.tenant, timeouts, token === undefined ? undefined : new Tokens(token));
   const call = new Call(pool);
   try {
-    await call.begin();
+    await call.start();
   } catch (error) {
     pool.close();
     throw error;

@@ -27,7 +27,7 @@ export interface Attempt {
   signal: AbortSignal;
 }
 
-/** Use it as: `begin`, `wait` for the response, `recover` and repeat after a failure, and always `end`. */
+/** Use it as: `start`, `wait` for the response, `recover` and repeat after a failure, and always `end`. */
 export class Call {
   /** What the failed attempts may have changed. */
   outcome: Outcome = "no_effect";
@@ -56,13 +56,18 @@ export class Call {
     pool.running.add(this.#cancel);
   }
 
-  /** Returns the time for the next attempt. The retry budget runs from the first use, or the first failure. */
+  /** Starts the retry budget, unless it runs already. For a stream, only a failure starts it. */
+  startBudget(): void {
+    this.#until ??= performance.now() + this.#pool.timeouts.callMs;
+  }
+
+  /** Returns the time for the next attempt of a unary call. */
   attemptMs(): number {
     return Math.ceil(Math.max(1, Math.min(this.#remainingMs(), this.#pool.timeouts.attemptMs)));
   }
 
   /** Starts an attempt on the best node that can be reached. */
-  async begin(): Promise<Attempt> {
+  async start(): Promise<Attempt> {
     if (this.#isCancelled()) throw this.#cancelled();
     const headers = new Headers();
     const { tokens } = this.#pool;
@@ -114,6 +119,7 @@ export class Call {
 
   /** Ends the failed attempt and waits for the backoff. Throws the call's error if there will be no retry. */
   async recover(thrown: unknown): Promise<void> {
+    this.startBudget();
     const link = this.#link;
     let error = fromThrown(thrown);
     if (link && !error.fromNode) error = link.explain?.(error) ?? error;
@@ -123,12 +129,13 @@ export class Call {
     this.#attempt = new AbortController();
     [this.#avoid, this.#link] = [link, undefined];
     const isNodeAtFault = !error.fromNode || (error.code === "UNAVAILABLE" && error.outcome === "no_effect");
-    if (link && error.retryable && error.retryAfterMs === undefined && isNodeAtFault) this.#pool.penalise(link);
+    if (link && error.retryable && error.retryAfterMs === undefined && isNodeAtFault)
+      this.#pool.penalise(link);
     if (link && error.code === "UNAUTHENTICATED" && (await this.#renewToken())) return;
     if (error.fromNode && error.code !== "DEADLINE_EXCEEDED") this.#lastRejection = error;
     const delayMs = this.#nextBackoffMs(error);
     if (!(this.#plan.retries?.(error) ?? error.retryable) || delayMs >= this.#remainingMs()) {
-      // The last attempt often times out before a node can say why.
+      // The last attempt often times out before a node can give a reason.
       throw this.#report(error.code === "DEADLINE_EXCEEDED" ? (this.#lastRejection ?? error) : error);
     }
     await this.#sleep(delayMs);
@@ -160,7 +167,7 @@ export class Call {
   }
 
   #remainingMs(): number {
-    this.#until ??= performance.now() + this.#pool.timeouts.callMs;
+    if (this.#until === undefined) return this.#pool.timeouts.callMs;
     return Math.max(0, this.#until - performance.now());
   }
 
@@ -170,7 +177,7 @@ export class Call {
     return retryAfterMs === undefined ? delayMs : retryAfterMs + Math.random() * 2 * BACKOFF_MIN_MS;
   }
 
-  /** Returns early if the call is cancelled, which the next `begin` reports. */
+  /** Returns early if the call is cancelled, which the next `start` reports. */
   async #sleep(ms: number): Promise<void> {
     await this.wait(new Promise<never>(() => undefined), ms).catch(() => undefined);
     this.#attempt = new AbortController();

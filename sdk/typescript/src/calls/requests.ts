@@ -23,9 +23,10 @@ export function prepare<Schema extends DescMessage>(
     copy = fromBinary(schema, toBinary(schema, create(schema, request)));
   } catch (cause) {
     // The encoder's text quotes the value.
-    const field = cause instanceof Error ? /^cannot encode field ([\w.]+)/.exec(cause.message)?.[1] : undefined;
+    const field =
+      cause instanceof Error ? /^cannot encode field ([\w.]+)/.exec(cause.message)?.[1] : undefined;
     const description = `a field of ${schema.name} has the wrong type or is out of range`;
-    throw new EunoeError({ code: "INVALID_ARGUMENT", reason: "BAD_REQUEST", description, field });
+    throw new EunoeError({ code: "INVALID_ARGUMENT", reason: "REQUEST_MALFORMED", description, field });
   }
   if ("tenant" in copy) Object.assign(copy, { tenant });
   if (requestIdOf(copy) === "") Object.assign(copy, { requestId: newRequestId() });

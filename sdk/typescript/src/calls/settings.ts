@@ -20,7 +20,7 @@ export interface CallOptions {
   traceparent?: string | undefined;
 }
 
-/** Timers fire at once if their delay is longer. */
+/** Timers fire immediately if their delay is longer. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** Applies the defaults. */
@@ -32,7 +32,7 @@ export function resolveTimeouts(given: Partial<Timeouts> = {}): Timeouts {
 }
 
 /** Fails unless a timer can wait for `ms`. */
-export function checkTimeout(name: string, ms: number): void {
+function checkTimeout(name: string, ms: number): void {
   if (!(ms >= 1 && ms <= TIMER_MS_MAX)) {
     throw badContext(`${name} must be from 1 to ${String(TIMER_MS_MAX)} milliseconds`);
   }

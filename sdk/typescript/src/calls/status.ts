@@ -44,7 +44,9 @@ export function fromThrown(thrown: unknown): EunoeError {
   // Connect gives broken connections codes such as ABORTED and INVALID_ARGUMENT, which look like refusals.
   const isAnswer = error.metadata.has("grpc-status") || /^HTTP \d+$/.test(error.rawMessage);
   if (!isAnswer) {
-    return error.code === Code.DeadlineExceeded ? timedOut() : interrupted("the connection to the node failed");
+    return error.code === Code.DeadlineExceeded
+      ? timedOut()
+      : interrupted("the connection to the node failed");
   }
   const details = error.details.filter((detail) => "type" in detail);
   return fromParts(error.code, error.rawMessage, details);
@@ -77,7 +79,10 @@ function outcomeOf(code: ErrorCode, stated: string | undefined): Outcome {
   return stated !== undefined || LOST.includes(code) ? "unknown" : "no_effect";
 }
 
-function find<Schema extends DescMessage>(details: Detail[], schema: Schema): MessageShape<Schema> | undefined {
+function find<Schema extends DescMessage>(
+  details: Detail[],
+  schema: Schema,
+): MessageShape<Schema> | undefined {
   const detail = details.find(({ type }) => type === `google.rpc.${schema.name}`);
   try {
     return detail && fromBinary(schema, detail.value);

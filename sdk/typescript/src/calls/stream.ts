@@ -34,7 +34,7 @@ export async function* resumable<I extends DescMessage, O extends DescMessage>(
   options?: CallOptions,
 ): AsyncGenerator<MessageShape<O>, void> {
   const call = new Call(pool, options, { retries: cursor.retries });
-  const silent = (): EunoeError => interrupted("the node stopped responding");
+  const unresponsive = (): EunoeError => interrupted("the node stopped responding");
   let responses: AsyncIterator<MessageShape<O>> | undefined;
   try {
     for (;;) {
@@ -42,7 +42,7 @@ export async function* resumable<I extends DescMessage, O extends DescMessage>(
       let verdict;
       try {
         responses ??= await open(pool, call, method, cursor.request());
-        const next = await call.wait(responses.next(), pool.timeouts.silenceMs, silent);
+        const next = await call.wait(responses.next(), pool.timeouts.silenceMs, unresponsive);
         if (next.done && cursor.endsByItself) return;
         if (next.done) throw interrupted("the node ended the stream");
         response = next.value;
@@ -67,7 +67,7 @@ async function open<I extends DescMessage, O extends DescMessage>(
   method: DescMethodStreaming<I, O>,
   request: MessageShape<I>,
 ): Promise<AsyncIterator<MessageShape<O>>> {
-  const { transport, headers, signal } = await call.begin();
+  const { transport, headers, signal } = await call.start();
   // A stream has no deadline. Only silence ends it.
   const opening = transport.stream(method, signal, undefined, headers, only(request as MessageInitShape<I>));
   const { message } = await call.wait(opening, pool.timeouts.attemptMs);

@@ -32,7 +32,9 @@ export class Tokens {
   async #load(): Promise<string> {
     const source = this.#source;
     try {
-      this.#loaded = clean(await Promise.resolve().then(() => (typeof source === "string" ? source : source())));
+      this.#loaded = clean(
+        await Promise.resolve().then(() => (typeof source === "string" ? source : source())),
+      );
       return this.#loaded;
     } catch (cause) {
       this.discard(undefined);

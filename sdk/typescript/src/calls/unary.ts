@@ -22,10 +22,11 @@ export async function unary<I extends DescMessage, O extends DescMessage>(
 ): Promise<Answer<MessageShape<O>>> {
   const request = prepare(method.input, init, pool.tenant);
   const call = new Call(pool, options, { requestId: requestIdOf(request), ...plan });
+  call.startBudget();
   try {
     for (;;) {
       try {
-        const { link, transport, headers, signal } = await call.begin();
+        const { link, transport, headers, signal } = await call.start();
         const ms = call.attemptMs();
         const sent = transport.unary(method, signal, ms, headers, request as MessageInitShape<I>);
         const { header, message } = await call.wait(sent, ms);

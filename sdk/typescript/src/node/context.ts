@@ -5,8 +5,16 @@ import { parse, TomlError } from "smol-toml";
 
 import type { TokenSource } from "../calls/tokens.js";
 import { badContext } from "../error.js";
-import type { ClientCertificate, Pem } from "./credentials.js";
 import { readText } from "./files.js";
+
+/** PEM text, or a file that contains it. A file may be replaced while the client is in use. */
+export type Pem = string | { path: string };
+
+/** The caller's certificate chain and private key. */
+export interface ClientCertificate {
+  cert: Pem;
+  key: Pem;
+}
 
 /** The role of a caller. */
 export type Role = "platform" | "agent" | "subject" | "dpo" | "auditor" | "operator" | "recipient";
@@ -69,6 +77,8 @@ function parseToml(text: string, path: string): Record<string, unknown> {
     return parse(text);
   } catch (error) {
     // The parser's own text quotes the file.
-    throw badContext(`${path}: ${error instanceof TomlError ? `line ${String(error.line)}: ` : ""}invalid TOML`);
+    throw badContext(
+      `${path}: ${error instanceof TomlError ? `line ${String(error.line)}: ` : ""}invalid TOML`,
+    );
   }
 }

@@ -3,18 +3,10 @@ import { X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContext } from "node:tls";
 
 import { badContext, EunoeError } from "../error.js";
+import type { ClientCertificate, Pem } from "./context.js";
 import { codeOf, readText } from "./files.js";
 
 const MAX_AGE_MS = 5_000;
-
-/** PEM text, or a file that contains it. A file may be replaced while the client is in use. */
-export type Pem = string | { path: string };
-
-/** The caller's certificate chain and private key. */
-export interface ClientCertificate {
-  cert: Pem;
-  key: Pem;
-}
 
 interface Loaded {
   text: string;
@@ -50,7 +42,8 @@ export class Credentials {
   /** Names the caller's certificate as the cause of a failed connection, if it has expired. */
   explain(failure: EunoeError): EunoeError {
     const validTo = this.#loaded?.own?.validTo;
-    if (failure.code !== "UNAVAILABLE" || validTo === undefined || Date.parse(validTo) > Date.now()) return failure;
+    if (failure.code !== "UNAVAILABLE" || validTo === undefined || Date.parse(validTo) > Date.now())
+      return failure;
     this.#readAt = -Infinity;
     const [code, reason] = ["UNAUTHENTICATED", "CERTIFICATE_EXPIRED"] as const;
     const description = `the client certificate expired on ${validTo}`;
@@ -65,8 +58,11 @@ export class Credentials {
     if (this.#loaded?.text === text) return this.#loaded.context;
     // Node.js would ignore a CA that is not PEM, and would trust the public authorities if it is empty.
     usable("the CA certificate", () => new X509Certificate(ca));
-    const own = cert === undefined ? undefined : usable("the client certificate", () => new X509Certificate(cert));
-    const context = usable("the client key", () => createSecureContext({ ca, cert, key, minVersion: "TLSv1.3" }));
+    const own =
+      cert === undefined ? undefined : usable("the client certificate", () => new X509Certificate(cert));
+    const context = usable("the client key", () =>
+      createSecureContext({ ca, cert, key, minVersion: "TLSv1.3" }),
+    );
     this.#loaded = { text, context, own };
     return context;
   }

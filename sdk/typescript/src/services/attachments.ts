@@ -6,7 +6,7 @@ import type { Pool } from "../calls/pool.js";
 import { prepare } from "../calls/requests.js";
 import { type CallOptions, TIMER_MS_MAX } from "../calls/settings.js";
 import { resumable } from "../calls/stream.js";
-import { amend, EunoeError, interrupted, present } from "../error.js";
+import { EunoeError, interrupted, present } from "../error.js";
 import {
   type AttachmentHeader,
   AttachmentHeaderSchema,
@@ -30,7 +30,7 @@ export async function upload(
   if (size > ATTACHMENT_BYTES_MAX) {
     // A browser would read all of it before a node could refuse it.
     const description = "an attachment must not exceed 64 MiB";
-    throw new EunoeError({ code: "INVALID_ARGUMENT", reason: "TOO_LARGE", field: "header.size", description });
+    throw new EunoeError({ code: "INVALID_ARGUMENT", reason: "INVALID_FIELD", field: "size", description });
   }
   const blob = content instanceof Uint8Array ? new Blob([content as Uint8Array<ArrayBuffer>]) : content;
   const header = { ...prepare(AttachmentHeaderSchema, init, pool.tenant), size: BigInt(size) };
@@ -56,20 +56,27 @@ async function attempt(
   blob: Blob,
   reached: { offset: number },
 ): Promise<string> {
-  const { link, transport, headers, signal } = await call.begin();
-  // A browser reports no progress, so it gets the time for all chunks at once.
+  const { link, transport, headers, signal } = await call.start();
+  // A browser reports no progress, so one timer covers all chunks.
   const steps = link.streamsRequests ? 1 : 1 + Math.ceil(blob.size / CHUNK_BYTES);
   const limitMs = Math.min(steps * pool.timeouts.attemptMs, TIMER_MS_MAX);
   let unreadable: EunoeError | undefined;
   async function* requests(): AsyncGenerator<MessageInitShape<typeof PutAttachmentRequestSchema>, void> {
     yield { content: { case: "header", value: header } };
     for (let offset = 0; offset < blob.size; offset += CHUNK_BYTES) {
-      const chunk = await blob.slice(offset, offset + CHUNK_BYTES).arrayBuffer().catch((): never => {
-        const description = "the content to upload cannot be read";
-        unreadable = new EunoeError({ code: "INVALID_ARGUMENT", reason: "UNREADABLE_CONTENT", description });
-        throw unreadable;
-      });
-      if (signal.aborted) throw amend(interrupted("the upload was abandoned"), { retryable: false });
+      const chunk = await blob
+        .slice(offset, offset + CHUNK_BYTES)
+        .arrayBuffer()
+        .catch((): never => {
+          const description = "the content to upload cannot be read";
+          unreadable = new EunoeError({
+            code: "INVALID_ARGUMENT",
+            reason: "UNREADABLE_CONTENT",
+            description,
+          });
+          throw unreadable;
+        });
+      if (signal.aborted) throw interrupted("the attempt has ended");
       call.extend(limitMs);
       if (offset > reached.offset) call.progress();
       reached.offset = Math.max(reached.offset, offset);

@@ -16,7 +16,7 @@ import {
 } from "../generated/eunoe/chat/v1/chat_pb.js";
 
 const MESSAGES_MAX = 1_000;
-/** 4 MiB, less room for the tenant. */
+/** 4 MiB, less space for the tenant. */
 const BYTES_MAX = 4 * 1024 * 1024 - 1024;
 /** An upper bound on the tag and length before each message. */
 const FRAMING_BYTES = 16;
@@ -67,7 +67,10 @@ function nextChunk(entries: Entry[], refused: Set<string>): Entry[] {
     if (entry.result !== undefined) continue;
     if (refused.has(entry.message.conversationId)) {
       const description = "an earlier message of this conversation was rejected";
-      entry.result = errorFor(entry, new EunoeError({ code: "ABORTED", reason: "EARLIER_REFUSED", description }));
+      entry.result = errorFor(
+        entry,
+        new EunoeError({ code: "ABORTED", reason: "EARLIER_REFUSED", description }),
+      );
       continue;
     }
     bytes += entry.bytes;

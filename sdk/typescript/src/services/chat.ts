@@ -25,8 +25,11 @@ const REPLACED = [
 /** Conversations, messages and attachments. */
 export interface Chat extends Service<typeof pb.ChatService, (typeof REPLACED)[number]> {
   /** Creates a conversation, or returns the one with the same `externalRef` or `requestId`. */
-  create(request: Init<typeof pb.CreateConversationRequestSchema>, options?: CallOptions): Promise<pb.Conversation>;
-  /** Appends one message. With `private: true` it is a note, which is never sent to a cluster that is too old. */
+  create(
+    request: Init<typeof pb.CreateConversationRequestSchema>,
+    options?: CallOptions,
+  ): Promise<pb.Conversation>;
+  /** Appends one message. A private note is never sent to a cluster that would make it public. */
   append(message: Init<typeof pb.MessageInputSchema>, options?: CallOptions): Promise<pb.Ack>;
   /**
    * Appends any number of messages, and returns an ack or an error for each. After a message is rejected, the
@@ -68,7 +71,8 @@ export function bindChat(pool: Pool): Chat {
   return {
     ...rpcs,
     listMessages,
-    create: async (request, options) => present((await rpcs.createConversation(request, options)).conversation),
+    create: async (request, options) =>
+      present((await rpcs.createConversation(request, options)).conversation),
     async append(init, options) {
       const message = prepare(pb.MessageInputSchema, init, pool.tenant);
       await requireNotes(pool, [message], options);

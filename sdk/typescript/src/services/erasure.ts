@@ -24,7 +24,10 @@ export interface RequestedErasure {
 /** Erasures and their receipts. */
 export interface Erasures extends Service<typeof pb.ErasureService, "requestErasure" | "watchErasure"> {
   /** Starts an erasure. */
-  request(request: Init<typeof pb.RequestErasureRequestSchema>, options?: CallOptions): Promise<RequestedErasure>;
+  request(
+    request: Init<typeof pb.RequestErasureRequestSchema>,
+    options?: CallOptions,
+  ): Promise<RequestedErasure>;
   /** Yields the tenant's erasures, newest first. */
   readonly list: Items<Init<typeof pb.ListErasuresRequestSchema>, pb.Erasure>;
   /** Yields the current state and each change, until it is CANCELLED, or DESTROYED with no missing nodes. */

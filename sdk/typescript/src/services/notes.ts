@@ -12,8 +12,12 @@ const NOTES_VERSION = 7;
 /** The version of a cluster never decreases, so one confirmation is enough. */
 const confirmed = new WeakSet<Pool>();
 
-/** Fails, before anything is sent, unless the cluster stores the private notes and times of `messages`. */
-export async function requireNotes(pool: Pool, messages: MessageInput[], options?: CallOptions): Promise<void> {
+/** Fails unless the cluster stores the private notes and times of `messages`. */
+export async function requireNotes(
+  pool: Pool,
+  messages: MessageInput[],
+  options?: CallOptions,
+): Promise<void> {
   const first = messages.find((message) => message.private || message.time !== undefined);
   if (first === undefined || confirmed.has(pool)) return;
   let isSupported;
@@ -46,7 +50,9 @@ async function byStatus(pool: Pool, options?: CallOptions): Promise<boolean | un
 async function byInbox(pool: Pool, purpose: string, options?: CallOptions): Promise<boolean> {
   const retries = (error: EunoeError): boolean => error.retryable && error.reason !== "INDEX_BUILDING";
   try {
-    await unary(pool, DeskService.method.listInbox, { filter: { purpose }, pageSize: 1 }, options, { retries });
+    await unary(pool, DeskService.method.listInbox, { filter: { purpose }, pageSize: 1 }, options, {
+      retries,
+    });
     return true;
   } catch (error) {
     const { reason } = fromThrown(error);

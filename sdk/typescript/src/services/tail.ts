@@ -23,7 +23,12 @@ export async function openTail(
   if (request.start.case === undefined) {
     // If the node resolved "now", reconnecting before the first event would move the start.
     const { conversation, purpose } = request;
-    const { response } = await unary(pool, ChatService.method.getConversation, { conversation, purpose }, options);
+    const { response } = await unary(
+      pool,
+      ChatService.method.getConversation,
+      { conversation, purpose },
+      options,
+    );
     request.start = { case: "afterSeq", value: present(response.conversation).headSeq };
   }
   let lastSeq = request.start.case === "afterSeq" ? request.start.value : undefined;

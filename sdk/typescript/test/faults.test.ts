@@ -1,0 +1,193 @@
+// Answers that a current, healthy cluster does not give, from a scripted gRPC server on loopback.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http2";
+import type { AddressInfo } from "node:net";
+import { test, type TestContext } from "node:test";
+
+import { create, toBinary } from "@bufbuild/protobuf";
+import { Code, ConnectError, type ConnectRouter } from "@connectrpc/connect";
+import { connectNodeAdapter, createGrpcTransport, Http2SessionManager } from "@connectrpc/connect-node";
+
+import { Pool } from "../src/calls/pool.js";
+import { resolveTimeouts } from "../src/calls/settings.js";
+import { createClient } from "../src/client.js";
+import * as sdk from "../src/common.js";
+import { ErrorInfoSchema, RetryInfoSchema } from "../src/generated/details_pb.js";
+import { ClusterService } from "../src/generated/eunoe/cluster/v1/cluster_pb.js";
+import { collect, failure } from "./cluster.js";
+
+const { method } = sdk.ChatService;
+const message = {
+  conversationId: "ab".repeat(16),
+  author: sdk.agent("a"),
+  parts: [sdk.text("hi")],
+  purpose: "p",
+};
+
+async function scripted(t: TestContext, routes: (router: ConnectRouter) => void) {
+  const server = createServer(connectNodeAdapter({ routes })).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const sessionManager = new Http2SessionManager(`http://${address}`);
+  const transport = createGrpcTransport({ baseUrl: `http://${address}`, sessionManager });
+  t.after(() => {
+    sessionManager.abort();
+    server.close();
+  });
+  const link = { address, streamsRequests: true, open: () => Promise.resolve(transport) };
+  return createClient(new Pool([link], "acme", resolveTimeouts(), undefined));
+}
+
+function details(reason: string, outcome: string) {
+  const info = create(ErrorInfoSchema, { reason, domain: "eunoe", metadata: { outcome } });
+  const value = toBinary(ErrorInfoSchema, info);
+  return [{ type: "google.rpc.ErrorInfo", typeUrl: "type.googleapis.com/google.rpc.ErrorInfo", value }];
+}
+
+function refusal(code: Code, reason: string, outcome = "no_effect") {
+  return Object.assign(new ConnectError("refused", code), { details: details(reason, outcome) });
+}
+
+function raise(error: Error): never {
+  throw error;
+}
+
+test("a note or a time is sent only to a cluster that is known to store it", async (t) => {
+  const denied = () => raise(refusal(Code.PermissionDenied, "ROLE"));
+  const clusters = [
+    { status: () => ({ clusterVersion: 6 }), inbox: () => ({}), reason: "NOTES_UNSUPPORTED" },
+    { status: denied, inbox: undefined, reason: "NOTES_UNSUPPORTED" },
+    { status: denied, inbox: denied, reason: "ROLE" },
+    { status: denied, inbox: () => raise(refusal(Code.Unavailable, "INDEX_BUILDING")) },
+    { status: () => ({ clusterVersion: 7 }), inbox: undefined },
+  ];
+  for (const { status, inbox, reason } of clusters) {
+    let appends = 0;
+    const { chat } = await scripted(t, (router) => {
+      router.rpc(ClusterService.method.getStatus, status);
+      if (inbox) router.rpc(sdk.DeskService.method.listInbox, inbox);
+      router.rpc(method.appendMessage, () => ({ ack: { seq: BigInt(++appends) } }));
+      router.rpc(method.appendMessages, () => ({
+        results: [{ result: { case: "ack", value: { seq: BigInt(++appends) } } }],
+      }));
+    });
+    for (const special of [{ private: true }, { time: sdk.timestampFromDate(new Date(0)) }]) {
+      for (const call of [
+        () => chat.append({ ...message, ...special }),
+        () => chat.appendMany([{ ...message, ...special }]),
+      ]) {
+        if (reason === undefined) await call();
+        else assert.equal((await failure(call())).reason, reason);
+      }
+    }
+    assert.equal(appends, reason === undefined ? 4 : 0);
+  }
+});
+
+test("an unknown outcome survives later attempts, which use the request id in the error", async (t) => {
+  for (const last of ["no_effect", "partial"]) {
+    const ids: (string | undefined)[] = [];
+    const { chat } = await scripted(t, (router) =>
+      router.rpc(method.appendMessage, (request) => {
+        if (ids.push(request.message?.requestId) === 1)
+          throw new ConnectError("GET /?name=jane", Code.Unknown);
+        throw refusal(Code.FailedPrecondition, "CONVERSATION_CLOSED", last);
+      }),
+    );
+    const error = await failure(chat.append(message));
+    assert.deepEqual([error.reason, error.outcome], ["CONVERSATION_CLOSED", "unknown"]);
+    assert.match(error.requestId ?? "", /^[0-9a-f]{32}$/);
+    assert.deepEqual(ids, [error.requestId, error.requestId]);
+  }
+});
+
+test("a batch resends only what is not stored, and remembers what may be", async (t) => {
+  const sent: string[][] = [];
+  const error = (code: Code, reason: string, outcome: string) =>
+    ({ result: { case: "error", value: { code, details: details(reason, outcome) } } }) as const;
+  const closed = error(Code.FailedPrecondition, "CONVERSATION_CLOSED", "no_effect");
+  const answers = [
+    [
+      { result: { case: "ack", value: { seq: 1n } } } as const,
+      error(Code.Unavailable, "NO_QUORUM", "unknown"),
+      closed,
+    ],
+    [closed, closed],
+  ];
+  const { chat } = await scripted(t, (router) =>
+    router.rpc(method.appendMessages, ({ messages }) => {
+      sent.push(messages.map(({ requestId }) => requestId));
+      return { results: answers.shift() };
+    }),
+  );
+  const results = await chat.appendMany(["a", "b", "c"].map((requestId) => ({ ...message, requestId })));
+  assert.deepEqual(sent, [
+    ["a", "b", "c"],
+    ["b", "c"],
+  ]);
+  const outcomes = results.map((result) => (result instanceof sdk.EunoeError ? result.outcome : result.seq));
+  assert.deepEqual(outcomes, [1n, "unknown", "no_effect"]);
+});
+
+test("a call that is not idempotent is not repeated after an unknown outcome", async (t) => {
+  let calls = 0;
+  const { cluster } = await scripted(t, (router) =>
+    router.rpc(ClusterService.method.transferLeader, () =>
+      raise(++calls === 1 ? refusal(Code.Unavailable, "STOPPING") : new ConnectError("jane", Code.Unknown)),
+    ),
+  );
+  const error = await failure(cluster.transferLeader({}));
+  assert.deepEqual([calls, error.outcome], [2, "unknown"]);
+  assert.doesNotMatch(error.message, /jane/);
+});
+
+test("a refusal is retried if the node names a delay", async (t) => {
+  let edit = 0;
+  const conflict = refusal(Code.Aborted, "EDIT_OVERTAKEN");
+  const value = toBinary(RetryInfoSchema, create(RetryInfoSchema, { retryDelay: { nanos: 50_000_000 } }));
+  conflict.details.push({ type: "google.rpc.RetryInfo", value });
+  const { chat } = await scripted(t, (router) =>
+    router.rpc(method.editMessage, () => (++edit === 1 ? raise(conflict) : { edit })),
+  );
+  assert.equal((await chat.editMessage({})).edit, 2);
+});
+
+test("a tail drops repeats, and resumes after a gap, an early end and a change of policy", async (t) => {
+  const streams = [[1, 1, 3], [2], [3], []];
+  const starts: unknown[] = [];
+  const { chat } = await scripted(t, (router) =>
+    router.rpc(method.tailConversation, async function* ({ start }) {
+      starts.push(start.value);
+      for (const seq of await Promise.resolve(streams.shift()!)) {
+        yield { event: { case: "message", value: { seq: BigInt(seq) } } as const, position: `p${seq}` };
+      }
+      if (streams.length === 1) throw refusal(Code.Aborted, "POLICY_CHANGED");
+      if (streams.length === 0)
+        yield {
+          event: { case: "closed", value: create(sdk.ConversationClosedSchema) } as const,
+          position: "end",
+        };
+    }),
+  );
+  const events = await collect(await chat.tail({ start: { case: "afterSeq", value: 0n } }));
+  assert.deepEqual(
+    events.map(({ position }) => position),
+    ["p1", "p2", "p3", "end"],
+  );
+  assert.deepEqual(starts, [0n, "p1", "p2", "p3"]);
+});
+
+test("an export that ends without its summary fails, and is not restarted", async (t) => {
+  let calls = 0;
+  const { subjects } = await scripted(t, (router) =>
+    router.rpc(sdk.SubjectService.method.exportSubject, async function* () {
+      yield await Promise.resolve({ item: { case: "header", value: {} } as const });
+      if (++calls === 2) throw refusal(Code.Unavailable, "STOPPING");
+    }),
+  );
+  for (const reason of ["INTERRUPTED", "STOPPING"]) {
+    assert.equal((await failure(collect(subjects.exportSubject({ subject: "s" })))).reason, reason);
+  }
+  assert.equal(calls, 2);
+});
