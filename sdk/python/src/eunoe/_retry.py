@@ -16,6 +16,7 @@ class Attempts:
         self._seconds = seconds
         self._request_id = request_id
         self._rejection: EunoeError | None = None
+        self._previous: EunoeError | None = None
         self.outcome = Outcome.NO_EFFECT
         """What the failed attempts may have done. It never goes back."""
         self.renew()
@@ -33,6 +34,7 @@ class Attempts:
         if self.outcome is not Outcome.UNKNOWN and error.outcome is not Outcome.NO_EFFECT:
             self.outcome = error.outcome
         if not isinstance(error, DeadlineExceededError):
+            self._previous = error
             self._rejection = error if error.from_node else self._rejection
         delay = self._delay * random.uniform(1, 2)
         self._delay = min(self._delay * 2, _BACKOFF_MAX)
@@ -41,9 +43,10 @@ class Attempts:
         is_safe = idempotent or self.outcome is Outcome.NO_EFFECT
         if error.retryable and is_safe and time.monotonic() + delay < self._until:
             return delay
-        # The last attempt often times out before a node can give a reason.
-        if isinstance(error, DeadlineExceededError) and self._rejection is not None:
-            error = self._rejection
+        # The last attempt often times out before a node can give a reason, or a connection can fail.
+        if isinstance(error, DeadlineExceededError):
+            same_failure = self._previous if self._previous and self._previous.reason == error.reason else None
+            error = self._rejection or same_failure or error
         error.outcome, error.request_id = self.outcome, self._request_id
         error.retryable = error.retryable and is_safe
         raise error from None

@@ -92,11 +92,14 @@ def connect_failed(address: str, detail: str) -> EunoeError:
         "alert": "the node rejected the handshake; check the client certificate and its validity period",
         "security connector": "a certificate or the key is unusable, or they do not match",
         "resolv": "the host name cannot be resolved",
-        "deadline": "no response within the timeout",
     }
     other = "the connection failed or was closed; check the address and the client certificate"
     cause = next((cause for word, cause in causes.items() if word in detail.lower()), other)
     return errors.UnavailableError("CONNECT_FAILED", f"cannot connect to {address}: {cause}", retryable=True)
+
+
+def connect_timed_out() -> EunoeError:
+    return errors.DeadlineExceededError("CONNECT_FAILED", "no node could be reached in time", retryable=True)
 
 
 def bad_context(message: str) -> EunoeError:

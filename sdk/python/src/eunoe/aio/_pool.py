@@ -52,7 +52,7 @@ class Pool:
     async def checkout(self, attempts: Attempts, shard: int | None, avoid: str | None) -> Connection:
         """Returns a connection to the first reachable node. A failure here has no effect."""
         self._credentials.refresh()
-        failure: EunoeError = DeadlineExceededError("CONNECT_FAILED", "no node was reached in time", retryable=True)
+        failure = _status.connect_timed_out()
         for address in self.routing.order(shard, avoid):
             if self._closed:
                 raise _status.client_closed()
@@ -61,8 +61,8 @@ class Pool:
             started = time.monotonic()
             try:
                 return Connection(address, await self._connect(address, timeout), self._credentials.metadata())
-            except UnavailableError as error:
-                failure = error
+            except (DeadlineExceededError, UnavailableError) as error:
+                failure = error if isinstance(error, UnavailableError) else failure
                 # A node that makes callers wait is avoided for longer than one that refuses them.
                 self.routing.penalise(address, time.monotonic() - started)
         raise failure
@@ -82,6 +82,8 @@ class Pool:
                 await renewed.channel.close()
         if not node.connected:
             code, detail = await node.channel.probe(timeout)
+            if code is grpc.StatusCode.DEADLINE_EXCEEDED:
+                raise _status.connect_timed_out()
             if code in _NOT_CONNECTED:
                 raise _status.connect_failed(address, detail)
             node.connected = True

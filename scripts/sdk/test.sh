@@ -1,0 +1,46 @@
+#!/usr/bin/env bash
+# Tests the SDKs against development clusters: the Python and TypeScript tests, the quickstarts, and the
+# conformance scenario. Usage: test.sh [python|typescript|quickstarts|conformance]...
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+. scripts/env.sh
+if [ -z "${EUNOE_BINARIES:-}" ]; then
+    scripts/build.sh
+    # The selection of scripts/build.sh enables the same features, so no dependency is compiled twice.
+    cargo build --locked --workspace --bin eunoe-conformance --bin eunoe-quickstart --examples
+fi
+EUNOE_BINARIES="$(realpath "${EUNOE_BINARIES:-$CARGO_TARGET_DIR/debug}")"
+export EUNOE_BINARIES
+. scripts/sdk/python-env.sh
+scratch="$(mktemp -d)"
+trap 'rm -rf "$scratch"' EXIT
+
+# Builds the sdist and from that the wheel, and installs the wheel in a fresh environment.
+install_wheel() (
+    unset PYTHONPATH
+    "$python" -m build --outdir "$scratch/dist" sdk/python >"$scratch/build.log" 2>&1 ||
+        { cat "$scratch/build.log" >&2; exit 1; }
+    python3 -m venv "$scratch/venv"
+    "$scratch/venv/bin/pip" install --quiet --disable-pip-version-check "$scratch"/dist/*.whl
+)
+
+[ $# -gt 0 ] || set -- python typescript quickstarts conformance
+for suite in "$@"; do
+    case "$suite" in
+    python) "$python" -m pytest --quiet sdk/python/tests ;;
+    typescript) scripts/sdk/typescript.sh ;;
+    quickstarts)
+        install_wheel
+        EUNOE_WHEEL_PYTHON="$scratch/venv/bin/python" "$python" -m pytest --quiet sdk/conformance/test_quickstarts.py
+        ;;
+    conformance)
+        . scripts/tools/node.sh
+        npm run --silent build --workspace @eunoe/client
+        "$python" sdk/conformance/run.py
+        ;;
+    *)
+        echo "unknown suite $suite: choose from python, typescript, quickstarts and conformance" >&2
+        exit 2
+        ;;
+    esac
+done

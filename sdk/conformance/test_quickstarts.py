@@ -1,0 +1,40 @@
+"""Runs the Python and Rust quickstarts as the documentation shows them."""
+
+import os
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from cluster import TIMEOUT, Cluster, program, running_cluster
+
+ROOT = Path(__file__).resolve().parents[2]
+
+
+@pytest.fixture
+def cluster() -> Iterator[Cluster]:
+    with running_cluster() as running:
+        yield running
+
+
+def output(cluster: Cluster, *command: str | Path) -> str:
+    return subprocess.check_output(command, cwd=cluster.root, text=True, timeout=2 * TIMEOUT)
+
+
+def test_the_python_quickstart_runs_from_the_installed_wheel(cluster: Cluster) -> None:
+    code = (ROOT / "sdk/python/quickstart.py").read_text()
+    page = (ROOT / "docs/guide/python.md").read_text()
+    assert f"```python\n{code}```" in page
+    (cluster.root / "quickstart.py").write_text(code)
+    printed = output(cluster, os.environ["EUNOE_WHEEL_PYTHON"], "-I", "quickstart.py")
+    assert printed.startswith("1 Guten Tag!\n") and f"```\n{printed}```" in page
+    cluster.run("audit", "policy", "-o", "policy")
+    cluster.run("verify", "receipt", "receipt.json", "--policy", "policy")
+
+
+def test_the_rust_quickstart_runs(cluster: Cluster) -> None:
+    source = (ROOT / "sdk/conformance/rust/src/bin/quickstart.rs").read_text()
+    code = source[source.index("\nuse ") :]
+    assert f"```rust{code}```" in (ROOT / "docs/guide/api.md").read_text()
+    assert output(cluster, program("eunoe-quickstart"), *cluster.endpoints.values()) == "Guten Tag!\n"

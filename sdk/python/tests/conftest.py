@@ -1,0 +1,73 @@
+import asyncio
+import itertools
+
+import pytest
+
+import eunoe
+from cluster import running_cluster
+
+TENANTS = itertools.count()
+GENEROUS = eunoe.Timeouts(connect=30, call=120)
+
+
+@pytest.fixture(scope="session")
+def cluster():
+    with running_cluster() as running:
+        yield running
+
+
+@pytest.fixture
+def context(cluster):
+    return eunoe.Context.load(cluster.context, tenant=f"tenant-{next(TENANTS)}", timeouts=GENEROUS)
+
+
+@pytest.fixture
+def client(context):
+    with eunoe.Client(context) as opened:
+        yield opened
+
+
+@pytest.fixture
+def chat(client):
+    return client.create_conversation(eunoe.visitor("visitor/1"), purposes=["support"]).id
+
+
+class Driven:
+    """Runs an object of the asyncio client step by step, so that one test serves both transports."""
+
+    def __init__(self, runner, target):
+        self._runner, self._target = runner, target
+
+    def _result(self, value):
+        async def resolve():
+            return await value
+
+        result = self._runner.run(resolve()) if hasattr(value, "__await__") else value
+        return Driven(self._runner, result) if hasattr(result, "__anext__") else result
+
+    def __getattr__(self, name):
+        return lambda *arguments, **options: self._result(getattr(self._target, name)(*arguments, **options))
+
+    def __iter__(self):
+        return self
+
+    def __next__(self):
+        if (item := self._result(anext(self._target, None))) is None:
+            raise StopIteration
+        return item
+
+
+@pytest.fixture(params=["sync", "async"])
+def connect(request):
+    """Creates clients of one of the two kinds."""
+    clients = []
+    with asyncio.Runner() as runner:
+
+        def create(context):
+            is_sync = request.param == "sync"
+            clients.append(eunoe.Client(context) if is_sync else Driven(runner, eunoe.AsyncClient(context)))
+            return clients[-1]
+
+        yield create
+        for opened in clients:
+            opened.close()

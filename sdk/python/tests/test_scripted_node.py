@@ -1,0 +1,125 @@
+"""Responses that a current, healthy node never gives: those of an older release, a proxy or a faulty node."""
+
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+
+import grpc
+import pytest
+from google.protobuf.any_pb2 import Any
+from google.rpc import error_details_pb2, status_pb2
+
+import eunoe
+from eunoe import errors, types
+
+CHAT, AGENT = "0" * 32, eunoe.agent("agent/1")
+
+
+class ScriptedNode(grpc.GenericRpcHandler):
+    """Gives each call the next entry of its RPC's script: a response, a list of them, or a status."""
+
+    def __init__(self):
+        self.script, self.requests = {}, []
+
+    def service(self, details):
+        name = details.method.rpartition("/")[2]
+
+        def respond(request, call):
+            self.requests.append((name, getattr(types, f"{name}Request").FromString(request)))
+            entry = self.script[name].pop(0)
+            if isinstance(entry, status_pb2.Status):
+                call.set_trailing_metadata([("grpc-status-details-bin", entry.SerializeToString())])
+                call.abort(next(code for code in grpc.StatusCode if code.value[0] == entry.code), entry.message)
+            for response in entry if isinstance(entry, list) else [entry]:
+                yield response.SerializeToString()
+
+        return grpc.unary_stream_rpc_method_handler(respond) if name in self.script else None
+
+
+@pytest.fixture
+def node():
+    return ScriptedNode()
+
+
+@pytest.fixture
+def client(cluster, context, node, connect):
+    tls = cluster.directory / "tls"
+    identity = grpc.ssl_server_credentials([((tls / "node-1.key").read_bytes(), (tls / "node-1.pem").read_bytes())])
+    server = grpc.server(ThreadPoolExecutor(4), [node])
+    port = server.add_secure_port("127.0.0.1:0", identity)
+    server.start()
+    yield connect(replace(context, endpoints=[f"127.0.0.1:{port}"]))
+    server.stop(None).wait()
+
+
+def status(code, reason, outcome, domain="eunoe"):
+    info = Any()
+    info.Pack(error_details_pb2.ErrorInfo(reason=reason, domain=domain, metadata={"outcome": outcome}))
+    return status_pb2.Status(code=getattr(grpc.StatusCode, code).value[0], message="text for jane", details=[info])
+
+
+def test_a_note_is_not_sent_until_the_cluster_is_upgraded(client, node):
+    node.script["GetStatus"] = [status("PERMISSION_DENIED", "ROLE", "no_effect")]
+    node.script["GetStatus"] += [types.GetStatusResponse(cluster_version=version) for version in (6, 6, 7)]
+    node.script["AppendMessage"] = [types.AppendMessageResponse(ack=types.Ack(seq=seq)) for seq in (1, 2)]
+    for kind in (errors.PermissionDeniedError, errors.FailedPreconditionError):
+        with pytest.raises(kind):
+            client.append(CHAT, AGENT, "note", purpose="support", private=True)
+    [refused] = client.append_many([eunoe.message(CHAT, AGENT, "note", purpose="support", private=True)])
+    assert (refused.reason, refused.outcome) == ("UPGRADE_UNDER_WAY", "no_effect")
+    assert [client.append(CHAT, AGENT, "note", purpose="support", private=True).seq for _ in range(2)] == [1, 2]
+    assert [name for name, _ in node.requests] == ["GetStatus"] * 4 + ["AppendMessage"] * 2
+
+
+def test_an_unknown_outcome_outranks_a_partial_one_and_names_the_request_id(client, node):
+    node.script["AppendMessage"] = [
+        status("UNAVAILABLE", "NO_QUORUM", "unknown"),
+        status("UNAVAILABLE", "NO_QUORUM", "partial"),
+        status("FAILED_PRECONDITION", "LEGAL_HOLD", "partial"),
+    ]
+    with pytest.raises(errors.FailedPreconditionError, match="may or may not") as raised:
+        client.append(CHAT, AGENT, "text", purpose="support")
+    assert [request.message.request_id for _, request in node.requests] == [raised.value.request_id] * 3
+    assert len(raised.value.request_id) == 32
+
+
+def test_the_text_of_a_foreign_status_is_dropped(client, node):
+    node.script["GetConversation"] = [status("PERMISSION_DENIED", "JANE", "no_effect", domain="proxy")]
+    with pytest.raises(errors.PermissionDeniedError) as raised:
+        client.get_conversation(CHAT, purpose="support")
+    assert "jane" not in f"{raised.value} {raised.value!r}".lower()
+
+
+def test_a_batch_resends_what_has_no_ack_and_remembers_unknown_outcomes(client, node):
+    def results(*entries):
+        return types.AppendMessagesResponse(
+            results=[{"ack": {"seq": it}} if isinstance(it, int) else {"error": it} for it in entries]
+        )
+
+    closed = status("FAILED_PRECONDITION", "CONVERSATION_CLOSED", "no_effect")
+    lost = status("UNAVAILABLE", "NO_QUORUM", "unknown")
+    node.script["AppendMessages"] = [results(1, lost, lost, closed), results(2, closed, closed), lost, results(closed)]
+    messages = [eunoe.message(CHAT, AGENT, "text", purpose="support") for _ in range(4)]
+    first, second, third, fourth = client.append_many(messages)
+    assert (first.seq, second.seq, third.outcome, fourth.outcome) == (1, 2, "unknown", "no_effect")
+    assert node.requests[0][1].messages[1:] == node.requests[1][1].messages[:]
+    assert client.append_many(messages[:1])[0].outcome == "unknown"
+
+
+def test_a_tail_drops_repeats_and_resumes_before_a_gap(client, node):
+    def events(*seqs):
+        return [types.TailConversationResponse(message={"seq": seq}, position=f"p{seq}") for seq in seqs]
+
+    changed = status("ABORTED", "POLICY_CHANGED", "no_effect")
+    closed = types.TailConversationResponse(closed={})
+    node.script["TailConversation"] = [events(1, 2, 4), changed, [*events(2, 3, 4), closed]]
+    assert [event.message.seq for event in client.tail(CHAT, purpose="support", after_seq=0)] == [1, 2, 3, 4, 0]
+    assert [request.position for _, request in node.requests] == ["", "p2", "p2"]
+
+
+def test_an_export_without_its_summary_fails(client, node):
+    node.script["ExportSubject"] = [status("UNAVAILABLE", "NO_QUORUM", "no_effect")]
+    node.script["ExportSubject"] += [[types.ExportSubjectResponse(header={})]]
+    items = client.export_subject("visitor/1")
+    assert next(items).HasField("header")
+    with pytest.raises(errors.UnavailableError, match="without its summary"):
+        next(items)
