@@ -63,8 +63,15 @@ test("bad requests get a typed error and change nothing", async () => {
     await failure(client.chat.append(message("x".repeat(6_000_000)))),
     await failure(client.chat.upload({ conversationId: id, author, purpose }, new Uint8Array(2 ** 26 + 1))),
     await failure(client.chat.append(message("hi"), { traceparent: "00-1-2-3" })),
+    await failure(client.chat.upload({ conversationId: id, author, purpose }, "text" as never)),
   ];
-  const expected = ["REQUEST_MALFORMED", "REQUEST_TOO_LARGE", "INVALID_FIELD", "BAD_CONTEXT"];
+  const expected = [
+    "REQUEST_MALFORMED",
+    "REQUEST_TOO_LARGE",
+    "INVALID_FIELD",
+    "BAD_CONTEXT",
+    "UNREADABLE_CONTENT",
+  ];
   assert.deepEqual(
     errors.map(({ reason }) => reason),
     expected,

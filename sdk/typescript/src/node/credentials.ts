@@ -70,7 +70,10 @@ export class Credentials {
 
 async function read(pem: Pem, what: string): Promise<string> {
   const text = (typeof pem === "string" ? pem : await readText(pem.path, what)).trim();
-  if (!text.includes("-----BEGIN ")) throw badContext(`${what} is not PEM; give a file as { path }`);
+  if (!text.includes("-----BEGIN ")) {
+    const hint = typeof pem === "string" ? "; give a file as { path }" : `: ${pem.path}`;
+    throw badContext(`${what} is not PEM${hint}`);
+  }
   return `${text}\n`;
 }
 

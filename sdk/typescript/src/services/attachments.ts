@@ -27,6 +27,7 @@ export async function upload(
   options?: CallOptions,
 ): Promise<string> {
   const size = content instanceof Uint8Array ? content.length : content.size;
+  if (typeof size !== "number") throw unreadableContent("the content must be a Blob or a Uint8Array");
   if (size > ATTACHMENT_BYTES_MAX) {
     // A browser would read all of it before a node could refuse it.
     const description = "an attachment must not exceed 64 MiB";
@@ -49,6 +50,10 @@ export async function upload(
   }
 }
 
+function unreadableContent(description: string): EunoeError {
+  return new EunoeError({ code: "INVALID_ARGUMENT", reason: "UNREADABLE_CONTENT", description });
+}
+
 async function attempt(
   pool: Pool,
   call: Call,
@@ -68,12 +73,7 @@ async function attempt(
         .slice(offset, offset + CHUNK_BYTES)
         .arrayBuffer()
         .catch((): never => {
-          const description = "the content to upload cannot be read";
-          unreadable = new EunoeError({
-            code: "INVALID_ARGUMENT",
-            reason: "UNREADABLE_CONTENT",
-            description,
-          });
+          unreadable = unreadableContent("the content to upload cannot be read");
           throw unreadable;
         });
       if (signal.aborted) throw interrupted("the attempt has ended");
