@@ -1,0 +1,131 @@
+// The form with which a person writes a message, attaches a file or, as an agent, writes a note.
+import { type Participant, ParticipantKind } from "@eunoe/client/browser";
+import type { VNode } from "preact";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+
+import { FILE_BYTES_MAX, FILE_MEGABYTES_MAX, TEXT_LENGTH_MAX } from "../settings.js";
+import { Icon, Problem } from "./elements.js";
+import { formatSize } from "./files.js";
+import { type Outbox, useOutbox } from "./outbox.js";
+import type { Session } from "./session.js";
+
+const TYPING_EVERY_MS = 3_000;
+
+interface Props {
+  session: Session;
+  chatId: string;
+  author: Participant;
+  takesFocus?: boolean;
+}
+
+export function Composer({ session, chatId, author, takesFocus }: Props): VNode {
+  const outbox = useOutbox(session, chatId);
+  const [text, setText] = useState("");
+  const [file, setFile] = useState<File>();
+  const [isNote, setNote] = useState(false);
+  const typedAt = useRef(0);
+  const input = useRef<HTMLTextAreaElement>(null);
+  useLayoutEffect(() => void (takesFocus && input.current?.focus()), []);
+  const isTooLarge = file !== undefined && file.size > FILE_BYTES_MAX;
+
+  const type = (value: string): void => {
+    setText(value);
+    // The visitor would see that the agent is typing, and wait for an answer.
+    if (isNote || Date.now() - typedAt.current < TYPING_EVERY_MS) return;
+    typedAt.current = Date.now();
+    const notice = { conversationId: chatId, participant: author, active: true };
+    session.client.chat.typing(notice, { signal: AbortSignal.timeout(TYPING_EVERY_MS) }).catch(() => undefined);
+  };
+  const pick = (picked: File | undefined): void => {
+    setFile(picked);
+    input.current?.focus();
+  };
+  const send = (event: Event): void => {
+    event.preventDefault();
+    if (isTooLarge || (text.trim() === "" && file === undefined)) return;
+    outbox.add({ text, file, isNote });
+    setText("");
+    setFile(undefined);
+    typedAt.current = 0;
+  };
+  return (
+    <form class={isNote ? "composer note" : "composer"} onSubmit={send}>
+      <Delivery outbox={outbox} />
+      <Problem text={isTooLarge && `This file is larger than ${FILE_MEGABYTES_MAX} MB.`} />
+      {file && <PickedFile file={file} onRemove={() => pick(undefined)} />}
+      <div class="row">
+        <FilePicker onPick={pick} />
+        <textarea
+          ref={input}
+          aria-label={isNote ? "Note" : "Message"}
+          placeholder={isNote ? "Write a note" : "Write a message"}
+          rows={1}
+          maxLength={TEXT_LENGTH_MAX}
+          value={text}
+          onInput={(event) => type(event.currentTarget.value)}
+          onKeyDown={(event) => event.key === "Enter" && !event.shiftKey && !event.isComposing && send(event)}
+        />
+        <button class="primary">{isNote ? "Add note" : "Send"}</button>
+      </div>
+      {author.kind === ParticipantKind.AGENT && (
+        <label class="choice">
+          <input type="checkbox" checked={isNote} onChange={(event) => setNote(event.currentTarget.checked)} />
+          Private note, hidden from the visitor
+        </label>
+      )}
+    </form>
+  );
+}
+
+function FilePicker({ onPick }: { onPick: (file: File | undefined) => void }): VNode {
+  const input = useRef<HTMLInputElement>(null);
+  return (
+    <>
+      <button type="button" class="quiet" aria-label="Attach a file" onClick={() => input.current?.click()}>
+        <Icon name="clip" />
+      </button>
+      <input
+        ref={input}
+        type="file"
+        hidden
+        onChange={({ currentTarget }) => {
+          onPick(currentTarget.files?.[0]);
+          // Otherwise choosing the same file again would cause no event.
+          currentTarget.value = "";
+        }}
+      />
+    </>
+  );
+}
+
+function PickedFile({ file, onRemove }: { file: File; onRemove: () => void }): VNode {
+  return (
+    <button type="button" class="file" onClick={onRemove}>
+      <span class="unseen">Remove </span>
+      <bdi>{file.name}</bdi> <small>{formatSize(file.size)}</small>
+      <Icon name="close" />
+    </button>
+  );
+}
+
+function Delivery({ outbox: { waiting, problem, retry, discard } }: { outbox: Outbox }): VNode | null {
+  const [first] = waiting;
+  if (first === undefined) return null;
+  if (problem === undefined) {
+    return <p class="sending">{waiting.length === 1 ? "Sending…" : `Sending ${waiting.length} messages…`}</p>;
+  }
+  return (
+    <div class="problem stack" role="alert">
+      <p>This message may not have been sent: {problem}.</p>
+      <q class="clipped">{first.text.trim() || first.file?.name}</q>
+      <div class="buttons">
+        <button type="button" onClick={discard}>
+          Discard
+        </button>
+        <button type="button" onClick={retry}>
+          Send again
+        </button>
+      </div>
+    </div>
+  );
+}

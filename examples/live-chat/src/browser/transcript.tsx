@@ -1,0 +1,98 @@
+// The messages of a conversation. Preact renders every string as text, never as HTML.
+import { type Attachment, byId, ContentState, type Message, textOf } from "@eunoe/client/browser";
+import type { VNode } from "preact";
+import { useLayoutEffect, useRef } from "preact/hooks";
+
+import { EVENT_TYPE, PURPOSE as purpose } from "../settings.js";
+import type { Chat } from "./chat.js";
+import { Icon, Problem, Time } from "./elements.js";
+import { formatSize, save } from "./files.js";
+import type { Session } from "./session.js";
+import { useAction } from "./tasks.js";
+
+const MISSING: Partial<Record<ContentState, string>> = {
+  [ContentState.ERASED]: "This message was erased.",
+  [ContentState.PARTLY_ERASED]: "Part of this message was erased.",
+  [ContentState.REDACTED]: "This message was removed.",
+  [ContentState.WITHHELD]: "This message is withheld.",
+};
+
+interface Source {
+  session: Session;
+  chatId: string;
+  nameOf: (subject: string) => string;
+}
+
+export function Transcript({ chat, empty, ...source }: Source & { chat: Chat; empty: string }): VNode {
+  const log = useRef<HTMLDivElement>(null);
+  const isAtEnd = useRef(true);
+  // A person who scrolled up to read stays there, unless they send a message.
+  useLayoutEffect(() => {
+    const isOwn = chat.messages.at(-1)?.author?.subject === source.session.subject;
+    if (isAtEnd.current || isOwn) log.current?.scrollTo(0, log.current.scrollHeight);
+  }, [chat.messages]);
+  if (chat.state === "loading") return <p class="placeholder">Loading…</p>;
+  return (
+    <>
+      <div
+        ref={log}
+        class="transcript"
+        role="log"
+        aria-label="Messages"
+        tabIndex={0}
+        onScroll={({ currentTarget: it }) => (isAtEnd.current = it.scrollHeight - it.scrollTop < it.clientHeight + 40)}
+      >
+        {chat.messages.length === 0 && <p class="placeholder">{empty}</p>}
+        {chat.messages.map((message) => (
+          <Entry key={message.id} message={message} {...source} />
+        ))}
+      </div>
+      <p class="activity" role="status">
+        {chat.typist && `${source.nameOf(chat.typist.subject)} is typing…`}
+      </p>
+    </>
+  );
+}
+
+function Entry({ message, ...source }: Source & { message: Message }): VNode {
+  const contents = message.parts.map((part) => part.content);
+  const text = textOf(message);
+  if (contents.some((it) => it.case === "data" && it.value.contentType === EVENT_TYPE)) {
+    return <p class="event">{text}</p>;
+  }
+  const author = message.author?.subject ?? "";
+  const isOwn = author === source.session.subject;
+  return (
+    <div class={`message${isOwn ? " own" : ""}${message.private ? " note" : ""}`}>
+      <p class="byline">
+        <bdi>{isOwn ? "You" : source.nameOf(author)}</bdi> {message.private && <strong>Private note</strong>}{" "}
+        <Time value={message.time} />
+      </p>
+      <div class="bubble">
+        {text && <p dir="auto">{text}</p>}
+        {contents.map((it) => it.case === "attachment" && <Download key={it.value.id} file={it.value} {...source} />)}
+        {MISSING[message.state] && <em>{MISSING[message.state]}</em>}
+      </div>
+    </div>
+  );
+}
+
+function Download({ session, chatId, file }: Source & { file: Attachment }): VNode {
+  const { isBusy, problem, run } = useAction();
+  const download = async (): Promise<void> => {
+    const chunks = [];
+    const request = { conversation: byId(chatId), attachmentId: file.id, purpose };
+    for await (const chunk of session.client.chat.download(request)) chunks.push(chunk);
+    save(file.name, chunks);
+  };
+  return (
+    <>
+      <button class="file" aria-disabled={isBusy} onClick={() => run(download)}>
+        <Icon name="clip" />
+        <span class="unseen">Download </span>
+        <bdi>{file.name}</bdi> <small>{formatSize(Number(file.size))}</small>
+      </button>
+      <Problem text={problem} />
+    </>
+  );
+}

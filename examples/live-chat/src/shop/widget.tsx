@@ -1,0 +1,112 @@
+// The chat widget: a launcher, and a panel that shows the notice, the chat, the privacy panel or a receipt.
+import { visitor as asVisitor } from "@eunoe/client/browser";
+import type { VNode } from "preact";
+import { useEffect, useRef, useState } from "preact/hooks";
+
+import { useChat } from "../browser/chat.js";
+import { Composer } from "../browser/composer.js";
+import { Icon, Problem } from "../browser/elements.js";
+import type { Session } from "../browser/session.js";
+import { OFFLINE, useLive } from "../browser/tasks.js";
+import { Transcript } from "../browser/transcript.js";
+import { agentName } from "../settings.js";
+import { Privacy } from "./privacy.js";
+import { Receipt } from "./receipt.js";
+import { forgetVisitor, onOtherTab } from "./storage.js";
+import { loadVisitor, type Visitor } from "./visitor.js";
+import { Welcome } from "./welcome.js";
+
+export function Widget(): VNode {
+  const dialog = useRef<HTMLDialogElement>(null);
+  // The widget makes no call before the visitor opens it.
+  const [wasOpened, setOpened] = useState(false);
+  const open = (): void => {
+    setOpened(true);
+    // On a phone the panel covers the page, so the focus must stay inside it.
+    if (matchMedia("(max-width: 480px)").matches) dialog.current?.showModal();
+    else dialog.current?.show();
+  };
+  const close = (): void => dialog.current?.close();
+  const closeOnEscape = ({ key, target }: KeyboardEvent): void => {
+    if (key === "Escape" && (target as Element).closest("dialog") === dialog.current) close();
+  };
+  return (
+    <>
+      <button class="primary launcher" aria-haspopup="dialog" onClick={open}>
+        <Icon name="chat" />
+        Chat with us
+      </button>
+      <dialog ref={dialog} class="card widget" aria-label="Live chat" onKeyDown={closeOnEscape}>
+        {wasOpened && <Panel onClose={close} />}
+      </dialog>
+    </>
+  );
+}
+
+function Panel({ onClose }: { onClose: () => void }): VNode {
+  const [visitor, setVisitor] = useState<Visitor>();
+  const [showsPrivacy, showPrivacy] = useState(false);
+  const [loads, setLoads] = useState(0);
+  const reload = (): void => {
+    setVisitor(undefined);
+    showPrivacy(false);
+    setLoads((count) => count + 1);
+  };
+  useEffect(() => onOtherTab(reload), []);
+  const { isOffline, refusal } = useLive(async () => setVisitor(await loadVisitor()), [loads]);
+  const finish = (): void => {
+    forgetVisitor();
+    reload();
+  };
+  const hasData = visitor !== undefined && visitor.consent !== "none";
+  return (
+    <>
+      <div class="bar">
+        <strong>Live chat</strong>
+        {hasData && (
+          <button class="quiet" onClick={() => showPrivacy(!showsPrivacy)}>
+            {showsPrivacy ? "Back to chat" : "Privacy"}
+          </button>
+        )}
+        <button class="quiet" aria-label="Close chat" onClick={onClose}>
+          <Icon name="close" />
+        </button>
+      </div>
+      {!visitor && (
+        <p class="placeholder" role="status">
+          {refusal ? `The chat is not available: ${refusal.description}.` : isOffline ? OFFLINE : "Loading…"}
+        </p>
+      )}
+      {visitor?.erasure && <Receipt session={visitor.session} erasure={visitor.erasure} onDone={finish} />}
+      {hasData && showsPrivacy && <Privacy visitor={visitor} onChange={setVisitor} />}
+      {visitor && !visitor.erasure && (
+        // The chat stays mounted behind the privacy panel, so that unsent messages are kept.
+        <div class="chat" hidden={showsPrivacy}>
+          {visitor.chatId === undefined ? (
+            <Welcome visitor={visitor} onChange={setVisitor} />
+          ) : (
+            <Conversation session={visitor.session} chatId={visitor.chatId} onRestart={reload} />
+          )}
+        </div>
+      )}
+    </>
+  );
+}
+
+function Conversation({ onRestart, ...source }: { session: Session; chatId: string; onRestart: () => void }): VNode {
+  const chat = useChat(source.session, source.chatId);
+  const empty = chat.state === "open" ? "Hello! How can we help?" : "There are no messages to show.";
+  return (
+    <>
+      <Transcript {...source} chat={chat} nameOf={agentName} empty={empty} />
+      <Problem text={chat.isOffline && OFFLINE} />
+      {chat.state === "open" && <Composer {...source} author={asVisitor(source.session.subject)} takesFocus />}
+      {(chat.state === "closed" || chat.state === "gone") && (
+        <div class="composer">
+          <p role="status">This chat has ended.</p>
+          <button onClick={onRestart}>Start a new chat</button>
+        </div>
+      )}
+    </>
+  );
+}

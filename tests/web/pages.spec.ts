@@ -1,0 +1,178 @@
+// Each feature of the widget and the desk, with an audit of every state and dialog.
+import { randomBytes } from "node:crypto";
+
+import { PHONE } from "./support/audit.js";
+import { audit, expect, test } from "./support/fixtures.js";
+import { addNote, attach, bubbles, button, confirmation, download, inboxEntry } from "./support/people.js";
+import { meet, openWidget, search, send, startChat, submit } from "./support/people.js";
+
+test("no chat starts and the browser stores nothing until the visitor ticks the box", async ({ stack, open }) => {
+  const shop = await open(stack.shopUrl);
+  await audit(shop, "shop");
+  await openWidget(shop);
+  await expect(shop.getByText("We store your messages")).toBeVisible();
+  await expect(shop.getByText("Germany, France, Netherlands")).toBeVisible();
+  await expect(shop.getByLabel("I agree")).not.toBeChecked();
+  await audit(shop, "widget-notice");
+
+  await button(shop, "Start chat").click();
+  await expect(shop.getByLabel("I agree")).toBeFocused();
+  expect(await shop.context().storageState()).toEqual({ cookies: [], origins: [] });
+
+  await startChat(shop, "Ada");
+  await audit(shop, "widget-empty");
+  await send(shop, "Is anyone there?");
+  await shop.reload();
+  await openWidget(shop);
+  await expect(bubbles(shop)).toHaveText(["Is anyone there?"]);
+});
+
+test("both sides see typing, unread messages and attachments", async ({ stack, open }) => {
+  const [shop, desk] = [await open(stack.shopUrl), await open(stack.deskUrl("Alex"))];
+  await openWidget(shop);
+  await startChat(shop, "Bruno");
+  await send(shop, "My parcel arrived damaged.");
+  await expect(inboxEntry(desk, "Bruno")).toContainText("My parcel arrived damaged. 1 unread");
+  await audit(desk, "desk-inbox");
+  await inboxEntry(desk, "Bruno").click();
+  await expect(inboxEntry(desk, "Bruno")).not.toContainText("unread");
+
+  for (const [typist, reader, name] of [[shop, desk, "Bruno"] as const, [desk, shop, "Alex"] as const]) {
+    // Typing notices are best-effort.
+    await expect(async () => {
+      await typist.getByRole("textbox", { name: "Message" }).press("x");
+      await expect(reader.getByText(`${name} is typing`)).toBeVisible({ timeout: 2_000 });
+    }).toPass({ timeout: 60_000 });
+  }
+
+  await attach(shop, "video.mp4", Buffer.alloc(5_000_001));
+  await expect(shop.getByRole("alert")).toHaveText("This file is larger than 5 MB.");
+  await audit(shop, "widget-large-file");
+  const photo = randomBytes(5_000_000);
+  await attach(shop, "Päckchen.jpg", photo, "image/jpeg");
+  await send(shop, "Here is a photo.");
+  const saved = await download(desk.getByRole("button", { name: "Download Päckchen.jpg" }));
+  expect(saved.buffer.equals(photo)).toBe(true);
+
+  await attach(desk, "return-label.pdf", Buffer.from("label"));
+  await submit(desk, "");
+  const label = await download(shop.getByRole("button", { name: "Download return-label.pdf" }));
+  expect(label).toEqual({ name: "return-label.pdf", buffer: Buffer.from("label") });
+  await audit(shop, "widget-chat");
+});
+
+test("an agent writes a note, finds it, and hands the chat over", async ({ stack, open }) => {
+  const [shop, alex, sam] = await Promise.all([stack.shopUrl, stack.deskUrl("Alex"), stack.deskUrl("Sam")].map(open));
+  await expect(sam.getByText("No chats are assigned to you")).toBeVisible();
+  await audit(sam, "desk-empty");
+  await meet(shop, alex, "Chiara");
+  await send(shop, "When do I get my refund?");
+  await addNote(alex, "Second refund this year");
+  await send(alex, "My colleague will check that.");
+  await expect(bubbles(shop)).toHaveText(["When do I get my refund?", "My colleague will check that."]);
+  await alex.getByLabel("Private note").check();
+  await audit(alex, "desk-chat");
+
+  await button(alex, "Hand over").click();
+  await audit(alex, "desk-hand-over");
+  await button(confirmation(alex), "Hand over").click();
+  await expect(alex.locator("body")).not.toContainText("Chiara");
+  await search(alex, "refund");
+  await expect(alex.getByText("No message has all these words")).toBeVisible();
+  await audit(alex, "desk-no-results");
+
+  await expect(inboxEntry(sam, "Chiara")).toBeVisible();
+  const hits = await search(sam, "REFUND");
+  await expect(hits).toContainText(["Note: Second refund this year", "When do I get my refund?"]);
+  await audit(sam, "desk-results");
+  await hits.first().click();
+  await expect(bubbles(sam)).toHaveCount(3);
+  await send(sam, "It was sent today.");
+  await expect(shop.getByRole("log")).toContainText(/Alex handed the chat over to Sam.*Sam.*It was sent today/);
+});
+
+test("withdrawing consent removes the chat, and a new consent brings nothing back", async ({ stack, open }) => {
+  const [shop, desk] = [await open(stack.shopUrl), await open(stack.deskUrl("Alex"))];
+  await meet(shop, desk, "Dorota");
+  await send(shop, "Do you sell matcha?");
+  await expect(bubbles(desk)).toHaveText(["Do you sell matcha?"]);
+  await button(shop, "Privacy").click();
+  await shop.getByText("Privacy notice").click();
+  await audit(shop, "widget-privacy");
+  await button(shop, "Withdraw consent").click();
+  await audit(shop, "widget-withdraw");
+  await button(confirmation(shop), "Withdraw").click();
+  await expect(shop.getByText("You withdrew your consent")).toBeVisible();
+  await audit(shop, "widget-withdrawn");
+  await expect(desk.locator("body")).not.toContainText(/matcha|Dorota/);
+
+  await button(shop, "Back to chat").click();
+  await expect(shop.getByLabel("I agree")).not.toBeChecked();
+  await startChat(shop, "Dorota");
+  await send(shop, "Hello again");
+  await expect(bubbles(shop)).toHaveText(["Hello again"]);
+});
+
+test("a message whose response is lost is stored once when it is sent again", async ({ stack, open }) => {
+  const shop = await open(stack.shopUrl);
+  await openWidget(shop);
+  await startChat(shop, "Emil");
+  await shop.route("**/api/sendMessage", (route) => route.fetch().then(() => route.abort()), { times: 1 });
+  await submit(shop, "Only once, please");
+  await expect(shop.getByRole("alert")).toContainText("may not have been sent");
+  await audit(shop, "widget-unsent");
+  await button(shop, "Send again").click();
+  await send(shop, "Thank you");
+  await expect(bubbles(shop)).toHaveText(["Only once, please", "Thank you"]);
+});
+
+test("a redaction and the end of a chat reach both screens", async ({ stack, open }) => {
+  const [shop, desk] = [await open(stack.shopUrl), await open(stack.deskUrl("Alex"))];
+  const chatId = await meet(shop, desk, "Fatima");
+  await send(shop, "My password is earlgrey");
+  await expect(bubbles(desk)).toHaveCount(1);
+  await stack.eunoe("redact", "--id", chatId, "--seq", "1", "--reason", "sensitive");
+  await stack.eunoe("conversation", "close", "--id", chatId);
+  await expect(shop.getByText("This chat has ended")).toBeVisible();
+  await expect(desk.getByText("This chat is closed")).toBeVisible();
+  for (const page of [shop, desk]) {
+    await expect(bubbles(page)).toHaveText(["This message was removed."]);
+    await expect(page.locator("body")).not.toContainText("earlgrey");
+  }
+  await audit(shop, "widget-closed");
+  await audit(desk, "desk-closed");
+  await button(shop, "Start a new chat").click();
+  expect(await startChat(shop, "Fatima")).not.toBe(chatId);
+});
+
+test("a visitor on a phone needs only a keyboard", async ({ stack, open }) => {
+  const shop = await open(stack.shopUrl);
+  await shop.setViewportSize(PHONE);
+  const press = async (...keys: string[]) => {
+    for (const key of keys) await shop.keyboard.press(key);
+  };
+  await press("Tab", "Enter");
+  await expect(shop.getByRole("heading", { name: "Before we start" })).toBeFocused();
+  await press("Tab", "Tab", "Space", "Tab", "Enter");
+  await expect(shop.getByRole("textbox", { name: "Message" })).toBeFocused();
+  await press("H", "Shift+Enter", "i", "Enter");
+  await expect(bubbles(shop)).toHaveText([/^H\ni$/]);
+
+  await press("Shift+Tab", "Shift+Tab", "Shift+Tab", "Shift+Tab", "Enter");
+  await expect(shop.getByRole("heading", { name: "Your privacy" })).toBeFocused();
+  await press("Tab", "Tab", "Tab", "Enter");
+  await expect(button(confirmation(shop), "Cancel")).toBeFocused();
+  await press("Escape");
+  await expect(button(shop, "Erase my data")).toBeFocused();
+  await press("Escape");
+  await expect(button(shop, "Chat with us")).toBeFocused();
+});
+
+test("the desk shows nothing without an agent's key", async ({ stack, open }) => {
+  const desk = await open(stack.deskUrl("Alex").replace(/#.*/, ""));
+  await expect(desk.getByText("You are not signed in")).toBeVisible();
+  await audit(desk, "desk-signed-out");
+  await desk.goto(stack.deskUrl("Alex"));
+  await expect(desk.getByText("Signed in as Alex")).toBeVisible();
+  expect(desk.url()).not.toContain("#");
+});
