@@ -3,7 +3,7 @@ import { defineConfig } from "eslint/config";
 import globals from "globals";
 import typescript from "typescript-eslint";
 
-const TESTS = ["**/test/**", "tests/**", "**/*.test.*", "**/*.spec.*"];
+const TESTS = ["**/test/**/*.{js,ts}", "tests/**/*.{js,ts}", "**/*.{test,spec}.{js,ts}"];
 
 export default defineConfig(
   { ignores: ["**/build/", "**/dist/", "**/generated/", "**/.venv/", "**/.eunoe/", "target/", "fuzz/"] },
