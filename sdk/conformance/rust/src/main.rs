@@ -26,7 +26,7 @@ async fn main() -> Result<(), Failure> {
 
 async fn serve() -> Result<(), Failure> {
     let clients = Clients::default();
-    let mut lines = BufReader::new(tokio::io::stdin()).lines();
+    let mut lines = BufReader::new(tokio::fs::File::open("/dev/stdin").await?).lines();
     while let Some(line) = lines.next_line().await? {
         let (command, clients): (Command, _) = (serde_json::from_str(&line)?, Rc::clone(&clients));
         spawn_local(async move {

@@ -58,11 +58,17 @@ class Stream(Generic[Response]):
 class Channel:
     def __init__(self, address: str, tls: Tls, context: Context) -> None:
         self._channel = grpc.aio.secure_channel(f"dns:///{address}", tls.for_grpc(), options(context))
+        # Some releases of gRPC leave the calls of a closed channel running.
+        self._calls: weakref.WeakSet[Any] = weakref.WeakSet()
+
+    def _tracked(self, call: Any) -> Any:
+        self._calls.add(call)
+        return call
 
     async def probe(self, timeout: float) -> tuple[grpc.StatusCode, str]:
         with suppress(EunoeError), _typed_errors():
             try:
-                await self._channel.unary_unary(PROBE.path, **PROBE.codec())(Empty(), timeout=timeout)
+                await self._tracked(self._channel.unary_unary(PROBE.path, **PROBE.codec())(Empty(), timeout=timeout))
             except grpc.aio.AioRpcError as error:
                 return error.code(), error.details() or ""
             return grpc.StatusCode.OK, ""
@@ -73,7 +79,7 @@ class Channel:
     ) -> tuple[Response, dict[str, str | bytes]]:
         with _typed_errors():
             rpc: Any = self._channel.unary_unary(method.path, **method.codec())
-            call = rpc(request, timeout=timeout, metadata=metadata)
+            call = self._tracked(rpc(request, timeout=timeout, metadata=metadata))
             return await call, dict(tuple(await call.initial_metadata()))
 
     def stream(
@@ -81,13 +87,13 @@ class Channel:
     ) -> Stream[Response]:
         with _typed_errors():
             rpc: Any = self._channel.unary_stream(method.path, **method.codec())
-            return Stream(rpc(request, metadata=metadata), silence)
+            return Stream(self._tracked(rpc(request, metadata=metadata)), silence)
 
     async def upload(self, method: Method[Response], upload: Upload, metadata: Metadata, timeout: float) -> Response:
         """Fails if `timeout` passes without progress."""
         with _typed_errors():
             rpc: Any = self._channel.stream_unary(method.path, **method.codec())
-            call, sent = rpc(iter(upload), metadata=metadata), -1
+            call, sent = self._tracked(rpc(iter(upload), metadata=metadata)), -1
             result: asyncio.Future[Response] = asyncio.ensure_future(call)
             try:
                 while sent < (sent := upload.sent):
@@ -100,4 +106,6 @@ class Channel:
                 call.cancel()
 
     async def close(self) -> None:
+        for call in list(self._calls):
+            call.cancel()
         await self._channel.close(None)

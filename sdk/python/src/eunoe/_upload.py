@@ -13,6 +13,11 @@ class Upload:
         self.sent = 0
         """The bytes that the transport has taken."""
 
+    @property
+    def is_incomplete(self) -> bool:
+        """Whether the transport has certainly not seen the last chunk."""
+        return self.sent + _CHUNK_BYTES < len(self._content)
+
     def __iter__(self) -> Iterator[types.PutAttachmentRequest]:
         yield types.PutAttachmentRequest(header=self._header)
         while chunk := self._content[self.sent : self.sent + _CHUNK_BYTES]:

@@ -11,7 +11,7 @@ from .._method import Method, Response
 from .._retry import Attempts
 from .._upload import Upload
 from ..context import Context
-from ..errors import EunoeError, FailedPreconditionError, Outcome
+from ..errors import EunoeError, FailedPreconditionError, InternalError, Outcome
 from ._pool import Pool
 
 _LEADER = "eunoe-leader"
@@ -69,6 +69,10 @@ class Calls:
                 return response.attachment_id
             except EunoeError as error:
                 avoid = self.pool.report(connection, error)
+                # If a node rejects the upload during a write, gRPC may replace its status with INTERNAL. The next
+                # attempt gets the reason, and this one cannot have produced an attachment.
+                if isinstance(error, InternalError) and not error.from_node and upload.is_incomplete:
+                    error.outcome = Outcome.NO_EFFECT
                 if upload.sent > furthest:
                     furthest = upload.sent
                     attempts.renew()
