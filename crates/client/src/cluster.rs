@@ -3,7 +3,7 @@
 use eunoe_proto::accountability::Finding;
 use eunoe_proto::cluster::cluster_service_client::ClusterServiceClient;
 use eunoe_proto::cluster::{
-    AddNodeRequest, CheckClusterRequest, Clock, ConfirmTimeRequest, DeclareNodeRequest,
+    AddNodeRequest, ChangeNodeKeyRequest, CheckClusterRequest, Clock, ConfirmTimeRequest, DeclareNodeRequest,
     DecommissionNodeRequest, DocumentKind, DrainNodeRequest, GetStatusRequest, GetStatusResponse,
     LimitDistanceRequest, ListNodesRequest, ListShardsRequest, Node, PromoteNodeRequest, ReadmitNodeRequest,
     RecordDocumentRequest, RecordSiteRequest, RecordTransferRequest, RemoveNodeRequest, RotateRootRequest,
@@ -99,6 +99,18 @@ impl<'a> Cluster<'a> {
     /// Changes the addresses at which a member is reached. Idempotent.
     pub async fn set_node_address(&self, request: SetNodeAddressRequest) -> Result<Node, ClientError> {
         let rpc = |channel, request| async move { stub(channel).set_node_address(request).await };
+        present(self.client.call(Repeat::Safe, request, rpc).await?.node)
+    }
+
+    /// Announces a new TLS key for the member that a PEM certificate names, and returns once all other
+    /// members accept it. The old key is retired when the node uses the new one. Idempotent.
+    ///
+    /// # Errors
+    ///
+    /// `FAILED_PRECONDITION` with one of the reasons that the protocol's `ChangeNodeKey` lists.
+    pub async fn change_node_key(&self, certificate: String) -> Result<Node, ClientError> {
+        let request = ChangeNodeKeyRequest { certificate };
+        let rpc = |channel, request| async move { stub(channel).change_node_key(request).await };
         present(self.client.call(Repeat::Safe, request, rpc).await?.node)
     }
 

@@ -140,6 +140,10 @@ pub(crate) const BACKUPS_ENABLED: u8 = 0x8b;
 pub(crate) const RECOVERY: u8 = 0x52;
 /// Control group: the addresses that each node last reported from its configuration.
 pub(crate) const ADDRESS_REPORT: u8 = 0x80;
+/// Control group: the TLS key that was announced for a node and that it does not use yet.
+pub(crate) const PENDING_TLS_KEY: u8 = 0x81;
+/// Control group: the TLS keys that nodes have replaced.
+pub(crate) const RETIRED_TLS_KEY: u8 = 0x82;
 
 /// Control group: the epoch whose root an operator asked to rotate.
 pub(crate) const ROTATION: u8 = 0x68;

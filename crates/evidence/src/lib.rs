@@ -64,7 +64,7 @@ pub use receipt::{
     TicketError, Verdict, nonce_commitment, subject_commitment, verify,
 };
 pub use residency::{
-    Claims, Contradiction, DataDistance, Distance, Document, LAYERS, Layer, NodeHistory, NotShown,
+    Claims, Contradiction, DataDistance, Distance, Document, KeyChange, LAYERS, Layer, NodeHistory, NotShown,
     RESIDENCY_BYTES_MAX, RESIDENCY_ENTRIES_MAX, Residency, ResidencyError, ResidencyReport, Sink, SiteRecord,
     Suspended, Transfer, Verdicts,
 };

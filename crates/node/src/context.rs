@@ -42,6 +42,9 @@ pub struct NodeContext {
     pub(crate) boot: BootId,
     /// The members that this node accepts as peers.
     pub directory: PeerDirectory,
+    /// Whether this process has caught up with the control group, so that it no longer needs the keys in its
+    /// configuration. It is locked while the directory is updated.
+    pub(crate) knows_member_keys: std::sync::Mutex<bool>,
     pub(crate) authorities: Authorities,
     /// The transfer policy and read counts by country.
     pub readers: TransferPolicy,
@@ -103,6 +106,7 @@ impl NodeContext {
         let shared = Arc::new(Self {
             boot,
             directory,
+            knows_member_keys: std::sync::Mutex::new(false),
             authorities,
             readers: TransferPolicy::default(),
             peers,

@@ -27,7 +27,7 @@ use crate::groups::Groups;
 use crate::health::HealthState;
 use crate::identity::candidate::Authorities;
 use crate::identity::directory::PeerDirectory;
-use crate::membership::{addresses, bootstrap, drain, step_down, version};
+use crate::membership::{addresses, bootstrap, drain, peer_entries, step_down, version};
 use crate::peer::calls::Peers;
 use crate::peer::handler::PeerHandler;
 use crate::peer_handler::Handler;
@@ -220,6 +220,8 @@ impl Node {
             .raft
             .start_group(GroupId::CONTROL, Arc::clone(control))
             .await?;
+        // The configuration may name a retired key, which must not reach a group.
+        peer_entries::update_directory(shared, &control)?;
         let mut groups = Vec::new();
         let hosted = match shared.config.recovery {
             true => 0,

@@ -16,7 +16,7 @@ use crate::context::NodeContext;
 use crate::custody::{lease, unseal};
 use crate::env;
 use crate::groups::{change_locally, may_propose};
-use crate::membership::{admission, bootstrap, drain, retire};
+use crate::membership::{admission, bootstrap, drain, peer_entries, retire};
 use crate::peer::handler::{PeerHandler, TransferSigner};
 use crate::peer::outcome::{
     ApprovalRefusal, ChangeOutcome, GrantedLease, GroupChange, PeerState, ProposeOutcome, RefusedGrant,
@@ -99,10 +99,12 @@ impl PeerHandler for Handler {
     }
 
     async fn await_applied(&self, control_index: u64) -> bool {
-        match self.shared.group(GroupId::CONTROL) {
-            Some(control) => control.wait_applied(control_index, AWAIT_TIMEOUT).await.is_ok(),
-            None => false,
-        }
+        let Some(control) = self.shared.group(GroupId::CONTROL) else {
+            return false;
+        };
+        // The entry may announce a key, which the caller then expects this node to accept.
+        control.wait_applied(control_index, AWAIT_TIMEOUT).await.is_ok()
+            && peer_entries::update_directory(&self.shared, &control).is_ok()
     }
 
     async fn flush_ledger(&self) -> bool {

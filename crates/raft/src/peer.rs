@@ -4,8 +4,8 @@ use std::fmt;
 
 /// A node's address and public key hash.
 ///
-/// It is part of the replicated membership, so every node that knows a member also knows its key. A peer that
-/// answers at `address` with a different key is not that member.
+/// The replicated membership keeps the values with which the node joined the group. The transport knows the
+/// current ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Node {
     /// Host and port of its peer listener.

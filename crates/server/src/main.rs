@@ -123,7 +123,12 @@ fn check_config(path: &Path) -> Outcome {
     if let Some(violation) = policy::expired_sinks(config.placement, &config).next() {
         return Err(violation.into());
     }
-    TlsMaterial::load(&config)?;
+    if !TlsMaterial::load_for_member(&config)?.has_configured_key(&config) {
+        eprintln!(
+            "eunoed: warning: the node's own key is not the one in `members`; its peers accept it only if it \
+             is the node's current or announced key"
+        );
+    }
     config.oidc.as_ref().map(Issuer::load).transpose()?;
     if let Some(backup) = &config.backup {
         backup.check_key_files()?;

@@ -13,6 +13,7 @@ use super::erasure::purge::AttestPurged;
 use super::keys::command::{NewKey, Page};
 use super::membership::addresses::AddressCommand;
 use super::membership::approval::NodeApproval;
+use super::membership::tls_key::KeyCommand;
 use super::residency::distance_limit::LimitDistance;
 use super::residency::documents::RecordDocument;
 use super::residency::egress::EgressCommand;
@@ -68,6 +69,8 @@ pub enum Command<'a> {
     RemoveNode(NodeId),
     /// Changes a node's addresses, or records those in its configuration.
     Addresses(AddressCommand),
+    /// Changes a node's TLS key.
+    TlsKey(KeyCommand),
     /// Records that a process is about to receive the root. Committed before the root is sent.
     GrantRoot {
         /// The process.
@@ -239,6 +242,7 @@ impl<'a> Command<'a> {
             Self::CancelErasure(cancel) => cancel.encode(&mut e),
             Self::MarkLeaving(node) => drop(e.u8(17).varint(node.0)),
             Self::Addresses(payload) => payload.encode(e.u8(80)),
+            Self::TlsKey(payload) => payload.encode(e.u8(81)),
             Self::ShareEpoch(share) => share.encode(e.u8(20)),
             Self::VerifyEpoch(verify) => verify.encode(e.u8(21)),
             Self::LeaseExpired(expired) => expired.encode(e.u8(22)),
@@ -331,6 +335,7 @@ impl<'a> Command<'a> {
             50 => Self::ReplaceLogKey,
             60 => Self::RotateRoot(d.varint()?),
             80 => Self::Addresses(AddressCommand::decode(&mut d)?),
+            81 => Self::TlsKey(KeyCommand::decode(&mut d)?),
             100 => Self::Rights(RightsCommand::decode(&mut d)?),
             tag => Self::decode_residency(tag, &mut d)?,
         };

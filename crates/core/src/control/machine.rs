@@ -11,7 +11,7 @@ use super::genesis::apply_genesis;
 use super::keys::apply::create::create_keys;
 use super::keys::apply::pages::stage_pages;
 use super::membership::apply::lifecycle::{mark_leaving, remove};
-use super::membership::apply::{addresses, approval, recovery};
+use super::membership::apply::{addresses, approval, recovery, tls_key};
 use super::reply::Reply;
 use super::residency::apply::{distance_limit, documents, egress, entries, latency, suspension};
 use super::transparency::apply::log_key;
@@ -35,6 +35,7 @@ impl Machine for ControlMachine {
             Command::MarkLeaving(node) => mark_leaving(txn, *node)?,
             Command::RemoveNode(node) => remove(txn, *node)?,
             Command::Addresses(change) => addresses::apply(txn, change)?,
+            Command::TlsKey(change) => tls_key::apply(txn, change)?,
             Command::GrantRoot { process, epoch } => grant(txn, process, *epoch)?,
             Command::RaiseVersion(version) => raise(txn, *version)?,
             Command::RequestErasure(request) => fence::request(txn, at, request)?,

@@ -63,8 +63,11 @@ pub(crate) use invariant::check_row;
 pub use keys::command::{NewKey, NewRow, Page};
 pub use machine::ControlMachine;
 pub use membership::addresses::{AddressCommand, Addresses, ReportAddresses, SetAddresses};
-pub use membership::approval::{NodeApproval, approvers};
+pub use membership::approval::{NodeApproval, approvers, certificate_approvers};
 pub use membership::recovery::recovery_holders;
+pub use membership::tls_key::{
+    KeyChange, KeyCommand, TlsKeyStatus, is_retired_tls_key, pending_tls_key, tls_key_status,
+};
 pub use query::{
     admitted, cluster_version, epoch, genesis, is_admitted, key_state, leaf_row, node, nodes, page,
     page_generation, staged_page, staged_pages, was_granted,

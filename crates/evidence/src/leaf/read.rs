@@ -247,6 +247,8 @@ fn parse_other_leaf(role: &str, leaf: &Object<'_>) -> Result<Leaf, JsonError> {
         | "distance-limit"
         | "node-claims"
         | "node-document"
+        | "node-key-announced"
+        | "node-key-changed"
         | "node-leaving"
         | "node-readmitted"
         | "node-suspended"

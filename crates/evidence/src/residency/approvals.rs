@@ -1,6 +1,6 @@
 //! Admission approvals: the nodes that validated a joining node's certificate and signed an approval.
 
-use super::history::{Contradiction, EntryError, NodeHistory, Residency};
+use super::history::{Contradiction, EntryError, Residency};
 use crate::json::Object;
 use crate::leaf::{Approval, VERDICT_MS};
 
@@ -26,17 +26,18 @@ impl Residency {
         Ok(())
     }
 
-    /// Checks and consumes the approvals for a joining node. Once the log contains one approval, every
-    /// admission requires them, except for the first node of a new incarnation, which has no possible
+    /// Checks and consumes the approvals of a site and key for node `id`. Once the log contains one approval,
+    /// every admission requires them, except for the first node of a new incarnation, which has no possible
     /// approvers.
     pub(super) fn consume_approvals(
         &mut self,
-        (id, new): (u64, &NodeHistory),
+        id: u64,
+        (site, spki_sha256, time_ms): (&str, [u8; 32], u64),
         approvers: Option<u64>,
     ) -> Result<Option<Verdicts>, Contradiction> {
         let applies_to_new = |approval: &Approval| {
-            let is_fresh = new.admitted_ms.abs_diff(approval.time_ms) <= VERDICT_MS;
-            is_fresh && (&approval.site, approval.spki_sha256) == (&new.site, new.spki_sha256)
+            let is_fresh = time_ms.abs_diff(approval.time_ms) <= VERDICT_MS;
+            is_fresh && (&*approval.site, approval.spki_sha256) == (site, spki_sha256)
         };
         let approvals = self
             .nodes

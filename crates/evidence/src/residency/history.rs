@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Distance, ResidencyError, Verdicts};
+use super::{Distance, KeyChange, ResidencyError, Verdicts};
 use crate::distance::Coordinates;
 use crate::json::{JsonError, Object};
 use crate::leaf::{Approval, role_of};
@@ -56,8 +56,10 @@ pub struct Transfer {
 pub struct NodeHistory {
     /// The site in its certificate.
     pub site: String,
-    /// SHA-256 of the public key that it must present.
+    /// SHA-256 of the public key that it must present, after its last key change.
     pub spki_sha256: [u8; 32],
+    /// The keys that were announced for it after its admission, oldest first.
+    pub key_changes: Vec<KeyChange>,
     /// When it was admitted, in milliseconds since the Unix epoch.
     pub admitted_ms: u64,
     /// The approvals for its admission. `None` if none were required: it bootstrapped the cluster or a new
@@ -71,7 +73,7 @@ pub struct NodeHistory {
     pub documents: Vec<Document>,
     /// Its suspensions.
     pub suspensions: Vec<Suspended>,
-    /// Its approvals of nodes that are not yet admitted.
+    /// Its approvals of certificates that are not yet admitted or announced.
     pub(super) approvals: BTreeMap<u64, Approval>,
 }
 
@@ -147,7 +149,7 @@ pub enum Contradiction {
     /// A node was suspended twice, or readmitted without being suspended.
     #[error("node {0} is suspended twice, or readmitted without being suspended")]
     Suspension(u64),
-    /// A node was admitted without approval from a majority of the others.
+    /// A node was admitted, or changed its key, without approval from a majority of the others.
     #[error("node {0} was admitted although a majority of the other nodes did not approve its certificate")]
     NotJudged(u64),
     /// There is no placement policy, or more than one.
@@ -223,6 +225,8 @@ impl Residency {
                 self.admitted(entry)?;
             }
             "node-judged" => self.record_approval(entry)?,
+            "node-key-announced" => self.announce_key(entry)?,
+            "node-key-changed" => self.change_key(entry)?,
             "site" => self.record_site(entry)?,
             "node-removed" => {
                 entry.expect_only(&["node", "t"])?;
@@ -307,6 +311,7 @@ impl Residency {
             site: entry.text("site")?.to_owned(),
             spki_sha256: entry.array("spki_sha256")?,
             admitted_ms: entry.number("time")?,
+            key_changes: Vec::new(),
             verdicts: None,
             is_removed: false,
             claims: Vec::new(),
@@ -316,7 +321,8 @@ impl Residency {
         };
         let Some(known) = self.nodes.get(&id) else {
             let approvers = entry.get("judges").map(|_| entry.number("judges"));
-            node.verdicts = self.consume_approvals((id, &node), approvers.transpose()?)?;
+            let claims = (&*node.site, node.spki_sha256, node.admitted_ms);
+            node.verdicts = self.consume_approvals(id, claims, approvers.transpose()?)?;
             self.nodes.insert(id, node);
             return Ok(());
         };

@@ -8,6 +8,7 @@
 
 mod approvals;
 mod history;
+mod key_changes;
 mod measurements;
 
 use std::collections::BTreeMap;
@@ -25,6 +26,7 @@ pub use approvals::Verdicts;
 pub use history::{
     Claims, Contradiction, Document, NodeHistory, Residency, Sink, SiteRecord, Suspended, Transfer,
 };
+pub use key_changes::KeyChange;
 pub use measurements::{DataDistance, Distance, NotShown};
 
 /// Maximum size of a report in bytes: enough for the maximum number of entries of any type.

@@ -136,3 +136,43 @@ fn first_node_of_a_new_incarnation_needs_no_approval() {
     let error = refusal(later_entries);
     assert_eq!(error.clause(), "verdicts");
 }
+
+/// Builds a step of node 4's change to `key`.
+fn key_entry(role: &str, key: u8) -> String {
+    let judges = if role == "announced" { r#""judges":3,"# } else { "" };
+    let key = base64(&[key; 32]);
+    format!(r#"{{{judges}"node":4,"spki_sha256":"{key}","t":"eunoe/node-key-{role}@v1","time":9}}"#)
+}
+
+#[test]
+fn a_node_changes_only_to_the_last_key_that_a_majority_approved() {
+    let approved = |approver, key| approval_signed_by(approver, approver, (key, SITE, 8));
+    let announced = |key| vec![approved(1, key), approved(2, key), key_entry("announced", key)];
+    let changed = |key| vec![key_entry("changed", key)];
+    let history = |steps: &[Vec<String>]| [vec![admitted(4, SITE)], steps.concat()].concat();
+
+    let residency = shown(&report(&after(history(&[announced(7), announced(8), changed(8)]))).unwrap());
+    let node = &residency.nodes[&4];
+    assert_eq!(node.spki_sha256, [8; 32]);
+    let changes = node.key_changes.iter();
+    let changes = changes.map(|one| (one.previous_spki_sha256[0], one.spki_sha256[0], one.used_ms));
+    assert_eq!(changes.collect::<Vec<_>>(), [(4, 7, None), (4, 8, Some(9))]);
+    assert_eq!(node.key_changes[1].verdicts.by, [1, 2]);
+
+    for steps in [
+        vec![changed(7)],
+        vec![vec![approved(1, 7), approved(2, 8), key_entry("announced", 7)]],
+        vec![announced(7), announced(8), changed(7)],
+        vec![announced(7), changed(7), changed(7)],
+    ] {
+        let refused = refusal(history(&steps));
+        let is_expected = matches!(
+            refused,
+            ResidencyError::Contradiction {
+                error: Contradiction::NotJudged(4),
+                ..
+            }
+        );
+        assert!(is_expected, "{refused}");
+    }
+}

@@ -117,7 +117,8 @@ struct MemberFile {
     /// Its `host:port` for other nodes, which try it if the stored address does not answer. Editing a node's
     /// own entry changes the stored address.
     peer: String,
-    /// SHA-256 of the public key (SPKI) that it must present, as 64 hex digits.
+    /// SHA-256 of its public key (SPKI), as 64 hex digits. Once a node has joined, it follows key changes
+    /// without an edit.
     spki_sha256: String,
     /// Its location.
     site: String,

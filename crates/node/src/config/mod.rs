@@ -238,6 +238,7 @@ impl Config {
                 PeerEntry {
                     address: member.peer.clone(),
                     spki_sha256: member.spki_sha256,
+                    other_keys: Vec::new(),
                     site: member.site,
                     suspended: false,
                 },

@@ -66,6 +66,7 @@ fn a_valid_file_is_parsed() {
         PeerEntry {
             address: "[::1]:7002".to_owned(),
             spki_sha256: [0x11; 32],
+            other_keys: Vec::new(),
             site: Site::parse("fr/par/par1").unwrap(),
             suspended: false,
         }

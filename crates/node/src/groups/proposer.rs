@@ -1,6 +1,6 @@
 //! Which commands the control group's leader accepts from other nodes.
 
-use eunoe_core::control::{Command, EgressCommand};
+use eunoe_core::control::{Command, EgressCommand, KeyCommand};
 use eunoe_types::NodeId;
 
 /// Returns whether the control group's leader accepts this command from `from`. Only a node itself may
@@ -39,6 +39,7 @@ fn required_sender(command: &Command<'_>) -> Option<NodeId> {
         Command::StartPurgeRound(node) | Command::ReportDestination(node, _) => Some(*node),
         Command::AttestRoundTrips(report) => Some(report.node),
         Command::ApproveNode(report) => Some(report.node),
+        Command::TlsKey(KeyCommand::Adopt(report)) => Some(report.node),
         Command::Egress(EgressCommand::Reads(report)) => Some(report.node),
         Command::GrantRoot { process, .. } => Some(process.node),
         _ => None,

@@ -181,6 +181,7 @@ mod tests {
         PeerEntry {
             address: format!("127.0.0.1:{port}"),
             spki_sha256: [key; 32],
+            other_keys: Vec::new(),
             site: Site::parse(site).unwrap(),
             suspended: false,
         }

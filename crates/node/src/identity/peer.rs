@@ -11,8 +11,10 @@ pub type SpkiHash = [u8; 32];
 pub struct PeerEntry {
     /// Host and port of its peer listener.
     pub address: String,
-    /// The key that it must present.
+    /// Its key.
     pub spki_sha256: SpkiHash,
+    /// The keys that it may present instead, because its key is changing.
+    pub other_keys: Vec<SpkiHash>,
     /// The site that its certificate must name.
     pub site: Site,
     /// Whether it is suspended. A suspended node takes part only in the control group.
@@ -20,9 +22,10 @@ pub struct PeerEntry {
 }
 
 impl PeerEntry {
-    /// Whether `peer` has this entry's key and site.
-    pub(crate) fn matches(&self, peer: &PeerIdentity) -> bool {
-        self.spki_sha256 == peer.spki_sha256 && self.site == peer.site
+    /// Whether `peer` has this entry's site and one of its keys.
+    pub fn matches(&self, peer: &PeerIdentity) -> bool {
+        let has_key = self.spki_sha256 == peer.spki_sha256 || self.other_keys.contains(&peer.spki_sha256);
+        has_key && self.site == peer.site
     }
 
     /// Whether the node may take part in a group.

@@ -1,4 +1,4 @@
-//! This node's approval of a joining node's certificate (ADR 14).
+//! This node's approval of a certificate: that of a joining node, or of a member's new key (ADR 14).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -48,7 +48,9 @@ async fn propose_approval(shared: &Arc<NodeContext>, approval: NodeApproval) -> 
         return Ok(false);
     }
     // Releases that predate approvals could not apply one.
-    let approvers = control.with_view(|view| control::approvers(view, approval.candidate))??;
+    let claims = (&approval.spki_sha256, &*approval.site);
+    let approvers =
+        control.with_view(|view| control::certificate_approvers(view, approval.candidate, claims))??;
     if approvers.is_none() || key_registration::ensure_registered(shared).await? != KeyRegistration::Own {
         return Ok(false);
     }

@@ -1,9 +1,11 @@
-//! Membership: bootstrap, admission, addresses, draining, removal and the cluster version.
+//! Membership: bootstrap, admission, addresses, keys, draining, removal and the cluster version.
 
 pub mod addresses;
 pub mod admission;
 pub(crate) mod bootstrap;
 pub mod drain;
+pub mod peer_entries;
 pub(crate) mod retire;
 pub(crate) mod step_down;
+pub mod tls_key;
 pub(crate) mod version;

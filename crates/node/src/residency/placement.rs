@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_core::control::{self, NodeRow};
-use eunoe_core::placement::{Policy, Site};
+use eunoe_core::placement::Policy;
 use eunoe_types::{Fault, NodeId};
 
 use super::policy::{check_node, expired_sinks};
 use crate::context::NodeContext;
 use crate::env;
 use crate::error::NodeError;
-use crate::identity::peer::PeerEntry;
+use crate::membership::peer_entries::update_directory;
 
 /// Keeps the peer directory, the placement policy and the countries from which clients may read in sync with
 /// the control group.
@@ -21,11 +21,11 @@ pub(crate) async fn follow_members(shared: Arc<NodeContext>) -> Result<(), NodeE
     let mut last_logged = None;
     loop {
         applied.mark_unchanged();
-        let (policy, nodes, suspended, recovery) = control.with_view(|view| {
+        let (policy, nodes, recovery) = control.with_view(|view| {
             shared.readers.set_transfers(control::transfers(view)?);
             let (policy, nodes) = (control::placement_policy(view)?, control::nodes(view)?);
             let recovery = control::recovery_holders(view)?;
-            Ok::<_, Fault>((policy, nodes, control::suspended(view)?, recovery))
+            Ok::<_, Fault>((policy, nodes, recovery))
         })??;
         apply_policy(&shared, policy)?;
         let today = (policy, env::now().day());
@@ -37,11 +37,7 @@ pub(crate) async fn follow_members(shared: Arc<NodeContext>) -> Result<(), NodeE
             }
         }
         check_role((shared.config.node_id, shared.config.recovery), &nodes, &recovery)?;
-        if !nodes.is_empty() {
-            let (admitted, removed) = nodes.into_iter().partition(|node| node.state.is_admitted());
-            shared.directory.replace_removed(entries(removed, &suspended)?);
-            shared.directory.replace(entries(admitted, &suspended)?);
-        }
+        update_directory(&shared, &control)?;
         if applied.changed().await.is_err() {
             return Ok(());
         }
@@ -77,25 +73,6 @@ fn check_role(
         return Err(NodeError::OtherRole(was_added_as_recovery));
     }
     Ok(())
-}
-
-/// Converts node rows into peer directory entries.
-///
-/// # Errors
-///
-/// If a row has a malformed site, which `apply` never accepts.
-fn entries(nodes: Vec<NodeRow>, suspended: &[NodeId]) -> Result<Vec<(NodeId, PeerEntry)>, Fault> {
-    let entry = |node: NodeRow| {
-        let site = Site::parse(&node.site).map_err(|_| Fault::broken("the site of a node is malformed"))?;
-        let entry = PeerEntry {
-            address: node.peer_address,
-            spki_sha256: node.spki_sha256,
-            site,
-            suspended: suspended.contains(&node.id),
-        };
-        Ok((node.id, entry))
-    };
-    nodes.into_iter().map(entry).collect()
 }
 
 #[cfg(test)]

@@ -209,6 +209,7 @@ const METHODS: &[(&str, &[Row])] = &[
             ("PromoteNode", OPERATORS),
             ("RemoveNode", OPERATORS),
             ("SetNodeAddress", OPERATORS),
+            ("ChangeNodeKey", OPERATORS),
             ("DrainNode", OPERATORS),
             ("TransferLeader", OPERATORS),
             ("DecommissionNode", OPERATORS),

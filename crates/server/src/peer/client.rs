@@ -55,7 +55,7 @@ impl PeerClient {
     }
 
     fn link(&self, to: NodeId) -> Result<Link, TransportError> {
-        self.links.link(to, LinkChannel::Requests, None)
+        self.links.link(to, LinkChannel::Requests)
     }
 }
 

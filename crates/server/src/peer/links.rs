@@ -1,4 +1,5 @@
-//! Connections to peers. Each is opened on first use and replaced when the peer's directory entry changes.
+//! Connections to peers. Each is opened on first use and replaced when the peer's directory entry or this
+//! node's key changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -69,6 +70,8 @@ struct Inner {
 pub(super) struct Link {
     pub(super) client: PeerServiceClient<GrpcChannel>,
     pub(super) entry: PeerEntry,
+    /// This node's key when the link was created. Peers refuse a connection once its key is retired.
+    own_key: SpkiHash,
     /// The channel binding of the current connection.
     pub(super) binding: LastBinding,
 }
@@ -140,14 +143,9 @@ impl PeerLinks {
         connector.call(Uri::from_static(ENDPOINT)).await.is_ok()
     }
 
-    /// The connection to `node`. Fails if the node is not admitted, is at a site that the placement policy
-    /// forbids, or does not have the key `pinned`.
-    pub(super) fn link(
-        &self,
-        node: NodeId,
-        channel: LinkChannel,
-        pinned: Option<&SpkiHash>,
-    ) -> Result<Link, TransportError> {
+    /// The connection to `node`. Fails if the node is not admitted, or is at a site that the placement policy
+    /// forbids.
+    pub(super) fn link(&self, node: NodeId, channel: LinkChannel) -> Result<Link, TransportError> {
         let mut links = self.inner.links.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(entry) = self.inner.directory.get(node) else {
             links.retain(|(id, _), _| *id != node);
@@ -159,10 +157,9 @@ impl PeerLinks {
             unresponsive.remove(&node);
             return Err(TransportError::Refused);
         };
-        if pinned.is_some_and(|pinned| *pinned != entry.spki_sha256) {
-            return Err(TransportError::Refused);
-        }
-        if let Some(link) = links.get(&(node, channel)).filter(|link| link.entry == entry) {
+        let own_key = self.inner.material.own().spki_sha256;
+        let is_current = |link: &&Link| link.entry == entry && link.own_key == own_key;
+        if let Some(link) = links.get(&(node, channel)).filter(is_current) {
             return Ok(link.clone());
         }
         let link = self.inner.open(node, entry)?;
@@ -172,11 +169,10 @@ impl PeerLinks {
 }
 
 impl Inner {
-    /// The configured address of the node with this id and key, if it differs from the one in `entry`.
+    /// The configured address of the node, if it differs from the one in `entry`.
     fn fallback(&self, node: NodeId, entry: &PeerEntry) -> Option<&str> {
         let configured = self.configured.get(&node)?;
-        let differs = configured.spki_sha256 == entry.spki_sha256 && configured.address != entry.address;
-        differs.then_some(configured.address.as_str())
+        (configured.address != entry.address).then_some(configured.address.as_str())
     }
 
     fn open(&self, node: NodeId, entry: PeerEntry) -> Result<Link, TransportError> {
@@ -200,6 +196,7 @@ impl Inner {
         Ok(Link {
             client,
             entry,
+            own_key: self.material.own().spki_sha256,
             binding,
         })
     }

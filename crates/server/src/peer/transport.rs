@@ -20,7 +20,8 @@ type Responses = BoxStream<'static, Result<Bytes, TransportError>>;
 
 /// Carries Raft messages. Each Raft channel has its own connection.
 ///
-/// The address comes from the directory. The key comes from the target and must match the directory's.
+/// The address and the key come from the directory. The target has those with which the node joined the
+/// group, and both may have changed since.
 #[derive(Clone, Debug)]
 pub struct GrpcTransport {
     links: PeerLinks,
@@ -34,7 +35,7 @@ impl GrpcTransport {
 
     /// The link to `to`. Fails for a data group if the node is suspended.
     fn link(&self, to: &Target, group: GroupId, channel: LinkChannel) -> Result<Link, TransportError> {
-        let link = self.links.link(to.id, channel, Some(&to.node.spki_sha256))?;
+        let link = self.links.link(to.id, channel)?;
         if link.entry.may_join(group) {
             Ok(link)
         } else {
@@ -91,7 +92,7 @@ impl PeerTransport for GrpcTransport {
                 Ok(result) => Ok(result.body),
                 Err(status) => Err(status::transport_error(&status)),
             });
-            // Stop sending on the open stream once the node is removed or has moved.
+            // Stop sending on the open stream once the node is removed, has moved or changes its key.
             let replaced = directory.changed(to.id, entry);
             let last = stream::once(ready(Err(TransportError::Refused)));
             Ok(until(responses.boxed(), replaced, last.boxed()))

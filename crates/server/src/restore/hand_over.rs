@@ -54,7 +54,7 @@ pub async fn hand_over(config: Config, bootstrap_node: &Config) -> Result<(), No
         .member(bootstrap_node.node_id)
         .filter(|_| bootstrap_node.realm == config.realm);
     let to = to.ok_or(NodeError::OtherRealm)?.clone();
-    let material = TlsMaterial::load(&config)?;
+    let material = TlsMaterial::load_for_member(&config)?;
     let directory = PeerDirectory::new(
         config.placement,
         bootstrap_node

@@ -1,16 +1,15 @@
 //! Probes the old-cluster nodes during a restore. Each is unreachable, running, or ready to hand over its
 //! shares.
 
-use eunoe_core::placement::Site;
 use eunoe_core::{StateView, control};
 use eunoe_crypto::{HandOver, SecretBytes};
 use eunoe_node::config::Config;
 use eunoe_node::error::NodeError;
 use eunoe_node::identity::directory::PeerDirectory;
-use eunoe_node::identity::peer::PeerEntry;
+use eunoe_node::membership::peer_entries::peer_entry;
 use eunoe_proto::peer::holder_service_client::HolderServiceClient;
 use eunoe_proto::peer::{ForgetSharesRequest, GiveShareRequest, ListSharesRequest, ShareName};
-use eunoe_types::{Fault, NodeId};
+use eunoe_types::NodeId;
 use eunoe_vault::Slot;
 use futures::future::join_all;
 use tonic::transport::{Channel, Endpoint, Uri};
@@ -34,7 +33,7 @@ pub(super) struct OldClusterNode {
 /// The state of an old-cluster node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum ProbeResult {
-    /// Nothing at its address responds with its key.
+    /// Nothing at its address responds with its certificate.
     Unreachable,
     /// It is running as a node.
     Running,
@@ -58,37 +57,31 @@ impl ProbeResult {
 }
 
 /// Probes the nodes in the control group's state that `is_selected` accepts.
+///
+/// A node may have changed its key after the backup, so a valid certificate for its id and site identifies it
+/// unless the backup knows the key to be retired. The node is sent no secret, and its shares and attestation
+/// are verified.
 pub(super) async fn probe_all(
     view: &dyn StateView,
     config: &Config,
     material: &TlsMaterial,
     is_selected: &dyn Fn(&control::NodeRow) -> bool,
 ) -> Result<Vec<(OldClusterNode, ProbeResult)>, RestoreError> {
-    let nodes = control::nodes(view)?.into_iter().filter(|node| is_selected(node));
-    let entry = |node: control::NodeRow| {
-        let site =
-            Site::parse(&node.site).map_err(|_| Fault::broken("an old-cluster node has no valid site"))?;
-        let entry = PeerEntry {
-            address: node.peer_address,
-            spki_sha256: node.spki_sha256,
-            site,
-            suspended: false,
-        };
-        Ok::<_, Fault>((node.id, entry))
-    };
-    let entries = nodes.map(entry).collect::<Result<Vec<_>, Fault>>()?;
     let policy = control::placement_policy(view)?.unwrap_or(config.placement);
-    let directory = PeerDirectory::new(policy, entries.iter().cloned());
-    let nodes = entries.into_iter().map(async |(node, entry)| {
-        let connector = PeerConnector::new(material, directory.clone(), node, &entry);
+    let nodes = control::nodes(view)?.into_iter().filter(|node| is_selected(node));
+    let nodes = nodes.map(async |row| {
+        let presented = PeerConnector::identify(material, row.id, &row.peer_address).await;
+        let entry = peer_entry(view, &row, presented.map(|peer| peer.spki_sha256))?;
+        let directory = PeerDirectory::new(policy, [(row.id, entry.clone())]);
+        let connector = PeerConnector::new(material, directory, row.id, &entry);
         let connector = connector.map_err(NodeError::from)?;
-        Ok::<_, RestoreError>(probe(node, connector).await)
+        Ok::<_, RestoreError>(probe(row.id, connector).await)
     });
     join_all(nodes).await.into_iter().collect()
 }
 
 async fn probe(node: NodeId, mut connector: PeerConnector) -> (OldClusterNode, ProbeResult) {
-    // A peer that presents the node's key is that node, whether or not it accepts this one.
+    // A peer that presents the node's certificate is that node, whether or not it accepts this one.
     let is_reachable = connector.call(Uri::from_static(ENDPOINT)).await.is_ok();
     let channel = Endpoint::from_static(ENDPOINT).connect_with_connector_lazy(connector);
     let old_node = OldClusterNode {

@@ -19,7 +19,7 @@ pub(super) struct NetworkStack {
 impl NetworkStack {
     /// Loads the certificates and keys named in the configuration.
     pub(super) fn open(config: &Config) -> Result<Self, NodeError> {
-        let material = TlsMaterial::load(config)?;
+        let material = TlsMaterial::load_for_member(config)?;
         let issuer = config.oidc.as_ref().map(Issuer::load_or_reject_all);
         let directory = PeerDirectory::new(config.placement, config.peer_entries());
         let configured = config.peer_entries().collect();

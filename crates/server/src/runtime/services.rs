@@ -9,6 +9,7 @@ use eunoe_node::chat::Edge;
 use eunoe_node::context::NodeContext;
 use eunoe_node::error::NodeError;
 use eunoe_node::health::HealthState;
+use eunoe_node::membership::tls_key;
 use eunoe_node::node::Node;
 use eunoe_node::readiness;
 use eunoe_node::residency::egress;
@@ -77,15 +78,19 @@ pub(super) async fn admin(
     Ok(served.boxed())
 }
 
-/// Reloads the files that platforms replace while the node runs, and reports the certificate's remaining
-/// validity.
-fn watch_files(shared: &NodeContext, network: &NetworkStack) {
+/// Reloads the files that platforms replace while the node runs, and reports the certificate's key and
+/// remaining validity.
+fn watch_files(shared: &Arc<NodeContext>, network: &NetworkStack) {
     let material = network.material.clone();
     let observed_material = material.clone();
     observe(&metrics::CERTIFICATE_LEFT, move |observed| {
         observed.set(observed_material.seconds_left(SystemTime::now()), &[]);
     });
-    let certificates = reload::poll_files("certificates", move || material.reload());
+    let (presented, directory) = (material.clone(), network.directory.clone());
+    shared.spawn(tls_key::follow_keys(Arc::clone(shared), move || presented.own()));
+    let certificates = reload::poll_files("certificates", move || {
+        material.reload(|own| directory.admits(own))
+    });
     shared.spawn(certificates.map(Ok));
     if let Some(issuer) = network.issuer.clone() {
         let keys = reload::poll_files("issuer_keys", move || issuer.reload());

@@ -53,7 +53,6 @@ pub(crate) struct PeerConnector {
     address: Arc<str>,
     /// Another address of the same peer, for when `address` does not lead to it.
     fallback: Option<Arc<str>>,
-    peer: PeerIdentity,
     material: TlsMaterial,
     tls: TlsConnector,
     binding: LastBinding,
@@ -67,18 +66,35 @@ impl PeerConnector {
         node: NodeId,
         entry: &PeerEntry,
     ) -> Result<Self, TlsError> {
+        let expected = entry.clone();
+        let admits = move |peer: &PeerIdentity| expected.matches(peer) && directory.admits(peer);
+        Self::admitting(material, node, &entry.address, admits)
+    }
+
+    /// The identity of whatever answers at `address` with a valid certificate for `node`, whichever its key.
+    pub(crate) async fn identify(
+        material: &TlsMaterial,
+        node: NodeId,
+        address: &str,
+    ) -> Option<PeerIdentity> {
+        let connector = Self::admitting(material, node, address, |_| true).ok()?;
+        let stream = tokio::time::timeout(CONNECT_DEADLINE, connector.reach()).await;
+        connector.identity_of(&stream.ok()?.ok()?)
+    }
+
+    fn admitting(
+        material: &TlsMaterial,
+        node: NodeId,
+        address: &str,
+        admits: impl Fn(&PeerIdentity) -> bool + Send + Sync + 'static,
+    ) -> Result<Self, TlsError> {
         let own = material.clone();
-        let expected = PeerIdentity {
-            node,
-            spki_sha256: entry.spki_sha256,
-            site: entry.site,
-        };
         let verifier = PinnedServer {
             material: material.clone(),
-            expected,
+            expected: node,
             admit: Arc::new(move |certificate| {
                 let peer = own.peer(certificate?).ok()?;
-                directory.admits(&peer).then_some(peer)
+                admits(&peer).then_some(peer)
             }),
         };
         let mut config = ClientConfig::builder_with_provider(Arc::clone(material.provider()))
@@ -89,9 +105,8 @@ impl PeerConnector {
         config.alpn_protocols = vec![b"h2".to_vec()];
         config.resumption = Resumption::disabled();
         Ok(Self {
-            address: entry.address.as_str().into(),
+            address: address.into(),
             fallback: None,
-            peer: expected,
             material: material.clone(),
             tls: TlsConnector::from(Arc::new(config)),
             binding: LastBinding::default(),
@@ -134,6 +149,11 @@ impl PeerConnector {
         Ok(stream)
     }
 
+    fn identity_of(&self, stream: &TlsStream<TcpStream>) -> Option<PeerIdentity> {
+        let certificate = stream.get_ref().1.peer_certificates()?.first()?;
+        self.material.peer(certificate).ok()
+    }
+
     async fn connect(self) -> Result<TokioIo<Connection>, ConnectError> {
         let stream = self.reach().await?;
         let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
@@ -141,7 +161,8 @@ impl PeerConnector {
         let binding =
             Binding::of(stream.get_ref().1).map_err(|error| ConnectError::Tls(io::Error::other(error)))?;
         self.binding.set(binding.clone());
-        let identity = self.peer;
+        let identity = self.identity_of(&stream);
+        let identity = identity.ok_or_else(|| ConnectError::Tls(io::ErrorKind::PermissionDenied.into()))?;
         let close = validity::until_server_invalid(self.material, chain.collect()).boxed();
         let authenticated = Authenticated { identity, binding };
         Ok(TokioIo::new(TlsConnection::new(

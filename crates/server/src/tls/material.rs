@@ -23,6 +23,7 @@ use tokio::sync::watch;
 
 use super::identity;
 use super::verifier::verify_server;
+use crate::data_files;
 use crate::reload::ReloadOutcome;
 
 /// Maximum size of a PEM file.
@@ -57,6 +58,9 @@ pub enum TlsError {
     /// The node's own key is not the one that the members expect.
     #[error("the node's own key is not the one in `members`")]
     OtherKey,
+    /// The files have a key that the cluster does not accept for this node.
+    #[error("the node's new key is not announced; run `eunoe cluster change-key` with its certificate")]
+    NotAnnounced,
 }
 
 /// The node's TLS identity. Clones share it, including updates from [`TlsMaterial::reload`]. The key is never
@@ -68,7 +72,6 @@ pub struct TlsMaterial {
 
 struct Inner {
     realm: Realm,
-    own: PeerIdentity,
     provider: Arc<CryptoProvider>,
     config: TlsConfig,
     current: watch::Sender<Arc<Loaded>>,
@@ -83,6 +86,7 @@ struct FileState {
 
 /// The last valid contents of the files.
 pub(super) struct Loaded {
+    own: PeerIdentity,
     pub(super) roots: RootCertStore,
     /// Verifies a client's chain against those roots.
     pub(super) clients: Arc<dyn ClientCertVerifier>,
@@ -95,24 +99,42 @@ impl TlsMaterial {
     /// Loads the configured files and checks that they belong to this node and are currently valid. Otherwise
     /// peers would reject them, with errors that appear only in the peers' logs.
     pub fn load(config: &Config) -> Result<Self, TlsError> {
+        let material = Self::load_with_any_key(config)?;
+        match material.has_configured_key(config) {
+            true => Ok(material),
+            false => Err(TlsError::OtherKey),
+        }
+    }
+
+    /// Like [`load`](Self::load), but a node that has run before may have changed its key since its
+    /// configuration was written. Its peers decide whether they accept the key.
+    pub fn load_for_member(config: &Config) -> Result<Self, TlsError> {
+        match data_files::check_identity(config) {
+            Ok(()) => Self::load_with_any_key(config),
+            Err(_) => Self::load(config),
+        }
+    }
+
+    /// Whether the key in use is the one in the node's own entry in `members`.
+    pub fn has_configured_key(&self, config: &Config) -> bool {
+        let own = self.own();
+        let member = config.member(own.node);
+        member.is_some_and(|member| member.spki_sha256 == own.spki_sha256)
+    }
+
+    fn load_with_any_key(config: &Config) -> Result<Self, TlsError> {
         let files = Files::read(&config.tls);
         let provider = Arc::new(aws_lc_rs::default_provider());
-        let (loaded, own) = files.parse(&config.tls, config.realm, &provider)?;
+        let loaded = files.parse(&config.tls, config.realm, &provider)?;
+        let own = loaded.own;
         if own.node != config.node_id {
             return Err(TlsError::OtherNode(own.node));
         }
         if own.site != config.site {
             return Err(TlsError::OtherSite(own.site));
         }
-        if config
-            .member(own.node)
-            .is_none_or(|member| member.spki_sha256 != own.spki_sha256)
-        {
-            return Err(TlsError::OtherKey);
-        }
         let inner = Inner {
             realm: config.realm,
-            own,
             provider,
             config: config.tls.clone(),
             current: watch::Sender::new(Arc::new(loaded)),
@@ -129,11 +151,11 @@ impl TlsMaterial {
     /// Reloads the files if they have changed since the last call. Blocks on disk I/O.
     ///
     /// Later handshakes use the new contents. A renewed certificate must identify this node at its site, keep
-    /// the key that peers have pinned, be currently valid, not exceed the maximum validity period, and chain
-    /// to an authority in the same files. If the files are unusable, the previous contents stay in use and
-    /// the error is returned once for these contents. They are still retried, because a certificate may not
-    /// be valid yet.
-    pub fn reload(&self) -> Result<ReloadOutcome, TlsError> {
+    /// its key or have one that `is_admitted`, be currently valid, not exceed the maximum validity period,
+    /// and chain to an authority in the same files. If the files are unusable, the previous contents stay in
+    /// use and the error is returned once for these contents. They are still retried, because a certificate
+    /// may not be valid or announced yet.
+    pub fn reload(&self, is_admitted: impl Fn(&PeerIdentity) -> bool) -> Result<ReloadOutcome, TlsError> {
         let files = Files::read(&self.inner.config);
         let fingerprint = files.fingerprint();
         let mut last_files = self
@@ -145,7 +167,7 @@ impl TlsMaterial {
         if same && last_files.valid {
             return Ok(ReloadOutcome::Unchanged);
         }
-        let parsed = self.renewed(&files);
+        let parsed = self.renewed(&files, is_admitted);
         *last_files = FileState {
             fingerprint,
             valid: parsed.is_ok(),
@@ -160,19 +182,22 @@ impl TlsMaterial {
         }
     }
 
-    fn renewed(&self, files: &Files) -> Result<Loaded, TlsError> {
-        let Inner {
-            config, realm, own, ..
-        } = &*self.inner;
-        let (loaded, new) = files.parse(config, *realm, &self.inner.provider)?;
+    fn renewed(
+        &self,
+        files: &Files,
+        is_admitted: impl Fn(&PeerIdentity) -> bool,
+    ) -> Result<Loaded, TlsError> {
+        let Inner { config, realm, .. } = &*self.inner;
+        let loaded = files.parse(config, *realm, &self.inner.provider)?;
+        let (own, new) = (self.own(), loaded.own);
         if new.node != own.node {
             return Err(TlsError::OtherNode(new.node));
         }
         if new.site != own.site {
             return Err(TlsError::OtherSite(new.site));
         }
-        if new.spki_sha256 != own.spki_sha256 {
-            return Err(TlsError::OtherKey);
+        if new.spki_sha256 != own.spki_sha256 && !is_admitted(&new) {
+            return Err(TlsError::NotAnnounced);
         }
         Ok(loaded)
     }
@@ -189,7 +214,7 @@ impl TlsMaterial {
 
     /// This node, as identified by its certificate.
     pub fn own(&self) -> PeerIdentity {
-        self.inner.own
+        self.inner.current.borrow().own
     }
 
     /// The node that a certificate identifies, provided that its validity period is within the limit.
@@ -218,7 +243,7 @@ impl TlsMaterial {
 impl fmt::Debug for TlsMaterial {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("TlsMaterial")
-            .field("own", &self.inner.own.node)
+            .field("own", &self.own().node)
             .finish_non_exhaustive()
     }
 }
@@ -254,7 +279,7 @@ impl Files {
         config: &TlsConfig,
         realm: Realm,
         provider: &Arc<CryptoProvider>,
-    ) -> Result<(Loaded, PeerIdentity), TlsError> {
+    ) -> Result<Loaded, TlsError> {
         let mut roots = RootCertStore::empty();
         for certificate in certificates(self.ca.as_deref(), &config.ca)? {
             roots.add(certificate)?;
@@ -279,6 +304,7 @@ impl Files {
                 .map_err(|error| rustls::Error::General(error.to_string()))?;
         let certified = Arc::new(CertifiedKey::from_der(chain, key, provider)?);
         let loaded = Loaded {
+            own,
             roots,
             clients,
             expires: earliest_expiry(&certified.cert)?,
@@ -286,7 +312,7 @@ impl Files {
         };
         let checked = loaded.check(&loaded.certified.cert, provider);
         checked.map_err(TlsError::VerificationFailed)?;
-        Ok((loaded, own))
+        Ok(loaded)
     }
 }
 

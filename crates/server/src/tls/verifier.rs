@@ -5,6 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use eunoe_node::identity::peer::PeerIdentity;
+use eunoe_types::NodeId;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{ResolvesClientCert, verify_server_cert_signed_by_trust_anchor};
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls13_signature};
@@ -110,13 +111,13 @@ impl<I> ClientCertVerifier for AdmittedClients<I> {
     }
 }
 
-/// The client-side verifier. It requires a chain to the authority and exactly the expected node, key and
-/// site.
+/// The client-side verifier. It requires a chain to the authority and the expected node, with an identity
+/// that `admit` accepts.
 ///
 /// The host name is not checked, because the pinned key is a stronger check and addresses may change.
 pub(super) struct PinnedServer {
     pub(super) material: TlsMaterial,
-    pub(super) expected: PeerIdentity,
+    pub(super) expected: NodeId,
     pub(super) admit: Admit<PeerIdentity>,
 }
 
@@ -128,7 +129,7 @@ impl PinnedServer {
 
 impl fmt::Debug for PinnedServer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "PinnedServer({})", self.expected.node)
+        write!(f, "PinnedServer({})", self.expected)
     }
 }
 
@@ -155,7 +156,7 @@ impl ServerCertVerifier for PinnedServer {
     ) -> Result<ServerCertVerified, Error> {
         let current = self.material.current();
         verify_server(&current, end_entity, intermediates, now, self.algorithms())?;
-        if (self.admit)(Some(end_entity)) == Some(self.expected) {
+        if (self.admit)(Some(end_entity)).is_some_and(|peer| peer.node == self.expected) {
             Ok(ServerCertVerified::assertion())
         } else {
             Err(denied())

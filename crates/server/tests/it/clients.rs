@@ -253,7 +253,10 @@ async fn a_new_authority_applies_immediately_and_closes_old_connections() {
     server
         .node
         .write(server.dir.path(), &(Node::ca(old) + &Node::ca(&new)));
-    assert_eq!(server.material.reload().unwrap(), ReloadOutcome::Reloaded);
+    assert_eq!(
+        server.material.reload(|_| false).unwrap(),
+        ReloadOutcome::Reloaded
+    );
     let endless = tokio::spawn(get("/never"));
     get("/whoami").await.unwrap();
     let other = new.client("tenant/acme/role/agent");
@@ -261,14 +264,17 @@ async fn a_new_authority_applies_immediately_and_closes_old_connections() {
     // With only the new authority, the node's old certificate does not verify and all peers would reject it,
     // so nothing changes yet.
     server.node.write(server.dir.path(), &Node::ca(&new));
-    let error = server.material.reload().unwrap_err();
+    let error = server.material.reload(|_| false).unwrap_err();
     assert!(matches!(error, TlsError::VerificationFailed(_)), "{error}");
     get("/whoami").await.unwrap();
     // With a certificate from the new authority, the connection opened under the old one is closed and no new
     // one is accepted.
     server.node.issued = new.renew(&server.node, 4096);
     server.node.write(server.dir.path(), &Node::ca(&new));
-    assert_eq!(server.material.reload().unwrap(), ReloadOutcome::Reloaded);
+    assert_eq!(
+        server.material.reload(|_| false).unwrap(),
+        ReloadOutcome::Reloaded
+    );
     assert!(endless.await.unwrap().is_err());
     assert!(ask(new.channel(server.address, &agent, &[&TLS13])).await.is_err());
     assert!(ask(new.channel(server.address, &other, &[&TLS13])).await.is_ok());
@@ -280,7 +286,10 @@ async fn a_renewed_certificate_is_presented_unless_it_is_unusable() {
     let agent = server.authority.client("tenant/acme/role/agent");
     let ca = Node::ca(&server.authority);
     let write = |server: &Server| server.node.write(server.dir.path(), &ca);
-    assert_eq!(server.material.reload().unwrap(), ReloadOutcome::Unchanged);
+    assert_eq!(
+        server.material.reload(|_| false).unwrap(),
+        ReloadOutcome::Unchanged
+    );
     let node = &server.node;
     let wrong = [
         Node::new(&server.authority, 1).await.issued,
@@ -296,9 +305,9 @@ async fn a_renewed_certificate_is_presented_unless_it_is_unusable() {
     for issued in wrong {
         server.node.issued = issued;
         write(&server);
-        assert!(server.material.reload().is_err());
+        assert!(server.material.reload(|_| false).is_err());
         assert_eq!(
-            server.material.reload().unwrap(),
+            server.material.reload(|_| false).unwrap(),
             ReloadOutcome::StillInvalid,
             "the same contents are reported only once"
         );
@@ -310,8 +319,29 @@ async fn a_renewed_certificate_is_presented_unless_it_is_unusable() {
     }
     server.node.issued = server.authority.renew(&server.node, 4096);
     write(&server);
-    assert_eq!(server.material.reload().unwrap(), ReloadOutcome::Reloaded);
+    assert_eq!(
+        server.material.reload(|_| false).unwrap(),
+        ReloadOutcome::Reloaded
+    );
     assert!(server.ask(&agent, &[&TLS13]).await.is_ok());
+    assert_eq!(
+        server.authority.server_certificate(server.address, &agent).await,
+        server.node.issued.der
+    );
+}
+
+#[tokio::test]
+async fn a_new_key_is_presented_once_it_is_announced() {
+    let mut server = Server::start(HandshakeLimits::default()).await;
+    let agent = server.authority.client("tenant/acme/role/agent");
+    server.node.issued = Node::new(&server.authority, 1).await.issued;
+    server.node.write(server.dir.path(), &Node::ca(&server.authority));
+    let error = server.material.reload(|_| false).unwrap_err();
+    assert!(matches!(error, TlsError::NotAnnounced));
+    let (_, new) = server.node.entry();
+    let outcome = server.material.reload(|own| new.matches(own));
+    assert_eq!(outcome.unwrap(), ReloadOutcome::Reloaded);
+    assert_eq!(server.material.own().spki_sha256, new.spki_sha256);
     assert_eq!(
         server.authority.server_certificate(server.address, &agent).await,
         server.node.issued.der

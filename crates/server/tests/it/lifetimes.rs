@@ -36,7 +36,7 @@ async fn a_node_neither_loads_nor_reloads_a_long_lived_certificate() {
     config.tls.certificate_days_max = DAYS;
     let material = TlsMaterial::load(&config).unwrap();
     renew(2101);
-    assert!(is_too_long(&material.reload().unwrap_err()));
+    assert!(is_too_long(&material.reload(|_| false).unwrap_err()));
 }
 
 #[tokio::test]

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use eunoe_crypto::SecretBytes;
+use eunoe_node::identity::peer::PeerEntry;
 use eunoe_node::peer::calls::PeerCalls as _;
 use eunoe_node::peer::outcome::{
     ApprovalRefusal, ChangeOutcome, ChangeRefusal, GrantError, GroupChange, ProposeOutcome, RefusedGrant,
@@ -392,8 +393,28 @@ async fn a_server_with_another_key_gets_nothing() {
     pair.caller_directory.replace([(id, entry)]);
     assert_eq!(pair.client.ping(id).await, Err(TransportError::Unreachable));
     assert_eq!(pair.propose(b"x").await, ProposeOutcome::Unreachable);
-    // Raft's membership has a different key than the directory, so the peer is not called at all.
-    assert_eq!(pair.call(1).await, Err(TransportError::Refused));
+    assert_eq!(pair.call(1).await, Err(TransportError::Unreachable));
+}
+
+#[tokio::test]
+async fn a_second_key_is_accepted_in_both_directions_until_it_is_withdrawn() {
+    let pair = Pair::new().await;
+    let with_second_key = |(id, mut entry): (NodeId, PeerEntry), is_accepted: bool| {
+        entry.other_keys.extend(is_accepted.then_some(entry.spki_sha256));
+        entry.spki_sha256 = [0; 32];
+        (id, entry)
+    };
+    for (is_server_accepted, is_caller_accepted) in [(true, true), (false, true), (true, true), (true, false)]
+    {
+        let server = with_second_key(pair.server.entry(), is_server_accepted);
+        pair.caller_directory.replace([server]);
+        let caller = with_second_key(pair.caller.entry(), is_caller_accepted);
+        pair.server_directory.replace([caller]);
+        assert_eq!(
+            pair.call(1).await.is_ok(),
+            is_server_accepted && is_caller_accepted
+        );
+    }
 }
 
 #[tokio::test]

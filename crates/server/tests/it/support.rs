@@ -181,6 +181,7 @@ impl Node {
             PeerEntry {
                 address: self.address.to_string(),
                 spki_sha256,
+                other_keys: Vec::new(),
                 site: self.site,
                 suspended: false,
             },

@@ -3,5 +3,6 @@
 mod addresses;
 mod approvals;
 pub(crate) mod catch_up;
+pub(crate) mod keys;
 mod members;
 mod quorum;

@@ -93,6 +93,22 @@ async fn until_succeeds(dir: &Path, line: &str) {
     until_true(line, async || eunoe(dir, line).await.status.success()).await;
 }
 
+/// Gives a running node a new key, without editing any configuration.
+async fn change_key(dir: &Path, id: u64) {
+    let new = succeeds(dir, &format!("setup renew c --new-key {id}")).await;
+    until_succeeds(
+        dir,
+        &format!("{OPERATOR} cluster change-key --certificate c/node-{id}/node.pem"),
+    )
+    .await;
+    send(dir, id, &["node.key", "node.pem"]).await;
+    until_true("the node uses its new key", async || {
+        let status = succeeds(dir, &format!("{OPERATOR} cluster status")).await;
+        status["nodes"][id as usize - 1]["spki_sha256"] == new["spki_sha256"]
+    })
+    .await;
+}
+
 #[tokio::test]
 async fn the_files_run_a_cluster_that_is_renewed_and_extended() {
     let temp = tempfile::tempdir().unwrap();
@@ -155,6 +171,10 @@ async fn the_files_run_a_cluster_that_is_renewed_and_extended() {
     .await;
     assert_eq!(succeeds(dir, &read).await["state"], "ERASED");
 
+    // The next node replays a log in which all members start with other keys.
+    for id in 1..=3 {
+        change_key(dir, id).await;
+    }
     let joining = succeeds(dir, &format!("setup node c {}", at[3])).await;
     install(dir, 4).await;
     nodes.push(start(dir, 4));

@@ -82,14 +82,14 @@ async fn watch(cluster: &Cluster, admitted: &RefCell<BTreeSet<u64>>) -> Infallib
 }
 
 /// The address of a node's peer listener.
-fn peer_address(cluster: &Cluster, node: u64) -> Address {
+pub(crate) fn peer_address(cluster: &Cluster, node: u64) -> Address {
     Address {
         endpoint: format!("https://{}", cluster.peer_listener(node)),
         ca: fs::read(cluster.dir().join("tls/ca.pem")).unwrap(),
     }
 }
 
-fn with(identity: Identity) -> Caller {
+pub(crate) fn with(identity: Identity) -> Caller {
     Caller {
         identity: Some(identity),
         ..Caller::default()

@@ -4,6 +4,7 @@
 mod drills;
 mod incarnations;
 mod interrupted;
+mod key_change;
 mod missing_destination;
 mod outage;
 mod pruning;

@@ -1,5 +1,7 @@
 //! Membership commands. Each prints its result and the operator's next step.
 
+use std::path::Path;
+
 use clap::Args;
 use eunoe_client::cluster_types::{
     AddNodeRequest, Node, NodeState, RemoveNodeRequest, SetNodeAddressRequest,
@@ -8,6 +10,7 @@ use eunoe_client::{ClientError, Cluster, Outcome};
 
 use super::{node_json, node_text};
 use crate::common::failure::Failure;
+use crate::common::files;
 use crate::common::options::Global;
 use crate::common::output::{self, Output};
 
@@ -57,6 +60,24 @@ pub(super) async fn set_address(
              node's configuration and the endpoints of your clients",
             node.id, node.client_address, node.peer_address
         )
+    })
+}
+
+pub(super) async fn change_key(
+    global: &Global,
+    cluster: &Cluster<'_>,
+    certificate: &Path,
+) -> Result<(), Failure> {
+    let announced = cluster
+        .change_node_key(files::read_certificate(certificate)?)
+        .await;
+    report_change(global, announced, |node| match node.pending_spki_sha256 {
+        Some(_) => format!(
+            "next: install the announced key and its certificate on node {}, then run `eunoe cluster status` \
+             until it shows no pending key",
+            node.id
+        ),
+        None => "the node already uses this key".to_owned(),
     })
 }
 

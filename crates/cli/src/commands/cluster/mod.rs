@@ -73,6 +73,12 @@ pub(crate) enum ClusterCommand {
     },
     /// Change the addresses at which a member is reached. Its id, key and site stay the same
     SetAddress(members::SetAddressArgs),
+    /// Announce a member's new TLS key. The old key is retired once the node uses the new one
+    ChangeKey {
+        /// The node's certificate for the new key (PEM). It names the node and its site
+        #[arg(long, value_name = "FILE")]
+        certificate: PathBuf,
+    },
     /// Record evidence that a removed node's vault and memory are permanently gone
     Decommission {
         /// Id of the removed node
@@ -189,6 +195,7 @@ fn timeout_for(command: &ClusterCommand) -> Option<Duration> {
     let is_long = matches!(
         command,
         ClusterCommand::Add(_)
+            | ClusterCommand::ChangeKey { .. }
             | ClusterCommand::Promote { .. }
             | ClusterCommand::Remove { .. }
             | ClusterCommand::Drain { .. }
@@ -248,6 +255,9 @@ pub(crate) async fn run(global: &Global, command: ClusterCommand) -> Result<(), 
         }
         ClusterCommand::Add(node) => members::add(global, &cluster, node.request()?).await,
         ClusterCommand::SetAddress(args) => members::set_address(global, &cluster, args).await,
+        ClusterCommand::ChangeKey { certificate } => {
+            members::change_key(global, &cluster, &certificate).await
+        }
         ClusterCommand::Promote { id } => members::promote(global, &cluster, id).await,
         ClusterCommand::Remove {
             id: node_id,

@@ -28,6 +28,10 @@ pub(super) fn node_json(node: &Node) -> Value {
     insert("client", node.client_address.clone().into());
     insert("peer", node.peer_address.clone().into());
     insert("reachable", node.reachable.into());
+    insert("spki_sha256", node.spki_sha256.clone().into());
+    if let Some(pending) = &node.pending_spki_sha256 {
+        insert("pending_spki_sha256", pending.clone().into());
+    }
     if node.recovery {
         insert("recovery", true.into());
     }
@@ -199,8 +203,12 @@ pub(super) fn node_text(node: &Node) -> String {
         Some(suspension) => format!(", SUSPENDED ({})", reason_name(suspension)),
         None => String::new(),
     };
+    let pending = match &node.pending_spki_sha256 {
+        Some(key) => format!(", pending key {}", printable(key)),
+        None => String::new(),
+    };
     format!(
-        "node {}  {site}  {}  {state}{suspended}  {reach}, {seal}, {vault}, {leads}",
+        "node {}  {site}  {}  {state}{suspended}  {reach}, {seal}, {vault}, {leads}{pending}",
         node.id, node.client_address
     )
 }
@@ -258,6 +266,7 @@ mod tests {
             id: 1,
             client_address: "127.0.0.1:1".to_owned(),
             peer_address: "127.0.0.1:2".to_owned(),
+            spki_sha256: "ab".to_owned(),
             site: "de/dev/dev-1".to_owned(),
             state: NodeState::Voter.into(),
             reachable: true,
@@ -292,7 +301,7 @@ mod tests {
         let json = status_json(&status());
         assert_eq!(
             json["nodes"][0].to_string(),
-            r#"{"client":"127.0.0.1:1","id":1,"leader_of":[0,2],"lease":"HELD","lease_left_ms":4000,"peer":"127.0.0.1:2","reachable":true,"site":"de/dev/dev-1","state":"VOTER","unsealed":true,"vault_class":"hsm"}"#
+            r#"{"client":"127.0.0.1:1","id":1,"leader_of":[0,2],"lease":"HELD","lease_left_ms":4000,"peer":"127.0.0.1:2","reachable":true,"site":"de/dev/dev-1","spki_sha256":"ab","state":"VOTER","unsealed":true,"vault_class":"hsm"}"#
         );
         assert_eq!(
             json["groups"][0].to_string(),

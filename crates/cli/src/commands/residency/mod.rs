@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
 use eunoe_evidence::{
-    Agreement, Claims, Distance, Document, LAYERS, NodeHistory, Residency, ResidencyReport, SiteRecord,
-    Suspended, Transfer, Verdicts,
+    Agreement, Claims, Distance, Document, KeyChange, LAYERS, NodeHistory, Residency, ResidencyReport,
+    SiteRecord, Suspended, Transfer, Verdicts,
 };
 use serde_json::{Value, json};
 
@@ -131,6 +131,7 @@ fn node_json((id, node): (&u64, &NodeHistory)) -> Value {
         "id": id,
         "site": node.site,
         "spki_sha256": hex(&node.spki_sha256),
+        "key_changes": node.key_changes.iter().map(key_change_json).collect::<Vec<_>>(),
         "admitted_ms": node.admitted_ms,
         "judged_by": node.verdicts.as_ref().map(|verdicts| &verdicts.by),
         "judges": node.verdicts.as_ref().map(|verdicts| verdicts.of),
@@ -140,6 +141,28 @@ fn node_json((id, node): (&u64, &NodeHistory)) -> Value {
         "claims": node.claims.iter().map(claims).collect::<Vec<_>>(),
         "documents": node.documents.iter().map(document).collect::<Vec<_>>(),
     })
+}
+
+fn key_change_json(one: &KeyChange) -> Value {
+    json!({
+        "previous_spki_sha256": hex(&one.previous_spki_sha256),
+        "spki_sha256": hex(&one.spki_sha256),
+        "announced_ms": one.announced_ms,
+        "used_ms": one.used_ms,
+        "judged_by": one.verdicts.by,
+        "judges": one.verdicts.of,
+    })
+}
+
+fn key_change_text(one: &KeyChange) -> String {
+    let (key, announced) = (hex(&one.spki_sha256), time(one.announced_ms));
+    let Verdicts { by, of } = &one.verdicts;
+    let used = match one.used_ms {
+        Some(used) => format!("used from {}", time(used)),
+        None => "no use recorded".to_owned(),
+    };
+    let (count, by) = (by.len(), list(by));
+    format!("  new key {key} announced {announced}, {used}; {count} of {of} nodes approved it: {by}")
 }
 
 fn site_json((name, record): (&String, &SiteRecord)) -> Value {
@@ -242,6 +265,7 @@ fn node_text((id, node): (&u64, &NodeHistory)) -> Vec<String> {
         let (count, by) = (by.len(), list(by));
         format!("  {count} of {of} nodes approved its certificate: {by}")
     }));
+    lines.extend(node.key_changes.iter().map(key_change_text));
     lines.extend(node.suspensions.iter().map(|one| {
         let until = one
             .until

@@ -14,6 +14,7 @@ use super::custody::rotation::RotationRow;
 use super::erasure::full_rekey::FullRekeyRow;
 use super::membership::addresses::ReportRow;
 use super::membership::approval::ApprovalRow;
+use super::membership::tls_key::PendingKeyRow;
 use super::query::index_of;
 use super::residency::latency::coordinates_of;
 use super::residency::placement;
@@ -23,7 +24,7 @@ use super::transparency::log_key::LogKeyRow;
 use super::{EpochRow, ReinstatedRow, SuspensionRow};
 use crate::invariant::Invariant as Rule;
 use crate::invariant::checks::{Pass, Unchecked, part, related_row, row_exists};
-use crate::{CLUSTER_VERSION, StateView, table};
+use crate::{CLUSTER_VERSION, StateView, VERSION_7, table};
 
 /// Two country codes and a hash.
 const CLAIMS_BYTES: usize = 2 + 2 + 32;
@@ -39,7 +40,8 @@ pub(crate) fn check_row(
     match table {
         table::GENESIS => genesis(pass, view, value)?,
         table::NODE => node(pass, key, value)?,
-        table::ADDRESS_REPORT => address_report(pass, view, key, value)?,
+        table::ADDRESS_REPORT => of_node(pass, view, key, ReportRow::decode(value)?)?,
+        table::PENDING_TLS_KEY => of_node(pass, view, key, PendingKeyRow::decode(value)?)?,
         table::RESIDENCY_ENTRY => log::residency_entry(pass, view, key, value)?,
         table::RESIDENCY => log::residency(pass, view, value)?,
         table::CLAIMS if value.len() != CLAIMS_BYTES => return Err(Unchecked::Malformed),
@@ -85,18 +87,17 @@ pub(crate) fn check_row(
         table::DESTROYED => keys::destroyed(pass, view, key)?,
         table::ROOT => epochs::root(pass, view, key, value)?,
         table::EXPORT => epochs::export(pass, view, value)?,
-        table::BACKUP => drop(part::<32>(key, 0)?),
+        table::BACKUP | table::RETIRED_TLS_KEY => drop(part::<32>(key, 0)?),
         table::DESTINATION => destination(pass, view, key, value)?,
         table::BACKUPS_ENABLED => Decoder::new(value).finish()?,
         table::RECOVERY => recovery(pass, view, key)?,
         table::RETENTION => retention::rule(pass, view, key, value)?,
         table::BUCKET => retention::bucket(pass, view, key)?,
         table::TIME_PASSED => drop(passed_of(value)?),
-        table::TIME_CONFIRMATIONS => drop(index_of(value)?),
+        table::TIME_CONFIRMATIONS | table::PURGE_ROUND => drop(index_of(value)?),
         table::ERASED_SEQ => purging::erased(pass, view, key, value)?,
         table::UNPURGED => purging::unpurged(pass, view, key)?,
         table::PURGE_STATUS => purging::files(pass, view, key, value)?,
-        table::PURGE_ROUND => drop(index_of(value)?),
         table::RECORD..=table::LOGGED => rights::check_row(pass, view, key, value)?,
         // Encrypted pages cannot be checked. The other tables have empty or unstructured values.
         table::PAGE | table::SEAL | table::DOCUMENT | table::SINK | table::CLAIMS | table::TRANSFER => {}
@@ -128,8 +129,8 @@ fn node(pass: &mut Pass, key: &[u8], value: &[u8]) -> Result<(), Unchecked> {
     Ok(())
 }
 
-fn address_report(pass: &mut Pass, view: &dyn StateView, key: &[u8], value: &[u8]) -> Result<(), Unchecked> {
-    ReportRow::decode(value)?;
+/// Checks that the node of a decoded row exists.
+fn of_node<Row>(pass: &mut Pass, view: &dyn StateView, key: &[u8], _row: Row) -> Result<(), Unchecked> {
     let node = NodeId(u64::from_be_bytes(part(key, 0)?));
     pass.expect(row_exists(view, &NodeRow::key(node))?, Rule::NodesStored);
     Ok(())
@@ -145,7 +146,7 @@ fn suspension(pass: &mut Pass, view: &dyn StateView, key: &[u8], value: &[u8]) -
     Ok(())
 }
 
-/// Checks that the approver is admitted and the candidate is not yet a node.
+/// Checks that the approver is admitted and the candidate is not yet a node, unless nodes can change keys.
 fn approval(pass: &mut Pass, view: &dyn StateView, key: &[u8], value: &[u8]) -> Result<(), Unchecked> {
     ApprovalRow::decode(value)?;
     let row = |at| {
@@ -154,7 +155,9 @@ fn approval(pass: &mut Pass, view: &dyn StateView, key: &[u8], value: &[u8]) -> 
     };
     let (approver, candidate) = (row(0)?, row(8)?);
     let is_approver = approver.is_some_and(|approver| approver.state.is_admitted());
-    pass.expect(is_approver && candidate.is_none(), Rule::NodesStored);
+    let version = related_row(view, &version_key(), |bytes| Decoder::new(bytes).array())?;
+    let is_candidate = candidate.is_none() || version.map(u32::from_be_bytes) >= Some(VERSION_7);
+    pass.expect(is_approver && is_candidate, Rule::NodesStored);
     Ok(())
 }
 

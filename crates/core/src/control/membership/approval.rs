@@ -2,12 +2,15 @@
 //! certificate, against their own CAs and clock, and signed an approval. One operator and the node that
 //! handles the request cannot admit a node on their own.
 //!
+//! A member's new key needs the same approvals.
+//!
 //! A suspended node cannot approve: its earlier approvals are deleted and new ones are rejected.
 
 use eunoe_evidence::Statement;
 use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, TimeMs};
 
 use super::recovery::recovery_holders;
+use super::tls_key::is_new_key;
 use crate::control::custody::attestation::{NodeAttestation, signature};
 use crate::control::query::{admitted, cluster_version, node};
 use crate::control::transparency::event::Event;
@@ -134,7 +137,23 @@ pub fn approvers(view: &dyn StateView, candidate: NodeId) -> Result<Option<Vec<N
     if cluster_version(view)? < Some(VERSION_4) || node(view, candidate)?.is_some() {
         return Ok(None);
     }
+    all_approvers(view).map(Some)
+}
+
+/// Like [`approvers`], but also returns them for a member if the certificate has a new key and its site.
+pub fn certificate_approvers(
+    view: &dyn StateView,
+    candidate: NodeId,
+    claims: (&[u8; 32], &str),
+) -> Result<Option<Vec<NodeId>>, Fault> {
+    match is_new_key(view, candidate, claims)? {
+        true => all_approvers(view).map(Some),
+        false => approvers(view, candidate),
+    }
+}
+
+pub(crate) fn all_approvers(view: &dyn StateView) -> Result<Vec<NodeId>, Fault> {
     let recovery = recovery_holders(view)?;
     let nodes = admitted(view)?.into_iter();
-    Ok(Some(nodes.filter(|node| !recovery.contains(node)).collect()))
+    Ok(nodes.filter(|node| !recovery.contains(node)).collect())
 }

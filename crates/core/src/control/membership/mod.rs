@@ -4,3 +4,4 @@ pub(crate) mod addresses;
 pub(crate) mod apply;
 pub(crate) mod approval;
 pub(crate) mod recovery;
+pub(crate) mod tls_key;

@@ -16,3 +16,4 @@ mod replies;
 mod residency;
 mod retention;
 mod rights;
+mod tls_key;

@@ -40,6 +40,11 @@ impl Cluster {
         let Some(approvers) = control.with_view(|view| control::approvers(view, id))?? else {
             return Ok(());
         };
+        self.await_majority(&approvers, certificate).await
+    }
+
+    /// Returns once the log has approvals of the certificate from a majority of `approvers`.
+    pub(super) async fn await_majority(&self, approvers: &[NodeId], certificate: &str) -> ApiResult<()> {
         let pending = approvers
             .iter()
             .map(|approver| self.request_approval(*approver, certificate));

@@ -8,6 +8,7 @@ use eunoe_core::placement::Site;
 use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_node::env;
 use eunoe_node::groups::{ChangeError, change};
+use eunoe_node::identity::peer::PeerIdentity;
 use eunoe_node::peer::outcome::{ChangeRefusal, GroupChange};
 use eunoe_node::residency::policy::allowed;
 use eunoe_proto::cluster as proto;
@@ -111,14 +112,14 @@ impl Cluster {
         combine_results(changes.await)
     }
 
-    /// Adds an admitted node to a group. A group keeps the address with which a member joined it and refuses
-    /// another, although only the control group's row is used to connect.
+    /// Adds an admitted node to a group. A group keeps the address and key with which a member joined it and
+    /// refuses others, although only the control group's row is used to connect.
     async fn add_learner(&self, group: &GroupHandle, row: &NodeRow) -> ApiResult<()> {
         let known = group.leadership().members.nodes.get(&row.id).cloned();
-        let node = Node {
-            address: known.map_or_else(|| row.peer_address.clone(), |known| known.address),
+        let node = known.unwrap_or_else(|| Node {
+            address: row.peer_address.clone(),
             spki_sha256: row.spki_sha256,
-        };
+        });
         let learner = GroupChange::AddLearner { id: row.id, node };
         self.change(group, &learner, CHANGE_TIMEOUT).await
     }
@@ -295,20 +296,26 @@ pub(in crate::grpc) fn new_node(request: proto::AddNodeRequest, realm: Realm) ->
             return Err(ApiError::invalid(field, "must have 1 to 256 bytes"));
         }
     }
-    if request.certificate.len() > CERTIFICATE_BYTES_MAX {
+    let named = named_node(&request.certificate, realm)?;
+    Ok(NodeRow {
+        id: named.node,
+        client_address: request.client_address,
+        peer_address: request.peer_address,
+        spki_sha256: named.spki_sha256,
+        site: named.site.to_string(),
+        state: NodeState::Admitted,
+    })
+}
+
+/// Reads the identity in a request's certificate, without verifying its chain.
+pub(super) fn named_node(certificate: &str, realm: Realm) -> ApiResult<PeerIdentity> {
+    if certificate.len() > CERTIFICATE_BYTES_MAX {
         let rule = format!("must have at most {CERTIFICATE_BYTES_MAX} bytes");
         return Err(ApiError::invalid("certificate", rule));
     }
-    let candidate = crate::tls::read_candidate(&request.certificate, realm);
+    let candidate = crate::tls::read_candidate(certificate, realm);
     let named = candidate.map_err(|error| ApiError::invalid("certificate", error.to_string()))?;
-    Ok(NodeRow {
-        id: named.identity.node,
-        client_address: request.client_address,
-        peer_address: request.peer_address,
-        spki_sha256: named.identity.spki_sha256,
-        site: named.identity.site.to_string(),
-        state: NodeState::Admitted,
-    })
+    Ok(named.identity)
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ mod groups;
 mod members;
 mod residency;
 mod service;
+mod tls_key;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -162,6 +163,10 @@ impl Cluster {
             }
             NodeState::Admitted => proto::NodeState::Learner,
         };
+        let pending = self
+            .control()
+            .with_view(|view| control::pending_tls_key(view, row.id))??;
+        let hex = |key: [u8; 32]| key.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
         Ok(proto::Node {
             id: row.id.0,
             suspension: self.suspension(row.id)?,
@@ -173,7 +178,8 @@ impl Cluster {
                 .collect(),
             client_address: row.client_address,
             peer_address: row.peer_address,
-            spki_sha256: row.spki_sha256.iter().map(|byte| format!("{byte:02x}")).collect(),
+            spki_sha256: hex(row.spki_sha256),
+            pending_spki_sha256: pending.filter(|_| row.state.is_admitted()).map(hex),
             site: row.site,
             state: node_state.into(),
             reachable: state.is_some(),

@@ -128,6 +128,14 @@ impl ClusterService for Cluster {
             .await
     }
 
+    async fn change_node_key(
+        &self,
+        request: Request<proto::ChangeNodeKeyRequest>,
+    ) -> Result<Response<proto::ChangeNodeKeyResponse>, Status> {
+        self.respond(request, async |request| self.change_key(request).await)
+            .await
+    }
+
     async fn drain_node(
         &self,
         request: Request<proto::DrainNodeRequest>,

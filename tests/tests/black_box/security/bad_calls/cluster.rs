@@ -1,10 +1,11 @@
 //! Cluster changes that must be rejected.
 
 use eunoe_proto::cluster::{
-    AddNodeRequest, ConfirmTimeRequest, CreateBackupRequest, DisableBackupsRequest, DocumentKind,
-    DrainNodeRequest, DrillRestoreRequest, GetStatusRequest, LimitDistanceRequest, ListBackupsRequest,
-    ListNodesRequest, ListShardsRequest, PromoteNodeRequest, PruneBackupsRequest, RecordDocumentRequest,
-    RecordSiteRequest, RemoveNodeRequest, RotateRootRequest, SetNodeAddressRequest, TransferLeaderRequest,
+    AddNodeRequest, ChangeNodeKeyRequest, ConfirmTimeRequest, CreateBackupRequest, DisableBackupsRequest,
+    DocumentKind, DrainNodeRequest, DrillRestoreRequest, GetStatusRequest, LimitDistanceRequest,
+    ListBackupsRequest, ListNodesRequest, ListShardsRequest, PromoteNodeRequest, PruneBackupsRequest,
+    RecordDocumentRequest, RecordSiteRequest, RemoveNodeRequest, RotateRootRequest, SetNodeAddressRequest,
+    TransferLeaderRequest,
 };
 use tonic::Code;
 
@@ -18,6 +19,7 @@ const ADD: &str = "/eunoe.cluster.v1.ClusterService/AddNode";
 const PROMOTE: &str = "/eunoe.cluster.v1.ClusterService/PromoteNode";
 const REMOVE: &str = "/eunoe.cluster.v1.ClusterService/RemoveNode";
 const SET_ADDRESS: &str = "/eunoe.cluster.v1.ClusterService/SetNodeAddress";
+const CHANGE_KEY: &str = "/eunoe.cluster.v1.ClusterService/ChangeNodeKey";
 const DRAIN: &str = "/eunoe.cluster.v1.ClusterService/DrainNode";
 const ROTATE: &str = "/eunoe.cluster.v1.ClusterService/RotateRoot";
 const CONFIRM_TIME: &str = "/eunoe.cluster.v1.ClusterService/ConfirmTime";
@@ -91,6 +93,23 @@ fn addresses(rows: &mut Rows) {
     }
     let unknown = set(NO_NODE, None, Some("127.0.0.1:2"));
     rows.absent("an unknown node", SET_ADDRESS, &unknown, "node_id");
+}
+
+/// Adds rows for key changes that must be rejected.
+fn keys(rows: &mut Rows) {
+    for (name, bytes) in [
+        ("no certificate", 0),
+        ("not PEM", 9),
+        ("too long", (64 << 10) + 1),
+    ] {
+        let certificate = "x".repeat(bytes);
+        rows.invalid(
+            name,
+            CHANGE_KEY,
+            &ChangeNodeKeyRequest { certificate },
+            "certificate",
+        );
+    }
 }
 
 /// Adds rows for invalid site records, location documents and distance limits.
@@ -189,6 +208,7 @@ pub(super) fn changes(world: &World) -> Vec<Row> {
     }
     removals(&mut rows);
     addresses(&mut rows);
+    keys(&mut rows);
     sites(&mut rows);
     times(&mut rows);
     rows.invalid("no epoch", ROTATE, &RotateRootRequest { epoch: None }, "epoch");

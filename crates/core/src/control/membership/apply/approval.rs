@@ -7,6 +7,7 @@ use crate::control::custody::apply::node_keys::{self, record_attestation};
 use crate::control::custody::attestation::NodeAttestation as _;
 use crate::control::membership::approval::{ApprovalRow, NodeApproval, approvers};
 use crate::control::membership::recovery;
+use crate::control::membership::tls_key::is_new_key;
 use crate::control::query::{cluster_version, is_admitted, node};
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::residency::apply::index;
@@ -28,7 +29,8 @@ pub(crate) fn record_approval(txn: &mut Txn<'_>, approval: &NodeApproval) -> Res
     if !is_approver || is_suspended(txn, approval.node)? {
         return Ok(Err(Rejection::NoSuchNode));
     }
-    if node(txn, approval.candidate)?.is_some() {
+    let claims = (&approval.spki_sha256, &*approval.site);
+    if node(txn, approval.candidate)?.is_some() && !is_new_key(txn, approval.candidate, claims)? {
         return Ok(Err(Rejection::NodeIdUsed));
     }
     if let Err(rejection) = check_site(txn, &approval.site, approval.time)? {
@@ -39,7 +41,6 @@ pub(crate) fn record_approval(txn: &mut Txn<'_>, approval: &NodeApproval) -> Res
     }
     let key = ApprovalRow::key(approval.node, approval.candidate);
     let known = txn.decoded(&key, ApprovalRow::decode)?;
-    let claims = (&approval.spki_sha256, &*approval.site);
     // Repeated requests must not fill the transparency log.
     if known.is_some_and(|known| known.matches(claims, approval.time, VERDICT_MS / 2)) {
         return Ok(Ok(Reply::Done));
@@ -83,18 +84,32 @@ pub(super) fn consume_approvals(
     // The proposer chooses the command's time. An approval that the group knows to have expired must stay
     // expired.
     let time = time.max(newest_time(txn)?);
-    let (mut agreeing, claims) = (0, (&new.spki_sha256, &*new.site));
-    for approver in &approvers {
-        let approval = txn.decoded(&ApprovalRow::key(*approver, new.id), ApprovalRow::decode)?;
+    if !consume_majority(txn, &approvers, new.id, (&new.spki_sha256, &new.site), time)? {
+        return Ok(Err(Rejection::NotApproved));
+    }
+    Ok(Ok(Some(approvers.len() as u64)))
+}
+
+/// Returns whether most `approvers` approve this key and site for `candidate`. If so, deletes the approvals.
+pub(super) fn consume_majority(
+    txn: &mut Txn<'_>,
+    approvers: &[NodeId],
+    candidate: NodeId,
+    claims: (&[u8; 32], &str),
+    time: TimeMs,
+) -> Result<bool, Fault> {
+    let mut agreeing = 0;
+    for approver in approvers {
+        let approval = txn.decoded(&ApprovalRow::key(*approver, candidate), ApprovalRow::decode)?;
         agreeing += usize::from(approval.is_some_and(|approval| approval.matches(claims, time, VERDICT_MS)));
     }
     if 2 * agreeing <= approvers.len() {
-        return Ok(Err(Rejection::NotApproved));
+        return Ok(false);
     }
-    for approver in &approvers {
-        txn.delete(ApprovalRow::key(*approver, new.id));
+    for approver in approvers {
+        txn.delete(ApprovalRow::key(*approver, candidate));
     }
-    Ok(Ok(Some(approvers.len() as u64)))
+    Ok(true)
 }
 
 /// Deletes the approvals of a node that is suspended or removed.

@@ -98,6 +98,7 @@ impl ExposureModel {
             | Command::LimitDistance(_)
             | Command::RecordDocument(_)
             | Command::Addresses(_)
+            | Command::TlsKey(_)
             | Command::ApproveNode(_)
             | Command::Rights(_)
             | Command::Egress(_) => {}

@@ -19,7 +19,7 @@ fn group_at_version_4() -> Group {
 }
 
 /// Returns an unsigned approval of a new node's certificate.
-fn approval_by(approver: u64, new: u64) -> NodeApproval {
+pub(super) fn approval_by(approver: u64, new: u64) -> NodeApproval {
     let new = node(new);
     NodeApproval {
         node: NodeId(approver),
@@ -32,7 +32,7 @@ fn approval_by(approver: u64, new: u64) -> NodeApproval {
     }
 }
 
-fn submit(group: &mut Group, approval: NodeApproval) -> Reply {
+pub(super) fn submit(group: &mut Group, approval: NodeApproval) -> Reply {
     group.propose(&Command::ApproveNode(signed(REALM, approval)))
 }
 

@@ -3,3 +3,4 @@
 mod addresses;
 mod approval;
 mod recovery;
+mod tls_key;

@@ -1,0 +1,143 @@
+//! Changes to a member's TLS key (docs/operations/members.md#change-a-nodes-key).
+//!
+//! A majority approves the new key, which is then pending: members accept it in addition to the current one.
+//! When the node reports that it uses the new key, the old one is retired permanently.
+
+use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, TimeMs};
+
+use crate::control::query::{cluster_version, node, nodes};
+use crate::state_view::decoded;
+use crate::{FORMAT, StateView, VERSION_7, known_format, table};
+
+/// A step in the change of a member's key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct KeyChange {
+    /// The member.
+    pub node: NodeId,
+    /// SHA-256 of its new public key.
+    pub spki_sha256: [u8; 32],
+    /// Time on the proposer's clock.
+    pub time: TimeMs,
+}
+
+/// A command that changes which keys a member may present.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KeyCommand {
+    /// From an operator: makes an approved key pending, in place of any other pending key.
+    Announce(KeyChange),
+    /// From the member: it uses the pending key.
+    Adopt(KeyChange),
+}
+
+/// What a key is to a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TlsKeyStatus {
+    /// It is the node's key.
+    Current,
+    /// It was announced for the node.
+    Pending,
+    /// It may be announced for the node.
+    New,
+    /// It is retired, or belongs to another node.
+    Used,
+    /// The node is not a member.
+    NoMember,
+    /// The cluster version does not allow key changes yet.
+    Unsupported,
+}
+
+impl KeyCommand {
+    pub(crate) fn encode(&self, e: &mut Encoder) {
+        let (tag, change) = match self {
+            Self::Announce(change) => (1, change),
+            Self::Adopt(change) => (2, change),
+        };
+        e.u8(tag).varint(change.node.0);
+        e.fixed(&change.spki_sha256).varint(change.time.0);
+    }
+
+    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
+        let step = match d.u8()? {
+            1 => Self::Announce,
+            2 => Self::Adopt,
+            unknown => return Err(DecodeError::UnknownTag(unknown)),
+        };
+        Ok(step(KeyChange {
+            node: NodeId(d.varint()?),
+            spki_sha256: d.array()?,
+            time: TimeMs(d.varint()?),
+        }))
+    }
+}
+
+/// A node's pending key. The row outlives a removal, so that a node that has loaded the key learns of it.
+pub(crate) struct PendingKeyRow(pub(crate) [u8; 32]);
+
+impl PendingKeyRow {
+    pub(crate) fn key(node: NodeId) -> Vec<u8> {
+        table::key(table::PENDING_TLS_KEY, &[&node.0.to_be_bytes()])
+    }
+
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let mut e = Encoder::new();
+        e.u8(FORMAT).fixed(&self.0);
+        e.finish()
+    }
+
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let mut d = Decoder::new(bytes);
+        known_format(&mut d)?;
+        let row = Self(d.array()?);
+        d.finish()?;
+        Ok(row)
+    }
+}
+
+pub(crate) fn retired_row_key(spki_sha256: &[u8; 32]) -> Vec<u8> {
+    table::key(table::RETIRED_TLS_KEY, &[spki_sha256])
+}
+
+/// Returns the key that was announced for a node and that it does not use yet.
+pub fn pending_tls_key(view: &dyn StateView, node: NodeId) -> Result<Option<[u8; 32]>, Fault> {
+    Ok(decoded(view, &PendingKeyRow::key(node), PendingKeyRow::decode)?.map(|row| row.0))
+}
+
+/// Returns whether a node has replaced this key.
+pub fn is_retired_tls_key(view: &dyn StateView, spki_sha256: &[u8; 32]) -> Result<bool, Fault> {
+    Ok(view.get(&retired_row_key(spki_sha256))?.is_some())
+}
+
+/// Returns what a key is to node `id`.
+pub fn tls_key_status(view: &dyn StateView, id: NodeId, key: &[u8; 32]) -> Result<TlsKeyStatus, Fault> {
+    if cluster_version(view)? < Some(VERSION_7) {
+        return Ok(TlsKeyStatus::Unsupported);
+    }
+    let Some(member) = node(view, id)?.filter(|row| row.state.is_admitted()) else {
+        return Ok(TlsKeyStatus::NoMember);
+    };
+    if member.spki_sha256 == *key {
+        return Ok(TlsKeyStatus::Current);
+    }
+    if pending_tls_key(view, id)? == Some(*key) {
+        return Ok(TlsKeyStatus::Pending);
+    }
+    for other in nodes(view)? {
+        if other.spki_sha256 == *key || pending_tls_key(view, other.id)? == Some(*key) {
+            return Ok(TlsKeyStatus::Used);
+        }
+    }
+    Ok(match is_retired_tls_key(view, key)? {
+        true => TlsKeyStatus::Used,
+        false => TlsKeyStatus::New,
+    })
+}
+
+/// Returns whether a certificate with this key and site could replace that of member `id`.
+pub(crate) fn is_new_key(
+    view: &dyn StateView,
+    id: NodeId,
+    (key, site): (&[u8; 32], &str),
+) -> Result<bool, Fault> {
+    let is_at_site = node(view, id)?.is_some_and(|member| member.site == site);
+    Ok(is_at_site && tls_key_status(view, id, key)? == TlsKeyStatus::New)
+}
