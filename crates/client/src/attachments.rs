@@ -7,6 +7,7 @@ use eunoe_proto::chat::{
     AttachmentHeader, ConversationName, GetAttachmentRequest, GetAttachmentResponse, PutAttachmentRequest,
     put_attachment_request::Content,
 };
+use eunoe_types::Outcome;
 use eunoe_types::limits;
 use futures::stream::{self, Stream};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncSeek, AsyncSeekExt as _};
@@ -46,7 +47,7 @@ impl Client {
         ensure_request_id(&mut header.request_id);
         header.size = content.seek(SeekFrom::End(0)).await.map_err(unreadable)?;
         let mut attempts = Attempts::within(self.timeouts().call);
-        let (mut avoid, mut furthest) = (None, 0);
+        let (mut avoid, mut furthest, mut earlier) = (None, 0, Outcome::NoEffect);
         loop {
             content.rewind().await.map_err(unreadable)?;
             let mut sent = 0;
@@ -67,8 +68,9 @@ impl Client {
                 attempts = Attempts::within(self.timeouts().call);
             }
             let Some(backoff) = attempts.backoff_after(&failure, Repeat::Safe) else {
-                return Err(attempts.final_error(failure));
+                return Err(attempts.final_error(failure).after(earlier));
             };
+            earlier = failure.after(earlier).outcome;
             tokio::time::sleep(backoff).await;
         }
     }

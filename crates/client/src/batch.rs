@@ -21,6 +21,9 @@ impl Client {
     /// If a message is rejected, the later messages of its conversation fail with `EARLIER_REFUSED`, so that
     /// retrying them cannot reorder the conversation. `ALREADY_EXPIRED` affects only its own message.
     pub async fn append_many(&self, mut messages: Vec<MessageInput>) -> Vec<Result<Ack, ClientError>> {
+        if let Err(error) = self.check_notes(&messages).await {
+            return vec![Err(error); messages.len()];
+        }
         messages
             .iter_mut()
             .for_each(|message| ensure_request_id(&mut message.request_id));

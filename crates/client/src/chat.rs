@@ -106,6 +106,7 @@ impl Client {
 
     /// Appends one message. Generates a random request id if it is empty.
     pub async fn append(&self, mut message: MessageInput) -> Result<Ack, ClientError> {
+        self.check_notes(std::slice::from_ref(&message)).await?;
         ensure_request_id(&mut message.request_id);
         let hint_key = HintKey::of(&message.conversation_id);
         let request = AppendMessageRequest {

@@ -3,6 +3,7 @@
 
 use std::future::Future;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use eunoe_proto::chat::chat_service_client::ChatServiceClient;
@@ -29,6 +30,7 @@ struct Inner {
     channels: Channels,
     tenant: String,
     timeouts: Timeouts,
+    stores_notes: AtomicBool,
 }
 
 pub(crate) type ChatClient = ChatServiceClient<Connection>;
@@ -48,6 +50,7 @@ impl Client {
                 channels,
                 tenant,
                 timeouts,
+                stores_notes: AtomicBool::new(false),
             }),
             traceparent: None,
         };
@@ -101,6 +104,11 @@ impl Client {
             request.metadata_mut().insert("traceparent", traceparent.clone());
         }
         request
+    }
+
+    /// Whether the cluster is known to store private notes.
+    pub(crate) fn stores_notes(&self) -> &AtomicBool {
+        &self.inner.stores_notes
     }
 
     /// Returns the audit API.
@@ -191,15 +199,9 @@ impl Client {
                 }
             };
             let Some(backoff) = attempts.backoff_after(&failure, repeat) else {
-                let failure = attempts.final_error(failure);
-                return Err(match failure.outcome {
-                    Outcome::NoEffect => failure.with_outcome(earlier),
-                    Outcome::Partial | Outcome::Unknown => failure,
-                });
+                return Err(attempts.final_error(failure).after(earlier));
             };
-            if failure.outcome != Outcome::NoEffect {
-                earlier = failure.outcome;
-            }
+            earlier = failure.after(earlier).outcome;
             tokio::time::sleep(backoff).await;
         }
     }

@@ -65,6 +65,19 @@ impl ClientError {
         Self::local(ErrorCode::InvalidArgument, "BAD_CONTEXT", message)
     }
 
+    /// Accounts for the call's earlier attempts. A refusal does not undo what they may have done.
+    pub(crate) fn after(self, earlier: Outcome) -> Self {
+        match (earlier, self.outcome) {
+            (Outcome::Unknown, _) | (_, Outcome::NoEffect) => self.with_outcome(earlier),
+            (Outcome::NoEffect | Outcome::Partial, Outcome::Partial | Outcome::Unknown) => self,
+        }
+    }
+
+    /// The cluster's version is too old for the call, which was not sent.
+    pub(crate) fn upgrade_under_way(message: &'static str) -> Self {
+        Self::local(ErrorCode::FailedPrecondition, "UPGRADE_UNDER_WAY", message)
+    }
+
     /// The content that the caller supplied cannot be read.
     pub(crate) fn unreadable(message: impl Into<Cow<'static, str>>) -> Self {
         Self::local(ErrorCode::InvalidArgument, "UNREADABLE_CONTENT", message)

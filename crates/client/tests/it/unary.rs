@@ -292,3 +292,30 @@ async fn a_hint_to_an_unreachable_node_is_ignored() {
     client.append(message("c", "three")).await.unwrap();
     assert_eq!(tries.load(Ordering::Relaxed), 1);
 }
+
+#[tokio::test]
+async fn an_unknown_outcome_stays_unknown_after_a_refusal() {
+    let cluster = Cluster::start(1).await;
+    let client = cluster.client().await;
+    for last in ["no_effect", "partial"] {
+        for _ in 0..2 {
+            for (code, outcome) in [(Code::Unavailable, "unknown"), (Code::FailedPrecondition, last)] {
+                cluster
+                    .state
+                    .fault(Fault::Refuse(status(code, "REASON", outcome, None)));
+            }
+        }
+        let append = client.append(message("c", "one")).await.err();
+        let mut content = std::io::Cursor::new([0; 8]);
+        let upload = client
+            .put_attachment(Default::default(), &mut content, |_| ())
+            .await
+            .err();
+        for error in [append.unwrap(), upload.unwrap()] {
+            assert_eq!(
+                (error.code, error.outcome),
+                (ErrorCode::FailedPrecondition, Outcome::Unknown)
+            );
+        }
+    }
+}

@@ -2,6 +2,7 @@
 
 mod data;
 mod interface;
+mod notes;
 mod owners;
 mod purposes;
 

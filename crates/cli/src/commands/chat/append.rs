@@ -1,8 +1,7 @@
 //! `eunoe append`
 
-use eunoe_client::desk_types::{InboxFilter, ListInboxRequest};
 use eunoe_client::types::{ContentState, Conversation, Participant, ParticipantKind};
-use eunoe_client::{Client, ErrorCode, input};
+use eunoe_client::{Client, input};
 use serde_json::json;
 
 use super::args::{AppendArgs, AuthorRole};
@@ -12,9 +11,6 @@ use crate::common::context::tenant_client;
 use crate::common::failure::Failure;
 use crate::common::options::{ConversationSelector, Global};
 use crate::common::{output, reference};
-
-/// The first cluster version that stores private notes and the times of messages.
-const NOTES_VERSION: u32 = 7;
 
 /// Appends the message and prints its sequence number and id.
 pub(crate) async fn run(global: &Global, arguments: AppendArgs) -> Result<(), Failure> {
@@ -29,8 +25,8 @@ pub(crate) async fn run(global: &Global, arguments: AppendArgs) -> Result<(), Fa
         ));
     }
     let client = tenant_client(global).await?;
-    if arguments.private || arguments.time.is_some() {
-        Box::pin(require_notes(&client, &global.purpose)).await?;
+    if arguments.time.is_some() {
+        client.require_notes().await?;
     }
     let (conversation_id, author) = resolve(&client, global, arguments.which, kind, arguments.author).await?;
     let (purpose, text) = (&global.purpose, arguments.text);
@@ -58,36 +54,6 @@ pub(crate) async fn run(global: &Global, arguments: AppendArgs) -> Result<(), Fa
         let withheld = if is_withheld { "  [WITHHELD]" } else { "" };
         format!("{}  {}{replayed}{withheld}", ack.seq, ack.message_id)
     })
-}
-
-/// Fails if the cluster is too old. It would ignore the fields, and show a private note to the visitor.
-async fn require_notes(client: &Client, purpose: &str) -> Result<(), Failure> {
-    match client.cluster().status().await {
-        Ok(status) if status.cluster_version >= NOTES_VERSION => return Ok(()),
-        Ok(_) => {
-            return Err(Failure::local(
-                "the cluster cannot store times or private notes until it is fully upgraded",
-            ));
-        }
-        Err(error) if error.code == ErrorCode::PermissionDenied => {}
-        Err(error) => return Err(error.into()),
-    }
-    // The caller may not read the status, but only a cluster of that version serves an inbox.
-    let request = ListInboxRequest {
-        filter: Some(InboxFilter {
-            purpose: purpose.to_owned(),
-            ..Default::default()
-        }),
-        page_size: 1,
-        ..Default::default()
-    };
-    match client.list_inbox(request).await {
-        Err(error) if error.reason != "INDEX_BUILDING" => Err(Failure::Client {
-            prefix: "cannot confirm that the cluster stores times and private notes: ".to_owned(),
-            error,
-        }),
-        Ok(_) | Err(_) => Ok(()),
-    }
 }
 
 /// Returns the conversation's id and the author, looking up whichever was not given.

@@ -298,7 +298,10 @@ impl ChatService for Chat {
         &self,
         _: Request<Streaming<PutAttachmentRequest>>,
     ) -> Result<Response<PutAttachmentResponse>, Status> {
-        Err(Status::unimplemented(""))
+        match self.state.faults.lock().unwrap().pop_front() {
+            Some(Fault::Refuse(status)) => Err(status),
+            _ => Err(Status::unimplemented("")),
+        }
     }
 
     async fn get_attachment(
