@@ -7,20 +7,63 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# The permanent identity of the data: 32 hexadecimal digits.
+# The permanent identity of the data: 32 hexadecimal digits. If it is empty, the first install chooses one.
 realm: ""
 
-# One entry per node. Never reuse an id.
+# One entry per voter. An upgrade adds and removes members to match. Never reuse an id.
 nodes: []
 #  - id: 1
-#    site: de/fra/fra1                # must match the node's certificate
-#    spkiSha256: 0123…                # SHA-256 of the node's public key
-#    nodeSelector:                    # selects the machines at that site
+#    site: de/fra/fra1                # country/place/facility
+#    nodeSelector:                    # optional: selects the machines at that site
 #      topology.kubernetes.io/zone: europe-west3-a
-#    join: true                       # join a running cluster instead of bootstrapping
+#    keyGeneration: 0                 # raise it to give the node a new key
+#    spkiSha256: 0123…                # only with your own certificates: SHA-256 of the node's public key
+#    join: true                       # only without automation: join a cluster instead of bootstrapping
 
-# Ids that `eunoe cluster remove` has removed. An upgrade that drops several nodes, or one of two, must list them.
+# Ids, no longer in `nodes`, that will never run again. They are removed without their attestation.
+lostNodes: []
+
+# Ids that you removed with `eunoe cluster remove`. Needed only if the chart has no operator's certificate.
 removedNodes: []
+
+# Each entry gets a certificate and a context file in the Secret RELEASE-client-NAME.
+clients: []
+#  - {name: shop, role: platform, tenant: acme}
+#  - {name: crm, role: recipient, tenant: acme, recipient: crm}
+
+certManager:
+  # An issuer that replaces the built-in authority, such as {kind: Issuer, name: eunoe}.
+  issuerRef: {}
+
+# The jobs that issue certificates, change the membership and replace pods.
+automation:
+  # false leaves all of that to you, and needs your own certificates.
+  enabled: true
+  # The limit for each wait, such as for one restart or one promotion. Raise Helm's --timeout with it.
+  stepTimeoutSeconds: 240
+  # Allows a removal after which one failure stops the cluster.
+  allowNoSpare: false
+  # When the built-in authority renews all certificates.
+  renewalSchedule: "17 2 * * *"
+  # With your own certificates: a Secret with an operator's ca.crt, tls.crt and tls.key.
+  operatorSecret: ""
+
+# Scheduled backups to the destination in the `[backup]` table of `config`.
+backup:
+  # A cron schedule, such as "0 3 * * *".
+  schedule: ""
+  # The number of data backup sets to keep.
+  keep: 14
+  # Verifies each backup before older ones are deleted. A node then needs twice its size in free space.
+  drill: false
+
+# Restores the realm into `nodes`, which must have new ids.
+restore:
+  # The entries of the old nodes whose vaults survive.
+  from: []
+  # The names of the backup sets. They default to the newest.
+  data: ""
+  keys: ""
 
 # Schedules each node only on machines in the country of its site.
 residency:
@@ -32,7 +75,8 @@ residency:
   extraRegions: {}
   #  de: [fra-dc1, muc-dc2]
   #  "no": [norwayeast]               # quoted, because YAML reads no as false
-  # Refuses an upgrade whose affinity excludes a node's machine. Needs permission to get and list Node objects.
+  # A node refuses to start in a region of another country, and an upgrade is refused if its affinity excludes a
+  # node's machine. Helm then needs permission to read Node objects and to create a ClusterRole.
   checkMachines: true
 
 # Number of Raft groups that store messages. Fixed permanently at the first start. Defaults to 4.
@@ -57,6 +101,7 @@ serviceAccount:
 storage:
   # Must provide ext4 or xfs volumes that are never snapshotted. null selects the default storage class.
   className: null
+  # An upgrade can raise it, if the storage class allows expansion.
   size: 100Gi
 
 resources:
@@ -89,8 +134,9 @@ service:
 hooks:
   # Runs `eunoed check-config` for each node before an install or upgrade changes anything.
   checkConfig: true
-  # The limit for each check and for `helm test`, including scheduling and pulling the image.
+  # The limit for the first job, each check and `helm test`, including scheduling and pulling the image.
   timeoutSeconds: 240
+  # Applies to all jobs and init containers.
   resources:
     # No processor request, so that a check fits on a machine whose cores are all reserved.
     requests: {cpu: "0", memory: 64Mi}
@@ -98,7 +144,7 @@ hooks:
 
 networkPolicy:
   # Nodes can always reach each other. `clients` may reach the client port, and `metrics` the admin port.
-  # Both are lists of NetworkPolicyPeer. An empty list allows no traffic, except that of `helm test`.
+  # Both are lists of NetworkPolicyPeer. An empty list allows no traffic, except that of the chart's jobs.
   enabled: true
   clients:
     - namespaceSelector: {}

@@ -20,6 +20,10 @@ LOOKUP = """{{- define "eunoe.lookup" -}}
 {{ get (fromJson %s) (printf "%%s/%%s" (index . 0) (index . 2)) | default dict | toJson }}
 {{- end }}"""
 
+# Values with which the chart issues the certificates.
+ISSUED: Object = {"realm": "", "nodes": [{"id": 1, "site": "de/fra/fra1"}, {"id": 2, "site": "nl/ams/ams1"}]}
+BACKUP: Object = {"backup": {"schedule": "0 3 * * *", "drill": True}, "config": "[backup]\n"}
+
 
 class Refused(Exception):
     pass
@@ -90,12 +94,14 @@ class Chart(unittest.TestCase):
         self.assertEqual(spec["selector"], {"matchLabels": labels})
         self.assertEqual(spec["serviceName"], "chats-1")
         self.assertEqual(spec["volumeClaimTemplates"], [{"metadata": {"name": "data"}, "spec": claim}])
-        self.assertEqual(objects["Service/chats-1"]["spec"]["clusterIP"], "None")
+        # Kubernetes keeps an existing value, so a released headless Service is upgraded too.
+        self.assertNotIn("clusterIP", objects["Service/chats-1"]["spec"])
         self.assertNotIn("type", objects["Service/chats"]["spec"])
         self.assertEqual([port["port"] for port in objects["Service/chats-external"]["spec"]["ports"]], [7400])
 
     def test_values_of_an_older_chart_get_the_safe_defaults(self) -> None:
         absent: Object = dict.fromkeys(["residency", "hooks", "service", "serviceAccount", "affinity", "grafana"])
+        absent |= dict.fromkeys(["automation", "certManager", "clients", "backup", "restore", "lostNodes"])
         objects = render(release(), **absent)
         self.assertEqual(pod(objects), pod(render()))
         self.assertIn("Job/chats-1-check", objects)
@@ -178,9 +184,9 @@ class Chart(unittest.TestCase):
         self.assertEqual(objects["ConfigMap/chats-check"]["data"], objects["ConfigMap/chats"]["data"])
         self.assertIn("client_connections = 100", objects["ConfigMap/chats"]["data"]["node-1.toml"])
         self.assertEqual(check["volumes"][0]["projected"]["sources"][0]["configMap"]["name"], "chats-check")
-        self.assertEqual((terms(check), check["volumes"][1]), (terms(node), node["volumes"][1]))
+        self.assertEqual((terms(check), check["volumes"][2]), (terms(node), node["volumes"][2]))
         self.assertEqual(check["containers"][0]["env"], node["containers"][0]["env"])
-        self.assertEqual(check["containers"][0]["volumeMounts"], node["containers"][0]["volumeMounts"][1:])
+        self.assertEqual(check["containers"][0]["volumeMounts"], node["containers"][0]["volumeMounts"][:-1])
         self.assertEqual((node["serviceAccountName"], check.get("serviceAccountName")), ("chats", None))
         self.assertEqual(objects["ServiceAccount/chats"]["metadata"]["annotations"], {"role": "backup"})
         for name, label in [("StatefulSet/chats-1", "eunoe"), ("Job/chats-1-check", "eunoe-check")]:
@@ -188,10 +194,62 @@ class Chart(unittest.TestCase):
             self.assertEqual((metadata["labels"]["app.kubernetes.io/name"], metadata["annotations"]), (label, {"a": "b"}))
         self.assertNotIn("Job/chats-1-check", render(hooks={"checkConfig": False}))
 
-    def test_every_pod_is_restricted(self) -> None:
-        objects = render()
-        for spec in [pod(objects), pod(objects, "Job/chats-1-check"), objects["Pod/chats-test"]["spec"]]:
-            context = spec["securityContext"] | spec["containers"][0]["securityContext"]
-            self.assertEqual((context["runAsNonRoot"], context["allowPrivilegeEscalation"]), (True, False))
-            self.assertEqual(context["seccompProfile"], {"type": "RuntimeDefault"})
-            self.assertEqual(context["capabilities"], {"drop": ["ALL"]})
+    def test_every_pod_is_restricted_and_stays_in_the_nodes_regions(self) -> None:
+        objects = render(**ISSUED, **BACKUP, restore={"from": [{"id": 9, "site": "de/muc/muc1"}]})
+        specs = [objects["Pod/chats-test"]["spec"]]
+        for each in objects.values():
+            if each["kind"] in ("StatefulSet", "Job", "CronJob"):
+                specs.append(each["spec"].get("jobTemplate", each)["spec"]["template"]["spec"])
+        self.assertEqual(len(specs), 11)
+        for spec in specs:
+            for container in spec["containers"] + spec.get("initContainers", []):
+                context = spec["securityContext"] | container["securityContext"]
+                self.assertEqual((context["runAsNonRoot"], context["allowPrivilegeEscalation"]), (True, False))
+                self.assertEqual(context["seccompProfile"], {"type": "RuntimeDefault"})
+                self.assertEqual(context["capabilities"], {"drop": ["ALL"]})
+            self.assertTrue({"europe-west3", "europe-west4"} & set(terms(spec)[0][REGION]))
+
+    def test_the_jobs_get_the_values(self) -> None:
+        issuer = {"kind": "Issuer", "name": "own"}
+        objects = render(**ISSUED, certManager={"issuerRef": issuer}, lostNodes=[7], storage={"size": "1Ti"})
+        given = json.loads(pod(objects, "Job/chats-finish")["containers"][0]["env"][0]["value"])
+        expected = {"nodes": ISSUED["nodes"], "issuerRef": issuer, "lostNodes": [7], "storageSize": "1Ti"}
+        self.assertEqual(given, given | expected | {"operatorSecret": "chats-operator"})
+        self.assertNotIn("CronJob/chats-renewal", objects)
+        self.assertIn("CronJob/chats-renewal", render(**ISSUED))
+        self.assertNotIn("realm", objects["ConfigMap/chats"]["data"]["node-1.toml"])
+
+    def test_only_a_new_configuration_outdates_the_pods(self) -> None:
+        def template(**values: Any) -> Any:
+            return render(**values)["StatefulSet/chats-1"]["spec"]["template"]
+
+        self.assertEqual(template(), template(nodes=nodes(1, 2, 3, 4, 5), storage={"size": "1Ti"}))
+        self.assertNotEqual(template(), template(config="[limits]\n"))
+
+    def test_only_the_init_container_can_read_the_machine(self) -> None:
+        def mounts(container: Object) -> list[str]:
+            return [mount["name"] for mount in container["volumeMounts"]]
+
+        spec = pod(render())
+        self.assertIn("account", mounts(spec["initContainers"][0]))
+        self.assertNotIn("account", mounts(spec["containers"][0]))
+        self.assertFalse(spec["automountServiceAccountToken"])
+        self.assertEqual([name for name in render(residency={"checkMachines": False}) if "ClusterRole" in name], [])
+
+    def test_without_automation_only_the_checks_run(self) -> None:
+        objects = render(automation={"enabled": False})
+        jobs = [name for name in objects if "Job/" in name or "Role" in name]
+        self.assertEqual(jobs, [f"Job/chats-{number}-check" for number in (1, 2, 3)])
+        self.assertNotIn("initContainers", pod(objects))
+
+    def test_values_that_contradict_each_other(self) -> None:
+        self.refuses("for all nodes or for none", nodes=nodes(3) + ISSUED["nodes"])
+        self.refuses("realm is required", realm="")
+        self.refuses("need certificates that the chart issues", clients=[{"name": "a", "role": "dpo"}])
+        self.refuses("name a is given twice", **ISSUED, clients=[{"name": "a", "role": "dpo"}] * 2)
+        self.refuses("keyGeneration needs", nodes=nodes(1, keyGeneration=1))
+        self.refuses("needs your own certificates", **ISSUED, automation={"enabled": False})
+        self.refuses("automation.operatorSecret", **BACKUP)
+        self.refuses(r"need a \[backup\] table", **ISSUED, backup=BACKUP["backup"])
+        self.refuses("Never reuse an id", **ISSUED, lostNodes=[1])
+        render(**BACKUP, automation={"operatorSecret": "own"})

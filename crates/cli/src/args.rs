@@ -20,6 +20,7 @@ use crate::commands::cluster::ClusterCommand;
 use crate::commands::dev::DevArgs;
 use crate::commands::erasure::args::{ErasureCommand, SubjectCommand, TenantCommand};
 use crate::commands::import::ImportArgs;
+use crate::commands::kubernetes::KubernetesCommand;
 use crate::commands::residency::ResidencyCommand;
 use crate::commands::retention::RetentionCommand;
 use crate::commands::rights::case::CaseCommand;
@@ -86,6 +87,9 @@ pub(crate) enum Command {
     /// Create the certificates and configurations of a production cluster, and renew the certificates
     #[command(subcommand)]
     Setup(SetupCommand),
+    /// Run a step of the Helm chart. The chart's own pods call these commands
+    #[command(subcommand)]
+    Kubernetes(KubernetesCommand),
     /// Create, show, list, assign, label, close, reopen or erase conversations
     #[command(subcommand)]
     Conversation(ConversationCommand),

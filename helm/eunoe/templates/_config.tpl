@@ -1,15 +1,27 @@
-{{/* Each node's eunoed.toml. Bootstrap nodes list only each other, so they do not wait for nodes that join later. */}}
+{{/*
+Each node's eunoed.toml. Bootstrap nodes list only each other, so they do not wait for nodes that join later. The
+nodes of a restore list only themselves. `eunoe kubernetes configure` adds a realm and keys that are not given.
+*/}}
 {{- define "eunoe.configFiles" }}
   name: {{ .Release.Name }}
   labels: {{- include "eunoe.labels" . | nindent 4 }}
 data:
-{{- range $node := .Values.nodes }}
+  {{- $table := .Files.Get "files/regions.json" | fromJson }}
+  {{- range $country, $regions := (.Values.residency).extraRegions }}
+    {{- range $regions }}{{ $_ := set $table.regions . (get $table.aliases $country | default $country) }}{{ end }}
+  {{- end }}
+  regions.json: {{ pick $table "regions" "aliases" | toJson | quote }}
+{{- $old := (.Values.restore).from | default list }}
+{{- range $place, $node := concat .Values.nodes $old }}
+  {{- $isAlone := and $old (or (eq $place 0) (ge $place (len $.Values.nodes))) }}
   node-{{ $node.id }}.toml: |
     node_id = {{ $node.id }}
-    realm = {{ $.Values.realm | quote }}
+    {{- with $.Values.realm }}
+    realm = {{ quote . }}
+    {{- end }}
     site = {{ $node.site | quote }}
     data_dir = "/var/lib/eunoe/node"
-    join = {{ $node.join | default false }}
+    join = {{ and (not $isAlone) $node.join | default false }}
     {{- with $.Values.dataGroups }}
     data_groups = {{ . }}
     {{- end }}
@@ -23,7 +35,7 @@ data:
     ca = "/etc/eunoe/ca.crt"
     cert = "/etc/eunoe/tls.crt"
     key = "/etc/eunoe/tls.key"
-    {{- range $other := $.Values.nodes }}
+    {{- range $other := ternary (list $node) $.Values.nodes (not (empty $isAlone)) }}
     {{- if or (not $other.join) $node.join }}
 
     [[members]]
@@ -31,7 +43,9 @@ data:
     client = {{ include "eunoe.address" (list $ $other 7400) | quote }}
     peer = {{ include "eunoe.address" (list $ $other 7401) | quote }}
     site = {{ $other.site | quote }}
-    spki_sha256 = {{ $other.spkiSha256 | quote }}
+    {{- with $other.spkiSha256 }}
+    spki_sha256 = {{ quote . }}
+    {{- end }}
     {{- end }}
     {{- end }}
     {{- with $.Values.config }}

@@ -13,7 +13,6 @@ annotations: {{- toYaml . | nindent 2 }}
 {{/* Arguments: (list $ node). */}}
 {{- define "eunoe.pod" -}}
 {{- $values := (index . 0).Values -}}
-automountServiceAccountToken: false
 enableServiceLinks: false
 securityContext:
   runAsNonRoot: true
@@ -46,8 +45,38 @@ securityContext:
   capabilities: {drop: [ALL]}
 {{- end }}
 
-{{/* All volumes except the data. Arguments: (list $ node configMapName). */}}
+{{/* What every container that runs `eunoed` has. It ends with the list of mounts. */}}
+{{- define "eunoe.nodeContainer" -}}
+{{ include "eunoe.container" . }}
+terminationMessagePolicy: FallbackToLogsOnError
+{{- with .Values.extraEnv }}
+env: {{- toYaml . | nindent 2 }}
+{{- end }}
+volumeMounts:
+  {{- if include "eunoe.automated" . }}
+  - {name: completed, mountPath: /etc/eunoe, readOnly: true}
+  - {name: config, mountPath: /etc/eunoe-chart, readOnly: true}
+  {{- else }}
+  - {name: config, mountPath: /etc/eunoe, readOnly: true}
+  {{- end }}
+  {{- with .Values.extraVolumeMounts }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+{{- end }}
+
+{{/* The init container that fills /etc/eunoe. It ends with the list of mounts. Arguments: (list $ flags). */}}
+{{- define "eunoe.configure" -}}
+{{ include "eunoe.command" (list (index . 0) "configure" (concat (list "kubernetes" "configure") (index . 1))) }}
+terminationMessagePolicy: FallbackToLogsOnError
+env: [{name: MACHINE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}]
+volumeMounts:
+  - {name: completed, mountPath: /etc/eunoe}
+  - {name: config, mountPath: /etc/eunoe-chart, readOnly: true}
+{{- end }}
+
+{{/* All volumes except the data. Arguments: (list $ node configMapName [recipient of a hand-over]). */}}
 {{- define "eunoe.volumes" -}}
+{{- $root := index . 0 -}}
 # Kubernetes updates renewed certificates in this volume, and the node reloads them.
 - name: config
   projected:
@@ -55,14 +84,29 @@ securityContext:
     sources:
       - configMap:
           name: {{ index . 2 }}
-          items: [{key: node-{{ (index . 1).id }}.toml, path: eunoed.toml}]
+          items:
+            - {key: node-{{ (index . 1).id }}.toml, path: eunoed.toml}
+            - {key: regions.json, path: regions.json}
+            {{- range slice . 3 }}
+            - {key: node-{{ .id }}.toml, path: to.toml}
+            {{- end }}
       - secret:
           name: {{ include "eunoe.node" . }}
           items:
             - {key: ca.crt, path: ca.crt}
             - {key: tls.crt, path: tls.crt}
             - {key: tls.key, path: tls.key}
-{{- with (index . 0).Values.extraVolumes }}
+      {{- if include "eunoe.automated" $root }}
+      - configMap: {name: {{ $root.Release.Name }}-cluster}
+- name: completed
+  emptyDir: {medium: Memory, sizeLimit: 4Mi}
+      {{- end }}
+{{- with $root.Values.extraVolumes }}
 {{ toYaml . }}
 {{- end }}
+{{- end }}
+
+{{- define "eunoe.jobResources" -}}
+{{- $default := dict "requests" (dict "cpu" "0" "memory" "64Mi") "limits" (dict "memory" "256Mi") }}
+{{- (.Values.hooks).resources | default $default | toYaml }}
 {{- end }}

@@ -1,7 +1,12 @@
-{{/* Where a node may run. Each template takes (list $ node) and yields YAML. */}}
+{{/* Where a node may run. Each template yields YAML and, unless stated, takes (list $ node). */}}
 
 {{- define "eunoe.nodeSelector" -}}
 {{ merge (dict) ((index . 1).nodeSelector | default dict) ((index . 0).Values.nodeSelector | default dict) | toYaml }}
+{{- end }}
+
+{{/* Argument: $. */}}
+{{- define "eunoe.regionLabel" -}}
+{{ (.Values.residency).regionLabel | default "topology.kubernetes.io/region" }}
 {{- end }}
 
 {{/* The match expression for the regions in the country of the node's site, or nothing if residency is off. */}}
@@ -26,7 +31,7 @@
       {{- if eq $in $country }}{{ $regions = append $regions . }}{{ end }}
     {{- end }}
   {{- end }}
-  {{- $label := $residency.regionLabel | default "topology.kubernetes.io/region" }}
+  {{- $label := include "eunoe.regionLabel" $root }}
   {{- if not $regions }}
     {{- fail (printf "node %v: the chart knows no EU region for the site %s. List your machines' values of the label %s in residency.extraRegions.%s, or set residency.enabled=false" $node.id $node.site $label $country) }}
   {{- end }}
@@ -38,10 +43,28 @@
 {{- end }}
 {{- end }}
 
-{{/* Kubernetes accepts a machine that matches any one term, so the regions go into each of the user's terms. */}}
 {{- define "eunoe.nodeAffinity" -}}
+{{ include "eunoe.affinityIn" (list (index . 0) (include "eunoe.regions" . | fromYaml)) }}
+{{- end }}
+
+{{/* The node affinity of a pod that may run in the region of any node. Argument: $. */}}
+{{- define "eunoe.jobAffinity" -}}
+{{- $all := dict }}
+{{- range .Values.nodes }}
+  {{- with include "eunoe.regions" (list $ .) | fromYaml }}
+    {{- $all = set . "values" (concat ($all.values | default list) .values | uniq | sortAlpha) }}
+  {{- end }}
+{{- end }}
+{{- include "eunoe.affinityIn" (list . $all) }}
+{{- end }}
+
+{{/*
+Kubernetes accepts a machine that matches any one term, so the regions go into each of the user's terms.
+Arguments: (list $ regions).
+*/}}
+{{- define "eunoe.affinityIn" -}}
 {{- $affinity := deepCopy (((index . 0).Values.affinity).nodeAffinity | default dict) }}
-{{- with $regions := include "eunoe.regions" . | fromYaml }}
+{{- with $regions := index . 1 }}
   {{- $terms := ($affinity.requiredDuringSchedulingIgnoredDuringExecution).nodeSelectorTerms | default (list (dict)) }}
   {{- range $terms }}
     {{- $_ := set . "matchExpressions" (append (.matchExpressions | default list) $regions) }}
@@ -55,8 +78,9 @@
 {{- $root := index . 0 }}
 {{- $affinity := deepCopy ($root.Values.affinity | default dict) }}
 {{- with include "eunoe.nodeAffinity" . | fromYaml }}{{ $_ := set $affinity "nodeAffinity" . }}{{ end }}
-{{- /* Two nodes on one machine would fail together. */}}
+{{- /* Two nodes on one machine would fail together. In a restore, a new node may share an old node's machine. */}}
 {{- $nodes := dict "matchLabels" (include "eunoe.selector" $root | fromYaml) }}
+{{- $_ := set $nodes "matchExpressions" (list (dict "key" "eunoe/hand-over" "operator" "DoesNotExist")) }}
 {{- $apart := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $nodes }}
 {{- $anti := $affinity.podAntiAffinity | default dict }}
 {{- $required := "requiredDuringSchedulingIgnoredDuringExecution" }}

@@ -40,24 +40,21 @@ spec:
       {{- with $account }}
       serviceAccountName: {{ quote . }}
       {{- end }}
+      automountServiceAccountToken: false
       {{- include "eunoe.pod" (list $ .) | nindent 6 }}
       {{- with include "eunoe.nodeAffinity" (list $ .) | fromYaml }}
       affinity:
         nodeAffinity: {{- toYaml . | nindent 10 }}
       {{- end }}
+      {{- if include "eunoe.automated" $ }}
+      initContainers:
+        - {{ include "eunoe.configure" (list $ list) | indent 10 | trim }}
+      {{- end }}
       containers:
         - name: check-config
-          {{- include "eunoe.container" $ | nindent 10 }}
           args: [check-config, --config, /etc/eunoe/eunoed.toml]
-          {{- with $.Values.extraEnv }}
-          env: {{- toYaml . | nindent 12 }}
-          {{- end }}
-          resources: {{- toYaml ($hooks.resources | default dict) | nindent 12 }}
-          volumeMounts:
-            - {name: config, mountPath: /etc/eunoe, readOnly: true}
-            {{- with $.Values.extraVolumeMounts }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
+          resources: {{- include "eunoe.jobResources" $ | nindent 12 }}
+          {{- include "eunoe.nodeContainer" $ | nindent 10 }}
       volumes:
         {{- include "eunoe.volumes" (list $ . (printf "%s-check" $.Release.Name)) | nindent 8 }}
 {{- end }}

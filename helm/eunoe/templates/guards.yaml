@@ -33,7 +33,9 @@ spec:
     - from:
         - podSelector:
             matchLabels: {{- include "eunoe.hookLabels" (list . "test") | nindent 14 }}
-      ports: [{port: admin}]
+        - podSelector:
+            matchLabels: {{- include "eunoe.hookLabels" (list . "job") | nindent 14 }}
+      ports: [{port: client}, {port: admin}]
     {{- /* Omit the rule if its list is empty: an empty `from` allows all sources. */}}
     {{- with .Values.networkPolicy.clients }}
     - from: {{- toYaml . | nindent 8 }}

@@ -1,5 +1,6 @@
 {{- /* One StatefulSet per node: each has its own id, certificate, site and volume, and any can be removed. */}}
-{{- range .Values.nodes }}
+{{- range $place, $node := .Values.nodes }}
+{{- $restore := ternary ($.Values.restore | default dict) dict (eq $place 0) }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -9,7 +10,7 @@ metadata:
 spec:
   serviceName: {{ include "eunoe.node" (list $ .) }}
   replicas: 1
-  # A rolling update would restart all nodes concurrently, so the operator deletes one pod at a time.
+  # A rolling update would restart all nodes concurrently, so the last hook deletes one pod at a time.
   updateStrategy: {type: OnDelete}
   selector:
     matchLabels: {{- include "eunoe.selector" $ | nindent 6 }}
@@ -18,22 +19,53 @@ spec:
     metadata:
       labels: {{- include "eunoe.labels" $ | nindent 8 }}
         eunoe/node: {{ .id | quote }}
+        # Makes the pod outdated when the configuration changes. A change of members needs no restart.
+        eunoe/config: {{ $.Values.config | default "" | sha256sum | trunc 16 | quote }}
         {{- include "eunoe.podMetadata" $ | nindent 6 }}
     spec:
       {{- with include "eunoe.serviceAccount" $ }}
       serviceAccountName: {{ quote . }}
       {{- end }}
+      automountServiceAccountToken: false
       {{- include "eunoe.pod" (list $ .) | nindent 6 }}
       # Allow time to transfer leaderships before stopping.
       terminationGracePeriodSeconds: 90
       affinity: {{- include "eunoe.affinity" (list $ .) | nindent 8 }}
+      {{- if include "eunoe.automated" $ }}
+      {{- $flags := list }}
+      {{- if include "eunoe.checksMachine" $ }}
+        {{- $flags = list "--machine=$(MACHINE)" (printf "--region-label=%s" (include "eunoe.regionLabel" $)) }}
+      {{- end }}
+      {{- range $restore.from }}
+        {{- $flags = append $flags (printf "--restore-from=%s" (include "eunoe.address" (list $ . 7401))) }}
+      {{- end }}
+      initContainers:
+        - {{ include "eunoe.configure" (list $ $flags) | indent 10 | trim }}
+            - {name: data, mountPath: /var/lib/eunoe}
+            {{- if include "eunoe.checksMachine" $ }}
+            - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
+            {{- end }}
+        {{- if $restore.from }}
+        - name: restore
+          args:
+            - restore
+            {{- with $restore.data }}
+            - {{ printf "--data=%s" . | quote }}
+            {{- end }}
+            {{- with get $restore "keys" }}
+            - {{ printf "--keys=%s" . | quote }}
+            {{- end }}
+            {{- range $.Values.lostNodes }}
+            - --lost={{ . }}
+            {{- end }}
+          resources: {{- toYaml $.Values.resources | nindent 12 }}
+          {{- include "eunoe.nodeContainer" $ | nindent 10 }}
+            - {name: data, mountPath: /var/lib/eunoe}
+        {{- end }}
+      {{- end }}
       containers:
         - name: eunoed
-          {{- include "eunoe.container" $ | nindent 10 }}
           args: [--config, /etc/eunoe/eunoed.toml]
-          {{- with $.Values.extraEnv }}
-          env: {{- toYaml . | nindent 12 }}
-          {{- end }}
           ports:
             - {name: client, containerPort: 7400}
             - {name: peer, containerPort: 7401}
@@ -41,8 +73,8 @@ spec:
           # Start-up replays the Raft log and may install a snapshot for each group.
           startupProbe:
             httpGet: {path: /startupz, port: admin}
-            periodSeconds: 5
-            failureThreshold: 720
+            periodSeconds: 2
+            failureThreshold: 1800
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
             periodSeconds: 5
@@ -53,14 +85,17 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           resources: {{- toYaml $.Values.resources | nindent 12 }}
-          volumeMounts:
+          {{- include "eunoe.nodeContainer" $ | nindent 10 }}
             - {name: data, mountPath: /var/lib/eunoe}
-            - {name: config, mountPath: /etc/eunoe, readOnly: true}
-            {{- with $.Values.extraVolumeMounts }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
       volumes:
         {{- include "eunoe.volumes" (list $ . $.Release.Name) | nindent 8 }}
+        {{- if include "eunoe.checksMachine" $ }}
+        - name: account
+          projected:
+            sources:
+              - serviceAccountToken: {path: token}
+              - configMap: {name: kube-root-ca.crt}
+        {{- end }}
   volumeClaimTemplates:
     - metadata:
         name: data

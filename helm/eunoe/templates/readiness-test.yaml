@@ -1,4 +1,6 @@
-# `helm test`: every node must resolve by its name and report that it serves.
+# `helm test`: every node must resolve by its name and report that it serves. With an operator's certificate, each
+# must also answer a call over mutual TLS.
+{{- $operator := include "eunoe.operatorSecret" . }}
 apiVersion: v1
 kind: Pod
 metadata:
@@ -16,11 +18,16 @@ metadata:
 spec:
   restartPolicy: Never
   activeDeadlineSeconds: {{ (.Values.hooks).timeoutSeconds | default 240 }}
+  automountServiceAccountToken: false
   {{- include "eunoe.pod" (list . dict) | nindent 2 }}
+  {{- with include "eunoe.jobAffinity" . | fromYaml }}
+  affinity:
+    nodeAffinity: {{- toYaml . | nindent 6 }}
+  {{- end }}
   containers:
     - name: test
       {{- include "eunoe.container" . | nindent 6 }}
-      resources: {{- toYaml ((.Values.hooks).resources | default dict) | nindent 8 }}
+      resources: {{- include "eunoe.jobResources" . | nindent 8 }}
       # The image has no HTTP client other than bash.
       command:
         - bash
@@ -36,10 +43,18 @@ spec:
               [[ $reply == HTTP/1.?\ 200* ]] || status=1
               reply=${reply##*$'\r\n'}
               echo "$address: ${reply:-no response}"
+              {{- if $operator }}
+              cluster=$(eunoe cluster status --context /etc/eunoe/context.toml --endpoint "${address%:*}:7400") || status=1
+              {{- end }}
           done
+          echo "${cluster:-}"
           exit $status
         - test
       args:
         {{- range .Values.nodes }}
         - {{ include "eunoe.address" (list $ . 7402) }}
         {{- end }}
+      {{- with $operator }}
+      volumeMounts: [{name: operator, mountPath: /etc/eunoe, readOnly: true}]
+  volumes: [{name: operator, secret: {secretName: {{ . }}, defaultMode: 0440}}]
+      {{- end }}

@@ -1,5 +1,5 @@
 {{- if (.Values.serviceAccount).create }}
-# The nodes' identity towards a cloud provider. It needs no rights in Kubernetes.
+# The nodes' identity towards a cloud provider. In Kubernetes it may only read Node objects.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

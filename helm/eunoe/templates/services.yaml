@@ -1,21 +1,22 @@
 {{- $service := .Values.service | default dict }}
 {{- $external := ne ($service.type | default "ClusterIP") "ClusterIP" }}
-{{- range .Values.nodes }}
+{{- range concat .Values.nodes ((.Values.restore).from | default list) }}
 ---
-# Addresses one node even while it is not ready, because it needs its peers to become ready.
+# Addresses one node even while it is not ready, because it needs its peers to become ready. The cluster IP
+# outlives the pod, so a restart waits for no DNS cache. A Service that was created headless stays headless.
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "eunoe.node" (list $ .) }}
   labels: {{- include "eunoe.labels" $ | nindent 4 }}
 spec:
-  clusterIP: None
   publishNotReadyAddresses: true
   selector: {{- include "eunoe.selector" $ | nindent 4 }}
     eunoe/node: {{ .id | quote }}
   ports:
     - {name: client, port: 7400, targetPort: client}
     - {name: peer, port: 7401, targetPort: peer}
+    - {name: admin, port: 7402, targetPort: admin}
 {{- end }}
 ---
 # Addresses all ready nodes, for metrics and for clients that do not know a specific node yet.

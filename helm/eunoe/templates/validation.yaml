@@ -1,17 +1,42 @@
 {{- /* Refuses values that would harm the cluster. Renders nothing. */}}
 {{- $ids := list }}
-{{- range .Values.nodes }}
+{{- $own := include "eunoe.ownCertificates" . }}
+{{- $old := (.Values.restore).from | default list }}
+{{- range concat .Values.nodes $old }}
+  {{- if ne (empty .spkiSha256) (empty $own) }}{{ fail "nodes: give spkiSha256 for all nodes or for none" }}{{ end }}
+  {{- if and $own .keyGeneration }}{{ fail "nodes: keyGeneration needs certificates that the chart issues" }}{{ end }}
   {{- if has (toString .id) $ids }}{{ fail (printf "nodes: the id %v is given twice" .id) }}{{ end }}
   {{- $ids = append $ids (toString .id) }}
 {{- end }}
 {{- $removed := toStrings (.Values.removedNodes | default list) }}
-{{- range $removed }}
-  {{- if has . $ids }}{{ fail (printf "nodes: the id %s is also in removedNodes. Never reuse an id" .) }}{{ end }}
+{{- range concat $removed (toStrings (.Values.lostNodes | default list)) }}
+  {{- if has . $ids }}{{ fail (printf "nodes: the id %s is also in removedNodes or lostNodes. Never reuse an id" .) }}{{ end }}
 {{- end }}
 {{- range $label, $_ := .Values.podLabels }}
-  {{- if or (hasKey (include "eunoe.labels" $ | fromYaml) $label) (eq $label "eunoe/node") }}
+  {{- if or (hasKey (include "eunoe.labels" $ | fromYaml) $label) (hasPrefix "eunoe/" $label) }}
     {{- fail (printf "podLabels: the chart sets %s itself" $label) }}
   {{- end }}
+{{- end }}
+{{- $automated := include "eunoe.automated" . }}
+{{- $operator := include "eunoe.operatorSecret" . }}
+{{- if $own }}
+  {{- if not .Values.realm }}{{ fail "realm is required with your own certificates (spkiSha256)" }}{{ end }}
+  {{- if or .Values.clients (.Values.certManager).issuerRef }}
+    {{- fail "clients and certManager need certificates that the chart issues: remove spkiSha256 from nodes" }}
+  {{- end }}
+{{- else if not $automated }}
+  {{- fail "automation.enabled=false needs your own certificates: give spkiSha256 for each node" }}
+{{- end }}
+{{- if and (or $old .Values.lostNodes (.Values.backup).schedule) (not $operator) }}
+  {{- fail "restore, lostNodes and backup.schedule need automation and, with your own certificates, automation.operatorSecret" }}
+{{- end }}
+{{- if and (or $old (.Values.backup).schedule) (not (regexMatch `(?m)^\s*\[\s*backup\b` (.Values.config | default ""))) }}
+  {{- fail "restore and backup.schedule need a [backup] table in config" }}
+{{- end }}
+{{- $names := dict }}
+{{- range .Values.clients }}
+  {{- if hasKey $names .name }}{{ fail (printf "clients: the name %s is given twice" .name) }}{{ end }}
+  {{- $_ := set $names .name true }}
 {{- end }}
 
 {{- /* The live ConfigMap records what the release has been running with. */}}
@@ -21,7 +46,7 @@
 {{- range $name, $toml := $files }}
   {{- if regexMatch `^node-.+\.toml$` $name }}
     {{- $realm := regexFind `(?m)^realm = "\w+` $toml | trimPrefix `realm = "` }}
-    {{- if ne $realm $.Values.realm }}
+    {{- if and $realm $.Values.realm (ne $realm $.Values.realm) }}
       {{- fail (printf "realm cannot change: this release has %s" $realm) }}
     {{- end }}
     {{- $groups := regexFind `(?m)^data_groups = \d+` $toml | trimPrefix "data_groups = " | default 4 | int }}
@@ -36,7 +61,8 @@
   {{- end }}
 {{- end }}
 {{- $kept := sub (len $members) (len $dropped) }}
-{{- if and $files (or (gt (len $dropped) 1) (lt $kept (include "eunoe.majority" (len $members) | int))) }}
+{{- /* With an operator's certificate, the hooks check a removal and carry it out. */}}
+{{- if and $files (not $operator) (or (gt (len $dropped) 1) (lt $kept (include "eunoe.majority" (len $members) | int))) }}
   {{- fail (printf "this upgrade keeps %d of %d nodes, which endangers the majority. Dropped ids: %s. Restore their entries in nodes, or run `eunoe cluster remove` for each and list them in removedNodes" $kept (len $members) (join ", " $dropped)) }}
 {{- end }}
 

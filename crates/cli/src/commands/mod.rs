@@ -8,6 +8,7 @@ pub(crate) mod dev;
 pub(crate) mod erasure;
 pub(crate) mod export;
 pub(crate) mod import;
+pub(crate) mod kubernetes;
 pub(crate) mod residency;
 pub(crate) mod retention;
 pub(crate) mod rights;

@@ -1,9 +1,9 @@
-//! A certificate authority in a directory, which signs the certificates of nodes and clients (EC P-256).
+//! A certificate authority that signs the certificates of nodes and clients (EC P-256).
 
 use std::path::Path;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use eunoe_types::Role;
+use eunoe_types::{Role, TenantId};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, PublicKeyData, SanType, SerialNumber, SubjectPublicKeyInfo, date_time_ymd,
@@ -19,6 +19,17 @@ use super::files::{self, Access};
 
 pub(crate) const CA_CERT: &str = "ca.pem";
 pub(crate) const CA_KEY: &str = "ca.key";
+/// The name in the certificate of every production node, so that an address can change without a new one.
+pub(crate) const SERVER_NAME: &str = "eunoe.internal";
+pub(crate) const AUTHORITY_VALIDITY: Validity = Validity {
+    hours_before: 1,
+    days_after: 3_650,
+};
+/// Less than the 31 days that a node accepts. The hour allows for a clock that is behind.
+pub(crate) const NODE_VALIDITY: Validity = Validity {
+    hours_before: 1,
+    days_after: 30,
+};
 
 /// A validity period around the time of signing.
 #[derive(Clone, Copy)]
@@ -34,32 +45,46 @@ pub(crate) struct Signer {
 }
 
 impl Signer {
-    /// Creates an authority, and writes its certificate and key to `dir`.
-    pub(crate) fn create(dir: &Path, realm: &str, name: &str, validity: Validity) -> Result<Self, Failure> {
+    /// Returns the certificate and the key of a new authority, as PEM.
+    pub(crate) fn generate(name: &str, validity: Validity) -> Result<(String, String), Failure> {
         let mut params = params(name, validity)?;
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        let key = create_key(&dir.join(CA_KEY))?;
+        let key = generate_key()?;
         let cert = params.self_signed(&key).map_err(certificate_error)?;
-        files::write(&dir.join(CA_CERT), &cert.pem(), Access::Public)?;
+        Ok((cert.pem(), key.serialize_pem()))
+    }
+
+    /// Opens an authority, or returns why it is unusable.
+    pub(crate) fn from_pem(realm: &str, cert: &str, key: &str) -> Result<Self, &'static str> {
+        let key = KeyPair::from_pem(key).map_err(|_| "its key is not a private key in PEM")?;
+        let unusable = "its certificate is not usable";
+        if pin(&public_key_in(cert).ok_or(unusable)?) != pin(&key) {
+            return Err("its key is not the key of its certificate");
+        }
         Ok(Self {
             realm: realm.to_owned(),
-            issuer: Issuer::new(params, key),
+            issuer: Issuer::from_ca_cert_pem(cert, key).map_err(|_| unusable)?,
         })
+    }
+
+    /// Creates an authority, and writes its certificate and key to `dir`.
+    pub(crate) fn create(dir: &Path, realm: &str, name: &str, validity: Validity) -> Result<Self, Failure> {
+        let (cert, key) = Self::generate(name, validity)?;
+        files::write(&dir.join(CA_KEY), &key, Access::Private)?;
+        files::write(&dir.join(CA_CERT), &cert, Access::Public)?;
+        Self::open(dir, realm)
     }
 
     /// Opens the authority that was created in `dir`.
     pub(crate) fn open(dir: &Path, realm: &str) -> Result<Self, Failure> {
-        let (key_path, cert_path) = (dir.join(CA_KEY), dir.join(CA_CERT));
-        let key = KeyPair::from_pem(&files::read(&key_path)?);
-        let key = key.map_err(|error| Failure::file("read", &key_path, &error))?;
-        if pin(&public_key(&cert_path)?) != pin(&key) {
-            return Err(Failure::file("use", &key_path, &"it is not the key of ca.pem"));
-        }
-        let issuer = Issuer::from_ca_cert_pem(&files::read(&cert_path)?, key);
-        Ok(Self {
-            realm: realm.to_owned(),
-            issuer: issuer.map_err(|error| Failure::file("read", &cert_path, &error))?,
+        let (key, cert) = (files::read(&dir.join(CA_KEY))?, files::read(&dir.join(CA_CERT))?);
+        Self::from_pem(realm, &cert, &key).map_err(|problem| {
+            Failure::file(
+                &format!("use the authority ({CA_CERT}, {CA_KEY}) in"),
+                dir,
+                &problem,
+            )
         })
     }
 
@@ -82,7 +107,7 @@ impl Signer {
             ExtendedKeyUsagePurpose::ServerAuth,
             ExtendedKeyUsagePurpose::ClientAuth,
         ];
-        self.sign(params, &format!("site/{site}/node/{id}"), key)
+        self.sign(params, &node_identity(id, site), key)
     }
 
     /// Returns a client's certificate as PEM. `identity` is the path of its SPIFFE id.
@@ -112,20 +137,50 @@ impl Signer {
     }
 }
 
+/// Returns the path of a node's SPIFFE id.
+pub(crate) fn node_identity(id: u64, site: &str) -> String {
+    format!("site/{site}/node/{id}")
+}
+
+/// Returns the path of a client's SPIFFE id. Without a tenant, it covers all tenants.
+pub(crate) fn client_identity(
+    role: Role,
+    tenant: Option<&str>,
+    recipient: Option<&str>,
+) -> Result<String, Failure> {
+    if let Some(tenant) = tenant {
+        TenantId::new(tenant).map_err(|error| Failure::usage(format!("--tenant: {error}")))?;
+    }
+    if (role == Role::Recipient) != recipient.is_some() {
+        return Err(Failure::usage(
+            "--role recipient and --recipient must be given together",
+        ));
+    }
+    let suffix = recipient.map(|name| format!("/name/{name}")).unwrap_or_default();
+    Ok(format!("tenant/{}/role/{role}{suffix}", tenant.unwrap_or("*")))
+}
+
+pub(crate) fn generate_key() -> Result<KeyPair, Failure> {
+    KeyPair::generate().map_err(certificate_error)
+}
+
 /// Generates a private key, and writes it to a file that only its owner can read.
 pub(crate) fn create_key(path: &Path) -> Result<KeyPair, Failure> {
-    let key = KeyPair::generate().map_err(certificate_error)?;
+    let key = generate_key()?;
     files::write(path, &key.serialize_pem(), Access::Private)?;
     Ok(key)
 }
 
 /// Reads the public key of the first certificate in a file, whether or not it has expired.
 pub(crate) fn public_key(path: &Path) -> Result<SubjectPublicKeyInfo, Failure> {
-    let malformed = || Failure::file("read", path, &"it contains no usable certificate");
-    let der = CertificateDer::from_pem_slice(files::read(path)?.as_bytes()).map_err(|_| malformed())?;
-    let parsed = ParsedCertificate::try_from(&der).map_err(|_| malformed())?;
-    let key = parsed.subject_public_key_info();
-    SubjectPublicKeyInfo::from_der(key.as_ref()).map_err(|_| malformed())
+    public_key_in(&files::read(path)?)
+        .ok_or_else(|| Failure::file("read", path, &"it contains no usable certificate"))
+}
+
+pub(crate) fn public_key_in(pem: &str) -> Option<SubjectPublicKeyInfo> {
+    let der = CertificateDer::from_pem_slice(pem.as_bytes()).ok()?;
+    let key = ParsedCertificate::try_from(&der).ok()?.subject_public_key_info();
+    SubjectPublicKeyInfo::from_der(key.as_ref()).ok()
 }
 
 /// Returns the SHA-256 of a public key (SPKI) in hex.

@@ -9,6 +9,7 @@ pub(crate) mod encoding;
 pub(crate) mod evidence;
 pub(crate) mod failure;
 pub(crate) mod files;
+pub(crate) mod https;
 pub(crate) mod json;
 pub(crate) mod options;
 pub(crate) mod output;

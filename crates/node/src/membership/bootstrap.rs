@@ -65,8 +65,11 @@ async fn wait_for_members(config: &Config, peers: &Peers) -> Vec<PeerState> {
 /// cannot know which were removed).
 pub(crate) async fn may_start_blank(config: &Config, peers: &Peers) -> Result<(), NodeError> {
     let others = others(config);
+    let mut round = 0u64;
     loop {
         let states = join_all(others.iter().map(|id| peers.ping(*id))).await;
+        let silent = others.iter().zip(&states).filter(|(_, state)| state.is_err());
+        let missing: Vec<u64> = silent.map(|(id, _)| id.0).collect();
         let responses: Vec<PeerState> = states.into_iter().filter_map(Result::ok).collect();
         let refuses = |state: &PeerState| {
             if config.join {
@@ -82,6 +85,13 @@ pub(crate) async fn may_start_blank(config: &Config, peers: &Peers) -> Result<()
         if responses.len() == others.len() || (config.join && has_majority) {
             return Ok(());
         }
+        if round.is_multiple_of(25) {
+            tracing::info!(
+                ?missing,
+                "this node is empty, and starts when these members accept it"
+            );
+        }
+        round += 1;
         tokio::time::sleep(POLL_INTERVAL).await;
     }
 }

@@ -38,6 +38,9 @@ pub(crate) enum SetupCommand {
         /// Renew this client's certificate instead
         #[arg(long, value_name = "NAME", value_parser = name)]
         client: Option<String>,
+        /// Create a new key and certificate for this node instead, for `eunoe cluster change-key`
+        #[arg(long, value_name = "NODE", conflicts_with = "client")]
+        new_key: Option<u64>,
     },
 }
 

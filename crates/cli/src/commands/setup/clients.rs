@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use eunoe_types::{Role, TenantId};
+use eunoe_types::Role;
 use serde_json::json;
 
 use super::args::ClientArgs;
 use super::directory;
-use super::inventory::{Client, Inventory, SERVER_NAME, client_dir};
-use crate::common::certificates::{CA_CERT, Signer, Validity, create_key, pin};
+use super::inventory::{Client, Inventory, client_dir};
+use crate::common::certificates::{CA_CERT, SERVER_NAME, Signer, Validity, client_identity, create_key, pin};
 use crate::common::context::{ContextFile, Identity, NodeEndpoint};
 use crate::common::failure::Failure;
 use crate::common::files::{self, Access};
@@ -27,16 +27,7 @@ pub(super) const VALIDITY: Validity = Validity {
 pub(super) fn run(global: &Global, arguments: &ClientArgs) -> Result<(), Failure> {
     let role = global.role.ok_or_else(|| Failure::usage("--role is missing"))?;
     let (tenant, recipient) = (global.tenant.as_deref(), arguments.recipient.as_deref());
-    if let Some(tenant) = tenant {
-        TenantId::new(tenant).map_err(|error| Failure::usage(format!("--tenant: {error}")))?;
-    }
-    if (role == Role::Recipient) != recipient.is_some() {
-        return Err(Failure::usage(
-            "--role recipient and --recipient must be given together",
-        ));
-    }
-    let suffix = recipient.map(|name| format!("/name/{name}")).unwrap_or_default();
-    let identity = format!("tenant/{}/role/{role}{suffix}", tenant.unwrap_or("*"));
+    let identity = client_identity(role, tenant, recipient)?;
     let parts: Vec<&str> = [Some(role.name()), tenant, recipient]
         .into_iter()
         .flatten()

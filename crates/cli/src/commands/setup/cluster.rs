@@ -10,17 +10,13 @@ use super::args::ClusterArgs;
 use super::inventory::{Inventory, client_dir, node_dir};
 use super::location::Location;
 use super::{clients, directory, nodes};
-use crate::common::certificates::{CA_KEY, Signer, Validity};
+use crate::common::certificates::{AUTHORITY_VALIDITY, CA_KEY, NODE_VALIDITY, Signer};
 use crate::common::encoding::{hex, random};
 use crate::common::failure::Failure;
 use crate::common::output::{self, Output};
 
 /// The most nodes that can bootstrap a cluster.
 const INITIAL_NODES_MAX: usize = 7;
-const AUTHORITY_VALIDITY: Validity = Validity {
-    hours_before: 1,
-    days_after: 3_650,
-};
 const OPERATOR: &str = "operator";
 
 pub(super) fn run(output: Output, arguments: ClusterArgs) -> Result<(), Failure> {
@@ -109,7 +105,7 @@ fn report(output: Output, dir: &Path, inventory: &Inventory) -> Result<(), Failu
             lines.join("\n"),
             secrets.join(" "),
             inventory.config_dir,
-            nodes::VALIDITY.days_after
+            NODE_VALIDITY.days_after
         )
     })
 }

@@ -12,8 +12,6 @@ use crate::common::failure::Failure;
 use crate::common::files::{self, Access};
 
 const FILE: &str = "setup.toml";
-/// The name in every node's certificate that clients verify.
-pub(super) const SERVER_NAME: &str = "eunoe.internal";
 
 /// The contents of `setup.toml`.
 #[derive(Serialize, Deserialize)]

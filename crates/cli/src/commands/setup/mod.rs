@@ -22,6 +22,9 @@ pub(crate) fn run(global: &Global, command: SetupCommand) -> Result<(), Failure>
         SetupCommand::Client(arguments) => clients::run(global, &arguments),
         SetupCommand::Node { dir, location } => nodes::add(global.output, &dir, &location),
         SetupCommand::Forget { dir, id } => nodes::forget(global.output, &dir, id),
-        SetupCommand::Renew { dir, client } => renewal::run(global.output, &dir, client.as_deref()),
+        SetupCommand::Renew { dir, client, new_key } => match new_key {
+            Some(id) => renewal::replace_key(global.output, &dir, id),
+            None => renewal::run(global.output, &dir, client.as_deref()),
+        },
     }
 }

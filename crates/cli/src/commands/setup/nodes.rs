@@ -7,9 +7,9 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::directory;
-use super::inventory::{Inventory, Node, SERVER_NAME, node_dir};
+use super::inventory::{Inventory, Node, node_dir};
 use super::location::Location;
-use crate::common::certificates::{CA_CERT, Signer, Validity, create_key, pin};
+use crate::common::certificates::{CA_CERT, NODE_VALIDITY, SERVER_NAME, Signer, create_key, pin};
 use crate::common::config_tables::{Listen, Member, Placement, Tls};
 use crate::common::failure::Failure;
 use crate::common::files::{self, Access};
@@ -17,11 +17,6 @@ use crate::common::output::{self, Output};
 
 pub(super) const CERT: &str = "node.pem";
 pub(super) const KEY: &str = "node.key";
-/// Less than the 31 days that a node accepts. The hour allows for a clock that is behind.
-pub(super) const VALIDITY: Validity = Validity {
-    hours_before: 1,
-    days_after: 30,
-};
 /// The most members that a joining node's configuration may list.
 const MEMBERS_MAX: usize = 64;
 
@@ -115,7 +110,7 @@ pub(super) fn certify(signer: &Signer, own: &Path, id: u64, location: &Location)
 }
 
 pub(super) fn sign(signer: &Signer, node: &Node, key: &impl PublicKeyData) -> Result<String, Failure> {
-    signer.sign_node(key, (node.id, node.site.as_str()), &[SERVER_NAME], VALIDITY)
+    signer.sign_node(key, (node.id, node.site.as_str()), &[SERVER_NAME], NODE_VALIDITY)
 }
 
 /// Writes the CA certificate and the configuration to the node's directory, `own`.

@@ -1,4 +1,4 @@
-//! `eunoe setup renew`: new certificates for the public keys in the old ones.
+//! `eunoe setup renew`: new certificates for the public keys in the old ones, or for a node's new key.
 
 use std::path::{Path, PathBuf};
 
@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::inventory::{Inventory, client_dir, node_dir};
 use super::{clients, nodes};
-use crate::common::certificates::{Signer, pin, public_key};
+use crate::common::certificates::{NODE_VALIDITY, Signer, create_key, pin, public_key};
 use crate::common::failure::Failure;
 use crate::common::files::{self, Access};
 use crate::common::output::{self, Output};
@@ -24,7 +24,7 @@ pub(super) fn run(output: Output, dir: &Path, client: Option<&str>) -> Result<()
             vec![renew_client(&inventory, &signer, dir, name)?],
             clients::VALIDITY,
         ),
-        None => (renew_nodes(&inventory, &signer, dir)?, nodes::VALIDITY),
+        None => (renew_nodes(&inventory, &signer, dir)?, NODE_VALIDITY),
     };
     let mut paths = Vec::new();
     for (path, certificate) in &renewed {
@@ -42,6 +42,28 @@ pub(super) fn run(output: Output, dir: &Path, client: Option<&str>) -> Result<()
             )
         },
     )
+}
+
+/// Writes a new key and its certificate to a node's directory. The inventory is written last, so that after
+/// an interruption a plain renewal is refused until this is repeated.
+pub(super) fn replace_key(output: Output, dir: &Path, id: u64) -> Result<(), Failure> {
+    let (mut inventory, signer, _lock) = Inventory::open(dir)?;
+    let node = inventory.nodes.iter_mut().find(|node| node.id == id);
+    let node = node.ok_or_else(|| Failure::usage(format!("{} lists no node {id}", dir.display())))?;
+    let [key_path, path] = [nodes::KEY, nodes::CERT].map(|name| node_dir(dir, id).join(name));
+    let key = create_key(&key_path)?;
+    files::write(&path, &nodes::sign(&signer, node, &key)?, Access::Public)?;
+    node.spki_sha256 = pin(&key);
+    inventory.write(dir)?;
+    let (key_path, path) = (key_path.display().to_string(), path.display().to_string());
+    let days = NODE_VALIDITY.days_after;
+    let json = json!({"certificates": [path], "key": key_path, "spki_sha256": pin(&key), "valid_days": days});
+    output::result(output, &json, || {
+        format!(
+            "valid for {days} days: {path}\nnext: run `eunoe cluster change-key --certificate {path} --role \
+             operator`, then move the certificate's key, {key_path}, to the node and copy the certificate"
+        )
+    })
 }
 
 fn renew_nodes(inventory: &Inventory, signer: &Signer, dir: &Path) -> Result<Vec<Renewed>, Failure> {

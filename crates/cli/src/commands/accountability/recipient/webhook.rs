@@ -3,18 +3,15 @@
 
 use std::io::{self, Read as _};
 use std::path::Path;
-use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use eunoe_types::text_file;
 use ureq::http::Uri;
-use ureq::tls::{Certificate, PemItem, RootCerts, TlsConfig, parse_pem};
 use ureq::{Agent, Error, Proxy};
 use url::{Host, Url};
 
 use super::secret::Secret;
 use crate::common::failure::Failure;
-use crate::common::files;
+use crate::common::https;
 
 /// Timeout for a whole exchange, from name resolution to the last byte.
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -22,8 +19,6 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 /// that the server is closing.
 const IDLE_MAX: Duration = Duration::from_secs(1);
 const RESPONSE_BYTES_MAX: u64 = 64 * 1024;
-/// Several times the size of a system's bundle.
-const AUTHORITIES_BYTES_MAX: u64 = 1 << 20;
 
 /// The result of one request.
 #[derive(Debug, PartialEq, Eq)]
@@ -50,20 +45,11 @@ impl Webhook {
         let (uri, is_loopback) =
             parse_url(url).map_err(|problem| Failure::usage(format!("--url {problem}")))?;
         let roots = match ca_file {
-            Some(path) => file_roots(path)?,
-            None if uri.scheme_str() == Some("https") => system_roots()?,
+            Some(path) => https::file_roots(path)?,
+            None if uri.scheme_str() == Some("https") => https::system_roots()?,
             None => Vec::new(),
         };
-        let tls = TlsConfig::builder()
-            .unversioned_rustls_crypto_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()))
-            .root_certs(RootCerts::from(roots))
-            .build();
-        let agent = Agent::config_builder()
-            .tls_config(tls)
-            .timeout_global(Some(TIMEOUT))
-            .http_status_as_error(false)
-            // A redirect would send personal data to an address that the operator did not configure.
-            .max_redirects(0)
+        let agent = https::agent(roots, TIMEOUT)
             .proxy(Proxy::try_from_env().filter(|_| !is_loopback))
             .max_idle_age(IDLE_MAX)
             .build()
@@ -137,34 +123,6 @@ fn describe(error: &Error) -> String {
         true => error.to_string(),
         false => "no valid HTTP response".to_owned(),
     }
-}
-
-fn file_roots(path: &Path) -> Result<Vec<Certificate<'static>>, Failure> {
-    let pem = text_file::normalize(&files::read_at_most(path, AUTHORITIES_BYTES_MAX)?);
-    let invalid = |problem: &str| Failure::usage(format!("{} {problem}", path.display()));
-    let mut roots = Vec::new();
-    for item in parse_pem(&pem) {
-        if let PemItem::Certificate(root) = item.map_err(|_| invalid("is not valid PEM"))? {
-            roots.push(root);
-        }
-    }
-    match roots.is_empty() {
-        true => Err(invalid("contains no PEM certificate")),
-        false => Ok(roots),
-    }
-}
-
-fn system_roots() -> Result<Vec<Certificate<'static>>, Failure> {
-    let found = rustls_native_certs::load_native_certs().certs;
-    if found.is_empty() {
-        return Err(Failure::usage(
-            "the system has no CA certificates: give --ca-file",
-        ));
-    }
-    Ok(found
-        .iter()
-        .map(|der| Certificate::from_der(der).to_owned())
-        .collect())
 }
 
 #[cfg(test)]

@@ -1,0 +1,160 @@
+//! Issues and renews the certificates of a release's nodes and clients.
+
+use std::collections::BTreeMap;
+
+use eunoe_types::Role;
+
+use super::issuer::{Holder, Issuer, Renewal};
+use super::manager::Manager;
+use super::release::{CLIENT_PORT, Node, Release};
+use super::secrets::{CA, CERT, KEY, Secret};
+use crate::common::certificates::{SERVER_NAME, client_identity, pin};
+use crate::common::context::{ContextFile, Identity, NodeEndpoint};
+use crate::common::failure::Failure;
+use crate::common::output;
+
+const CONTEXT: &str = "context.toml";
+
+/// Makes sure that every node and client has a certificate, and records the nodes' keys.
+pub(super) async fn provide(manager: &mut Manager) -> Result<(), Failure> {
+    let release = manager.release.clone();
+    // An invalid client is refused before anything is created.
+    clients(&release)?;
+    let issuer = (!release.has_own_certificates())
+        .then(|| Issuer::open(manager, Renewal::IfDue))
+        .transpose()?;
+    for node in release.nodes.iter().chain(&release.restore_from) {
+        let key = match &issuer {
+            Some(issuer) => certify_node(manager, issuer, node).await?,
+            None => node.spki_sha256.clone().unwrap_or_default(),
+        };
+        let entry = manager.record.node_mut(node.id);
+        if !entry.admitted {
+            entry.key_generation = node.key_generation;
+        }
+        // An interrupted key change keeps both keys on record until it is resumed.
+        if entry.next_spki_sha256.as_ref() != Some(&key) {
+            entry.spki_sha256 = key;
+        }
+        entry.site.clone_from(&node.site);
+    }
+    if let Some(issuer) = &issuer {
+        certify_clients(manager, issuer).await?;
+    }
+    // A pod may mount a Secret as soon as Helm creates it. An existing context changes only with the members.
+    write_contexts(manager, |existing| existing.is_none())
+}
+
+/// `eunoe kubernetes renew`. One node's broken Secret must not let the other certificates expire.
+pub(super) async fn renew(manager: &Manager) -> Result<(), Failure> {
+    let issuer = Issuer::open(manager, Renewal::Always)?;
+    let mut results = Vec::new();
+    for node in &manager.release.nodes {
+        if manager.record.nodes.contains_key(&node.id) {
+            results.push(certify_node(manager, &issuer, node).await.map(drop));
+        }
+    }
+    results.push(certify_clients(manager, &issuer).await);
+    let problems: Vec<String> = results
+        .into_iter()
+        .filter_map(Result::err)
+        .map(|each| each.to_string())
+        .collect();
+    match problems.is_empty() {
+        true => Ok(()),
+        false => Err(Failure::local(problems.join("\n"))),
+    }
+}
+
+/// Returns the pin of the node's key. A member's certificate is renewed only for the key on record.
+async fn certify_node(manager: &Manager, issuer: &Issuer, node: &Node) -> Result<String, Failure> {
+    let name = manager.release.object(node.id);
+    let existing = Secret::read(&manager.api, &name)?;
+    if let Some(member) = manager.record.member(node.id) {
+        let key = existing
+            .as_ref()
+            .map(Secret::public_key)
+            .transpose()?
+            .map(|key| pin(&key));
+        let is_known = |key: String| {
+            member.spki_sha256.is_empty() || member.spki_sha256 == key || member.next_spki_sha256 == Some(key)
+        };
+        if !key.is_some_and(is_known) {
+            return Err(Failure::local(format!(
+                "the Secret {name} lacks the key with which node {} was admitted. Restore the Secret, or replace \
+                 the node with lostNodes",
+                node.id
+            )));
+        }
+    }
+    let secret = issuer
+        .issue(manager, &name, existing, Holder::Node(node.id, &node.site))
+        .await?;
+    output::note(&format!("node {} has a current certificate", node.id));
+    Ok(pin(&secret.public_key()?))
+}
+
+/// Returns each client's Secret, role and identity.
+fn clients(release: &Release) -> Result<Vec<(String, Role, String)>, Failure> {
+    let operator = client_identity(Role::Operator, None, None)?;
+    let mut clients = Vec::from_iter(
+        release
+            .operator_secret
+            .clone()
+            .map(|name| (name, Role::Operator, operator)),
+    );
+    for client in &release.clients {
+        let invalid = |problem: String| Failure::usage(format!("clients: {}: {problem}", client.name));
+        let role = Role::from_name(&client.role).ok_or_else(|| invalid("the role is unknown".to_owned()))?;
+        let identity = client_identity(role, client.tenant.as_deref(), client.recipient.as_deref());
+        let identity = identity.map_err(|failure| invalid(failure.to_string().replace("--", "")))?;
+        clients.push((release.object(format!("client-{}", client.name)), role, identity));
+    }
+    Ok(clients)
+}
+
+async fn certify_clients(manager: &Manager, issuer: &Issuer) -> Result<(), Failure> {
+    for (name, role, identity) in clients(&manager.release)? {
+        let existing = Secret::read(&manager.api, &name)?;
+        issuer
+            .issue(manager, &name, existing, Holder::Client(role, &identity))
+            .await?;
+    }
+    Ok(())
+}
+
+/// Gives each client's Secret the context file with which `eunoe` and the SDKs use it, if `is_replaced` accepts
+/// the present one.
+pub(super) fn write_contexts(
+    manager: &Manager,
+    is_replaced: fn(Option<&str>) -> bool,
+) -> Result<(), Failure> {
+    for (name, role, _) in clients(&manager.release)? {
+        let mut secret = Secret::require(&manager.api, &name)?;
+        if is_replaced(secret.file(CONTEXT).ok().as_deref()) {
+            let text = toml::to_string(&context(&manager.release, role));
+            let text = text.map_err(|error| Failure::io("write the context", &error))?;
+            secret.update(&manager.api, &[(CONTEXT, &text)])?;
+        }
+    }
+    Ok(())
+}
+
+fn context(release: &Release, role: Role) -> ContextFile {
+    let identity = Identity {
+        cert: CERT.into(),
+        key: KEY.into(),
+    };
+    let nodes = release.nodes.iter().map(|node| NodeEndpoint {
+        id: node.id,
+        endpoint: release.address(node.id, CLIENT_PORT),
+    });
+    ContextFile {
+        endpoints: nodes.clone().map(|node| node.endpoint).collect(),
+        ca: CA.into(),
+        server_name: SERVER_NAME.to_owned(),
+        token_file: None,
+        roles: BTreeMap::from([(role.name().to_owned(), identity)]),
+        nodes: nodes.collect(),
+    }
+}

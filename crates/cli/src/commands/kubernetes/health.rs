@@ -1,0 +1,86 @@
+//! Whether a node can be relied on while another restarts. It asks the admin port, which needs no credential.
+
+use std::time::Duration;
+
+use ureq::Agent;
+
+use super::manager::Manager;
+use super::release::ADMIN_PORT;
+use super::workloads::Workloads;
+use crate::common::https;
+
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Returns why one of these nodes cannot be relied on, or `None` if all can.
+pub(super) fn obstacle(manager: &Manager, workloads: &Workloads, ids: &[u64]) -> Option<String> {
+    let agent: Agent = https::agent(Vec::new(), TIMEOUT).proxy(None).build().into();
+    ids.iter().find_map(|id| {
+        let address = manager.release.address(*id, ADMIN_PORT);
+        let why = match workloads.get(id) {
+            None => Some("it has no StatefulSet".to_owned()),
+            Some(workload) if !workload.is_running() || workload.is_terminating() => {
+                Some(workload.obstacle())
+            }
+            Some(workload) => ask(&agent, &address)
+                .unwrap_or_else(|error| Some(format!("{address} does not respond: {error}")))
+                .or_else(|| (!workload.is_ready()).then(|| workload.obstacle())),
+        };
+        why.map(|why| format!("node {id}: {why}"))
+    })
+}
+
+fn ask(agent: &Agent, address: &str) -> Result<Option<String>, ureq::Error> {
+    let mut ready = agent.get(format!("http://{address}/readyz")).call()?;
+    if !ready.status().is_success() {
+        return Ok(Some(ready.body_mut().read_to_string()?));
+    }
+    let metrics = agent
+        .get(format!("http://{address}/metrics"))
+        .call()?
+        .body_mut()
+        .read_to_string()?;
+    Ok(obstacle_in(&metrics).map(str::to_owned))
+}
+
+fn obstacle_in(metrics: &str) -> Option<&'static str> {
+    let is_set = |name: &str| {
+        let mut samples = metrics.lines().filter_map(|line| line.strip_prefix(name));
+        samples.any(|rest| rest.starts_with([' ', '{']) && rest.ends_with(" 1"))
+    };
+    if is_set("eunoe_group_joint") {
+        Some("a change of voters is in progress")
+    } else if !is_set("eunoe_unsealed") {
+        Some("it does not hold the root key")
+    } else if is_set("eunoe_group_votes") && !is_set("eunoe_root_share_kept") {
+        Some("its vault has no share of the root key")
+    } else {
+        None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_voter_needs_its_share_and_a_settled_membership() {
+        let metrics = |votes: u8, share: u8, joint: u8| {
+            format!(
+                "# TYPE eunoe_root_share_kept gauge\neunoe_unsealed 1\neunoe_root_share_kept {share}\n\
+                 eunoe_group_votes{{group=\"0\"}} {votes}\neunoe_group_joint{{group=\"0\"}} 0\n\
+                 eunoe_group_joint{{group=\"1\"}} {joint}\n"
+            )
+        };
+        assert_eq!(obstacle_in(&metrics(1, 1, 0)), None);
+        assert_eq!(obstacle_in(&metrics(0, 0, 0)), None);
+        assert_eq!(
+            obstacle_in(&metrics(1, 0, 0)),
+            Some("its vault has no share of the root key")
+        );
+        assert_eq!(
+            obstacle_in(&metrics(1, 1, 1)),
+            Some("a change of voters is in progress")
+        );
+        assert_eq!(obstacle_in(""), Some("it does not hold the root key"));
+    }
+}

@@ -1,0 +1,203 @@
+//! Decides, without any I/O, whether a requested change is safe.
+
+use std::collections::BTreeSet;
+
+use super::record::Record;
+use super::release::Release;
+use crate::common::failure::Failure;
+use crate::common::output::list;
+
+/// The fewest voters that tolerate a failure.
+const VOTERS_WITH_SPARE: usize = 3;
+const VOTERS_MAX: usize = 7;
+
+/// Refuses a change that contradicts the cluster's history or endangers it. `ready` are the nodes that serve.
+pub(super) fn check(release: &Release, record: &Record, ready: &BTreeSet<u64>) -> Result<(), Failure> {
+    let problem = identity_problem(release, record).or_else(|| match release.is_restore() {
+        true => restore_problem(release, record, ready),
+        false => membership_problem(release, record, ready),
+    });
+    problem.map_or(Ok(()), |problem| Err(Failure::usage(problem)))
+}
+
+fn identity_problem(release: &Release, record: &Record) -> Option<String> {
+    if !release.realm.is_empty() && !record.realm.is_empty() && release.realm != record.realm {
+        return Some(format!("realm cannot change: this release has {}", record.realm));
+    }
+    release.nodes.iter().find_map(|node| {
+        let id = node.id;
+        if record.removed.contains(&id) {
+            return Some(format!(
+                "node {id} was removed, and an id is never reused. Choose a new id"
+            ));
+        }
+        let member = record
+            .member(id)
+            .filter(|member| !member.site.is_empty() && member.site != node.site)?;
+        Some(format!(
+            "node {id} is at {} and cannot move. Add a node with a new id instead",
+            member.site
+        ))
+    })
+}
+
+fn restore_problem(release: &Release, record: &Record, ready: &BTreeSet<u64>) -> Option<String> {
+    if let Some(id) = ready.first() {
+        return Some(format!(
+            "node {id} serves, so there is nothing to restore. Remove the value restore"
+        ));
+    }
+    let reused = release
+        .nodes
+        .iter()
+        .find(|node| record.member(node.id).is_some())?;
+    Some(format!(
+        "a restore needs new ids in nodes, but {} belongs to the old cluster",
+        reused.id
+    ))
+}
+
+fn membership_problem(release: &Release, record: &Record, ready: &BTreeSet<u64>) -> Option<String> {
+    // Without an operator's certificate, the user changes the membership and the chart's templates check it.
+    release.operator_secret.as_ref()?;
+    if release.nodes.len() > VOTERS_MAX {
+        return Some(format!(
+            "nodes has more than {VOTERS_MAX} entries, the most voters that a cluster can have"
+        ));
+    }
+    if let Some(id) = release.lost_nodes.iter().find(|id| ready.contains(id)) {
+        return Some(format!(
+            "node {id} serves, so it is not lost. Remove it from lostNodes"
+        ));
+    }
+    let members = record
+        .nodes
+        .keys()
+        .copied()
+        .filter(|id| record.member(*id).is_some());
+    let (kept, dropped): (Vec<u64>, Vec<u64>) = members.partition(|id| release.lists(*id));
+    let healthy: Vec<u64> = dropped.into_iter().filter(|id| ready.contains(id)).collect();
+    if healthy.is_empty() {
+        return None;
+    }
+    let loses_spare = kept.len() < VOTERS_WITH_SPARE && kept.len() + healthy.len() >= VOTERS_WITH_SPARE;
+    if kept.is_empty() || (loses_spare && !release.allow_no_spare) {
+        return Some(format!(
+            "removing {} leaves {} of the current voters, so one failure would stop the cluster. Add new nodes \
+             first and remove these in a second upgrade, or accept the risk with automation.allowNoSpare",
+            list(&healthy),
+            kept.len()
+        ));
+    }
+    let down = kept.iter().find(|id| !ready.contains(id))?;
+    Some(format!(
+        "node {down} is not ready, so no healthy node is removed. Start it, or replace it first"
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::release::Node;
+    use super::*;
+
+    fn nodes(ids: &[u64]) -> Vec<Node> {
+        let site = "de/fra/fra1".to_owned();
+        ids.iter()
+            .map(|&id| Node {
+                id,
+                site: site.clone(),
+                ..Node::default()
+            })
+            .collect()
+    }
+
+    /// Returns the refusal when `members`, of which `ready` serve, are changed to `listed`.
+    fn refusal(members: &[u64], ready: &[u64], listed: &[u64], edit: fn(&mut Release)) -> String {
+        let mut record = Record {
+            realm: "a".to_owned(),
+            removed: [9].into(),
+            ..Record::default()
+        };
+        for node in nodes(members) {
+            let member = record.node_mut(node.id);
+            (member.site, member.admitted) = (node.site, true);
+        }
+        let mut release = Release {
+            nodes: nodes(listed),
+            operator_secret: Some(String::new()),
+            ..Release::default()
+        };
+        edit(&mut release);
+        let checked = check(&release, &record, &ready.iter().copied().collect());
+        checked
+            .err()
+            .map(|failure| failure.to_string())
+            .unwrap_or_default()
+    }
+
+    const THREE: &[u64] = &[1, 2, 3];
+    const FIVE: &[u64] = &[1, 2, 3, 4, 5];
+
+    #[test]
+    fn safe_changes_pass() {
+        assert_eq!(refusal(&[], &[], THREE, |_| ()), "");
+        assert_eq!(refusal(THREE, THREE, FIVE, |_| ()), "");
+        assert_eq!(refusal(FIVE, FIVE, THREE, |_| ()), "");
+        assert_eq!(refusal(THREE, &[], THREE, |_| ()), "");
+        assert_eq!(
+            refusal(THREE, &[1, 3], &[1, 3, 4], |release| release.lost_nodes = vec![2]),
+            ""
+        );
+        assert_eq!(
+            refusal(THREE, THREE, &[1], |release| release.allow_no_spare = true),
+            ""
+        );
+        assert_eq!(
+            refusal(THREE, &[], &[4], |release| release.restore_from = nodes(THREE)),
+            ""
+        );
+    }
+
+    #[test]
+    fn unsafe_changes_are_refused_with_their_cause() {
+        let cases = [
+            (refusal(THREE, THREE, &[1, 2], |_| ()), "removing 3 leaves 2"),
+            (refusal(THREE, THREE, &[1, 2, 4], |_| ()), "removing 3 leaves 2"),
+            (
+                refusal(THREE, THREE, &[4], |release| release.allow_no_spare = true),
+                "leaves 0",
+            ),
+            (refusal(FIVE, &[1, 2, 4, 5], THREE, |_| ()), "node 3 is not ready"),
+            (refusal(THREE, THREE, &[1, 2, 3, 9], |_| ()), "node 9 was removed"),
+            (
+                refusal(THREE, THREE, &[1, 2, 3, 4, 5, 6, 7, 8], |_| ()),
+                "more than 7",
+            ),
+            (
+                refusal(THREE, THREE, THREE, |release| release.realm = "b".into()),
+                "realm cannot change",
+            ),
+            (
+                refusal(THREE, THREE, THREE, |release| {
+                    release.nodes[1].site = "nl/a/a".into()
+                }),
+                "node 2 is at de/",
+            ),
+            (
+                refusal(THREE, THREE, &[1, 3], |release| release.lost_nodes = vec![2]),
+                "node 2 serves",
+            ),
+            (
+                refusal(THREE, &[2], &[4], |release| release.restore_from = nodes(THREE)),
+                "node 2 serves",
+            ),
+            (
+                refusal(THREE, &[], &[3], |release| release.restore_from = nodes(&[1, 2])),
+                "3 belongs to the old",
+            ),
+        ];
+        for (refusal, expected) in cases {
+            assert!(refusal.contains(expected), "{expected}: {refusal}");
+        }
+    }
+}

@@ -1,0 +1,92 @@
+//! What the user asked for: the chart's values, as `templates/_automation.tpl` passes them to the jobs.
+
+use std::time::Duration;
+
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+pub(super) const CLIENT_PORT: u16 = 7400;
+pub(super) const PEER_PORT: u16 = 7401;
+pub(super) const ADMIN_PORT: u16 = 7402;
+
+#[derive(Clone, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct Release {
+    pub(super) name: String,
+    pub(super) namespace: String,
+    /// Empty if the chart chooses it.
+    pub(super) realm: String,
+    pub(super) nodes: Vec<Node>,
+    pub(super) lost_nodes: Vec<u64>,
+    pub(super) allow_no_spare: bool,
+    /// The old cluster's nodes that hand their shares over. Empty unless this is a restore.
+    pub(super) restore_from: Vec<Node>,
+    pub(super) clients: Vec<Client>,
+    /// The cert-manager issuer that replaces the built-in authority.
+    pub(super) issuer_ref: Option<Value>,
+    /// The Secret with an operator's certificate. Without one, the user changes the membership.
+    pub(super) operator_secret: Option<String>,
+    pub(super) storage_size: String,
+    pub(super) step_timeout_seconds: u64,
+}
+
+#[derive(Clone, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct Node {
+    pub(super) id: u64,
+    pub(super) site: String,
+    /// Present if the user supplies the node's certificate.
+    pub(super) spki_sha256: Option<String>,
+    pub(super) join: bool,
+    pub(super) key_generation: u32,
+}
+
+#[derive(Clone, Deserialize)]
+pub(super) struct Client {
+    pub(super) name: String,
+    pub(super) role: String,
+    pub(super) tenant: Option<String>,
+    pub(super) recipient: Option<String>,
+}
+
+impl Release {
+    /// Returns the name of one of the release's objects. A node's objects are named by its id.
+    pub(super) fn object(&self, suffix: impl std::fmt::Display) -> String {
+        format!("{}-{suffix}", self.name)
+    }
+
+    pub(super) fn pod(&self, id: u64) -> String {
+        format!("{}-0", self.object(id))
+    }
+
+    pub(super) fn claim(&self, id: u64) -> String {
+        format!("data-{}", self.pod(id))
+    }
+
+    pub(super) fn address(&self, id: u64, port: u16) -> String {
+        format!("{}.{}.svc:{port}", self.object(id), self.namespace)
+    }
+
+    /// Returns the metadata of an object that a job creates. Helm does not own it, so it outlives
+    /// `helm uninstall`, as the volumes do.
+    pub(super) fn metadata(&self, name: &str) -> Value {
+        let labels = json!({"app.kubernetes.io/name": "eunoe", "app.kubernetes.io/instance": self.name});
+        json!({"name": name, "labels": labels})
+    }
+
+    pub(super) fn has_own_certificates(&self) -> bool {
+        self.nodes.iter().any(|node| node.spki_sha256.is_some())
+    }
+
+    pub(super) fn is_restore(&self) -> bool {
+        !self.restore_from.is_empty()
+    }
+
+    pub(super) fn lists(&self, id: u64) -> bool {
+        self.nodes.iter().any(|node| node.id == id)
+    }
+
+    pub(super) fn step_timeout(&self) -> Duration {
+        Duration::from_secs(self.step_timeout_seconds)
+    }
+}

@@ -1,0 +1,141 @@
+//! The three jobs of an install or upgrade. The configuration checks run after `prepare`, and Helm applies its
+//! objects after `begin`.
+
+use std::collections::BTreeSet;
+
+use super::api::{CLAIMS, JOBS};
+use super::manager::Manager;
+use super::wait::{self, Poll};
+use super::workloads::{self, Workloads};
+use super::{credentials, health, key_change, membership, plan, rollout, volumes};
+use crate::common::encoding::{hex, random};
+use crate::common::failure::Failure;
+use crate::common::output::{self, list};
+
+/// Changes no running node, except that it renews certificates that are due.
+pub(super) async fn prepare(mut manager: Manager) -> Result<(), Failure> {
+    let workloads = workloads::list(&manager)?;
+    note_members(&mut manager, &workloads);
+    let ready = workloads.iter().filter(|(_, workload)| workload.is_ready());
+    plan::check(
+        &manager.release,
+        &manager.record,
+        &ready.map(|(id, _)| *id).collect::<BTreeSet<_>>(),
+    )?;
+    if workloads.is_empty() && !manager.release.is_restore() {
+        require_volumes(&manager)?;
+    }
+    volumes::to_grow(&manager, &workloads)?;
+    // The job of an upgrade that Helm stopped waiting for must not go on changing the cluster.
+    manager.api.delete(JOBS, &manager.release.object("finish"))?;
+    if manager.record.realm.is_empty() {
+        manager.record.realm = match manager.release.realm.as_str() {
+            "" if has_volumes(&manager, manager.release.nodes.iter().map(|node| node.id))? => {
+                return Err(Failure::usage(
+                    "the nodes have volumes already, so set the value realm to theirs",
+                ));
+            }
+            "" => hex(&random::<16>()?),
+            given => given.to_owned(),
+        };
+    }
+    credentials::provide(&mut manager).await?;
+    // Only the first node of a restore may start by itself.
+    manager.record.bootstrapped |= manager.release.is_restore();
+    manager.save()
+}
+
+pub(super) async fn begin(mut manager: Manager) -> Result<(), Failure> {
+    let workloads = workloads::list(&manager)?;
+    if manager.release.is_restore() {
+        for id in workloads.keys().filter(|id| !manager.release.lists(**id)) {
+            workloads::stop(&manager, *id).await?;
+        }
+        return Ok(());
+    }
+    membership::shrink(&mut manager, &workloads).await?;
+    for id in volumes::to_grow(&manager, &workloads)? {
+        volumes::grow(&manager, id).await?;
+    }
+    Ok(())
+}
+
+pub(super) async fn finish(mut manager: Manager) -> Result<(), Failure> {
+    rollout::repair(&manager).await?;
+    let listed: Vec<u64> = manager.release.nodes.iter().map(|node| node.id).collect();
+    let workloads = wait::until(manager.release.step_timeout(), async || {
+        let workloads = workloads::list(&manager)?;
+        if !workloads::ready(&manager, &workloads).is_empty() {
+            return Ok(Poll::Done(workloads));
+        }
+        let each = listed
+            .iter()
+            .filter_map(|id| health::obstacle(&manager, &workloads, &[*id]));
+        Ok(Poll::Waiting(each.collect::<Vec<_>>().join("; ")))
+    })
+    .await?;
+    note_members(&mut manager, &workloads);
+    manager.save()?;
+
+    let members = if manager.release.operator_secret.is_some() {
+        let client = manager.operator(&workloads::ready(&manager, &workloads)).await?;
+        // New members come first, so that a cluster that lost a node has a spare voter during the restarts.
+        Box::pin(membership::grow(&mut manager, &client.cluster())).await?;
+        listed
+    } else {
+        listed
+            .into_iter()
+            .filter(|id| manager.record.member(*id).is_some())
+            .collect()
+    };
+    credentials::write_contexts(&manager, |_| true)?;
+    rollout::roll(&manager, &members).await?;
+    if !manager.release.has_own_certificates() {
+        let client = manager.operator(&members).await?;
+        Box::pin(key_change::change_keys(&mut manager, &client.cluster())).await?;
+        membership::settle(&manager, &members).await?;
+    }
+    output::note(&format!("these nodes serve: {}", list(&members)));
+    Ok(())
+}
+
+/// Records as members the nodes that serve and, when the cluster is first seen serving, those that it began
+/// with.
+fn note_members(manager: &mut Manager, workloads: &Workloads) {
+    if !workloads.values().any(|workload| workload.is_ready()) {
+        return;
+    }
+    let Manager { release, record, .. } = manager;
+    // A release of an older chart has no record yet, and all its nodes may be members.
+    let is_adopted = record.realm.is_empty();
+    for (id, workload) in workloads {
+        let joins = release.nodes.iter().any(|node| node.id == *id && node.join);
+        if workload.is_ready() || is_adopted || !(record.bootstrapped || joins) {
+            record.node_mut(*id).admitted = true;
+        }
+    }
+    record.bootstrapped = true;
+}
+
+/// After `helm uninstall` the record stays. Without their volumes, its members would wait for each other for
+/// ever.
+fn require_volumes(manager: &Manager) -> Result<(), Failure> {
+    let Manager { release, record, .. } = manager;
+    if !record.bootstrapped || has_volumes(manager, record.nodes.keys().copied())? {
+        return Ok(());
+    }
+    Err(Failure::local(format!(
+        "the volumes of the realm {} are gone. To start a new, empty realm, run: kubectl delete configmap {}",
+        record.realm,
+        release.object("cluster")
+    )))
+}
+
+fn has_volumes(manager: &Manager, ids: impl Iterator<Item = u64>) -> Result<bool, Failure> {
+    for id in ids {
+        if manager.api.get(CLAIMS, &manager.release.claim(id))?.is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}

@@ -1,0 +1,104 @@
+{{/* The jobs that run `eunoe kubernetes`. A template that answers a question yields "true" or nothing. */}}
+
+{{- define "eunoe.automated" -}}
+{{ if dig "enabled" true (.Values.automation | default dict) }}true{{ end }}
+{{- end }}
+
+{{- define "eunoe.ownCertificates" -}}
+{{ if (first .Values.nodes).spkiSha256 }}true{{ end }}
+{{- end }}
+
+{{/* The Secret with which jobs act as an operator, or nothing. */}}
+{{- define "eunoe.operatorSecret" -}}
+{{- if not (include "eunoe.automated" .) }}
+{{- else if include "eunoe.ownCertificates" . }}{{ (.Values.automation).operatorSecret | default "" }}
+{{- else }}{{ .Release.Name }}-operator{{ end }}
+{{- end }}
+
+{{/* Whether a pod reads its machine's region when it starts. */}}
+{{- define "eunoe.checksMachine" -}}
+{{ if and (include "eunoe.automated" .) (dig "checkMachines" true (.Values.residency | default dict)) }}true{{ end }}
+{{- end }}
+
+{{/* The jobs' input. */}}
+{{- define "eunoe.release" -}}
+{{- $automation := .Values.automation | default dict }}
+{{- $release := dict "name" .Release.Name "namespace" .Release.Namespace "realm" (.Values.realm | default "") }}
+{{- $_ := set $release "nodes" .Values.nodes }}
+{{- $_ := set $release "lostNodes" (.Values.lostNodes | default list) }}
+{{- $_ := set $release "allowNoSpare" ($automation.allowNoSpare | default false) }}
+{{- $_ := set $release "restoreFrom" ((.Values.restore).from | default list) }}
+{{- $_ := set $release "clients" (.Values.clients | default list) }}
+{{- $_ := set $release "storageSize" .Values.storage.size }}
+{{- $_ := set $release "stepTimeoutSeconds" ($automation.stepTimeoutSeconds | default 240) }}
+{{- with (.Values.certManager).issuerRef }}{{ $_ := set $release "issuerRef" . }}{{ end }}
+{{- with include "eunoe.operatorSecret" . }}{{ $_ := set $release "operatorSecret" . }}{{ end }}
+{{- toJson $release }}
+{{- end }}
+
+{{/*
+A job's pod template up to its containers. Jobs handle keys, so they run only in the regions of the nodes.
+Arguments: (list $ serviceAccount), where no account means no access to Kubernetes.
+*/}}
+{{- define "eunoe.jobPod" -}}
+{{- $root := index . 0 -}}
+metadata:
+  labels: {{- include "eunoe.hookLabels" (list $root "job") | nindent 4 }}
+  {{- include "eunoe.podMetadata" $root | nindent 2 }}
+spec:
+  restartPolicy: Never
+  # Every step can be repeated, so a job needs no time to end.
+  terminationGracePeriodSeconds: 1
+  {{- with index . 1 }}
+  serviceAccountName: {{ . }}
+  {{- end }}
+  automountServiceAccountToken: {{ not (empty (index . 1)) }}
+  {{- include "eunoe.pod" (list $root dict) | nindent 2 }}
+  {{- with include "eunoe.jobAffinity" $root | fromYaml }}
+  affinity:
+    nodeAffinity: {{- toYaml . | nindent 6 }}
+  {{- end }}
+{{- end }}
+
+{{/* A container that runs `eunoe`. Arguments: (list $ name arguments). */}}
+{{- define "eunoe.command" -}}
+{{- $root := index . 0 -}}
+name: {{ index . 1 }}
+{{ include "eunoe.container" $root }}
+command: [eunoe]
+args: {{ index . 2 | toJson }}
+resources: {{- include "eunoe.jobResources" $root | nindent 2 }}
+{{- end }}
+
+{{/* The pod template of one step. Arguments: (list $ serviceAccount step). */}}
+{{- define "eunoe.stepPod" -}}
+{{- $root := index . 0 -}}
+{{ include "eunoe.jobPod" . }}
+  containers:
+    - {{ include "eunoe.command" (list $root (index . 2) (list "kubernetes" (index . 2))) | indent 6 | trim }}
+      env:
+        - name: EUNOE_HELM_RELEASE
+          value: {{ include "eunoe.release" $root | quote }}
+{{- end }}
+
+{{/* A service account with rights in the namespace. Arguments: (list $ name annotations rules). */}}
+{{- define "eunoe.account" -}}
+{{- $root := index . 0 }}
+{{- $name := index . 1 }}
+{{- $metadata := dict "name" $name "labels" (include "eunoe.hookLabels" (list $root "job") | fromYaml) "annotations" (index . 2) -}}
+apiVersion: v1
+kind: ServiceAccount
+metadata: {{- toYaml $metadata | nindent 2 }}
+automountServiceAccountToken: false
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {{- toYaml $metadata | nindent 2 }}
+rules: {{- toYaml (index . 3) | nindent 2 }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {{- toYaml $metadata | nindent 2 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
+subjects: [{kind: ServiceAccount, name: {{ $name }}, namespace: {{ $root.Release.Namespace | quote }}}]
+{{- end }}
