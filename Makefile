@@ -1,6 +1,6 @@
 # Each target runs a script in scripts/, which installs and builds what it needs.
 .DEFAULT_GOAL := help
-.PHONY: help build dist test-dist demo test test-all sim soak soak-disks upgrade compat reference lint bench bench-peers fuzz proofs
+.PHONY: help build dist test-dist demo chat test test-all test-k8s test-sdk test-web sim soak soak-disks upgrade compat reference lint bench bench-peers fuzz proofs
 
 help: ## List the targets
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile | expand -t 20
@@ -17,11 +17,23 @@ test-dist: dist ## Unpack both elsewhere and use them (EUNOE_DIST_CHROOT=1 also 
 demo: ## Import chats into three nodes, kill a leader, show erasure, consent and export (CHATS=FILE.jsonl[.gz])
 	@scripts/demo.sh $(CHATS)
 
+chat: ## Start a cluster, the example live chat and the console
+	@scripts/web/chat.sh
+
 test: ## Run the tests (TESTS='-p eunoe-core' selects a subset)
 	@scripts/test.sh $(TESTS)
 
 test-all: ## Also run the slow tests: all multi-process clusters and injected bugs
 	@EUNOE_TESTS=all scripts/test.sh
+
+test-k8s: ## Test the Helm chart on a local Kubernetes under load; needs root and cgroup v1 (STEPS=…)
+	@scripts/kubernetes/test.sh $(STEPS)
+
+test-sdk: ## Test the SDKs, their packages and the conformance scenario
+	@scripts/sdk/test.sh
+
+test-web: ## Test the example live chat and the console in Chromium
+	@scripts/web/test.sh
 
 sim: ## Simulate clusters, one per seed (SEEDS=2000 FIRST=1)
 	@SEEDS=$(SEEDS) FIRST=$(FIRST) scripts/sim.sh

@@ -11,7 +11,7 @@ cargo clippy --locked --workspace --all-targets -- -D warnings
 scripts/tools/buf.sh lint
 . scripts/tools/python-tool.sh
 python_tool ruff 0.14.0 ruff
-"$venv/bin/ruff" check --no-cache scripts
+"$venv/bin/ruff" check --no-cache scripts tests/kubernetes
 python_tool mypy 1.18.2 mypy
 "$venv/bin/python" -m mypy --strict --cache-dir /dev/null scripts
 python3 -B -m unittest discover -q -s scripts/docs
@@ -19,3 +19,5 @@ python3 -B scripts/docs/links.py
 python3 -B scripts/docs/wording.py
 scripts/alerts.sh
 scripts/chart.sh
+scripts/sdk/lint.sh
+scripts/web/lint.sh

@@ -76,6 +76,7 @@ pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         ],
     ),
     ("eunoe-compat", &["eunoe-proto", "eunoe-evidence", "eunoe-client"]),
+    ("eunoe-conformance", &["eunoe-client"]),
     ("eunoe-sim", EVERY_LIBRARY),
     // Nothing depends on these, so they may use everything that they test and measure.
     ("eunoe-tests", EVERY_LIBRARY),
