@@ -6,7 +6,10 @@ import { audit, expect, test } from "./support/fixtures.js";
 import { addNote, attach, bubbles, button, confirmation, download, inboxEntry } from "./support/people.js";
 import { meet, openWidget, search, send, startChat, submit } from "./support/people.js";
 
-test("no chat starts and the browser stores nothing until the visitor ticks the box", async ({ stack, open }) => {
+test("no chat starts and the browser stores nothing until the visitor ticks the box", async ({
+  stack,
+  open,
+}) => {
   const shop = await open(stack.shopUrl);
   await audit(shop, "shop");
   await openWidget(shop);
@@ -62,7 +65,9 @@ test("both sides see typing, unread messages and attachments", async ({ stack, o
 });
 
 test("an agent writes a note, finds it, and hands the chat over", async ({ stack, open }) => {
-  const [shop, alex, sam] = await Promise.all([stack.shopUrl, stack.deskUrl("Alex"), stack.deskUrl("Sam")].map(open));
+  const [shop, alex, sam] = await Promise.all(
+    [stack.shopUrl, stack.deskUrl("Alex"), stack.deskUrl("Sam")].map(open),
+  );
   await expect(sam.getByText("No chats are assigned to you")).toBeVisible();
   await audit(sam, "desk-empty");
   await meet(shop, alex, "Chiara");
@@ -86,12 +91,19 @@ test("an agent writes a note, finds it, and hands the chat over", async ({ stack
   await expect(hits).toContainText(["Note: Second refund this year", "When do I get my refund?"]);
   await audit(sam, "desk-results");
   await hits.first().click();
+  await button(sam, "End the search").click();
+  await expect(inboxEntry(sam, "Chiara")).toHaveAttribute("aria-current", "true");
   await expect(bubbles(sam)).toHaveCount(3);
   await send(sam, "It was sent today.");
-  await expect(shop.getByRole("log")).toContainText(/Alex handed the chat over to Sam.*Sam.*It was sent today/);
+  await expect(shop.getByRole("log")).toContainText(
+    /Alex handed the chat over to Sam.*Sam.*It was sent today/,
+  );
 });
 
-test("withdrawing consent removes the chat, and a new consent brings nothing back", async ({ stack, open }) => {
+test("withdrawing consent removes the chat, and a new consent brings nothing back", async ({
+  stack,
+  open,
+}) => {
   const [shop, desk] = [await open(stack.shopUrl), await open(stack.deskUrl("Alex"))];
   await meet(shop, desk, "Dorota");
   await send(shop, "Do you sell matcha?");
@@ -113,9 +125,16 @@ test("withdrawing consent removes the chat, and a new consent brings nothing bac
   await expect(bubbles(shop)).toHaveText(["Hello again"]);
 });
 
-test("a message whose response is lost is stored once when it is sent again", async ({ stack, open }) => {
+test("the widget reconnects, and stores a message once although its response was lost", async ({
+  stack,
+  open,
+}) => {
   const shop = await open(stack.shopUrl);
+  await shop.context().setOffline(true);
   await openWidget(shop);
+  await expect(shop.getByText("No connection")).toBeVisible();
+  await audit(shop, "widget-offline");
+  await shop.context().setOffline(false);
   await startChat(shop, "Emil");
   await shop.route("**/api/sendMessage", (route) => route.fetch().then(() => route.abort()), { times: 1 });
   await submit(shop, "Only once, please");
@@ -143,6 +162,30 @@ test("a redaction and the end of a chat reach both screens", async ({ stack, ope
   await audit(desk, "desk-closed");
   await button(shop, "Start a new chat").click();
   expect(await startChat(shop, "Fatima")).not.toBe(chatId);
+});
+
+test("a restricted visitor's chat leaves the desk, and they can still download it", async ({
+  stack,
+  open,
+}) => {
+  const [shop, desk] = [await open(stack.shopUrl), await open(stack.deskUrl("Alex"))];
+  const chatId = await meet(shop, desk, "Goran");
+  await send(shop, "That address is wrong");
+  await expect(bubbles(desk)).toHaveCount(1);
+  const [chat] = await stack.eunoe<{ participants: { subject: string }[] }>(
+    "conversation",
+    "show",
+    "--id",
+    chatId,
+  );
+  await stack.eunoe("subject", "restrict", chat.participants[0].subject);
+  await expect(desk.locator("body")).not.toContainText(/address is wrong|Goran/);
+
+  await shop.reload();
+  await openWidget(shop);
+  await button(shop, "Privacy").click();
+  const data = await download(button(shop, "Download my data"));
+  expect(data.buffer.toString()).toContain("That address is wrong");
 });
 
 test("a visitor on a phone needs only a keyboard", async ({ stack, open }) => {

@@ -39,6 +39,7 @@ export function watchForFaults(page: Page, faults: string[]) {
   });
   page.on("request", (request) => {
     const isForeign = new URL(request.url()).origin !== new URL(page.url()).origin;
-    if (isForeign && !request.isNavigationRequest()) faults.push(`request to another origin: ${request.url()}`);
+    if (isForeign && !request.isNavigationRequest())
+      faults.push(`request to another origin: ${request.url()}`);
   });
 }

@@ -26,9 +26,10 @@ export async function startChat(shop: Page, name: string) {
   await shop.getByLabel("I agree").check();
   const started = shop.waitForResponse("**/api/startChat");
   await button(shop, "Start chat").click();
-  const { chatId } = (await (await started).json()) as { chatId: string };
+  const result = (await (await started).json()) as { chatId: string };
+  expect(result).toHaveProperty("chatId");
   await expect(shop.getByRole("textbox", { name: "Message" })).toBeVisible();
-  return chatId;
+  return result.chatId;
 }
 
 /** Opens the widget, starts a chat, and selects it on the desk. */

@@ -1,6 +1,7 @@
 // Three nodes, the example and the console, started by the script behind `make chat`.
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
+import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
@@ -64,6 +65,13 @@ export class Stack {
     const options = ["--context", this.context, "--tenant", TENANT, "--output", "json"];
     const { stdout } = await promisify(execFile)(program, [...options, ...args]);
     return stdout.split("\n").flatMap((line) => (line === "" ? [] : [JSON.parse(line) as T]));
+  }
+
+  /** The nodes' process ids, by node id. */
+  async pids(): Promise<Record<number, number>> {
+    const ready = await readFile(join(this.directory, "ready.json"), "utf8");
+    const { ids, pids } = JSON.parse(ready) as { ids: number[]; pids: number[] };
+    return Object.fromEntries(ids.map((id, index) => [id, pids[index]]));
   }
 
   /** Restarts a node, and waits until it can take part in an erasure again. */

@@ -61,7 +61,10 @@ async function follow(
   update(() => ({ state: conversation.state === ConversationState.OPEN ? "open" : "closed", messages }));
 
   // From this position on, the SDK delivers each message once and in order, also if a node fails.
-  const tail = await client.chat.tail({ ...request, start: { case: "position", value: position } }, { signal });
+  const tail = await client.chat.tail(
+    { ...request, start: { case: "position", value: position } },
+    { signal },
+  );
   for await (const { event } of tail) {
     if (event.case === "message") {
       update((old) => ({ ...old, messages: [...old.messages, event.value], typist: undefined }));

@@ -34,7 +34,9 @@ export function Composer({ session, chatId, author, takesFocus }: Props): VNode 
     if (isNote || Date.now() - typedAt.current < TYPING_EVERY_MS) return;
     typedAt.current = Date.now();
     const notice = { conversationId: chatId, participant: author, active: true };
-    session.client.chat.typing(notice, { signal: AbortSignal.timeout(TYPING_EVERY_MS) }).catch(() => undefined);
+    session.client.chat
+      .typing(notice, { signal: AbortSignal.timeout(TYPING_EVERY_MS) })
+      .catch(() => undefined);
   };
   const pick = (picked: File | undefined): void => {
     setFile(picked);
@@ -69,7 +71,11 @@ export function Composer({ session, chatId, author, takesFocus }: Props): VNode 
       </div>
       {author.kind === ParticipantKind.AGENT && (
         <label class="choice">
-          <input type="checkbox" checked={isNote} onChange={(event) => setNote(event.currentTarget.checked)} />
+          <input
+            type="checkbox"
+            checked={isNote}
+            onChange={(event) => setNote(event.currentTarget.checked)}
+          />
           Private note, hidden from the visitor
         </label>
       )}

@@ -14,9 +14,11 @@ export interface Session {
 export async function openSession(key: string): Promise<Session> {
   const post = async <Result>(name: string, body: object): Promise<Result> => {
     const headers = { authorization: `Bearer ${key}`, "content-type": "application/json" };
-    const response = await fetch(`/api/${name}`, { method: "POST", headers, body: JSON.stringify(body) }).catch(
-      () => Promise.reject(new Error("the server cannot be reached")),
-    );
+    const response = await fetch(`/api/${name}`, {
+      method: "POST",
+      headers,
+      body: JSON.stringify(body),
+    }).catch(() => Promise.reject(new Error("the server cannot be reached")));
     const result: unknown = await response.json();
     if (!response.ok) throw new Error((result as { message: string }).message);
     return result as Result;

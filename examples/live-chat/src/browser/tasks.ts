@@ -19,7 +19,10 @@ export interface Live {
  * Runs a task until the component is removed or a dependency changes. The SDK retries for 30 seconds, and this
  * hook restarts the task after longer outages. The task calls `connected` once it has reached a node.
  */
-export function useLive(task: (signal: AbortSignal, connected: () => void) => Promise<void>, keys: unknown[]): Live {
+export function useLive(
+  task: (signal: AbortSignal, connected: () => void) => Promise<void>,
+  keys: unknown[],
+): Live {
   const [live, setLive] = useState<Live>({ isOffline: false });
   useEffect(() => {
     const controller = new AbortController();
@@ -42,7 +45,9 @@ export function useLive(task: (signal: AbortSignal, connected: () => void) => Pr
 }
 
 function isFinal(error: unknown): error is EunoeError {
-  return error instanceof EunoeError && error.fromNode && !error.retryable && error.code !== "UNAUTHENTICATED";
+  return (
+    error instanceof EunoeError && error.fromNode && !error.retryable && error.code !== "UNAUTHENTICATED"
+  );
 }
 
 export interface Action {

@@ -26,10 +26,17 @@ interface Source {
 export function Transcript({ chat, empty, ...source }: Source & { chat: Chat; empty: string }): VNode {
   const log = useRef<HTMLDivElement>(null);
   const isAtEnd = useRef(true);
-  // A person who scrolled up to read stays there, unless they send a message.
   useLayoutEffect(() => {
-    const isOwn = chat.messages.at(-1)?.author?.subject === source.session.subject;
-    if (isAtEnd.current || isOwn) log.current?.scrollTo(0, log.current.scrollHeight);
+    const element = log.current;
+    if (element === null) return;
+    // A person who scrolled up to read stays there, unless they send a message.
+    isAtEnd.current ||= chat.messages.at(-1)?.author?.subject === source.session.subject;
+    const follow = (): void => void (isAtEnd.current && element.scrollTo(0, element.scrollHeight));
+    follow();
+    // The height changes when a phone's keyboard opens, or the widget is shown again.
+    const observer = new ResizeObserver(follow);
+    observer.observe(element);
+    return () => observer.disconnect();
   }, [chat.messages]);
   if (chat.state === "loading") return <p class="placeholder">Loading…</p>;
   return (
@@ -40,7 +47,9 @@ export function Transcript({ chat, empty, ...source }: Source & { chat: Chat; em
         role="log"
         aria-label="Messages"
         tabIndex={0}
-        onScroll={({ currentTarget: it }) => (isAtEnd.current = it.scrollHeight - it.scrollTop < it.clientHeight + 40)}
+        onScroll={({ currentTarget: it }) =>
+          (isAtEnd.current = it.scrollHeight - it.scrollTop < it.clientHeight + 40)
+        }
       >
         {chat.messages.length === 0 && <p class="placeholder">{empty}</p>}
         {chat.messages.map((message) => (
@@ -70,7 +79,9 @@ function Entry({ message, ...source }: Source & { message: Message }): VNode {
       </p>
       <div class="bubble">
         {text && <p dir="auto">{text}</p>}
-        {contents.map((it) => it.case === "attachment" && <Download key={it.value.id} file={it.value} {...source} />)}
+        {contents.map(
+          (it) => it.case === "attachment" && <Download key={it.value.id} file={it.value} {...source} />,
+        )}
         {MISSING[message.state] && <em>{MISSING[message.state]}</em>}
       </div>
     </div>

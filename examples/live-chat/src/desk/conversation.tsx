@@ -16,7 +16,11 @@ interface Source {
   chatId: string;
 }
 
-export function Conversation({ name, onLeave, ...source }: Source & { name: string; onLeave: () => void }): VNode {
+export function Conversation({
+  name,
+  onLeave,
+  ...source
+}: Source & { name: string; onLeave: () => void }): VNode {
   const { session, chatId } = source;
   const chat = useChat(session, chatId);
   const [isHandingOver, setHandingOver] = useState(false);
@@ -41,7 +45,7 @@ export function Conversation({ name, onLeave, ...source }: Source & { name: stri
       <Transcript {...source} chat={chat} nameOf={nameOf} empty="No messages yet." />
       <Problem text={chat.isOffline && OFFLINE} />
       {chat.state === "open" && <Composer {...source} author={agent(session.subject)} />}
-      {chat.state === "closed" && <p class="composer">This chat is closed.</p>}
+      {chat.state === "closed" && <p class="composer ended">This chat is closed.</p>}
       {isHandingOver && <HandOver {...source} onDone={onLeave} onClose={() => setHandingOver(false)} />}
     </>
   );
@@ -57,9 +61,17 @@ export function Gone({ onLeave }: { onLeave: () => void }): VNode {
   );
 }
 
-function HandOver({ session, chatId, onDone, onClose }: Source & { onDone: () => void; onClose: () => void }): VNode {
+function HandOver({
+  session,
+  chatId,
+  onDone,
+  onClose,
+}: Source & { onDone: () => void; onClose: () => void }): VNode {
   const colleagues = AGENTS.filter(({ subject }) => subject !== session.subject);
-  const [choice, choose] = useState(() => ({ to: String(colleagues[0]?.subject), requestId: newRequestId() }));
+  const [choice, choose] = useState(() => ({
+    to: String(colleagues[0]?.subject),
+    requestId: newRequestId(),
+  }));
   const handOver = (): Promise<void> => session.post("handOver", { chatId, ...choice }).then(onDone);
   return (
     <Confirmation title="Hand this chat over?" verb="Hand over" onConfirm={handOver} onClose={onClose}>

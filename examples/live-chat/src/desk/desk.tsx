@@ -32,11 +32,13 @@ export function Desk({ session }: { session: Session }): VNode {
       </header>
       <main class={chatId ? "desk has-chat" : "desk"}>
         <section ref={inbox} class="card inbox" aria-label="Inbox" tabIndex={-1}>
-          <SearchForm onSearch={setQuery} />
+          <SearchForm isActive={query !== ""} onSearch={setQuery} />
           <Problem text={refusal ? `Cannot read the inbox: ${refusal.description}.` : isOffline && OFFLINE} />
           {!selection && <p class="placeholder">Loading…</p>}
           {selection && !query && <Entries {...selection} />}
-          {selection && query && <Results key={`${removals} ${query}`} {...{ session, query }} {...selection} />}
+          {selection && query && (
+            <Results key={`${removals} ${query}`} {...{ session, query }} {...selection} />
+          )}
           <p class="unseen" role="status">
             Unread messages: {unread}
           </p>
@@ -45,7 +47,13 @@ export function Desk({ session }: { session: Session }): VNode {
           {!chatId && <p class="placeholder">Select a chat to read and answer it.</p>}
           {chatId && !entry && <Gone onLeave={leave} />}
           {chatId && entry && (
-            <Conversation key={chatId} session={session} chatId={chatId} name={visitorName(entry)} onLeave={leave} />
+            <Conversation
+              key={chatId}
+              session={session}
+              chatId={chatId}
+              name={visitorName(entry)}
+              onLeave={leave}
+            />
           )}
         </section>
       </main>
@@ -53,14 +61,21 @@ export function Desk({ session }: { session: Session }): VNode {
   );
 }
 
-function SearchForm({ onSearch }: { onSearch: (query: string) => void }): VNode {
+function SearchForm({ isActive, onSearch }: { isActive: boolean; onSearch: (query: string) => void }): VNode {
   const input = useRef<HTMLInputElement>(null);
   const search = (event: Event): void => {
     event.preventDefault();
     onSearch(input.current?.value.trim() ?? "");
   };
+  const reset = (): void => {
+    onSearch("");
+    input.current?.focus();
+  };
   return (
-    <form class="bar" role="search" onSubmit={search}>
+    <form class="bar" role="search" onSubmit={search} onReset={reset}>
+      <button type="reset" class="quiet" aria-label="End the search" hidden={!isActive}>
+        <Icon name="back" />
+      </button>
       <input
         ref={input}
         type="search"

@@ -67,7 +67,12 @@ export function Entries({ entries, chatId, onSelect }: Selection): VNode {
   );
 }
 
-export function Results({ session, query, entries, onSelect }: Selection & { session: Session; query: string }): VNode {
+export function Results({
+  session,
+  query,
+  entries,
+  onSelect,
+}: Selection & { session: Session; query: string }): VNode {
   const [hits, setHits] = useState<SearchHit[]>();
   const { isOffline, refusal } = useLive(
     async (signal, connected) => {
@@ -80,7 +85,8 @@ export function Results({ session, query, entries, onSelect }: Selection & { ses
     },
     [query],
   );
-  if (refusal || isOffline) return <Problem text={refusal ? `Cannot search: ${refusal.description}.` : OFFLINE} />;
+  if (refusal || isOffline)
+    return <Problem text={refusal ? `Cannot search: ${refusal.description}.` : OFFLINE} />;
   return (
     <>
       <p class="hint summary" role="status">

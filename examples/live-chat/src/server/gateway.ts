@@ -19,7 +19,8 @@ export async function gateway({ endpoints, ca, serverName }: Context): Promise<R
     if (!endpoints.includes(node) || !/^[\w.]+$/.test(service + method)) {
       throw new Refusal(404, "UNKNOWN_ROUTE", "there is no such node or method");
     }
-    if (!Buffer.isBuffer(request.body)) throw new Refusal(415, "NOT_GRPC_WEB", `the type must be ${GRPC_WEB}`);
+    if (!Buffer.isBuffer(request.body))
+      throw new Refusal(415, "NOT_GRPC_WEB", `the type must be ${GRPC_WEB}`);
 
     // The SDK in the page retries on another node if this fails.
     const fail = (): void => void (response.headersSent ? response.end() : response.sendStatus(502));

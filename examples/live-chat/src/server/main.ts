@@ -36,15 +36,25 @@ async function main(): Promise<void> {
     const router = Router();
     for (const [name, write] of Object.entries(writes)) {
       // Base64 makes a file a third larger.
-      router.post(`/api/${name}`, express.json({ limit: 1.5 * FILE_BYTES_MAX }), async (request, response) => {
-        response.json(await write(platform, identify(request), request.body));
-      });
+      router.post(
+        `/api/${name}`,
+        express.json({ limit: 1.5 * FILE_BYTES_MAX }),
+        async (request, response) => {
+          response.json(await write(platform, identify(request), request.body));
+        },
+      );
     }
     return router;
   };
 
-  const shop = await serve("shop", SHOP_PORT, [nodes, api(identifyVisitor, { session, startChat, sendMessage })]);
-  const desk = await serve("desk", DESK_PORT, [nodes, api(identifyAgent, { session, sendMessage, handOver })]);
+  const shop = await serve("shop", SHOP_PORT, [
+    nodes,
+    api(identifyVisitor, { session, startChat, sendMessage }),
+  ]);
+  const desk = await serve("desk", DESK_PORT, [
+    nodes,
+    api(identifyAgent, { session, sendMessage, handOver }),
+  ]);
   const lines = agentKeys.map(({ name, key }) => `${`Desk of ${name}`.padEnd(14)}${desk}#${key}`);
   console.log([`${"Shop".padEnd(14)}${shop}`, ...lines].join("\n"));
 }

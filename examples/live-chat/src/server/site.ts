@@ -28,13 +28,16 @@ const refuseOtherSites: RequestHandler = ({ headers: { host, origin }, socket },
 export async function serve(page: "shop" | "desk", port: number, routers: Router[]): Promise<string> {
   const directives = { defaultSrc: "'self'", imgSrc: "data:", baseUri: "'none'", frameAncestors: "'none'" };
   const server = express()
-    .use(helmet({ contentSecurityPolicy: { useDefaults: false, directives }, strictTransportSecurity: false }))
+    .use(
+      helmet({ contentSecurityPolicy: { useDefaults: false, directives }, strictTransportSecurity: false }),
+    )
     .use(refuseOtherSites)
     .use(
       rateLimit({
         limit: REQUESTS_PER_MINUTE,
         validate: false,
-        handler: (_request, _response, next) => next(new Refusal(429, "RATE_LIMIT", "there are too many requests")),
+        handler: (_request, _response, next) =>
+          next(new Refusal(429, "RATE_LIMIT", "there are too many requests")),
       }),
     )
     .use(express.static(join(import.meta.dirname, page)), ...routers)

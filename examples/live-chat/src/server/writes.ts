@@ -1,5 +1,13 @@
 // The changes that need the role platform. That role may write as anyone, so the author is always the caller.
-import { attachment, byId, type Client, type Participant, ParticipantKind, Profile, text } from "@eunoe/client";
+import {
+  attachment,
+  byId,
+  type Client,
+  type Participant,
+  ParticipantKind,
+  Profile,
+  text,
+} from "@eunoe/client";
 import { z } from "zod";
 
 import { findOpenChat } from "../chats.js";
@@ -58,7 +66,11 @@ export const startChat: Write = async (platform, caller, body) => {
     purposes: [purpose],
   });
   if (chat.assignee === undefined) {
-    await platform.desk.assignConversation({ conversation: byId(chat.id), purpose, assignee: AGENTS[0].subject });
+    await platform.desk.assignConversation({
+      conversation: byId(chat.id),
+      purpose,
+      assignee: AGENTS[0].subject,
+    });
   }
   return { chatId: chat.id };
 };
@@ -69,7 +81,12 @@ export const sendMessage: Write = async (platform, caller, body) => {
     throw new Refusal(403, "NOT_AN_AGENT", "only agents write notes");
   }
   await requireParticipant(platform, caller, chatId);
-  const header = { conversationId: chatId, requestId: scoped(caller, message.requestId), author: caller, purpose };
+  const header = {
+    conversationId: chatId,
+    requestId: scoped(caller, message.requestId),
+    author: caller,
+    purpose,
+  };
   const parts = message.text === "" ? [] : [text(message.text)];
   if (file !== undefined) {
     const uploaded = await platform.chat.upload(header, file.content);
@@ -95,6 +112,11 @@ export const handOver: Write = async (platform, caller, body) => {
       text(`${agentName(caller.subject)} handed the chat over to ${agentName(to)}`),
     ],
   });
-  await platform.desk.assignConversation({ conversation: byId(chatId), purpose, assignee: to, removePrevious: true });
+  await platform.desk.assignConversation({
+    conversation: byId(chatId),
+    purpose,
+    assignee: to,
+    removePrevious: true,
+  });
   return {};
 };

@@ -7,7 +7,13 @@ import { useAction } from "../browser/tasks.js";
 import { Notice } from "./notice.js";
 import { downloadData, erase, type Visitor, withdraw } from "./visitor.js";
 
-export function Privacy({ visitor, onChange }: { visitor: Visitor; onChange: (next: Visitor) => void }): VNode {
+export function Privacy({
+  visitor,
+  onChange,
+}: {
+  visitor: Visitor;
+  onChange: (next: Visitor) => void;
+}): VNode {
   const [asked, ask] = useState<"withdraw" | "erase">();
   const { isBusy, problem, run } = useAction();
   const hasConsent = visitor.consent === "given";
@@ -52,7 +58,10 @@ export function Privacy({ visitor, onChange }: { visitor: Visitor; onChange: (ne
           onConfirm={async () => onChange(await withdraw(visitor))}
           onClose={() => ask(undefined)}
         >
-          <p>This chat ends, and its messages are erased. We keep the record of your consent and its withdrawal.</p>
+          <p>
+            This chat ends, and its messages are erased. We keep the record of your consent and its
+            withdrawal.
+          </p>
         </Confirmation>
       )}
       {asked === "erase" && (

@@ -54,8 +54,8 @@ export function Receipt({ session: { client }, erasure, onDone }: Props): VNode 
       {receipt && (
         <>
           <p>
-            The receipt proves that the keys were destroyed, and names no person. The ticket proves that it is
-            about you, so keep it private. Neither proves that no copy was made earlier.
+            In the receipt, our servers attest that your key was destroyed. It names no person, and cannot
+            prove that no copy was made earlier. The ticket links it to you, so keep that private.
           </p>
           <button class="primary" onClick={() => save("erasure.eunoe-receipt", [receipt])}>
             Download receipt

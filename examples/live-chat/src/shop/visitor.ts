@@ -30,7 +30,8 @@ export async function loadVisitor(): Promise<Visitor> {
     throw error;
   });
   const decision = decisions.find((it) => it.purpose === purpose);
-  if (decision?.state !== PurposeState.CONSENTED) return { ...known, consent: decision ? "withdrawn" : "none" };
+  if (decision?.state !== PurposeState.CONSENTED)
+    return { ...known, consent: decision ? "withdrawn" : "none" };
   return { ...known, consent: "given", chatId: (await findOpenChat(client, subject))?.id };
 }
 

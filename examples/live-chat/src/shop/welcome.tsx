@@ -8,7 +8,13 @@ import { NAME_LENGTH_MAX } from "../settings.js";
 import { Notice } from "./notice.js";
 import { consentAndStart, type Visitor } from "./visitor.js";
 
-export function Welcome({ visitor, onChange }: { visitor: Visitor; onChange: (next: Visitor) => void }): VNode {
+export function Welcome({
+  visitor,
+  onChange,
+}: {
+  visitor: Visitor;
+  onChange: (next: Visitor) => void;
+}): VNode {
   const [name, setName] = useState("");
   const { isBusy, problem, run } = useAction();
   const start = (event: Event): void => {

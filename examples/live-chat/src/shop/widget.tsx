@@ -93,16 +93,25 @@ function Panel({ onClose }: { onClose: () => void }): VNode {
   );
 }
 
-function Conversation({ onRestart, ...source }: { session: Session; chatId: string; onRestart: () => void }): VNode {
+function Conversation({
+  onRestart,
+  ...source
+}: {
+  session: Session;
+  chatId: string;
+  onRestart: () => void;
+}): VNode {
   const chat = useChat(source.session, source.chatId);
   const empty = chat.state === "open" ? "Hello! How can we help?" : "There are no messages to show.";
   return (
     <>
       <Transcript {...source} chat={chat} nameOf={agentName} empty={empty} />
       <Problem text={chat.isOffline && OFFLINE} />
-      {chat.state === "open" && <Composer {...source} author={asVisitor(source.session.subject)} takesFocus />}
+      {chat.state === "open" && (
+        <Composer {...source} author={asVisitor(source.session.subject)} takesFocus />
+      )}
       {(chat.state === "closed" || chat.state === "gone") && (
-        <div class="composer">
+        <div class="composer ended">
           <p role="status">This chat has ended.</p>
           <button onClick={onRestart}>Start a new chat</button>
         </div>
