@@ -9,6 +9,8 @@ import { addNote, attach, bubbles, button, confirmation, download, meet } from "
 import { search, send, submit } from "./support/people.js";
 import type { Stack } from "./support/stack.js";
 
+type Saved = Awaited<ReturnType<typeof download>>;
+
 const ROUNDS = 12;
 const NOTE = "Offer a voucher";
 
@@ -51,8 +53,25 @@ async function chatThroughFailure(stack: Stack, chatId: string, shop: Page, desk
   return stored;
 }
 
-async function verify(page: Page, label: string, file: { name: string; buffer: Buffer }) {
+async function choose(page: Page, label: string, file: Saved) {
   await page.getByLabel(label).setInputFiles({ ...file, mimeType: "application/octet-stream" });
+}
+
+async function verifyInConsole(stack: Stack, page: Page, receipt: Saved, ticket: Saved) {
+  await choose(page, "Receipt or residency report", receipt);
+  await choose(page, "Verification policy", { name: "policy", buffer: await readFile(stack.policy) });
+  await page.getByText("Further checks").click();
+  await choose(page, "Ticket", ticket);
+  await expect(page.getByRole("heading", { name: "Valid receipt" })).toBeVisible();
+
+  // The file stays well-formed, so only the proof can reveal the change.
+  const changed = Buffer.from(receipt.buffer);
+  const at = changed.indexOf('"key_commit":"') + 20;
+  expect(at).toBeGreaterThan(20);
+  changed[at] = changed[at] === 0x30 ? 0x31 : 0x30;
+  await choose(page, "Receipt or residency report", { ...receipt, buffer: changed });
+  await expect(page.getByRole("heading", { name: "Not valid" })).toBeVisible();
+  await expect(page.getByRole("heading", { name: "Valid receipt" })).toBeHidden();
 }
 
 test("a chat survives its leader, is downloaded and erased, and its receipt verifies", async ({
@@ -110,21 +129,5 @@ test("a chat survives its leader, is downloaded and erased, and its receipt veri
   await expect(shop.getByLabel("I agree")).not.toBeChecked();
   expect(await shop.context().storageState()).toEqual({ cookies: [], origins: [] });
 
-  await test.step("verify the receipt in the console", async () => {
-    const page = await open(`${stack.consoleUrl}verify`);
-    await verify(page, "Receipt or residency report", receipt);
-    await verify(page, "Verification policy", { name: "policy", buffer: await readFile(stack.policy) });
-    await page.getByText("Further checks").click();
-    await verify(page, "Ticket", ticket);
-    await expect(page.getByRole("heading", { name: "Valid receipt" })).toBeVisible();
-
-    // The file stays well-formed, so only the proof can reveal the change.
-    const changed = Buffer.from(receipt.buffer);
-    const at = changed.indexOf('"key_commit":"') + 20;
-    expect(at).toBeGreaterThan(20);
-    changed[at] = changed[at] === 0x30 ? 0x31 : 0x30;
-    await verify(page, "Receipt or residency report", { ...receipt, buffer: changed });
-    await expect(page.getByRole("heading", { name: "Not valid" })).toBeVisible();
-    await expect(page.getByRole("heading", { name: "Valid receipt" })).toBeHidden();
-  });
+  await verifyInConsole(stack, await open(`${stack.consoleUrl}verify`), receipt, ticket);
 });

@@ -15,7 +15,8 @@ async function picture(page: Page, width: number, caption: string) {
   await page.mouse.move(0, 0);
   await page.evaluate(() => (document.activeElement as HTMLElement).blur());
   const png = (await page.screenshot()).toString("base64");
-  return `<figure><figcaption>${caption}</figcaption><img width="${width}" src="data:image/png;base64,${png}"></figure>`;
+  const image = `<img width="${width}" src="data:image/png;base64,${png}">`;
+  return `<figure><figcaption>${caption}</figcaption>${image}</figure>`;
 }
 
 test("draw the widget next to the desk", async ({ stack, open, page }) => {
@@ -42,7 +43,8 @@ test("draw the widget next to the desk", async ({ stack, open, page }) => {
   ];
   await page.setContent(`<!doctype html>
     <style>
-      body { display: flex; gap: 24px; width: max-content; margin: 0; padding: 16px 24px 24px; background: #e7eaf0 }
+      body { display: flex; gap: 24px; width: max-content; margin: 0; padding: 16px 24px 24px }
+      html { background: #e7eaf0 }
       figure { margin: 0; color: #1b2430; font: 600 14px/20px system-ui }
       img { display: block; margin-top: 8px; border-radius: 12px; outline: 1px solid #c5ccd6 }
     </style>${figures.join("")}`);

@@ -24,7 +24,11 @@ const STATUSES: Partial<Record<ErrorCode, number>> = {
 function toRefusal(error: unknown): Refusal {
   if (error instanceof Refusal) return error;
   if (error instanceof EunoeError) {
-    return new Refusal(STATUSES[error.code] ?? 503, error.reason, error.description);
+    const status = STATUSES[error.code];
+    if (status !== undefined) return new Refusal(status, error.reason, error.description);
+    // The cause concerns the operator, not the visitor. The SDK's errors contain no personal data.
+    console.error(error.message);
+    return new Refusal(503, error.reason, "the service is not available");
   }
   if (error instanceof ZodError) {
     const causes = error.issues.map(({ path, message }) => `${path.join(".") || "request"}: ${message}`);

@@ -5,15 +5,9 @@ import { useState } from "preact/hooks";
 import { Confirmation, Problem, ViewHeading } from "../browser/elements.js";
 import { useAction } from "../browser/tasks.js";
 import { Notice } from "./notice.js";
-import { downloadData, erase, type Visitor, withdraw } from "./visitor.js";
+import { downloadData, erase, type ViewProps, withdraw } from "./visitor.js";
 
-export function Privacy({
-  visitor,
-  onChange,
-}: {
-  visitor: Visitor;
-  onChange: (next: Visitor) => void;
-}): VNode {
+export function Privacy({ visitor, onChange }: ViewProps): VNode {
   const [asked, ask] = useState<"withdraw" | "erase">();
   const { isBusy, problem, run } = useAction();
   const hasConsent = visitor.consent === "given";

@@ -18,7 +18,7 @@ const STAGES = [
 interface Props {
   session: Session;
   erasure: OwnErasure;
-  onDone: () => void;
+  onDone: (hasSucceeded: boolean) => void;
 }
 
 export function Receipt({ session: { client }, erasure, onDone }: Props): VNode {
@@ -50,6 +50,7 @@ export function Receipt({ session: { client }, erasure, onDone }: Props): VNode 
         ))}
       </ol>
       <Problem text={failure ?? (isOffline && OFFLINE)} />
+      {failure && <button onClick={() => onDone(false)}>Back to chat</button>}
       {!receipt && !failure && <p>Your receipt appears here. You can close this page and return later.</p>}
       {receipt && (
         <>
@@ -62,7 +63,7 @@ export function Receipt({ session: { client }, erasure, onDone }: Props): VNode 
           </button>
           <button onClick={() => save("erasure.ticket", [erasure.ticket])}>Download ticket</button>
           <p class="hint">Download both first: this browser forgets them when you finish.</p>
-          <button onClick={onDone}>Finish</button>
+          <button onClick={() => onDone(true)}>Finish</button>
         </>
       )}
     </div>

@@ -28,8 +28,9 @@ export function keepErasure(erasure: OwnErasure): void {
   localStorage.setItem(ERASURE, JSON.stringify(erasure));
 }
 
-export function forgetVisitor(): void {
-  localStorage.removeItem(KEY);
+/** Unless the erasure succeeded, the visitor still needs their key. */
+export function forgetErasure(hasSucceeded: boolean): void {
+  if (hasSucceeded) localStorage.removeItem(KEY);
   localStorage.removeItem(ERASURE);
 }
 

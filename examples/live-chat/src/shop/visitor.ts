@@ -18,6 +18,12 @@ export interface Visitor {
   erasure?: OwnErasure | undefined;
 }
 
+/** The properties of a view that changes the visitor. */
+export interface ViewProps {
+  visitor: Visitor;
+  onChange: (next: Visitor) => void;
+}
+
 export async function loadVisitor(): Promise<Visitor> {
   const key = loadKey();
   const session = await openSession(key);

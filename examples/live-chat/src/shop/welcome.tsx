@@ -6,15 +6,9 @@ import { Problem, ViewHeading } from "../browser/elements.js";
 import { useAction } from "../browser/tasks.js";
 import { NAME_LENGTH_MAX } from "../settings.js";
 import { Notice } from "./notice.js";
-import { consentAndStart, type Visitor } from "./visitor.js";
+import { consentAndStart, type ViewProps } from "./visitor.js";
 
-export function Welcome({
-  visitor,
-  onChange,
-}: {
-  visitor: Visitor;
-  onChange: (next: Visitor) => void;
-}): VNode {
+export function Welcome({ visitor, onChange }: ViewProps): VNode {
   const [name, setName] = useState("");
   const { isBusy, problem, run } = useAction();
   const start = (event: Event): void => {

@@ -12,7 +12,7 @@ import { Transcript } from "../browser/transcript.js";
 import { agentName } from "../settings.js";
 import { Privacy } from "./privacy.js";
 import { Receipt } from "./receipt.js";
-import { forgetVisitor, onOtherTab } from "./storage.js";
+import { forgetErasure, onOtherTab } from "./storage.js";
 import { loadVisitor, type Visitor } from "./visitor.js";
 import { Welcome } from "./welcome.js";
 
@@ -54,8 +54,8 @@ function Panel({ onClose }: { onClose: () => void }): VNode {
   };
   useEffect(() => onOtherTab(reload), []);
   const { isOffline, refusal } = useLive(async () => setVisitor(await loadVisitor()), [loads]);
-  const finish = (): void => {
-    forgetVisitor();
+  const finish = (hasSucceeded: boolean): void => {
+    forgetErasure(hasSucceeded);
     reload();
   };
   const hasData = visitor !== undefined && visitor.consent !== "none";
