@@ -23,14 +23,12 @@ mod destruction;
 mod disk;
 mod expiry;
 mod export;
-mod fences;
 mod growth;
 mod inbox;
 mod indexing;
 mod ledger;
 mod policy;
 mod search;
-mod uploads;
 
 use std::error::Error;
 use std::time::Duration;
@@ -40,7 +38,7 @@ use eunoe_benches::clocks::Clocks;
 use eunoe_benches::cluster::Cluster;
 use eunoe_benches::measure::{Figures, Table};
 use eunoe_benches::record::Record;
-use eunoe_benches::setting;
+use eunoe_benches::{fences, setting, uploads};
 use eunoe_client::Client;
 use serde_json::Value;
 

@@ -4,13 +4,11 @@
 use std::error::Error;
 
 use eunoe_benches::cases::{self, PAGE, PURPOSE};
+use eunoe_benches::consent::{OTHER_PURPOSE, consent, put_policy};
 use eunoe_benches::node::{NodeProcess, SingleNode};
 use eunoe_benches::record::Record;
 use eunoe_benches::{median, range, setting};
-use eunoe_client::types::{
-    ConsentMethod, ContentState, Controller, LegalBasis, Notice, Participant, ParticipantKind,
-    ProcessingPolicy, Purpose, PutProcessingPolicyRequest, RecordConsentRequest, RecordNoticeShownRequest,
-};
+use eunoe_client::types::{ContentState, LegalBasis, Participant, ParticipantKind};
 use eunoe_client::{Client, MessageQuery, input};
 use serde_json::json;
 
@@ -20,9 +18,6 @@ const ROUNDS: usize = 7;
 /// Calls per tenant and round.
 const CALLS: usize = 100;
 const PERSON: &str = "visitor/1";
-const NOTICE: &str = "chat";
-/// The purpose to which the person consents in every tenant with a policy.
-const OTHER_PURPOSE: &str = "marketing";
 
 /// The tenants, with the legal basis of the measured purpose. The first is the baseline. The second equals
 /// it, so its ratio shows the noise.
@@ -115,15 +110,10 @@ impl Tenant {
     ) -> Result<Self, Box<dyn Error>> {
         let client = process.client("platform", name).await?;
         if let Some(basis) = basis {
-            let request = PutProcessingPolicyRequest {
-                policy: Some(policy(basis)),
-                ..Default::default()
-            };
-            let dpo = process.client("dpo", name).await?;
-            dpo.put_processing_policy(request).await?;
-            consent(&client, OTHER_PURPOSE).await?;
+            put_policy(&process.client("dpo", name).await?, basis).await?;
+            consent(&client, PERSON, OTHER_PURPOSE).await?;
             if basis == LegalBasis::Consent {
-                consent(&client, PURPOSE).await?;
+                consent(&client, PERSON, PURPOSE).await?;
             }
         }
         let request = input::support("written", person(), PURPOSE);
@@ -171,55 +161,6 @@ impl Tenant {
         }
         Ok(())
     }
-}
-
-fn policy(basis: LegalBasis) -> ProcessingPolicy {
-    let purpose = |name: &str, basis: LegalBasis| Purpose {
-        name: name.into(),
-        description: "A purpose of the benchmark".into(),
-        basis: basis.into(),
-        categories: vec!["messages".into()],
-        ..Default::default()
-    };
-    ProcessingPolicy {
-        controller: Some(Controller {
-            name: "Example GmbH".into(),
-            contact: "privacy@example.com".into(),
-            ..Default::default()
-        }),
-        purposes: vec![
-            purpose(OTHER_PURPOSE, LegalBasis::Consent),
-            purpose(PURPOSE, basis),
-        ],
-        notices: vec![Notice {
-            name: NOTICE.into(),
-            language: "en".into(),
-            purposes: vec![OTHER_PURPOSE.into(), PURPOSE.into()],
-            text: "We store this chat.".into(),
-            ..Default::default()
-        }],
-        ..Default::default()
-    }
-}
-
-async fn consent(client: &Client, purpose: &str) -> Result<(), Box<dyn Error>> {
-    let shown = RecordNoticeShownRequest {
-        subject: PERSON.into(),
-        notice: NOTICE.into(),
-        version: 1,
-        ..Default::default()
-    };
-    client.record_notice_shown(shown).await?;
-    let consent = RecordConsentRequest {
-        subject: PERSON.into(),
-        purpose: purpose.into(),
-        notice: NOTICE.into(),
-        notice_version: 1,
-        method: ConsentMethod::Checkbox.into(),
-        ..Default::default()
-    };
-    client.record_consent(consent).await?;
-    Ok(())
 }
 
 #[expect(clippy::print_stdout, reason = "the program's purpose is to print the table")]

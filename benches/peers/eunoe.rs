@@ -9,6 +9,7 @@ use std::time::Duration;
 use eunoe_benches::cases::{Case, PURPOSE, conversations};
 use eunoe_benches::cluster::Cluster;
 use eunoe_benches::measure::Load;
+use eunoe_benches::to_failure;
 use eunoe_client::types::{Message, Order};
 use eunoe_client::{Client, MessageQuery, MessageStart, input};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
@@ -147,7 +148,8 @@ async fn contents(client: &Client, ids: &[String]) -> Result<Vec<Contents>, Fail
     read.buffered(READERS).try_collect().await
 }
 
-async fn newest(client: &Client, id: &str, count: usize) -> Result<Vec<Message>, Failure> {
+/// The newest messages of a conversation, newest first.
+pub(crate) async fn newest(client: &Client, id: &str, count: usize) -> Result<Vec<Message>, Failure> {
     let query = MessageQuery {
         conversation: input::by_id(id),
         purpose: PURPOSE.into(),
@@ -197,10 +199,4 @@ impl System for EunoeVariant<'_> {
     fn pids(&self) -> Vec<u32> {
         self.0.cluster.pids().to_vec()
     }
-}
-
-/// Converts an error of the shared benchmark library, which is not `Send`, into one that is, keeping its
-/// message.
-fn to_failure(error: Box<dyn std::error::Error>) -> Failure {
-    error.to_string().into()
 }

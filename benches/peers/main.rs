@@ -1,18 +1,22 @@
-//! Compares Eunoe with the systems that a team might pick instead. Each runs three nodes on this machine, and
-//! a majority syncs every write before its ack. The messages are 512-byte texts spread over many
-//! conversations. All systems run concurrently and are measured in turn, so drift in the machine's speed
-//! favours none. The report gives the median and the range of the rounds. Only Eunoe uses TLS.
+//! Compares Eunoe with the systems that a team might pick instead, and with its performance targets. Each
+//! system runs three nodes on this machine, and a majority syncs every write before its ack.
 //!
-//! `EUNOE_BENCH_SECONDS` (default 5) is the duration of a case, `EUNOE_BENCH_ROUNDS` (default 3) the number
-//! of runs per case, `EUNOE_BENCH_JSON` the output file for all figures, and `EUNOE_BENCH_PLOTS` the
-//! directory for the plots. `EUNOE_ETCD`, `EUNOE_NATS_SERVER`, `EUNOE_REDIS_SERVER` and `EUNOE_POSTGRES_BIN`
-//! locate the servers; `make bench-peers` installs them.
+//! For appends and pages, the messages are 512-byte texts spread over many conversations. All systems run
+//! concurrently and are measured in turn, so drift in the machine's speed favours none. The report gives the
+//! median and the range of the rounds. Only Eunoe uses TLS there.
+//!
+//! docs/performance.md describes the live chat and the `EUNOE_BENCH_*` settings. `EUNOE_ETCD`,
+//! `EUNOE_NATS_SERVER`, `EUNOE_REDIS_SERVER` and `EUNOE_POSTGRES_BIN` locate the servers; `make bench-peers`
+//! installs them.
 
 mod disk;
 mod etcd;
 mod eunoe;
+mod live;
 mod nats;
+mod plan;
 mod postgres;
+mod ratios;
 mod redis;
 mod report;
 mod system;
@@ -26,6 +30,7 @@ use eunoe::{Calls, Eunoe};
 use eunoe_benches::record::Record;
 use eunoe_benches::{plot, setting};
 use nats::Nats;
+use plan::{Part, Plan};
 use postgres::{Postgres, StorageFormat};
 use redis::Redis;
 use report::Report;
@@ -36,14 +41,31 @@ const SYSTEMS: usize = 7;
 
 #[tokio::main]
 async fn main() -> Result<(), Failure> {
-    let length = Duration::from_secs(setting("EUNOE_BENCH_SECONDS", 5) as u64);
+    let plan = Plan::from_env()?;
+    let mut record = Record::from_env();
+    // The workloads take turns, so that the idle servers of one take no CPU from another.
+    let live = Box::pin(live::run(&plan, &mut record)).await?;
+    let ratios = Box::pin(ratios::run(&plan, &mut record)).await?;
+    let (mut report, mut eunoe) = (Report::default(), None);
+    if plan.includes(Part::Calls) {
+        let eunoe = eunoe.insert(Eunoe::start().await?);
+        report = Box::pin(compare_calls(eunoe, plan.length, &mut record)).await?;
+    }
+    record.add("targets", targets::print(&plan, live.as_ref(), &report, &ratios))?;
+    let Some(mut eunoe) = eunoe else { return Ok(()) };
+    let killed = eunoe.survives_kill().await?;
+    record.add("killed", killed.figures())?;
+    killed.check()
+}
+
+/// Runs the appends and pages on all systems, and prints their tables.
+async fn compare_calls(eunoe: &Eunoe, length: Duration, record: &mut Record) -> Result<Report, Failure> {
     let rounds = setting("EUNOE_BENCH_ROUNDS", 3);
     let dir = tempfile::Builder::new().prefix("eunoe-peers-").tempdir()?;
-    let mut eunoe = Eunoe::start().await?;
     let etcd = Etcd::start(dir.path()).await?;
     let nats = Nats::start(dir.path()).await?;
     let redis = Redis::start(dir.path()).await?;
-    let postgres = postgres::Cluster::start().await?;
+    let postgres = postgres::Cluster::start("", &[]).await?;
     let plain = Postgres::prepare(&postgres, StorageFormat::Plain).await?;
     let encrypted = Postgres::prepare(&postgres, StorageFormat::Aes).await?;
     let streamed = eunoe.variant(Calls::Streamed);
@@ -75,13 +97,9 @@ async fn main() -> Result<(), Failure> {
         }
         eprintln!("round {} of {rounds} done", round + 1);
     }
-    let mut record = Record::from_env();
-    report.print(&files, &mut record)?;
-    targets::print(&report);
+    report.print(&files, record)?;
     if let Some(dir) = plot::output_dir() {
         report.plot(&dir)?;
     }
-    let killed = eunoe.survives_kill().await?;
-    record.add("killed", killed.figures())?;
-    killed.check()
+    Ok(report)
 }

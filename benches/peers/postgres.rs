@@ -3,7 +3,7 @@
 //! what a team would do to support erasure.
 
 use std::fs;
-use std::os::unix::fs::{MetadataExt as _, chown};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::Command;
@@ -32,6 +32,7 @@ pub(crate) enum StorageFormat {
 pub(crate) struct Cluster {
     servers: Vec<Server>,
     address: String,
+    port: u16,
     dir: tempfile::TempDir,
 }
 
@@ -76,12 +77,16 @@ impl Account {
     fn command(&self, program: &Path) -> Command {
         let mut command = Command::new(program);
         command.uid(self.uid).gid(self.gid).current_dir("/");
+        // If libpq cannot look for a client certificate in the home directory, it connects without TLS.
+        command.env("HOME", "/");
         command
     }
 }
 
 impl Cluster {
-    pub(crate) async fn start() -> Result<Self, Failure> {
+    /// `extra` is appended to the settings. `files` are names and contents of private files, which are put
+    /// into the data directories.
+    pub(crate) async fn start(extra: &str, files: &[(&str, &[u8])]) -> Result<Self, Failure> {
         let programs = program("EUNOE_POSTGRES_BIN")?;
         let account = Account::find()?;
         let dir = tempfile::Builder::new().prefix("eunoe-postgres-").tempdir()?;
@@ -101,7 +106,13 @@ impl Cluster {
              shared_buffers = 512MB\nmax_wal_size = 8GB\nsynchronous_commit = on\n\
              synchronous_standby_names = 'ANY 1 (s1, s2)'\n",
         );
-        fs::write(data(0).join("postgresql.conf"), settings)?;
+        fs::write(data(0).join("postgresql.conf"), settings + extra)?;
+        for (name, contents) in files {
+            let file = data(0).join(name);
+            fs::write(&file, contents)?;
+            fs::set_permissions(&file, fs::Permissions::from_mode(0o600))?;
+            chown(&file, Some(account.uid), Some(account.gid))?;
+        }
         let start = |node: usize| {
             let mut command = account.command(&programs.join("postgres"));
             command
@@ -122,8 +133,18 @@ impl Cluster {
         Ok(Self {
             servers,
             address,
+            port: ports[0],
             dir,
         })
+    }
+
+    /// The primary's port.
+    pub(crate) fn port(&self) -> u16 {
+        self.port
+    }
+
+    pub(crate) fn pids(&self) -> Vec<u32> {
+        self.servers.iter().map(Server::pid).collect()
     }
 
     pub(crate) fn dir(&self) -> &Path {
@@ -169,6 +190,18 @@ impl StorageFormat {
         }
     }
 
+    fn page(self) -> String {
+        let text = match self {
+            StorageFormat::Plain => "body",
+            StorageFormat::Aes => {
+                "decrypt_iv(substr(body, 17), (SELECT key FROM keys WHERE author = $1), substr(body, 1, 16), \
+                 'aes-cbc')"
+            }
+        };
+        let table = self.table();
+        format!("SELECT {text} FROM {table} WHERE conversation = $1 ORDER BY id DESC LIMIT {PAGE}")
+    }
+
     fn append(self) -> &'static str {
         match self {
             StorageFormat::Plain => "INSERT INTO plain (conversation, body) VALUES ($1, $2)",
@@ -196,11 +229,9 @@ impl<'a> Postgres<'a> {
         let mut connections = Vec::with_capacity(CONNECTIONS);
         for _ in 0..CONNECTIONS {
             let client = connect(&cluster.address).await?;
-            let page =
-                format!("SELECT body FROM {table} WHERE conversation = $1 ORDER BY id DESC LIMIT {PAGE}");
             connections.push(Connection {
                 append: client.prepare(storage.append()).await?,
-                page: client.prepare(&page).await?,
+                page: client.prepare(&storage.page()).await?,
                 client,
             });
         }
@@ -238,8 +269,6 @@ impl System for Postgres<'_> {
                 })
                 .await?
             }
-            // In-database decryption is not measured: page reads are compared with the fastest variant.
-            Workload::Page(_) if self.storage == StorageFormat::Aes => return Ok(None),
             Workload::Page(in_flight) => {
                 run_load(in_flight, length, move |worker, _| {
                     let connections = Arc::clone(&connections);
@@ -261,7 +290,7 @@ impl System for Postgres<'_> {
     }
 
     fn pids(&self) -> Vec<u32> {
-        self.cluster.servers.iter().map(Server::pid).collect()
+        self.cluster.pids()
     }
 }
 

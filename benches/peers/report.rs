@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use eunoe_benches::measure::{ms, percentile};
 use eunoe_benches::plot::{self, Axes, Curve};
+use eunoe_benches::processes::{total_cpu, total_memory_bytes};
 use eunoe_benches::record::Record;
-use eunoe_benches::{median, processes};
+use eunoe_benches::{Meter, median};
 use serde_json::json;
 
 use crate::disk::Files;
@@ -23,8 +24,9 @@ pub(crate) struct Figures {
     done: u64,
     pub(crate) per_second: f64,
     pub(crate) p50_ms: f64,
-    pub(crate) p99_ms: f64,
-    pub(crate) server_cpu_us: f64,
+    p99_ms: f64,
+    server_cpu_us: f64,
+    client_cpu_us: f64,
     memory_mb: f64,
 }
 
@@ -44,14 +46,14 @@ impl Report {
         length: Duration,
     ) -> Result<(), Failure> {
         let pids = system.pids();
-        let before = cpu(&pids)?;
+        let (before, meter) = (total_cpu(&pids)?, Meter::start()?);
         let Some(mut load) = system.run(work, length).await? else {
             return Ok(());
         };
+        let client = meter.stop()?;
         tokio::time::sleep(SETTLE).await;
-        let spent = cpu(&pids)?.saturating_sub(before);
-        let memory: Result<Vec<u64>, _> = pids.iter().map(|pid| processes::memory_bytes(*pid)).collect();
-        let memory: u64 = memory.map_err(|error| error.to_string())?.iter().sum();
+        let spent = total_cpu(&pids)?.saturating_sub(before);
+        let memory = total_memory_bytes(&pids)?;
         load.latencies.sort_unstable();
         let at = |percent| ms(percentile(&load.latencies, percent));
         let done = load.done.max(1) as f64;
@@ -61,6 +63,7 @@ impl Report {
             p50_ms: at(50),
             p99_ms: at(99),
             server_cpu_us: spent.as_secs_f64() * 1e6 / done,
+            client_cpu_us: client.cpu.as_secs_f64() * 1e6 / done,
             memory_mb: memory as f64 / 1e6 / NODES as f64,
         };
         if !self.systems.contains(&system.name()) {
@@ -88,9 +91,9 @@ impl Report {
             println!("\n### {}\n", work.name());
             println!(
                 "| system | per second (lowest–highest) | our streams ÷ it | our calls ÷ it | p50 ms | p99 ms | \
-                 server CPU µs, {NODES} nodes | MB a node |"
+                 server CPU µs, {NODES} nodes | client CPU µs | MB a node |"
             );
-            println!("|---|---|---|---|---|---|---|---|");
+            println!("|---|---|---|---|---|---|---|---|---|");
             for &system in &self.systems {
                 let Some(rounds) = self.rows.get(&(work, system)) else {
                     continue;
@@ -99,7 +102,8 @@ impl Report {
                 let speeds = || rounds.iter().map(|round| round.per_second);
                 let per_second = of(|round| round.per_second);
                 println!(
-                    "| {system} | {per_second:.0} ({:.0}–{:.0}) | {} | {} | {:.2} | {:.2} | {:.0} | {:.0} |",
+                    "| {system} | {per_second:.0} ({:.0}–{:.0}) | {} | {} | {:.2} | {:.2} | \
+                     {:.0} | {:.0} | {:.0} |",
                     speeds().fold(f64::INFINITY, f64::min),
                     speeds().fold(0.0, f64::max),
                     self.speedup(work, OURS[0], per_second),
@@ -107,6 +111,7 @@ impl Report {
                     of(|round| round.p50_ms),
                     of(|round| round.p99_ms),
                     of(|round| round.server_cpu_us),
+                    of(|round| round.client_cpu_us),
                     of(|round| round.memory_mb),
                 );
             }
@@ -202,6 +207,7 @@ impl Report {
                     "p50_ms": round.p50_ms,
                     "p99_ms": round.p99_ms,
                     "server_cpu_us": round.server_cpu_us,
+                    "client_cpu_us": round.client_cpu_us,
                     "memory_mb_per_node": round.memory_mb,
                 })
             });
@@ -209,9 +215,4 @@ impl Report {
         });
         rows.collect()
     }
-}
-
-fn cpu(pids: &[u32]) -> Result<Duration, Failure> {
-    let spent: Result<Vec<Duration>, _> = pids.iter().map(|pid| processes::cpu(*pid)).collect();
-    Ok(spent.map_err(|error| error.to_string())?.into_iter().sum())
 }

@@ -1,17 +1,15 @@
 //! The workloads that all systems run, and the load driver.
 
-use std::error::Error;
 use std::future::Future;
 use std::net::TcpListener;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+pub(crate) use eunoe_benches::Failure;
 use eunoe_benches::measure::Load;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::task::JoinSet;
-
-pub(crate) type Failure = Box<dyn Error + Send + Sync>;
 
 /// Number of nodes per system.
 pub(crate) const NODES: usize = 3;

@@ -1,8 +1,8 @@
 //! Background append load for measurements under load. The rate is steady as long as the machine keeps up.
 
 use std::error::Error;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use eunoe_client::types::{MessageInput, ParticipantKind};
@@ -10,6 +10,7 @@ use eunoe_client::{Client, ClientError, StreamAppender, StreamOptions, input};
 use tokio::task::{JoinHandle, JoinSet};
 
 use crate::cases::{PURPOSE, VALUE_BYTES};
+use crate::measure::percentile;
 use crate::setting;
 
 /// Appends per second over all streams. `EUNOE_BENCH_LOAD` overrides it.
@@ -38,6 +39,8 @@ pub struct AppendStats {
     elapsed: Duration,
     /// The longest time until a message was stored, including all retries.
     pub slowest: Duration,
+    /// The 99th percentile of that time.
+    pub p99: Duration,
     /// Error responses, excluding those that the SDK retries itself.
     pub errors: u64,
 }
@@ -78,10 +81,13 @@ impl Background {
         for stream in self.streams {
             stream.await?.map_err(|error| error.to_string())?;
         }
+        let mut latencies = self.acks.latencies();
+        latencies.sort_unstable();
         Ok(AppendStats {
             count,
             elapsed,
-            slowest: Duration::from_micros(self.acks.slowest_us.load(Ordering::Relaxed)),
+            slowest: percentile(&latencies, 100),
+            p99: percentile(&latencies, 99),
             errors: self.acks.errors.load(Ordering::Relaxed),
         })
     }
@@ -175,11 +181,15 @@ impl Writer {
 #[derive(Default)]
 struct Acks {
     count: AtomicU64,
-    slowest_us: AtomicU64,
+    latencies: Mutex<Vec<Duration>>,
     errors: AtomicU64,
 }
 
 impl Acks {
+    fn latencies(&self) -> MutexGuard<'_, Vec<Duration>> {
+        self.latencies.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Counts a message once it is stored. A failed message is retried until then, because its sender would
     /// still be waiting.
     async fn count<T, E, C>(
@@ -200,9 +210,8 @@ impl Acks {
             tokio::time::sleep(RETRY_DELAY).await;
             result = retry().await;
         }
-        let waited = u64::try_from(sent_at.elapsed().as_micros()).unwrap_or(u64::MAX);
         self.count.fetch_add(1, Ordering::Relaxed);
-        self.slowest_us.fetch_max(waited, Ordering::Relaxed);
+        self.latencies().push(sent_at.elapsed());
         Ok(())
     }
 }
@@ -223,9 +232,10 @@ mod tests {
         };
         let counted = acks.count(sent_at, async { Err("refused") }, retry).await;
         assert_eq!(counted, Ok(()));
+        let slowest = u64::try_from(acks.latencies()[0].as_micros()).unwrap();
         assert_eq!(acks.count.into_inner(), 1);
         assert_eq!(acks.errors.into_inner(), 2);
-        let (slowest, stored) = (acks.slowest_us.into_inner(), stored_us.into_inner());
+        let stored = stored_us.into_inner();
         assert!(stored > 0 && slowest >= stored, "{slowest} µs, {stored} µs");
     }
 }

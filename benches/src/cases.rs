@@ -117,12 +117,17 @@ impl Case {
 pub fn text(number: u64) -> String {
     let mut state = number;
     let letters = (0..VALUE_BYTES).map(|_| {
-        state = state
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1_442_695_040_888_963_407);
+        state = next_random(state);
         char::from(b'a' + ((state >> 33) % 26) as u8)
     });
     letters.collect()
+}
+
+/// A step of a linear congruential generator. Only the high bits are random enough to use.
+pub(crate) fn next_random(state: u64) -> u64 {
+    state
+        .wrapping_mul(6_364_136_223_846_793_005)
+        .wrapping_add(1_442_695_040_888_963_407)
 }
 
 /// The visitor of one of a load's conversations.

@@ -3,7 +3,7 @@
 use std::error::Error;
 use std::ops::Sub;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Child, Command};
 use std::time::{Duration, Instant};
 
 use eunoe_client::{Context, Pem};
@@ -15,6 +15,8 @@ use crate::processes;
 
 /// Number of nodes in the cluster.
 pub const NODES: usize = 3;
+/// Longest wait for nodes to become ready.
+const START_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A development cluster, which is stopped on drop.
 pub struct Cluster {
@@ -26,6 +28,8 @@ pub struct Cluster {
     arguments: Vec<String>,
     pids: Vec<u32>,
     endpoints: Vec<String>,
+    /// The nodes, if `eunoe dev` did not start them.
+    children: Vec<Child>,
 }
 
 /// Cumulative resource usage of all nodes.
@@ -107,6 +111,53 @@ impl Cluster {
         )
     }
 
+    /// Starts an empty cluster in a temporary directory.
+    pub fn start_empty() -> Result<Self, Box<dyn Error>> {
+        Self::start_in(None, NODES, &[])
+    }
+
+    /// Starts an empty cluster with `settings` appended to the nodes' configuration files. It cannot be
+    /// restarted, because `eunoe dev` would overwrite them.
+    pub async fn start_configured(settings: &str) -> Result<Self, Box<dyn Error>> {
+        let mut cluster = Self::start_empty()?;
+        cluster.stop()?;
+        for node in 1..=NODES {
+            let file = cluster.configure(node, settings)?;
+            let log = std::fs::File::create(cluster.dir.join(format!("process-{node}.log")))?;
+            let mut command = Command::new(binaries()?.join("eunoed"));
+            command
+                .arg("--config")
+                .arg(file)
+                .stdout(log.try_clone()?)
+                .stderr(log);
+            cluster.children.push(command.spawn()?);
+        }
+        cluster.pids = cluster.children.iter().map(Child::id).collect();
+        let started = Instant::now();
+        for node in 1..=NODES {
+            while !cluster.is_ready(node).await {
+                if started.elapsed() > START_TIMEOUT {
+                    let log = std::fs::read_to_string(cluster.dir.join(format!("process-{node}.log")))?;
+                    return Err(format!("node {node} did not become ready:\n{log}").into());
+                }
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
+        }
+        Ok(cluster)
+    }
+
+    /// Appends `settings` to a node's configuration file, and returns its path.
+    pub(crate) fn configure(&self, node: usize, settings: &str) -> std::io::Result<PathBuf> {
+        let file = self.dir.join(format!("conf/node-{node}.toml"));
+        std::fs::write(&file, format!("{}\n{settings}", std::fs::read_to_string(&file)?))?;
+        Ok(file)
+    }
+
+    pub(crate) async fn is_ready(&self, node: usize) -> bool {
+        let response = self.get(node, "/readyz").await.unwrap_or_default();
+        response.starts_with("HTTP/1.1 200")
+    }
+
     /// Starts a cluster of one node in a temporary directory.
     pub(crate) fn start_single() -> Result<Self, Box<dyn Error>> {
         Self::start_in(None, 1, &[])
@@ -128,6 +179,7 @@ impl Cluster {
             arguments: arguments.iter().map(|argument| (*argument).to_owned()).collect(),
             pids: Vec::new(),
             endpoints: Vec::new(),
+            children: Vec::new(),
         };
         cluster.run()?;
         Ok(cluster)
@@ -287,6 +339,11 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
+        for child in &mut self.children {
+            if let Err(error) = child.kill().and_then(|()| child.wait()) {
+                eprintln!("failed to stop a node: {error}");
+            }
+        }
         if let Err(error) = self.stop() {
             eprintln!("failed to stop the cluster: {error}");
         }

@@ -4,11 +4,16 @@ pub mod background;
 pub mod cases;
 pub mod clocks;
 pub mod cluster;
+pub mod consent;
+pub mod fences;
+pub mod live_chat;
 pub mod measure;
 pub mod node;
 pub mod plot;
+pub mod population;
 pub mod processes;
 pub mod record;
+pub mod uploads;
 
 use std::time::{Duration, Instant};
 
@@ -18,6 +23,14 @@ use rustix::time::{ClockId, clock_gettime};
 /// taken from them.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// An error that can pass between tasks.
+pub type Failure = Box<dyn std::error::Error + Send + Sync>;
+
+/// Converts an error that is not `Send` into one that is, keeping its message.
+pub fn to_failure(error: Box<dyn std::error::Error>) -> Failure {
+    error.to_string().into()
+}
 
 /// The starting point of a cost measurement. It covers all threads of the process.
 pub struct Meter {

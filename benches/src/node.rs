@@ -33,8 +33,7 @@ impl SingleNode {
     pub fn create(settings: &str) -> Result<Self, Box<dyn Error>> {
         let cluster = Cluster::start_single()?;
         cluster.stop()?;
-        let file = cluster.dir().join("conf/node-1.toml");
-        fs::write(&file, format!("{}\n{settings}", fs::read_to_string(&file)?))?;
+        cluster.configure(1, settings)?;
         Ok(Self { cluster })
     }
 
@@ -69,8 +68,7 @@ impl SingleNode {
         };
         let started = Instant::now();
         loop {
-            let response = cluster.get(1, "/readyz").await.unwrap_or_default();
-            if response.starts_with("HTTP/1.1 200") {
+            if cluster.is_ready(1).await {
                 return Ok(process);
             }
             if process.child.try_wait()?.is_some() || started.elapsed() > START_TIMEOUT {

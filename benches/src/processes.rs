@@ -7,6 +7,8 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::time::Duration;
 
+use crate::{Failure, to_failure};
+
 /// User and system time of a process and its children, including children that have exited.
 pub fn cpu(pid: u32) -> Result<Duration, Box<dyn Error>> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
@@ -34,15 +36,36 @@ pub fn memory_bytes(pid: u32) -> Result<u64, Box<dyn Error>> {
     Ok(kib * 1024 + children.sum::<u64>())
 }
 
+/// The sum of [`cpu`] over processes.
+pub fn total_cpu(pids: &[u32]) -> Result<Duration, Failure> {
+    pids.iter().map(|pid| cpu(*pid).map_err(to_failure)).sum()
+}
+
+/// The sum of [`memory_bytes`] over processes.
+pub fn total_memory_bytes(pids: &[u32]) -> Result<u64, Failure> {
+    pids.iter()
+        .map(|pid| memory_bytes(*pid).map_err(to_failure))
+        .sum()
+}
+
+/// The memory that the machine can still give to processes, in bytes.
+pub fn available_bytes() -> Result<u64, Box<dyn Error>> {
+    size_in("/proc/meminfo", "MemAvailable")
+}
+
 /// Reads one of a process's memory sizes, by its name in proc_pid_status(5).
 pub fn status_bytes(pid: u32, name: &str) -> Result<u64, Box<dyn Error>> {
-    let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
+    size_in(&format!("/proc/{pid}/status"), name)
+}
+
+fn size_in(file: &str, name: &str) -> Result<u64, Box<dyn Error>> {
+    let status = fs::read_to_string(file)?;
     let line = status
         .lines()
         .find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
     let kib = line.and_then(|line| line.trim().strip_suffix(" kB"));
     Ok(kib
-        .ok_or_else(|| format!("/proc/{pid}/status has no {name}"))?
+        .ok_or_else(|| format!("{file} has no {name}"))?
         .parse::<u64>()?
         * 1024)
 }

@@ -12,9 +12,9 @@ use eunoe_client::{Client, ClientError, input};
 use serde_json::Value;
 use tokio::task::JoinSet;
 
-use eunoe_benches::cases::{Case, PURPOSE};
-use eunoe_benches::cluster::Cluster;
-use eunoe_benches::measure::{Figures, Table};
+use crate::cases::{Case, PURPOSE};
+use crate::cluster::Cluster;
+use crate::measure::{Figures, Table};
 
 /// The size of each attachment.
 const BYTES: usize = 16 << 20;
@@ -26,7 +26,7 @@ const UPLOADS: usize = 4;
     clippy::print_stdout,
     reason = "the program's purpose is to print the figures"
 )]
-pub(crate) async fn run(
+pub async fn run(
     cluster: &Cluster,
     client: &Client,
     ids: &[String],

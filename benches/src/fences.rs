@@ -9,9 +9,9 @@ use eunoe_client::types::ParticipantKind;
 use eunoe_client::{Client, ClientError, input};
 use serde_json::{Value, json};
 
-use eunoe_benches::background::Background;
-use eunoe_benches::cases::{self, PURPOSE};
-use eunoe_benches::measure::{ms, percentile};
+use crate::background::{AppendStats, Background};
+use crate::cases::{self, PURPOSE};
+use crate::measure::{ms, percentile};
 
 /// Time for the load to reach a steady state.
 const WARM_UP: Duration = Duration::from_secs(2);
@@ -27,13 +27,15 @@ const FENCE_INTERVAL: Duration = Duration::from_millis(20);
 /// One row of the table.
 struct Row {
     load: f64,
+    /// The 99th percentile of the concurrent appends' latencies.
+    load_p99: Duration,
     messages: u64,
     /// In ascending order.
     latencies: Vec<Duration>,
 }
 
 /// Runs all rows and prints them.
-pub(crate) async fn run(client: &Client, ids: &[String]) -> Result<Value, Box<dyn Error>> {
+pub async fn run(client: &Client, ids: &[String]) -> Result<Value, Box<dyn Error>> {
     let mut rows = Vec::new();
     for (name, has_load) in [("alone", false), ("loaded", true)] {
         for messages in MESSAGES {
@@ -44,12 +46,13 @@ pub(crate) async fn run(client: &Client, ids: &[String]) -> Result<Value, Box<dy
                 tokio::time::sleep(WARM_UP).await;
             }
             let latencies = fence(client, &subject).await?;
-            let appended = match load {
-                Some(load) => load.end().await?.per_second(),
-                None => 0.0,
+            let appends = match load {
+                Some(load) => Some(load.end().await?),
+                None => None,
             };
             rows.push(Row {
-                load: appended,
+                load: appends.as_ref().map_or(0.0, AppendStats::per_second),
+                load_p99: appends.map_or(Duration::ZERO, |appends| appends.p99),
                 messages,
                 latencies,
             });
@@ -60,6 +63,7 @@ pub(crate) async fn run(client: &Client, ids: &[String]) -> Result<Value, Box<dy
     let figures = rows.iter().map(|row| {
         json!({
             "appends_per_second": row.load,
+            "appends_p99_ms": ms(row.load_p99),
             "messages": row.messages,
             "fences": row.latencies.len(),
             "p50_ms": ms(percentile(&row.latencies, 50)),
@@ -70,7 +74,7 @@ pub(crate) async fn run(client: &Client, ids: &[String]) -> Result<Value, Box<dy
 }
 
 /// Fences a person repeatedly. Returns the latencies in ascending order.
-pub(crate) async fn fence(client: &Client, subject: &str) -> Result<Vec<Duration>, ClientError> {
+pub async fn fence(client: &Client, subject: &str) -> Result<Vec<Duration>, ClientError> {
     let mut latencies = Vec::with_capacity(FENCES);
     for _ in 0..FENCES {
         let request = RequestErasureRequest {

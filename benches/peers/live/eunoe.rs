@@ -1,0 +1,228 @@
+//! The live chat on Eunoe: unary appends, and one tail for each subscriber. The purpose needs consent.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
+
+use eunoe_benches::cases::PURPOSE;
+use eunoe_benches::cluster::Cluster;
+use eunoe_benches::consent::{consent, put_policy};
+use eunoe_benches::live_chat::deliveries::{Deliveries, SUBSCRIBERS, text};
+use eunoe_benches::live_chat::load::{Chat, Load};
+use eunoe_benches::live_chat::ramp::Ramp;
+use eunoe_benches::{processes, to_failure};
+use eunoe_client::types::{ContentState, LegalBasis, MessageInput, Participant, ParticipantKind, part};
+use eunoe_client::{Client, Tail, TailEvent, TailStart, input};
+use futures::stream::{self, StreamExt as _};
+use tokio::task::JoinSet;
+
+use crate::eunoe::newest;
+use crate::plan::Plan;
+use crate::system::{Failure, NODES, PAGE};
+
+/// The highest values that a node accepts.
+pub(super) const SETTINGS: &str = "[limits]
+tenant_messages_per_second = 10000000
+cached_conversations = 32768
+streams_per_connection = 65536
+tails = 1048576
+tails_per_tenant = 1048576
+";
+/// Tails per client. They fit into one connection, so they may all end up on one node.
+const TAILS_PER_CLIENT: usize = 50_000;
+/// Conversations or tails that are prepared concurrently.
+const CONCURRENCY: usize = 128;
+/// Longest time for creating all conversations, and for opening all tails.
+const PREPARATION_TIMEOUT: Duration = Duration::from_secs(3_600);
+/// Preparation stops before the kernel has to kill a process.
+const AVAILABLE_BYTES_MIN: u64 = 1 << 30;
+
+struct EunoeChat {
+    client: Client,
+    ids: Vec<String>,
+    next_person: AtomicUsize,
+}
+
+/// A cluster that cannot hold the population gives a ramp with an obstacle.
+pub(super) async fn measure(cluster: &Cluster, plan: &Plan) -> Result<Ramp, Failure> {
+    put_policy(&connect(cluster, "dpo").await?, LegalBasis::Consent).await?;
+    let mut subscribers = JoinSet::new();
+    let ramp = match prepare(cluster, plan, &mut subscribers).await {
+        Ok(load) => {
+            eprintln!("live chat on Eunoe, processes {:?}", load.pids);
+            Ramp::search(async |rate| {
+                let mut step = load.run(rate).await?;
+                let [cached] = cluster
+                    .metrics(["eunoe_block_cache_bytes"])
+                    .await
+                    .map_err(to_failure)?;
+                step.block_cache_mb = cached as f64 / 1e6 / NODES as f64;
+                Ok(step)
+            })
+            .await
+        }
+        Err(error) => Ramp {
+            steps: Vec::new(),
+            obstacle: Some(error.to_string()),
+        },
+    };
+    subscribers.shutdown().await;
+    Ok(ramp)
+}
+
+async fn connect(cluster: &Cluster, role: &str) -> Result<Client, Failure> {
+    let context = cluster.context_of(role, "bench").map_err(to_failure)?;
+    Ok(Client::connect(context).await?)
+}
+
+async fn prepare(
+    cluster: &Cluster,
+    plan: &Plan,
+    subscribers: &mut JoinSet<()>,
+) -> Result<Load<EunoeChat>, Failure> {
+    let (client, history) = (connect(cluster, "platform").await?, plan.history());
+    let mut ids = Vec::with_capacity(plan.conversations);
+    let fill = async |number| {
+        let id = create(&client, number).await?;
+        let messages = (1..=history).map(|seq| message(&id, number, seq)).collect();
+        for ack in client.append_many(messages).await {
+            ack?;
+        }
+        Ok(id)
+    };
+    prepare_all("conversations", plan.conversations, fill, |_, id| ids.push(id)).await?;
+
+    let tails = plan.conversations * SUBSCRIBERS;
+    let mut gateways = Vec::new();
+    for _ in 0..tails.div_ceil(TAILS_PER_CLIENT).max(SUBSCRIBERS) {
+        gateways.push(connect(cluster, "platform").await?);
+    }
+    let deliveries = Arc::new(Deliveries::new(plan.conversations, history));
+    let open = async |number: usize| {
+        subscribe(
+            &gateways[number % gateways.len()],
+            &ids[number / SUBSCRIBERS],
+            history,
+        )
+        .await
+    };
+    prepare_all("subscribers", tails, open, |number, tail| {
+        subscribers.spawn(follow(
+            tail,
+            number / SUBSCRIBERS,
+            number % SUBSCRIBERS,
+            Arc::clone(&deliveries),
+        ));
+    })
+    .await?;
+    let next_person = AtomicUsize::new(ids.len());
+    Ok(Load {
+        chat: Arc::new(EunoeChat {
+            client,
+            ids,
+            next_person,
+        }),
+        deliveries,
+        pids: cluster.pids().to_vec(),
+        length: plan.length,
+    })
+}
+
+/// Makes `count` things and passes them to `keep` in order. The error states how many there were.
+async fn prepare_all<T>(
+    what: &str,
+    count: usize,
+    make: impl AsyncFn(usize) -> Result<T, Failure>,
+    mut keep: impl FnMut(usize, T),
+) -> Result<(), Failure> {
+    let started = Instant::now();
+    let mut made = stream::iter(0..count)
+        .map(|number| make(number))
+        .buffered(CONCURRENCY)
+        .enumerate();
+    while let Some((number, thing)) = made.next().await {
+        let stopped = |cause: &str| format!("held only {number} of {count} {what}: {cause}");
+        keep(number, thing.map_err(|error| stopped(&error.to_string()))?);
+        if started.elapsed() > PREPARATION_TIMEOUT {
+            return Err(stopped("the time ran out").into());
+        }
+        if number % 1_000 == 0 && processes::available_bytes().map_err(to_failure)? < AVAILABLE_BYTES_MIN {
+            return Err(stopped("the machine's memory ran out").into());
+        }
+        if (number + 1) % 10_000 == 0 {
+            eprintln!(
+                "{} of {count} {what} after {} s",
+                number + 1,
+                started.elapsed().as_secs()
+            );
+        }
+    }
+    Ok(())
+}
+
+fn visitor(number: usize) -> Participant {
+    input::participant(ParticipantKind::Visitor, format!("live/{number}"))
+}
+
+fn message(id: &str, conversation: usize, seq: u64) -> MessageInput {
+    input::text_message(id, visitor(conversation), PURPOSE, text(conversation, seq))
+}
+
+async fn create(client: &Client, number: usize) -> Result<String, Failure> {
+    let visitor = visitor(number);
+    consent(client, &visitor.subject, PURPOSE).await?;
+    let request = input::support(format!("chat-{number}"), visitor, PURPOSE);
+    Ok(client.create_conversation(request).await?.conversation.id)
+}
+
+/// The SDK opens a tail when it is first read, so only a message proves that the node holds it.
+async fn subscribe(client: &Client, id: &str, history: u64) -> Result<Tail, Failure> {
+    let mut tail = client
+        .tail(input::by_id(id), PURPOSE, TailStart::AfterSeq(history - 1))
+        .await?;
+    receive(&mut tail).await?;
+    Ok(tail)
+}
+
+/// The sequence number and the text of the next message.
+async fn receive(tail: &mut Tail) -> Result<(u64, String), Failure> {
+    let TailEvent::Message(mut message) = tail.next().await.ok_or("the tail ended")?? else {
+        return Err("an event is not a message".into());
+    };
+    let Some(part::Content::Text(text)) = message.parts.pop().and_then(|part| part.content) else {
+        return Err("a message has no text".into());
+    };
+    Ok((message.seq, text))
+}
+
+async fn follow(mut tail: Tail, conversation: usize, subscriber: usize, deliveries: Arc<Deliveries>) {
+    loop {
+        match receive(&mut tail).await {
+            Ok((seq, text)) => deliveries.deliver(conversation, subscriber, seq, &text),
+            Err(error) => return deliveries.lose(format!("a subscriber was lost: {error}")),
+        }
+    }
+}
+
+impl Chat for EunoeChat {
+    async fn send(&self, conversation: usize, seq: u64) -> Result<u64, Failure> {
+        Ok(self
+            .client
+            .append(message(&self.ids[conversation], conversation, seq))
+            .await?
+            .seq)
+    }
+
+    async fn page(&self, conversation: usize) -> Result<usize, Failure> {
+        let messages = newest(&self.client, &self.ids[conversation], PAGE).await?;
+        Ok(messages
+            .iter()
+            .filter(|message| message.state() == ContentState::Ok)
+            .count())
+    }
+
+    async fn create(&self) -> Result<(), Failure> {
+        create(&self.client, self.next_person.fetch_add(1, Ordering::Relaxed)).await?;
+        Ok(())
+    }
+}

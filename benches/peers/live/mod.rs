@@ -1,0 +1,8 @@
+//! The live chat on Eunoe and on PostgreSQL.
+
+mod comparison;
+mod eunoe;
+mod postgres;
+mod tls;
+
+pub(crate) use comparison::{Comparison, cell, run};

@@ -1,0 +1,198 @@
+//! The live chat on PostgreSQL. As in its users' deployments, a pool of connections writes, and gateways
+//! listen on one channel and pass each notification to their subscriber. A channel for each conversation
+//! would be slower, because a backend searches its channels one by one.
+
+use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use eunoe_benches::live_chat::deliveries::{Deliveries, SUBSCRIBERS, text};
+use eunoe_benches::live_chat::load::{Chat, Load};
+use eunoe_benches::live_chat::ramp::Ramp;
+use tokio::sync::Semaphore;
+use tokio_postgres::types::ToSql;
+use tokio_postgres::{AsyncMessage, Client, Row, Statement};
+
+use super::tls::Certificates;
+use crate::plan::Plan;
+use crate::postgres::Cluster;
+use crate::system::{Failure, NODES, PAGE, wait_until_serving};
+
+/// Enough for group commit. More backends only compete for the cores.
+const POOL: usize = 32;
+const SETTINGS: &str = "ssl = on\nssl_min_protocol_version = 'TLSv1.3'\njit = off\nrandom_page_cost = 1.1\n\
+                        checkpoint_timeout = 30min\nplan_cache_mode = force_generic_plan\n";
+const STANDBYS: &str = "SELECT pid FROM pg_stat_replication JOIN pg_stat_ssl USING (pid) \
+                        WHERE ssl AND sync_state = 'quorum' AND replay_lsn >= pg_current_wal_flush_lsn()";
+
+struct PostgresChat {
+    idle: Mutex<Vec<Session>>,
+    /// One permit for each idle session.
+    permits: Semaphore,
+    next_person: AtomicI64,
+}
+
+struct Session {
+    client: Client,
+    append: Statement,
+    page: Statement,
+    create: Statement,
+}
+
+pub(super) async fn measure(certificates: &Certificates, plan: &Plan) -> Result<Ramp, Failure> {
+    let files = [
+        ("server.crt", &certificates.certificate[..]),
+        ("server.key", &certificates.key[..]),
+    ];
+    let cluster = Cluster::start(SETTINGS, &files).await?;
+    let connect = async || {
+        let (client, connection) = certificates.connect(cluster.port()).await?;
+        tokio::spawn(connection);
+        Ok::<_, Failure>(client)
+    };
+    populate(&connect().await?, plan).await?;
+    let mut sessions = Vec::with_capacity(POOL);
+    for _ in 0..POOL {
+        sessions.push(Session::prepare(connect().await?).await?);
+    }
+    let deliveries = Arc::new(Deliveries::new(plan.conversations, plan.history()));
+    let mut gateways = Vec::new();
+    for subscriber in 0..SUBSCRIBERS {
+        gateways.push(listen(certificates, cluster.port(), subscriber, Arc::clone(&deliveries)).await?);
+    }
+    let load = Load {
+        chat: Arc::new(PostgresChat {
+            idle: Mutex::new(sessions),
+            permits: Semaphore::new(POOL),
+            next_person: AtomicI64::new(plan.conversations.try_into()?),
+        }),
+        deliveries,
+        pids: cluster.pids(),
+        length: plan.length,
+    };
+    eprintln!("live chat on PostgreSQL, processes {:?}", load.pids);
+    Ok(Ramp::search(async |rate| load.run(rate).await).await)
+}
+
+/// Stores the conversations and their history, and waits until both standbys have replayed them over TLS.
+async fn populate(client: &Client, plan: &Plan) -> Result<(), Failure> {
+    client.batch_execute(include_str!("schema.sql")).await?;
+    let numbers = format!("generate_series(0, {}) AS number", plan.conversations - 1);
+    let create =
+        format!("SELECT count(create_conversation(number)) FROM {numbers}; ANALYZE subjects, conversations");
+    client.batch_execute(&create).await?;
+    let store = format!("SELECT count(store_message(number, $1, $2)) FROM {numbers}");
+    for seq in 1..=plan.history() {
+        client
+            .execute(&store, &[&request_id(0, seq), &text(0, seq)])
+            .await?;
+    }
+    client.batch_execute("VACUUM ANALYZE").await?;
+    wait_until_serving("a standby", || async {
+        let is_complete = client.query(STANDBYS, &[]).await?.len() == NODES - 1;
+        is_complete
+            .then_some(())
+            .ok_or_else(|| "it lags, lacks TLS or is not in the quorum".into())
+    })
+    .await
+}
+
+/// As long as a random id in hexadecimal.
+fn request_id(conversation: usize, seq: u64) -> String {
+    format!("{conversation:016x}{seq:016x}")
+}
+
+/// Starts a gateway, which listens until the returned client is dropped.
+async fn listen(
+    certificates: &Certificates,
+    port: u16,
+    subscriber: usize,
+    deliveries: Arc<Deliveries>,
+) -> Result<Client, Failure> {
+    let (client, mut connection) = certificates.connect(port).await?;
+    tokio::spawn(async move {
+        while let Some(Ok(message)) = std::future::poll_fn(|context| connection.poll_message(context)).await {
+            let AsyncMessage::Notification(notification) = message else {
+                continue;
+            };
+            let Some((conversation, seq, text)) = parse(notification.payload()) else {
+                break;
+            };
+            deliveries.deliver(conversation, subscriber, seq, text);
+        }
+        deliveries.lose("a listener lost its connection or got a malformed notification".to_owned());
+    });
+    client.batch_execute("LISTEN messages").await?;
+    Ok(client)
+}
+
+fn parse(payload: &str) -> Option<(usize, u64, &str)> {
+    let mut fields = payload.splitn(3, ' ');
+    Some((
+        fields.next()?.parse().ok()?,
+        fields.next()?.parse().ok()?,
+        fields.next()?,
+    ))
+}
+
+impl Session {
+    async fn prepare(client: Client) -> Result<Self, Failure> {
+        let page = format!(
+            "SELECT seq, sent, reference, decrypt_iv(body, key, iv, 'aes-cbc') \
+             FROM (SELECT * FROM messages WHERE conversation = $1 ORDER BY seq DESC LIMIT {PAGE}) AS page \
+             JOIN subjects ON subjects.id = author ORDER BY seq DESC"
+        );
+        Ok(Self {
+            append: client.prepare("CALL append_message($1, $2, $3, NULL)").await?,
+            page: client.prepare(&page).await?,
+            create: client.prepare("SELECT create_conversation($1)").await?,
+            client,
+        })
+    }
+}
+
+impl PostgresChat {
+    async fn query(
+        &self,
+        statement: fn(&Session) -> &Statement,
+        parameters: &[&(dyn ToSql + Sync)],
+    ) -> Result<Vec<Row>, Failure> {
+        let idle = || self.idle.lock().unwrap_or_else(PoisonError::into_inner);
+        let _permit = self.permits.acquire().await?;
+        let session = idle().pop().ok_or("the pool is empty")?;
+        let rows = session.client.query(statement(&session), parameters).await;
+        idle().push(session);
+        // The driver's own message omits the server's.
+        rows.map_err(|error| {
+            error
+                .as_db_error()
+                .map_or(error.to_string(), ToString::to_string)
+                .into()
+        })
+    }
+}
+
+impl Chat for PostgresChat {
+    async fn send(&self, conversation: usize, seq: u64) -> Result<u64, Failure> {
+        let (id, request, text) = (
+            i64::try_from(conversation)?,
+            request_id(conversation, seq),
+            text(conversation, seq),
+        );
+        let rows = self
+            .query(|session| &session.append, &[&id, &request, &text])
+            .await?;
+        let seq: i64 = rows.first().ok_or("an append returned no row")?.try_get(0)?;
+        Ok(seq.try_into()?)
+    }
+
+    async fn page(&self, conversation: usize) -> Result<usize, Failure> {
+        let id = i64::try_from(conversation)?;
+        Ok(self.query(|session| &session.page, &[&id]).await?.len())
+    }
+
+    async fn create(&self) -> Result<(), Failure> {
+        let number = self.next_person.fetch_add(1, Ordering::Relaxed);
+        self.query(|session| &session.create, &[&number]).await?;
+        Ok(())
+    }
+}

@@ -1,0 +1,161 @@
+//! The ratios that compare Eunoe with itself. Each is measured on an empty cluster.
+
+use std::error::Error;
+use std::fs::File;
+use std::io::{BufWriter, Write as _};
+use std::process::Command;
+use std::time::Instant;
+
+use eunoe_benches::cases::{self, Case};
+use eunoe_benches::cluster::{Cluster, binaries};
+use eunoe_benches::live_chat::deliveries::text;
+use eunoe_benches::measure::{ms, percentile};
+use eunoe_benches::population::{self, EACH};
+use eunoe_benches::record::Record;
+use eunoe_benches::{fences, to_failure, uploads};
+use eunoe_client::Client;
+use serde_json::{Value, json};
+
+use crate::plan::{self, Part, Plan};
+use crate::system::Failure;
+
+/// The stored messages that growth is relative to.
+const GROWTH_BASE: usize = 100_000;
+/// The appends per second during fences, less 2% for those that are in flight when the load ends.
+const FENCE_LOAD_MIN: f64 = 9_800.0;
+
+/// A measured figure.
+#[derive(Clone)]
+pub(crate) struct Measured {
+    pub(crate) value: f64,
+    /// How the measurement fell short of the conditions of its target.
+    pub(crate) shortfall: Option<String>,
+}
+
+/// Each is `None` if the run did not measure it.
+#[derive(Default)]
+pub(crate) struct Ratios {
+    pub(crate) import: Option<Measured>,
+    pub(crate) growth: Option<Measured>,
+    pub(crate) uploads: Option<Measured>,
+    pub(crate) fences: Option<Measured>,
+}
+
+type Outcome = Result<Measured, Box<dyn Error>>;
+
+pub(crate) async fn run(plan: &Plan, record: &mut Record) -> Result<Ratios, Failure> {
+    let mut ratios = Ratios::default();
+    if plan.includes(Part::Import) {
+        ratios.import = Some(import(plan, record).map_err(to_failure)?);
+    }
+    if plan.includes(Part::Growth) && plan.messages > GROWTH_BASE {
+        ratios.growth = Some(growth(plan, record).await.map_err(to_failure)?);
+    }
+    if plan.includes(Part::Uploads) {
+        ratios.uploads = Some(during_uploads(plan, record).await.map_err(to_failure)?);
+    }
+    if plan.includes(Part::Fences) {
+        ratios.fences = Some(fenced(record).await.map_err(to_failure)?);
+    }
+    Ok(ratios)
+}
+
+fn import(plan: &Plan, record: &mut Record) -> Outcome {
+    let many = plan.conversations.div_ceil(2);
+    let messages = many * 4;
+    let spread = import_seconds(messages, many)?;
+    let dense = import_seconds(messages, cases::CONVERSATIONS.min(many))?;
+    let figures = json!({ "messages": messages, "conversations": many, "many_s": spread, "few_s": dense });
+    record.add("import", figures)?;
+    Ok(Measured {
+        value: spread / dense,
+        shortfall: (plan.conversations != plan::CONVERSATIONS)
+            .then(|| format!("{messages} messages in {many} conversations")),
+    })
+}
+
+/// The time of one `eunoe import`.
+fn import_seconds(messages: usize, conversations: usize) -> Result<f64, Box<dyn Error>> {
+    let cluster = Cluster::start_empty()?;
+    let path = cluster.dir().join("import.jsonl");
+    let mut file = BufWriter::new(File::create(&path)?);
+    for conversation in 0..conversations {
+        let turns = (conversation..messages).step_by(conversations);
+        let turns = turns.map(|turn| json!({ "from": "visitor", "text": text(conversation, turn as u64) }));
+        let line = json!({ "id": format!("ticket-{conversation}"), "turns": turns.collect::<Value>() });
+        writeln!(file, "{line}")?;
+    }
+    file.flush()?;
+    let mut import = Command::new(binaries()?.join("eunoe"));
+    import
+        .arg("import")
+        .arg(path)
+        .args(["--tenant", "bench", "--context"]);
+    let started = Instant::now();
+    let output = import.arg(cluster.dir().join("context.toml")).output()?;
+    if !output.status.success() {
+        return Err(format!("eunoe import failed: {}", String::from_utf8_lossy(&output.stderr)).into());
+    }
+    Ok(started.elapsed().as_secs_f64())
+}
+
+async fn start() -> Result<(Cluster, Client), Box<dyn Error>> {
+    let cluster = Cluster::start_empty()?;
+    let client = Client::connect(cluster.context()?).await?;
+    Ok((cluster, client))
+}
+
+async fn growth(plan: &Plan, record: &mut Record) -> Outcome {
+    let (_cluster, client) = start().await?;
+    let (mut pages, mut p50_ms) = (Vec::new(), Vec::new());
+    for people in [0..GROWTH_BASE / EACH, GROWTH_BASE / EACH..plan.messages / EACH] {
+        pages.extend(population::fill(&client, people, EACH).await?);
+        let mut load = Case::Page(64)
+            .run(&client, &population::sample(&pages), plan.length)
+            .await?;
+        load.latencies.sort_unstable();
+        p50_ms.push(ms(percentile(&load.latencies, 50)));
+    }
+    record.add(
+        "growth",
+        json!({ "messages": [GROWTH_BASE, plan.messages], "page_p50_ms": p50_ms }),
+    )?;
+    Ok(Measured {
+        value: p50_ms[1] / p50_ms[0],
+        shortfall: (plan.messages < plan::MESSAGES).then(|| format!("only {} messages", plan.messages)),
+    })
+}
+
+async fn during_uploads(plan: &Plan, record: &mut Record) -> Outcome {
+    let (cluster, client) = start().await?;
+    let ids = cases::conversations(&client).await?;
+    let rows = uploads::run(&cluster, &client, &ids, plan.length).await?;
+    // The rows are 1 and 64 in flight without uploads, and then the same with uploads.
+    let value = figure(&rows[2], "p50_ms")? / figure(&rows[0], "p50_ms")?;
+    record.add("uploads", rows)?;
+    Ok(Measured {
+        value,
+        shortfall: None,
+    })
+}
+
+async fn fenced(record: &mut Record) -> Outcome {
+    let (_cluster, client) = start().await?;
+    let rows = fences::run(&client, &cases::conversations(&client).await?).await?;
+    // The last row is under load, for the person with the most messages.
+    let row = rows
+        .as_array()
+        .and_then(|rows| rows.last())
+        .ok_or("no fences were measured")?;
+    let load = figure(row, "appends_per_second")?;
+    let value = figure(row, "p99_ms")? / figure(row, "appends_p99_ms")?;
+    record.add("fences", rows)?;
+    Ok(Measured {
+        value,
+        shortfall: (load < FENCE_LOAD_MIN).then(|| format!("only {load:.0} appends/s")),
+    })
+}
+
+fn figure(row: &Value, name: &str) -> Result<f64, String> {
+    row[name].as_f64().ok_or_else(|| format!("a row has no {name}"))
+}

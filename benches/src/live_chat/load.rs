@@ -1,0 +1,177 @@
+//! Runs the load at one rate. The loop is open: a message is sent when it is due, however slow the system is.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use tokio::task::JoinSet;
+
+use super::deliveries::Deliveries;
+use crate::cases::PAGE;
+use crate::cluster::NODES;
+use crate::measure::{ms, percentile};
+use crate::processes::{total_cpu, total_memory_bytes};
+use crate::{Failure, Meter};
+
+/// A rate passes if the 99th percentile from send to delivery is below this.
+pub const P99_MS_MAX: f64 = 50.0;
+/// Messages for each page read and each new conversation.
+const MESSAGES_PER_PAGE: usize = 20;
+/// A delivery that has not arrived this long after the last send is missing.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The calls of the load. The system's subscribers report to [`Deliveries`].
+pub trait Chat: Send + Sync + 'static {
+    /// Appends the message that should get `seq`. Returns the sequence number that the system gave it.
+    fn send(&self, conversation: usize, seq: u64) -> impl Future<Output = Result<u64, Failure>> + Send;
+    /// Reads the newest page. Returns the number of its readable messages.
+    fn page(&self, conversation: usize) -> impl Future<Output = Result<usize, Failure>> + Send;
+    /// Creates a conversation with a new person.
+    fn create(&self) -> impl Future<Output = Result<(), Failure>> + Send;
+}
+
+/// The figures of one rate.
+#[derive(Clone, Default)]
+pub struct Step {
+    /// Messages per second.
+    pub rate: f64,
+    /// Messages that reached both subscribers.
+    pub delivered: usize,
+    /// The median from the scheduled send time to the later delivery.
+    pub p50_ms: f64,
+    /// The 99th percentile of that time.
+    pub p99_ms: f64,
+    /// CPU time of all nodes per message. It includes pages, new conversations and idle subscribers.
+    pub server_cpu_us: f64,
+    /// CPU time of the senders and subscribers per message.
+    pub client_cpu_us: f64,
+    /// The average memory of a node.
+    pub memory_mb: f64,
+    /// The part of it that is Eunoe's block cache.
+    pub block_cache_mb: f64,
+    /// Whether sending stopped early, because too many calls were unfinished.
+    pub is_overloaded: bool,
+    /// The first call or delivery that failed.
+    pub fault: Option<String>,
+}
+
+impl Step {
+    /// Whether the system sustained the rate.
+    pub fn passes(&self) -> bool {
+        self.fault.is_none() && !self.is_overloaded && self.delivered > 0 && self.p99_ms < P99_MS_MAX
+    }
+}
+
+/// A system whose conversations and subscribers are ready.
+pub struct Load<C> {
+    /// Its client.
+    pub chat: Arc<C>,
+    /// Where its subscribers report.
+    pub deliveries: Arc<Deliveries>,
+    /// Its servers.
+    pub pids: Vec<u32>,
+    /// The duration of one rate.
+    pub length: Duration,
+}
+
+impl<C: Chat> Load<C> {
+    /// Runs one rate and waits for its deliveries. Fails if an earlier rate lost part of the population.
+    pub async fn run(&self, rate: f64) -> Result<Step, Failure> {
+        if let Some(loss) = self.deliveries.loss() {
+            return Err(loss.into());
+        }
+        let (before, meter) = (total_cpu(&self.pids)?, Meter::start()?);
+        let mut calls = JoinSet::new();
+        let is_overloaded = !self.send_all(rate, &mut calls).await?;
+        self.drain(&mut calls).await?;
+        let (server, client) = (total_cpu(&self.pids)?.saturating_sub(before), meter.stop()?.cpu);
+        let mut outcome = self.deliveries.take_outcome();
+        outcome.latencies.sort_unstable();
+        let delivered = outcome.latencies.len();
+        let each_us = |cpu: Duration| cpu.as_secs_f64() * 1e6 / delivered.max(1) as f64;
+        Ok(Step {
+            rate,
+            delivered,
+            p50_ms: ms(percentile(&outcome.latencies, 50)),
+            p99_ms: ms(percentile(&outcome.latencies, 99)),
+            server_cpu_us: each_us(server),
+            client_cpu_us: each_us(client),
+            memory_mb: total_memory_bytes(&self.pids)? as f64 / 1e6 / NODES as f64,
+            block_cache_mb: 0.0,
+            is_overloaded,
+            fault: self.deliveries.loss().or(outcome.fault),
+        })
+    }
+
+    /// Starts each call when it is due. Returns false if it gave up.
+    async fn send_all(&self, rate: f64, calls: &mut JoinSet<()>) -> Result<bool, Failure> {
+        let messages = (rate * self.length.as_secs_f64()).ceil() as usize;
+        // With such a backlog, over 1% of the messages are late. More would only prolong the recovery.
+        let backlog_max = (rate as usize).max(messages / 50);
+        let started = Instant::now();
+        for number in 0..messages {
+            let scheduled = started + Duration::from_secs_f64(number as f64 / rate);
+            if scheduled > Instant::now() {
+                tokio::time::sleep_until(scheduled.into()).await;
+            }
+            while let Some(done) = calls.try_join_next() {
+                done?;
+            }
+            if calls.len().max(self.deliveries.in_flight()) > backlog_max {
+                return Ok(false);
+            }
+            let Some((conversation, seq)) = self.deliveries.start_message(scheduled) else {
+                return Ok(false);
+            };
+            let shared = || (Arc::clone(&self.chat), Arc::clone(&self.deliveries));
+            calls.spawn(send(shared(), conversation, seq));
+            if number % MESSAGES_PER_PAGE == 0 {
+                calls.spawn(page(shared()));
+            } else if number % MESSAGES_PER_PAGE == MESSAGES_PER_PAGE / 2 {
+                calls.spawn(create(shared()));
+            }
+        }
+        Ok(true)
+    }
+
+    async fn drain(&self, calls: &mut JoinSet<()>) -> Result<(), Failure> {
+        let started = Instant::now();
+        while (!calls.is_empty() || self.deliveries.in_flight() > 0) && self.deliveries.loss().is_none() {
+            if started.elapsed() > DRAIN_TIMEOUT {
+                let (messages, calls) = (self.deliveries.in_flight(), calls.len());
+                self.deliveries
+                    .lose(format!("{messages} messages and {calls} calls never completed"));
+            }
+            tokio::time::sleep(Duration::from_millis(10)).await;
+            while let Some(done) = calls.try_join_next() {
+                done?;
+            }
+        }
+        Ok(())
+    }
+}
+
+type Shared<C> = (Arc<C>, Arc<Deliveries>);
+
+async fn send((chat, deliveries): Shared<impl Chat>, conversation: usize, seq: u64) {
+    match chat.send(conversation, seq).await {
+        Ok(seq) => deliveries.acknowledge(conversation, seq),
+        Err(error) => deliveries.lose(format!("an append failed: {error}")),
+    }
+}
+
+async fn page((chat, deliveries): Shared<impl Chat>) {
+    let Some((conversation, stored)) = deliveries.any() else {
+        return;
+    };
+    match chat.page(conversation).await {
+        Ok(read) if read as u64 >= stored.min(PAGE.unsigned_abs().into()) => {}
+        Ok(_) => deliveries.fail("a page lacks messages".to_owned()),
+        Err(error) => deliveries.fail(format!("a page failed: {error}")),
+    }
+}
+
+async fn create((chat, deliveries): Shared<impl Chat>) {
+    if let Err(error) = chat.create().await {
+        deliveries.fail(format!("a new conversation failed: {error}"));
+    }
+}
