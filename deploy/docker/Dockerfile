@@ -7,7 +7,8 @@ FROM ${BUILD_IMAGE} AS build
 SHELL ["/bin/bash", "-euo", "pipefail", "-c"]
 WORKDIR /eunoe
 COPY . .
-RUN scripts/setup.sh && . scripts/env.sh && scripts/rocksdb.sh && \
+ENV CARGO_PROFILE_RELEASE_DEBUG=false
+RUN scripts/setup.sh build && . scripts/env.sh && scripts/rocksdb.sh && \
     cargo build --locked --release -p eunoe-server -p eunoe-cli --bins && \
     strip --strip-debug target/release/eunoed target/release/eunoe
 

@@ -56,8 +56,8 @@ function raise(error: Error): never {
 test("a note or a time is sent only to a cluster that is known to store it", async (t) => {
   const denied = () => raise(refusal(Code.PermissionDenied, "ROLE"));
   const clusters = [
-    { status: () => ({ clusterVersion: 6 }), inbox: () => ({}), reason: "NOTES_UNSUPPORTED" },
-    { status: denied, inbox: undefined, reason: "NOTES_UNSUPPORTED" },
+    { status: () => ({ clusterVersion: 6 }), inbox: () => ({}), reason: "UPGRADE_UNDER_WAY" },
+    { status: denied, inbox: undefined, reason: "UPGRADE_UNDER_WAY" },
     { status: denied, inbox: denied, reason: "ROLE" },
     { status: denied, inbox: () => raise(refusal(Code.Unavailable, "INDEX_BUILDING")) },
     { status: () => ({ clusterVersion: 7 }), inbox: undefined },

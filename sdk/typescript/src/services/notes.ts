@@ -30,7 +30,7 @@ export async function requireNotes(
   }
   if (!isSupported) {
     const description = "the cluster cannot store private notes or times until it is fully upgraded";
-    throw new EunoeError({ code: "FAILED_PRECONDITION", reason: "NOTES_UNSUPPORTED", description });
+    throw new EunoeError({ code: "FAILED_PRECONDITION", reason: "UPGRADE_UNDER_WAY", description });
   }
   confirmed.add(pool);
 }
