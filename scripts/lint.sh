@@ -21,3 +21,4 @@ scripts/alerts.sh
 scripts/chart.sh
 scripts/sdk/lint.sh
 scripts/web/lint.sh
+scripts/web/verifier.sh --check

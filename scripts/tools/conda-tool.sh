@@ -1,6 +1,7 @@
 # Sourced by scripts that run a program built by conda-forge. Sets $prefix to the package's own directory in the
 # build cache, and installs it if the program is missing. The conda client is py-rattler, a Python package.
-#   conda_tool PROGRAM VERSION PACKAGE
+#   conda_tool PROGRAM VERSION PACKAGE [PACKAGE...]
+# Further packages are installed in the same version and into the same directory.
 . scripts/tools/python-tool.sh
 conda_tool() {
     local program="$1" version="$2" package="$3"
@@ -9,14 +10,15 @@ conda_tool() {
     # Install under a temporary name, so that a failed download does not look like a complete one.
     rm -rf "$prefix" "$prefix.tmp"
     python_tool python3 0.28.0 py-rattler
-    "$venv/bin/python3" - "$package==$version" "$prefix.tmp" <<'PY'
+    "$venv/bin/python3" - "$prefix.tmp" "$version" "${@:3}" <<'PY'
 import asyncio, sys
 import rattler
 
-async def install(package: str, work: str) -> None:
+async def install(work: str, version: str, *packages: str) -> None:
     gateway = rattler.Gateway(cache_dir=f"{work}/cache")
     machine = rattler.VirtualPackage.detect()
-    records = await rattler.solve(["conda-forge"], [package], gateway=gateway, virtual_packages=machine)
+    wanted = [f"{package}=={version}" for package in packages]
+    records = await rattler.solve(["conda-forge"], wanted, gateway=gateway, virtual_packages=machine)
     await rattler.install(records, f"{work}/prefix", cache_dir=f"{work}/cache", show_progress=False)
 
 asyncio.run(install(*sys.argv[1:]))

@@ -13,6 +13,8 @@ pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("eunoe-proto", &[]),
     // An auditor builds this crate on its own. It uses `eunoe-types` only for the fuzzers' encodings.
     ("eunoe-evidence", &["eunoe-types", "eunoe-merkle"]),
+    // Also compiled to WebAssembly for the console, so it needs no client.
+    ("eunoe-verifier", &["eunoe-types", "eunoe-evidence"]),
     // A witness operator trusts no node and should not have to build one.
     ("eunoe-witness", &["eunoe-evidence"]),
     // A node's attestation counts only if the node signed it, and auditors verify the same bytes in the same
@@ -61,7 +63,13 @@ pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("eunoe-client", &["eunoe-types", "eunoe-proto"]),
     (
         "eunoe-cli",
-        &["eunoe-types", "eunoe-evidence", "eunoe-witness", "eunoe-client"],
+        &[
+            "eunoe-types",
+            "eunoe-evidence",
+            "eunoe-verifier",
+            "eunoe-witness",
+            "eunoe-client",
+        ],
     ),
     // Depends on the formats but not on serving code, so that what it recovers is independent of what a node
     // would return.
@@ -200,7 +208,7 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     ("tonic-reflection", &["eunoe-server"]),
     ("tonic-web", &["eunoe-server"]),
     ("tower-http", &["eunoe-server"]),
-    ("axum", &["eunoe-server", "eunoe-witness"]),
+    ("axum", &["eunoe-server", "eunoe-witness", "eunoe-cli"]),
     ("governor", &["eunoe-node", "eunoe-server"]),
     ("tracing-subscriber", &["eunoe-server"]),
     ("jsonwebtoken", &["eunoe-server", "eunoe-cli"]),

@@ -17,6 +17,7 @@ use crate::commands::chat::args::{
 use crate::commands::chat::inbox::InboxArgs;
 use crate::commands::chat::search::SearchArgs;
 use crate::commands::cluster::ClusterCommand;
+use crate::commands::console::ConsoleArgs;
 use crate::commands::dev::DevArgs;
 use crate::commands::erasure::args::{ErasureCommand, SubjectCommand, TenantCommand};
 use crate::commands::import::ImportArgs;
@@ -148,6 +149,8 @@ pub(crate) enum Command {
     Evidence(EvidenceArgs),
     /// Check the cluster, or a tenant's GDPR duties, and state how to fix each problem
     Doctor(DoctorArgs),
+    /// Serve a read-only web console for operators, DPOs and auditors, with an offline verifier
+    Console(ConsoleArgs),
     /// Erase whole tenants
     #[command(subcommand)]
     Tenant(TenantCommand),

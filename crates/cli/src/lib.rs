@@ -1,5 +1,5 @@
 //! The `eunoe` command-line client: conversations, imports, consent and data subject rights, erasures,
-//! cluster administration, evidence verification, a witness and a local development cluster.
+//! cluster administration, evidence verification, a web console, a witness and a local development cluster.
 //!
 //! This library contains the whole program, so that fuzzers can reach its file parsers.
 #![forbid(unsafe_code)]
@@ -79,6 +79,7 @@ async fn dispatch(arguments: Arguments) -> Result<(), Failure> {
         Command::Ropa(arguments) => Box::pin(accountability::ropa::run(global, arguments)).await,
         Command::Evidence(arguments) => Box::pin(accountability::evidence::run(global, arguments)).await,
         Command::Doctor(arguments) => Box::pin(accountability::doctor::run(global, arguments)).await,
+        Command::Console(arguments) => Box::pin(commands::console::run(global, arguments)).await,
         Command::Tenant(command) => Box::pin(commands::erasure::tenant(global, command)).await,
         Command::Erasure(command) => Box::pin(commands::erasure::run(global, command)).await,
         Command::Retention(command) => Box::pin(commands::retention::run(global, command)).await,

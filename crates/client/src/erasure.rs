@@ -5,7 +5,7 @@ use std::time::Duration;
 use eunoe_proto::erasure::erasure_service_client::ErasureServiceClient;
 use eunoe_proto::erasure::{
     CancelErasureRequest, Erasure, ErasureState, GetErasureRequest, GetReceiptRequest, GetReceiptResponse,
-    ListErasuresRequest, RequestErasureRequest,
+    ListErasuresRequest, ListErasuresResponse, RequestErasureRequest,
 };
 use futures::stream::{self, Stream, StreamExt as _, TryStreamExt as _};
 
@@ -134,6 +134,18 @@ impl<'a> Erasures<'a> {
         }
     }
 
+    /// Returns the page that an earlier response's `next_page_token` names, or the first page for an empty
+    /// token. See also [`Erasures::list`].
+    pub async fn page(&self, page_size: i32, page_token: &str) -> Result<ListErasuresResponse, ClientError> {
+        let request = ListErasuresRequest {
+            tenant: self.client.tenant().to_owned(),
+            page_size,
+            page_token: page_token.to_owned(),
+        };
+        let rpc = |channel, request| async move { stub(channel).list_erasures(request).await };
+        self.client.call(Repeat::Safe, request, rpc).await
+    }
+
     /// Watches one erasure. No request is sent until the first update is read.
     pub fn watch(&self, erasure_id: &str) -> ErasureWatch {
         ErasureWatch::new(self.client.clone(), erasure_id, &self.ticket)
@@ -190,8 +202,8 @@ impl ErasurePages {
         let Some(request) = &self.request else {
             return Ok(None);
         };
-        let rpc = |channel, request| async move { stub(channel).list_erasures(request).await };
-        let page = self.client.call(Repeat::Safe, request.clone(), rpc).await?;
+        let erasures = self.client.erasures();
+        let page = erasures.page(request.page_size, &request.page_token).await?;
         advance(&mut self.request, &page.next_page_token, |it| &mut it.page_token);
         Ok(Some(page.erasures))
     }

@@ -143,7 +143,7 @@ pub mod erasure_types {
     pub use eunoe_proto::erasure::request_erasure_request::Target;
     pub use eunoe_proto::erasure::{
         Erasure, ErasureGrade, ErasureKind, ErasureReason, ErasureState, GetReceiptResponse,
-        RequestErasureRequest,
+        ListErasuresResponse, RequestErasureRequest,
     };
 }
 

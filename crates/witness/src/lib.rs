@@ -8,5 +8,5 @@ mod server;
 mod store;
 
 pub use client::{ClientError, CosignRequestError, Cosignature, WitnessClient, WitnessUrl, WitnessUrlError};
-pub use server::{ServeError, serve};
+pub use server::{BoundedListener, ServeError, serve};
 pub use store::{Fork, LOG_KEYS_MAX, ORIGINS_MAX, Outcome, WitnessStore, WitnessStoreError};

@@ -1,16 +1,11 @@
-//! Locates, parses and formats the annex of a receipt, which states which recipients have acknowledged the
-//! erasure. The JSON is a stable interface: fields may be added, but never changed.
+//! Locates and parses the annex of a receipt, which states which recipients have acknowledged the erasure.
 
 use std::path::{Path, PathBuf};
 
-use eunoe_client::types::Timestamp;
-use eunoe_evidence::{Annex, AnnexRecipient, Delivery, Logged};
-use serde_json::{Value, json};
+use eunoe_evidence::{Annex, Logged};
+pub(crate) use eunoe_verifier::annex::AnnexReport;
 
-use super::evidence::unproved;
 use super::failure::Failure;
-use super::json::spelling;
-use super::output::printable;
 
 /// Returns the path of the annex that accompanies a receipt file.
 pub(crate) fn path_for(receipt: &Path) -> PathBuf {
@@ -21,75 +16,7 @@ pub(crate) fn path_for(receipt: &Path) -> PathBuf {
 
 /// Parses an annex without verifying it.
 pub(crate) fn parse(bytes: &[u8]) -> Result<Logged<Annex>, Failure> {
-    Logged::parse(bytes).map_err(|error| unproved("annex", &error))
-}
-
-/// An annex, and the file that contains it if there is one.
-pub(crate) struct AnnexReport {
-    pub(crate) annex: Annex,
-    pub(crate) file: Option<PathBuf>,
-}
-
-impl AnnexReport {
-    /// Formats the value of the key `annex`.
-    pub(crate) fn json(&self) -> Value {
-        let mut json = json!({
-            "complete": self.annex.is_complete(),
-            "recipients": Value::from_iter(self.annex.recipients.iter().map(recipient_json)),
-        });
-        if let Some(file) = &self.file {
-            json["file"] = file.display().to_string().into();
-        }
-        json
-    }
-
-    /// Formats a summary, a line for each recipient, and what the annex does not prove.
-    pub(crate) fn text(&self) -> String {
-        let file = self.file.as_ref().map(|file| format!(" {}", file.display()));
-        let state = match self.annex.is_complete() {
-            true => "complete".to_owned(),
-            false => format!("incomplete, pending: {}", self.pending()),
-        };
-        let mut lines = vec![format!("annex{}: {state}", file.unwrap_or_default())];
-        lines.extend(self.annex.recipients.iter().map(recipient_text));
-        lines.push("the annex does not prove that a recipient deleted anything".to_owned());
-        Vec::from_iter(lines.iter().map(|line| printable(line))).join("\n")
-    }
-
-    /// Lists the recipients whose notification is neither acknowledged nor waived.
-    pub(crate) fn pending(&self) -> String {
-        let recipients = self.annex.recipients.iter();
-        let pending = recipients.filter(|recipient| recipient.delivery == Delivery::Pending);
-        Vec::from_iter(pending.map(|recipient| recipient.name.as_str())).join(", ")
-    }
-}
-
-fn recipient_json(recipient: &AnnexRecipient) -> Value {
-    let (name, state) = (&recipient.name, recipient.delivery.name());
-    match &recipient.delivery {
-        Delivery::Pending => json!({"name": name, "state": state}),
-        Delivery::Acknowledged { by, time_ms } => {
-            json!({"name": name, "state": state, "by": by, "at_ms": time_ms})
-        }
-        Delivery::Waived { ground, time_ms } => {
-            json!({"name": name, "state": state, "ground": ground, "at_ms": time_ms})
-        }
-    }
-}
-
-fn recipient_text(recipient: &AnnexRecipient) -> String {
-    let time = |time_ms: u64| Timestamp {
-        seconds: i64::try_from(time_ms / 1_000).unwrap_or_default(),
-        nanos: 0,
-    };
-    let state = match &recipient.delivery {
-        Delivery::Pending => "pending".to_owned(),
-        Delivery::Acknowledged { by, time_ms } => format!("acknowledged by role {by} at {}", time(*time_ms)),
-        Delivery::Waived { ground, time_ms } => {
-            format!("waived as {} at {}", spelling(ground), time(*time_ms))
-        }
-    };
-    format!("  {}: {state}", recipient.name)
+    Ok(eunoe_verifier::annex::parse(bytes)?)
 }
 
 #[cfg(test)]
@@ -97,49 +24,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_recipient_is_reported_with_its_state() {
-        let acknowledged = Delivery::Acknowledged {
-            by: "platform".to_owned(),
-            time_ms: 2_500,
-        };
-        let waived = Delivery::Waived {
-            ground: "NOT_DISCLOSED".to_owned(),
-            time_ms: 3_000,
-        };
-        let recipients = [
-            ("crm", acknowledged),
-            ("ads", waived),
-            ("mail", Delivery::Pending),
-        ];
-        let recipients = recipients.map(|(name, delivery)| AnnexRecipient {
-            name: name.to_owned(),
-            delivery,
-        });
-        let report = AnnexReport {
-            annex: Annex {
-                erasure: [0; 16],
-                recipients: recipients.to_vec(),
-                salt: Vec::new(),
-            },
-            file: Some(path_for(Path::new("anna.receipt"))),
-        };
+    fn an_annex_is_named_after_its_receipt() {
         assert_eq!(
-            report.json(),
-            json!({"file": "anna.receipt.annex", "complete": false, "recipients": [
-                {"name": "crm", "state": "ACKNOWLEDGED", "by": "platform", "at_ms": 2500},
-                {"name": "ads", "state": "WAIVED", "ground": "NOT_DISCLOSED", "at_ms": 3000},
-                {"name": "mail", "state": "PENDING"},
-            ]})
-        );
-        assert_eq!(
-            Vec::from_iter(report.text().lines()),
-            [
-                "annex anna.receipt.annex: incomplete, pending: mail",
-                "  crm: acknowledged by role platform at 1970-01-01T00:00:02Z",
-                "  ads: waived as not-disclosed at 1970-01-01T00:00:03Z",
-                "  mail: pending",
-                "the annex does not prove that a recipient deleted anything",
-            ]
+            path_for(Path::new("anna.receipt")),
+            Path::new("anna.receipt.annex")
         );
     }
 

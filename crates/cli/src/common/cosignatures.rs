@@ -1,12 +1,12 @@
 //! Who cosigned a log's checkpoint, and when. Cosignatures are the only timestamps in a log that other
 //! parties confirm.
 
-use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::Args;
-use eunoe_client::types::Timestamp;
 use eunoe_evidence::Agreement;
+pub(crate) use eunoe_verifier::cosigners::{format_cosigners, names, times_ms};
+pub(crate) use eunoe_verifier::text::time;
 
 use super::evidence::unproved;
 use super::failure::Failure;
@@ -41,44 +41,12 @@ impl MaxAge {
         match age_s > max_age_s {
             true => Err(unproved(
                 "age",
-                &format!("last cosigned {age_s} seconds ago, at {}", format_time(newest_s)),
+                &format!(
+                    "last cosigned {age_s} seconds ago, at {}",
+                    time(newest_s.saturating_mul(1_000))
+                ),
             )),
             false => Ok(()),
         }
     }
-}
-
-/// Returns the cosigners' names in the policy.
-pub(crate) fn names(agreement: &Agreement) -> Vec<&str> {
-    let cosigners = agreement.cosigners.iter();
-    cosigners.map(|cosigned| &*cosigned.name).collect()
-}
-
-/// Returns each cosigner's timestamp, by its own clock, in milliseconds since the Unix epoch.
-pub(crate) fn times_ms(agreement: &Agreement) -> BTreeMap<&str, u64> {
-    let cosigners = agreement.cosigners.iter();
-    let times = cosigners.map(|cosigned| (&*cosigned.name, cosigned.time_s.saturating_mul(1_000)));
-    times.collect()
-}
-
-/// Formats the cosigners and their timestamps for text output.
-pub(crate) fn format_cosigners(agreement: &Agreement) -> String {
-    let cosigners = agreement.cosigners.iter();
-    let seen: Vec<String> = cosigners
-        .map(|cosigned| format!("{} at {}", cosigned.name, format_time(cosigned.time_s)))
-        .collect();
-    match seen.is_empty() {
-        true => "no cosigner confirms having seen the same log".to_owned(),
-        false => format!("the log was cosigned by {}", seen.join(", ")),
-    }
-}
-
-fn format_time(time_s: u64) -> String {
-    time(time_s.saturating_mul(1_000))
-}
-
-/// Formats milliseconds since the Unix epoch as a readable time.
-pub(crate) fn time(ms: u64) -> String {
-    let seconds = i64::try_from(ms / 1_000).unwrap_or(i64::MAX);
-    Timestamp { seconds, nanos: 0 }.to_string()
 }

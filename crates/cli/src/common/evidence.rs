@@ -1,42 +1,19 @@
-//! Reads receipts, policies and copies of the transparency log from files.
+//! Reads tickets, policies and copies of the transparency log from files.
 
 use std::path::Path;
 
-use eunoe_evidence::{
-    Agreement, AuditedLog, Failed, Kept, LogAudit, Policy, Receipt, SignedCheckpoint, Ticket, Verdict,
-    decode_entries,
-};
+use eunoe_evidence::{Agreement, AuditedLog, LogAudit, Policy, SignedCheckpoint, Ticket, decode_entries};
+use eunoe_verifier::saved;
 
 use super::failure::Failure;
 use super::files;
 
-/// Reads and verifies a receipt, using the ticket and the nonce if they are given.
-pub(crate) fn read_receipt(
-    receipt: &Path,
-    policy: &Policy,
-    (ticket, nonce): (Option<&Ticket>, Option<&Path>),
-) -> Result<(Receipt, Verdict), Failure> {
-    let receipt =
-        Receipt::parse(&files::read_document(receipt)?).map_err(|error| unproved("receipt", &error))?;
-    let nonce = nonce.map(files::read_secret).transpose()?;
-    let requester_proof = Kept {
-        ticket,
-        nonce: nonce.as_ref(),
-    };
-    let verdict = eunoe_evidence::verify(&receipt, policy, requester_proof);
-    let verdict = verdict.map_err(|failed: Failed| unproved(failed.clause().name(), &failed))?;
-    Ok((receipt, verdict))
-}
-
 pub(crate) fn read_ticket(path: &Path) -> Result<Ticket, Failure> {
-    Ticket::parse(&files::read_document(path)?).map_err(|error| unproved("ticket", &error))
+    Ok(saved::ticket(&files::read_bytes(path)?)?)
 }
 
-/// Reads a policy. Its hash is that of the form that the cluster issues, with one final line feed.
 pub(crate) fn read_policy(path: &Path) -> Result<Policy, Failure> {
-    let mut text = files::read_document(path)?;
-    text.push(b'\n');
-    Policy::parse(&text).map_err(|error| unproved("policy", &error))
+    Ok(saved::policy(&files::read_bytes(path)?)?)
 }
 
 /// Reads the checkpoint of a log copy without verifying its signatures.

@@ -6,6 +6,7 @@ use std::io::Write as _;
 use std::path::Path;
 
 use eunoe_client::{ClientError, ErrorCode, Outcome};
+use eunoe_verifier::Unproved;
 use serde_json::{Value, json};
 
 use super::output::{Output, json_line, printable_lines};
@@ -71,6 +72,12 @@ impl From<ClientError> for Failure {
             prefix: String::new(),
             error,
         }
+    }
+}
+
+impl From<Unproved> for Failure {
+    fn from(Unproved { clause, problem }: Unproved) -> Self {
+        Self::Unproved { clause, problem }
     }
 }
 

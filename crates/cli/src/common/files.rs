@@ -6,6 +6,7 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
 use eunoe_types::text_file;
+use eunoe_verifier::saved;
 use sha2::{Digest as _, Sha256};
 
 use super::failure::Failure;
@@ -79,17 +80,8 @@ pub(crate) fn read_at_most(path: &Path, bytes_max: u64) -> Result<Vec<u8>, Failu
 
 /// Reads a 32-byte secret that is stored raw, as hex or as base64.
 pub(crate) fn read_secret(path: &Path) -> Result<[u8; 32], Failure> {
-    let bytes = read_bytes(path)?;
-    // Only the unchanged file can be the raw form.
-    let text = Some(text_file::normalize(&bytes)).filter(|text| text.len() != 32);
-    let secret = eunoe_evidence::surfaced_bytes(&bytes);
-    let secret = secret.or_else(|| eunoe_evidence::surfaced_bytes(&text?));
-    secret.ok_or_else(|| {
-        let path = path.display();
-        Failure::usage(format!(
-            "{path} does not contain 32 bytes in raw, hex or base64 form"
-        ))
-    })
+    let secret = saved::secret(&read_bytes(path)?);
+    secret.ok_or_else(|| Failure::usage(format!("{} {}", path.display(), saved::NOT_A_SECRET)))
 }
 
 /// Reads a text file, whichever encoding and line endings it was saved with.
@@ -100,11 +92,7 @@ pub(crate) fn read(path: &Path) -> Result<String, Failure> {
 /// Reads a receipt, ticket, report or policy as it was before an editor or a shell saved it, without final
 /// line endings. Invalid text is left for the parser to reject.
 pub(crate) fn read_document(path: &Path) -> Result<Vec<u8>, Failure> {
-    let mut text = text_file::normalize(&read_bytes(path)?);
-    while text.ends_with(b"\n") {
-        text.pop();
-    }
-    Ok(text)
+    Ok(saved::document(&read_bytes(path)?))
 }
 
 /// Reads a certificate that will be sent to other machines. Fails if the file contains a private key.

@@ -1,6 +1,7 @@
 //! Shared helpers for JSON output: enum names, timestamps and optional fields.
 
 use eunoe_client::types::Timestamp;
+pub(crate) use eunoe_verifier::text::spelling;
 use serde_json::{Map, Value};
 
 /// Strips the protobuf prefix from the name of an enum value.
@@ -38,9 +39,4 @@ pub(crate) fn object<'a>(fields: impl IntoIterator<Item = (&'a str, Value)>) -> 
 /// Formats a time as RFC 3339, or as nothing if it is not set.
 pub(crate) fn time_text(time: Option<&Timestamp>) -> String {
     time.map(Timestamp::to_string).unwrap_or_default()
-}
-
-/// Converts the name of an enum value to its spelling in arguments and files, such as `legal-claims`.
-pub(crate) fn spelling(name: &str) -> String {
-    name.to_lowercase().replace('_', "-")
 }

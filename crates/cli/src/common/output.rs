@@ -3,6 +3,8 @@
 
 use std::io::{self, Write};
 
+use eunoe_verifier::text::controls_display;
+pub(crate) use eunoe_verifier::text::{list, printable, printable_lines};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::{Value, json};
 
@@ -65,15 +67,6 @@ pub(crate) fn progress_bar(size_bytes: u64) -> ProgressBar {
     }
 }
 
-/// Joins values with spaces.
-pub(crate) fn list(numbers: &[impl ToString]) -> String {
-    numbers
-        .iter()
-        .map(ToString::to_string)
-        .collect::<Vec<_>>()
-        .join(" ")
-}
-
 /// Formats a number with a noun whose plural ends in s.
 pub(crate) fn counted(count: u64, noun: &str) -> String {
     let ending = if count == 1 { "" } else { "s" };
@@ -85,25 +78,6 @@ pub(crate) fn labelled(values: &[(&str, &String)]) -> String {
     let present = values.iter().filter(|(_, value)| !value.is_empty());
     let columns = present.map(|(label, value)| format!("  {label} {}", printable(value)));
     Vec::from_iter(columns).concat()
-}
-
-/// Makes untrusted text safe for a terminal by escaping control characters, which could move the cursor,
-/// change the window title or reverse the rest of the line.
-pub(crate) fn printable(text: &str) -> String {
-    let mut safe = String::with_capacity(text.len());
-    for c in text.chars() {
-        if controls_display(c) {
-            safe.extend(c.escape_default());
-        } else {
-            safe.push(c);
-        }
-    }
-    safe
-}
-
-/// Like [`printable`], but keeps line feeds.
-pub(crate) fn printable_lines(text: &str) -> String {
-    text.split('\n').map(printable).collect::<Vec<_>>().join("\n")
 }
 
 /// Serializes JSON on one line that is safe for a terminal. It parses to the same value.
@@ -118,13 +92,6 @@ pub(crate) fn json_line(json: &Value) -> String {
         }
     }
     safe
-}
-
-/// Returns whether `c` is a control character, a line or paragraph separator, or a bidirectional control.
-fn controls_display(c: char) -> bool {
-    c.is_control()
-        || matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}')
-        || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 #[cfg(test)]

@@ -19,21 +19,22 @@ const CONNECTIONS_MAX: usize = 64;
 /// request.
 const CONNECTION_AGE_MAX: Duration = Duration::from_secs(30);
 
-/// A listener with a limited number of connections.
-pub(super) struct BoundedListener {
+/// A listener that limits the number and the lifetime of its connections.
+pub struct BoundedListener {
     listener: TcpListener,
     permits: Arc<Semaphore>,
 }
 
 impl BoundedListener {
-    pub(super) fn new(listener: TcpListener) -> Self {
+    /// Applies the limits to a bound listener.
+    pub fn new(listener: TcpListener) -> Self {
         let permits = Arc::new(Semaphore::new(CONNECTIONS_MAX));
         Self { listener, permits }
     }
 }
 
 /// A connection with a permit and a deadline.
-pub(super) struct BoundedStream {
+pub struct BoundedStream {
     tcp: TcpStream,
     deadline: Pin<Box<Sleep>>,
     _permit: Option<OwnedSemaphorePermit>,

@@ -21,7 +21,7 @@ use tokio::sync::{Mutex, watch};
 use tokio::time::sleep;
 
 use crate::store::{Fork, Outcome, WitnessStore, WitnessStoreError};
-use listener::BoundedListener;
+pub use listener::BoundedListener;
 
 const TEXT: &str = "text/plain; charset=utf-8";
 /// How long in-flight requests may run after shutdown starts.

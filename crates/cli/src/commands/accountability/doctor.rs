@@ -7,7 +7,7 @@ use eunoe_types::Role;
 use serde_json::{Value, json};
 
 use super::page::terminal::indented;
-use super::page::wording::counted;
+use super::page::wording::{capitalized, counted};
 use crate::common::context::{operator_client, tenant_client_as};
 use crate::common::failure::Failure;
 use crate::common::json::short;
@@ -18,7 +18,7 @@ const FIX_CONTEXT: &str = "Set --context or EUNOE_CONTEXT to a context file with
     its CA and a certificate for the role operator. `eunoe dev` writes one.";
 const FIX_CREDENTIALS: &str = "Use a valid certificate or token for the role operator that this cluster \
     trusts. To check a tenant as its DPO, run `eunoe doctor --gdpr --tenant NAME`.";
-const FIX_CONNECTION: &str = "Check that the nodes are running, that the context's endpoints are reachable \
+pub(crate) const FIX_CONNECTION: &str = "Check that the nodes are running, that the context's endpoints are reachable \
     from here, and that its CA and certificates belong to this cluster. Then read the nodes' logs.";
 
 /// `eunoe doctor`
@@ -36,8 +36,7 @@ pub(crate) struct DoctorArgs {
 /// Runs the command.
 pub(crate) async fn run(global: &Global, arguments: DoctorArgs) -> Result<(), Failure> {
     let findings = if arguments.gdpr {
-        let client = tenant_client_as(global, Role::Dpo).await?;
-        client.check_tenant(CheckTenantRequest::default()).await?.findings
+        check_tenant(global).await?
     } else {
         let checked = check_cluster(global).await;
         checked.unwrap_or_else(|failure| vec![unchecked(&failure)])
@@ -52,7 +51,14 @@ pub(crate) async fn run(global: &Global, arguments: DoctorArgs) -> Result<(), Fa
     tally.verdict(arguments.strict)
 }
 
-async fn check_cluster(global: &Global) -> Result<Vec<Finding>, Failure> {
+/// Checks the tenant's documents, recipients and deadlines.
+pub(crate) async fn check_tenant(global: &Global) -> Result<Vec<Finding>, Failure> {
+    let client = tenant_client_as(global, Role::Dpo).await?;
+    Ok(client.check_tenant(CheckTenantRequest::default()).await?.findings)
+}
+
+/// Checks the cluster's health.
+pub(crate) async fn check_cluster(global: &Global) -> Result<Vec<Finding>, Failure> {
     let client = operator_client(global, None).await?;
     let findings = client.cluster().check().await?;
     Ok(findings)
@@ -76,6 +82,14 @@ fn unchecked(failure: &Failure) -> Finding {
         message: format!("The cluster could not be checked: {failure}"),
         fix: fix.to_owned(),
         article: String::new(),
+    }
+}
+
+/// Names a finding's check for readers who are not developers.
+pub(crate) fn check_title(finding: &Finding) -> String {
+    match finding.check.as_str() {
+        "dpo" | "dpia" => finding.check.to_uppercase(),
+        other => capitalized(&other.replace(['-', '_'], " ")),
     }
 }
 
@@ -109,14 +123,14 @@ fn finding_text(finding: &Finding) -> String {
 
 /// The number of findings of each severity. An unknown severity counts as a warning.
 #[derive(Default)]
-pub(super) struct Tally {
+pub(crate) struct Tally {
     passed: u64,
     warnings: u64,
     failures: u64,
 }
 
 impl Tally {
-    pub(super) fn of(findings: &[Finding]) -> Self {
+    pub(crate) fn of(findings: &[Finding]) -> Self {
         let mut tally = Self::default();
         for finding in findings {
             match finding.severity() {
@@ -128,7 +142,7 @@ impl Tally {
         tally
     }
 
-    pub(super) fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         let warnings = counted(self.warnings, "warning", "warnings");
         let failures = counted(self.failures, "failure", "failures");
         format!("{} passed, {warnings}, {failures}", self.passed)

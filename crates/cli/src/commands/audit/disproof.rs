@@ -4,9 +4,10 @@ use std::path::PathBuf;
 
 use clap::Args;
 use eunoe_evidence::{Conviction, Surfaced, Suspicion};
+use eunoe_verifier::receipt::{ReceiptChecks, VerifiedReceipt};
 use serde_json::json;
 
-use crate::common::evidence::{read_checkpoint, read_log, read_policy, read_receipt, unproved};
+use crate::common::evidence::{read_checkpoint, read_log, read_policy, unproved};
 use crate::common::failure::Failure;
 use crate::common::options::Global;
 use crate::common::{files, output};
@@ -44,7 +45,9 @@ pub(crate) fn run(global: &Global, args: &DisproofArgs) -> Result<(), Failure> {
         result.map_err(|error| unproved("entries", &format!("entry {index}: {error}")))
     };
     if let Some(path) = &args.against.receipt {
-        let (receipt, _) = read_receipt(path, &read_policy(&args.policy)?, (None, None))?;
+        let policy = read_policy(&args.policy)?;
+        let receipt =
+            VerifiedReceipt::of(&files::read_bytes(path)?, &policy, ReceiptChecks::default())?.receipt;
         for entry in receipt.entries() {
             scan_entry(&mut scanner, entry.proof().index(), entry.leaf())?;
         }

@@ -101,7 +101,7 @@ fn sets_text(sets: &[BackupSet], survival: Option<&Survival>) -> String {
     lines.join("\n")
 }
 
-fn kind(set: &BackupSet) -> &'static str {
+pub(crate) fn kind(set: &BackupSet) -> &'static str {
     match set.kind() {
         BackupKind::Data => "data",
         BackupKind::Keys => "keys",
@@ -148,7 +148,7 @@ fn survival_json(survival: &Survival) -> Value {
 }
 
 /// Describes the cluster's fault tolerance, and which failures would lose all data.
-fn survival_text(survival: &Survival) -> Vec<String> {
+pub(crate) fn survival_text(survival: &Survival) -> Vec<String> {
     let Some(root) = &survival.root else {
         return vec!["the state of the root key is unknown".to_owned()];
     };

@@ -14,7 +14,7 @@ pub(super) fn to_json(backups: &BackupStatus) -> Value {
 }
 
 /// Describes in one line whether erasures wait for an export, and whether a node can make one.
-pub(super) fn to_text(backups: &BackupStatus, nodes: &[Node]) -> String {
+pub(crate) fn to_text(backups: &BackupStatus, nodes: &[Node]) -> String {
     let exported = match backups.awaits_export {
         true => "backups: the current key trees are NOT EXPORTED yet, so erasures stay REKEYED",
         false => "backups: the current key trees are exported",

@@ -79,7 +79,7 @@ pub(super) fn clock_json(clock: &Clock) -> Value {
 }
 
 /// Describes the clocks in one line.
-pub(super) fn clock_text(clock: &Clock) -> String {
+pub(crate) fn clock_text(clock: &Clock) -> String {
     let confirmed = clock.confirmed_time.as_ref().map_or(0, millis).unsigned_abs();
     let mut parts = vec![format!(
         "clocks {}: time confirmed up to {}",

@@ -1,8 +1,8 @@
 //! `eunoe cluster …`: cluster administration.
 
-mod backup;
-mod backup_status;
-mod clock;
+pub(crate) mod backup;
+pub(crate) mod backup_status;
+pub(crate) mod clock;
 mod members;
 mod rotate;
 pub(crate) mod show;

@@ -10,12 +10,12 @@ use crate::common::json::short;
 use crate::common::options::Global;
 use crate::common::output::{self, list, printable};
 
-fn state_name(node: &Node) -> &'static str {
+pub(crate) fn state_name(node: &Node) -> &'static str {
     let name = node.state().as_str_name();
     name.strip_prefix("NODE_STATE_").unwrap_or(name)
 }
 
-fn reason_name(suspension: &Suspension) -> &'static str {
+pub(crate) fn reason_name(suspension: &Suspension) -> &'static str {
     short(suspension.reason().as_str_name(), "SUSPENSION_REASON_")
 }
 
@@ -96,7 +96,7 @@ fn starting(root: &Root, nodes: &[Node]) -> Vec<u64> {
 }
 
 /// Describes in one line how well the root key is protected against loss.
-fn root_text(root: &Root, nodes: &[Node]) -> String {
+pub(crate) fn root_text(root: &Root, nodes: &[Node]) -> String {
     let starting = starting(root, nodes);
     let may_be_enough = root.present.len() + starting.len() >= root.threshold as usize;
     let safe = match root.losses_left {
@@ -106,7 +106,7 @@ fn root_text(root: &Root, nodes: &[Node]) -> String {
         None => "TOO FEW SHARES ARE AVAILABLE: if the others are lost, a restart of all nodes loses all data"
             .to_owned(),
         Some(0) => "NO SPARE SHARE: if one more is lost, a restart of all nodes loses all data".to_owned(),
-        Some(left) => format!("{left} shares can be lost"),
+        Some(left) => format!("{} can be lost", output::counted(left.into(), "share")),
     };
     let sealed = if root.sealed {
         ", SEALED by an operator"
@@ -237,7 +237,7 @@ fn group_text(group: &Group) -> String {
 }
 
 /// Describes a voter change that is in progress or was interrupted. Returns an empty string if there is none.
-fn joint_text(joint: &[Voters]) -> String {
+pub(crate) fn joint_text(joint: &[Voters]) -> String {
     match joint {
         [] => String::new(),
         sides => {

@@ -3,7 +3,7 @@
 pub(crate) mod args;
 mod erase;
 mod receipt;
-mod show;
+pub(crate) mod show;
 
 use eunoe_client::{Client, Erasures};
 use eunoe_types::{Role, limits};

@@ -16,46 +16,69 @@ pub(super) fn print(output: Output, erasure: &Erasure) -> Result<(), Failure> {
 }
 
 /// `REQUESTED`, `FENCED`, `REKEYED`, `DESTROYED`, `CANCELLING` or `CANCELLED`.
-pub(super) fn status(state: ErasureState) -> &'static str {
+pub(crate) fn status(state: ErasureState) -> &'static str {
     short(state.as_str_name(), "ERASURE_STATE_")
 }
 
-fn kind(erasure: &Erasure) -> &'static str {
+pub(crate) fn kind(erasure: &Erasure) -> &'static str {
     short(erasure.kind().as_str_name(), "ERASURE_KIND_")
 }
 
 /// Returns `EVIDENCE`, `THRESHOLD` or `FULL`, as in the receipt, or `None` before the erasure is DESTROYED.
-fn grade(erasure: &Erasure) -> Option<&'static str> {
+pub(crate) fn grade(erasure: &Erasure) -> Option<&'static str> {
     let grade = erasure.grade();
     (grade != ErasureGrade::Unspecified).then(|| short(grade.as_str_name(), "ERASURE_GRADE_"))
 }
 
-/// Returns the status of each erasure stage. It claims nothing about access, keys and roots beyond what the
-/// state guarantees.
-fn stages(erasure: &Erasure) -> Value {
+/// The status of one stage of an erasure.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Stage {
+    Done,
+    Pending,
+    Cancelled,
+}
+
+/// Returns the status of access, keys, roots and files. It claims nothing beyond what the state guarantees.
+pub(crate) fn stages(erasure: &Erasure) -> [Stage; 4] {
     let state = erasure.state();
     let is_cancelled = matches!(state, ErasureState::Cancelling | ErasureState::Cancelled);
-    let stage = |name: &str, done: ErasureState| {
-        let state = match state >= done {
-            _ if is_cancelled => "CANCELLED",
-            true => "DONE",
-            false => "PENDING",
-        };
-        json!({"leg": name, "state": state})
-    };
-    // Unreadable ciphertext is purged on its own schedule, independently of the other stages.
-    let purged = match erasure.purge_time {
-        _ if is_cancelled => "CANCELLED",
-        Some(_) => "DONE",
-        None => "PENDING",
-    };
-    let files = json!({"leg": "FILES", "state": purged, "missing": erasure.unpurged_nodes});
+    let done = [
+        state >= ErasureState::Fenced,
+        state >= ErasureState::Rekeyed,
+        state >= ErasureState::Destroyed,
+        // Unreadable ciphertext is purged on its own schedule, independently of the other stages.
+        erasure.purge_time.is_some(),
+    ];
+    done.map(|is_done| match is_done {
+        _ if is_cancelled => Stage::Cancelled,
+        true => Stage::Done,
+        false => Stage::Pending,
+    })
+}
+
+fn stages_json(erasure: &Erasure) -> Value {
+    let [access, keys, roots, files] = stages(erasure).map(|stage| match stage {
+        Stage::Done => "DONE",
+        Stage::Pending => "PENDING",
+        Stage::Cancelled => "CANCELLED",
+    });
     json!([
-        stage("ACCESS", ErasureState::Fenced),
-        stage("KEYS", ErasureState::Rekeyed),
-        stage("ROOTS", ErasureState::Destroyed),
-        files,
+        {"leg": "ACCESS", "state": access},
+        {"leg": "KEYS", "state": keys},
+        {"leg": "ROOTS", "state": roots},
+        {"leg": "FILES", "state": files, "missing": erasure.unpurged_nodes},
     ])
+}
+
+/// Explains the messages that destroying the keys does not cover, if there are any.
+pub(crate) fn redacted_text(erasure: &Erasure) -> Option<String> {
+    let count = erasure.redacted_messages;
+    (count > 0).then(|| {
+        format!(
+            "Messages redacted instead of destroyed: {count}. An earlier release stored them without the \
+             person's key, so older backups keep them until their conversation is erased or they expire"
+        )
+    })
 }
 
 /// Formats everything that the cluster reports. The grade, epoch and times are omitted until they are set.
@@ -70,7 +93,7 @@ pub(super) fn erasure_json(erasure: &Erasure) -> Map<String, Value> {
     }
     let reason = short(erasure.reason().as_str_name(), "ERASURE_REASON_");
     insert("reason", reason.into());
-    insert("legs", stages(erasure));
+    insert("legs", stages_json(erasure));
     insert("missing", erasure.missing_nodes.clone().into());
     insert("keys", erasure.keys.into());
     insert("keys_left", erasure.keys_left.into());
@@ -121,13 +144,8 @@ pub(super) fn erasure_text(erasure: &Erasure) -> String {
         Some(time) => format!(", PURGED from all files {time}"),
         None => String::new(),
     };
-    let redacted = match erasure.redacted_messages {
-        0 => String::new(),
-        count => format!(
-            ". Messages redacted instead of destroyed: {count}. An earlier release stored them without the \
-             person's key, so older backups keep them until their conversation is erased or they expire"
-        ),
-    };
+    let redacted = redacted_text(erasure).map(|text| format!(". {text}"));
+    let redacted = redacted.unwrap_or_default();
     format!(
         "{}  {}  {}{grade}  {since}  {} of {} keys left{held}{missing}{purged}{redacted}",
         erasure.id,

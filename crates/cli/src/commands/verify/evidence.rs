@@ -7,13 +7,13 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use eunoe_client::accountability_types::{Document, DocumentKind};
-use eunoe_evidence::{DocumentRecord, Logged, Policy, ResidencyReport};
+use eunoe_evidence::{DocumentRecord, Logged, Policy};
 use eunoe_types::text_file;
+use eunoe_verifier::residency::VerifiedResidency;
 use serde_json::{Map, Value, json};
 
 use crate::commands::accountability::document::document_json;
 use crate::commands::accountability::evidence::{FORMAT, timestamp};
-use crate::commands::residency;
 use crate::common::cosignatures::time;
 use crate::common::encoding::hex;
 use crate::common::evidence::{read_policy, unproved};
@@ -50,11 +50,12 @@ pub(crate) fn run(global: &Global, arguments: VerifyEvidenceArgs) -> Result<(), 
     let policy = read_policy(&arguments.policy)?;
     let pack = read(&arguments.pack)?;
     let tenant = text(&pack["record"], "tenant")?;
-    let report = ResidencyReport::parse(text(&pack, "residency_report")?.trim_end().as_bytes());
-    let report = report.map_err(|error| unproved(error.clause(), &error))?;
-    let verified = report.verify(&policy);
-    let (history, agreement) = verified.map_err(|error| unproved(error.clause(), &error))?;
-    let origin = report.origin();
+    let residency = VerifiedResidency::of(
+        text(&pack, "residency_report")?.trim_end().as_bytes(),
+        &policy,
+        None,
+    )?;
+    let origin = residency.origin.as_str();
 
     let shown = pack["documents"].as_array().ok_or_else(|| missing("documents"))?;
     let (mut documents, mut ids) = (Vec::new(), BTreeSet::new());
@@ -73,7 +74,7 @@ pub(crate) fn run(global: &Global, arguments: VerifyEvidenceArgs) -> Result<(), 
         "origin": origin,
         "tenant": tenant,
         "documents": Value::from_iter(documents.iter().map(proven_json)),
-        "residency": residency::as_json(origin, &history, &agreement),
+        "residency": residency.json(),
         "not_proved": NOT_PROVED,
     });
     output::result(global.output, &json, || {
@@ -84,7 +85,7 @@ pub(crate) fn run(global: &Global, arguments: VerifyEvidenceArgs) -> Result<(), 
             }
         }];
         lines.extend(documents.iter().map(proven_text));
-        lines.push(residency::as_text(origin, &history, &agreement));
+        lines.push(residency.text());
         lines.push("not proved:".to_owned());
         lines.extend(NOT_PROVED.map(|limit| format!("  {limit}")));
         lines.join("\n")

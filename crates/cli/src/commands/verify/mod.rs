@@ -8,14 +8,13 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
-use eunoe_evidence::{Grade, Kind, Receipt, Ticket, TileKind, Verdict, tiles_between};
-use serde_json::{Value, json};
+use eunoe_evidence::{Grade, TileKind, tiles_between};
+use eunoe_verifier::receipt::{ReceiptChecks, VerifiedReceipt};
+use serde_json::json;
 
 use super::residency;
-use crate::common::annex::AnnexReport;
 use crate::common::cosignatures::{self, MaxAge};
-use crate::common::encoding::hex;
-use crate::common::evidence::{read_checkpoint, read_log, read_policy, read_receipt, read_ticket, unproved};
+use crate::common::evidence::{read_checkpoint, read_log, read_policy, read_ticket, unproved};
 use crate::common::failure::Failure;
 use crate::common::options::Global;
 use crate::common::{files, output};
@@ -104,155 +103,23 @@ pub(crate) fn run(global: &Global, command: VerifyCommand) -> Result<(), Failure
         } => {
             let ticket = ticket.as_deref().map(read_ticket).transpose()?;
             let policy = read_policy(&policy)?;
-            let (receipt, verdict) = read_receipt(&file, &policy, (ticket.as_ref(), nonce.as_deref()))?;
-            if purged {
-                let purge_check = verdict.require_purged();
-                purge_check.map_err(|failed| unproved(failed.clause().name(), &failed))?;
-            }
-            let annex = annex.verify(&file, &receipt, &policy)?;
-            print_verdict(global, &receipt, &verdict, ticket.as_ref(), annex.as_ref())?;
-            match verdict.facts.grade {
+            let receipt = files::read_bytes(&file)?;
+            let saved_annex = annex.read(&file)?;
+            let checks = ReceiptChecks {
+                ticket,
+                nonce: nonce.as_deref().map(files::read_secret).transpose()?,
+                annex: saved_annex.as_ref().map(|(file, saved)| (&**file, &**saved)),
+                require_purged: purged,
+                require_complete: annex.require_complete,
+            };
+            let verified = VerifiedReceipt::of(&receipt, &policy, checks)?;
+            output::result(global.output, &verified.json(), || verified.text())?;
+            match verified.verdict.facts.grade {
                 Grade::Full | Grade::Threshold => Ok(()),
                 Grade::Evidence => Err(Failure::OnEvidence),
             }
         }
     }
-}
-
-/// Returns the tenant's name for the ticket's subject or conversation; empty if the ticket is for the tenant
-/// itself.
-fn ticket_reference(ticket: &Ticket, kind: Kind) -> String {
-    let reference = ticket.reference();
-    let name = match kind {
-        // The cluster prefixes a conversation's name with a zero byte.
-        Kind::Conv => reference.strip_prefix(b"\0").unwrap_or(reference),
-        Kind::Subject | Kind::Bucket | Kind::Tenant => reference,
-    };
-    String::from_utf8_lossy(name).into_owned()
-}
-
-/// Describes the ticket's target for text output. Names are quoted, so that a control character or an
-/// invisible one cannot make one name look like another.
-fn describe_target(ticket: &Ticket, kind: Kind) -> String {
-    let (name, tenant) = (ticket_reference(ticket, kind), ticket.tenant());
-    match name.is_empty() {
-        true => format!("the tenant {tenant:?}"),
-        false => format!("{name:?} of the tenant {tenant:?}"),
-    }
-}
-
-/// Prints the verdict and the target that the ticket names, because a genuine ticket may belong to another
-/// person.
-fn print_verdict(
-    global: &Global,
-    receipt: &Receipt,
-    verdict: &Verdict,
-    ticket: Option<&Ticket>,
-    annex: Option<&AnnexReport>,
-) -> Result<(), Failure> {
-    let facts = &verdict.facts;
-    let assumptions = verdict.assumptions.iter();
-    let assumptions: BTreeMap<&str, &str> = assumptions.map(|one| (one.id, one.text)).collect();
-    let evidence = verdict.decommissioned.iter().map(|(node, evidence)| {
-        json!({
-            "node": node,
-            "kind": evidence.kind,
-            "recorded_by": evidence.recorded_by,
-            "sha256": hex(&evidence.sha256),
-        })
-    });
-    let evidence: Vec<Value> = evidence.collect();
-    let mut json = json!({
-        "valid": true,
-        "origin": receipt.origin(),
-        "request": hex(&facts.request),
-        "kind": facts.kind.name(),
-        "commit": hex(&facts.commit),
-        "epoch": facts.epoch,
-        "grade": facts.grade.name(),
-        "strength": facts.strength.name(),
-        "attested": verdict.attested,
-        "on_evidence": evidence,
-        "by_lease": verdict.by_lease,
-        "silent": verdict.silent,
-        "purged": verdict.purged,
-        "opened": verdict.is_opened,
-        "tenant": ticket.map(Ticket::tenant),
-        "reference": ticket.map(|ticket| ticket_reference(ticket, facts.kind)),
-        "claimed": verdict.is_claimed,
-        "cosigners": cosignatures::names(&verdict.agreement),
-        "cosigned_at_ms": cosignatures::times_ms(&verdict.agreement),
-        "not_proved": assumptions,
-    });
-    if let Some(annex) = annex {
-        json["annex"] = annex.json();
-    }
-    output::result(global.output, &json, || format_verdict(verdict, ticket, annex))
-}
-
-/// Formats the verdict for text output.
-fn format_verdict(verdict: &Verdict, ticket: Option<&Ticket>, annex: Option<&AnnexReport>) -> String {
-    let facts = &verdict.facts;
-    let mut lines = vec![
-        format!(
-            "valid: the {} key {} of erasure {} is destroyed ({}, weakest vault {})",
-            facts.kind.name(),
-            hex(&facts.commit),
-            hex(&facts.request),
-            facts.grade.name(),
-            facts.strength.name()
-        ),
-        format!("signed attestations from nodes {:?}", verdict.attested),
-    ];
-    for (what, nodes) in [
-        (
-            "erased from memory only according to lease expiry: nodes",
-            &verdict.by_lease,
-        ),
-        (
-            "did not attest, but are too few to reconstruct the root key: nodes",
-            &verdict.silent,
-        ),
-    ] {
-        if !nodes.is_empty() {
-            lines.push(format!("{what} {nodes:?}"));
-        }
-    }
-    lines.extend(verdict.decommissioned.iter().map(|(node, evidence)| {
-        format!(
-            "node {node} did not attest; {}'s evidence of kind {} was recorded, SHA-256 {}",
-            evidence.recorded_by,
-            evidence.kind,
-            hex(&evidence.sha256)
-        )
-    }));
-    lines.push(match facts.is_purged {
-        true => format!(
-            "nodes {:?} attest that their files contain no ciphertext of this key",
-            verdict.purged
-        ),
-        false => "node files may still contain ciphertext of this key, which cannot be decrypted".to_owned(),
-    });
-    lines.push(match ticket {
-        Some(ticket) => format!(
-            "the ticket identifies the erased data: {}",
-            describe_target(ticket, facts.kind)
-        ),
-        None => "the target of the erasure was not checked: no ticket was given".to_owned(),
-    });
-    if verdict.is_claimed {
-        lines.push("the requester of the erasure had this nonce".to_owned());
-    }
-    lines.push(cosignatures::format_cosigners(&verdict.agreement));
-    lines.extend(annex.map(AnnexReport::text));
-    lines.push("assumed, not proved:".to_owned());
-    lines.extend(
-        verdict
-            .assumptions
-            .iter()
-            .map(|one| format!("  {} {}", one.id, one.text)),
-    );
-    lines.join("\n")
 }
 
 fn log(global: &Global, dir: &Path, policy: &Path, age: &MaxAge) -> Result<(), Failure> {

@@ -2,7 +2,7 @@
 
 mod args;
 mod report;
-mod show;
+pub(crate) mod show;
 
 use std::time::SystemTime;
 
@@ -65,7 +65,12 @@ async fn open(global: &Global, arguments: OpenArgs) -> Result<(), Failure> {
 }
 
 async fn list(global: &Global) -> Result<(), Failure> {
-    let client = connect(global).await?;
+    let breaches = all(&connect(global).await?).await?;
+    breaches.iter().try_for_each(|breach| print(global, breach))
+}
+
+/// Returns the tenant's breaches, earliest deadline first.
+pub(crate) async fn all(client: &Client) -> Result<Vec<Breach>, Failure> {
     let (mut breaches, mut page_token) = (Vec::<Breach>::new(), String::new());
     loop {
         let request = ListBreachesRequest {
@@ -80,7 +85,7 @@ async fn list(global: &Global) -> Result<(), Failure> {
         }
     }
     breaches.sort_by_key(|breach| breach.due_time.as_ref().map(millis));
-    breaches.iter().try_for_each(|breach| print(global, breach))
+    Ok(breaches)
 }
 
 async fn scan(global: &Global, breach: &str) -> Result<BreachReport, Failure> {

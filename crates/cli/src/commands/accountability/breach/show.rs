@@ -53,9 +53,10 @@ pub(super) fn breach_json(breach: &Breach) -> Map<String, Value> {
     json
 }
 
-pub(super) fn breach_text(breach: &Breach) -> String {
+/// Describes what was compromised.
+pub(crate) fn scope_text(breach: &Breach) -> String {
     let reader = breach.reader.as_ref().map(accessor_text).unwrap_or_default();
-    let scope = match (breach.scope(), breach.node_id) {
+    match (breach.scope(), breach.node_id) {
         (BreachScope::Reader, _) => format!("reader {reader}"),
         (BreachScope::Role, _) => format!("credential {reader}"),
         (BreachScope::Recipient, _) => format!("recipient {}", breach.recipient),
@@ -63,7 +64,11 @@ pub(super) fn breach_text(breach: &Breach) -> String {
         (BreachScope::Storage, 0) => "storage".to_owned(),
         (BreachScope::Storage, id) => format!("storage of node {id}"),
         (BreachScope::Unspecified, _) => "unknown scope".to_owned(),
-    };
+    }
+}
+
+pub(super) fn breach_text(breach: &Breach) -> String {
+    let scope = scope_text(breach);
     let due = time_text(breach.due_time.as_ref());
     let state = match breach.authority_time {
         Some(time) => format!("authority notified {time}"),

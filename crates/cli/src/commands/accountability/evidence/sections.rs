@@ -6,7 +6,7 @@ use eunoe_client::accountability_types::{
 use eunoe_client::types::Notice;
 use eunoe_evidence::{Agreement, DocumentRecord, Logged, Policy, Residency, ResidencyReport};
 
-use crate::commands::accountability::doctor::Tally;
+use crate::commands::accountability::doctor::{Tally, check_title};
 use crate::commands::accountability::page::country;
 use crate::commands::accountability::page::outline::Outline;
 use crate::commands::accountability::page::wording::{
@@ -108,10 +108,7 @@ fn findings(outline: &mut Outline, findings: &[Finding]) {
     let mut sorted: Vec<&Finding> = findings.iter().collect();
     sorted.sort_by_key(|finding| result(finding).0);
     let rows = sorted.into_iter().map(|finding| {
-        let check = match finding.check.as_str() {
-            "dpo" | "dpia" => finding.check.to_uppercase(),
-            other => capitalized(&other.replace(['-', '_'], " ")),
-        };
+        let check = check_title(finding);
         let check = format!("{}: {check}\n{}", result(finding).1, finding.article);
         [
             check.trim_end().to_owned(),
@@ -178,7 +175,6 @@ fn verified_residency(pack: &EvidencePack) -> Result<(Residency, Agreement), Str
 }
 
 fn residency(outline: &mut Outline, residency: &Residency, agreement: &Agreement) {
-    let country_of = |site: &str| country::name(site.split('/').next().unwrap_or_default());
     outline.paragraph(
         "This is a summary of what the cluster's transparency log records about the location of its servers \
          and of copies of the data. A site is the one that a server's certificate or the configuration \
@@ -205,7 +201,7 @@ fn residency(outline: &mut Outline, residency: &Residency, agreement: &Agreement
         [
             id.to_string(),
             node.site.clone(),
-            country_of(&node.site),
+            country::of_site(&node.site),
             admitted,
             state.to_owned(),
         ]
@@ -220,7 +216,7 @@ fn residency(outline: &mut Outline, residency: &Residency, agreement: &Agreement
         [
             capitalized(&sink.kind),
             sink.site.clone(),
-            country_of(&sink.site),
+            country::of_site(&sink.site),
             date(timestamp(sink.time_ms)),
         ]
     });

@@ -39,6 +39,11 @@ pub(crate) fn name(code: &str) -> String {
     }
 }
 
+/// Names the country of a site such as `de/fra/fra1`.
+pub(crate) fn of_site(site: &str) -> String {
+    name(site.split('/').next().unwrap_or_default())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -47,7 +47,8 @@ pub(crate) fn render(outline: &Outline) -> String {
     page.into_string() + "\n"
 }
 
-fn block(block: &Block) -> Markup {
+/// Returns one part of a page.
+pub(crate) fn block(block: &Block) -> Markup {
     match block {
         Block::Heading(text) => html! { h2 { (inert(text)) } },
         Block::Subheading(text) => html! { h3 { (inert(text)) } },

@@ -7,7 +7,7 @@ pub(super) mod flows;
 pub(super) mod json;
 mod picture;
 pub(super) mod sections;
-pub(super) mod terms;
+pub(crate) mod terms;
 
 use std::path::PathBuf;
 
@@ -37,16 +37,29 @@ pub(crate) struct RopaArgs {
 
 /// Runs the command.
 pub(crate) async fn run(global: &Global, arguments: RopaArgs) -> Result<(), Failure> {
-    let client = tenant_client_as(global, Role::Dpo).await?;
-    let request = GetRecordOfProcessingRequest::default();
-    let response = client.get_record_of_processing(request).await?;
-    let record = response.record.unwrap_or_default();
+    let record = fetch(global).await?;
     let file = destination::file(arguments.o, global.output);
     if arguments.map {
         destination::deliver(global.output, file, &FlowMap(&record))
     } else {
         destination::deliver(global.output, file, &Record(&record))
     }
+}
+
+/// Fetches the tenant's record.
+pub(crate) async fn fetch(global: &Global) -> Result<RecordOfProcessing, Failure> {
+    let client = tenant_client_as(global, Role::Dpo).await?;
+    let request = GetRecordOfProcessingRequest::default();
+    let response = client.get_record_of_processing(request).await?;
+    Ok(response.record.unwrap_or_default())
+}
+
+/// Returns the record followed by its data-flow map.
+pub(crate) fn illustrated(record: &RecordOfProcessing) -> Outline {
+    let mut outline = Record(record).outline();
+    outline.chapter(picture::TITLE);
+    sections::map(&mut outline, record);
+    outline
 }
 
 struct Record<'a>(&'a RecordOfProcessing);
@@ -69,10 +82,7 @@ impl Report for Record<'_> {
     }
 
     fn html(&self) -> String {
-        let mut outline = self.outline();
-        outline.chapter(picture::TITLE);
-        sections::map(&mut outline, self.0);
-        html::render(&outline)
+        html::render(&illustrated(self.0))
     }
 }
 
