@@ -234,7 +234,10 @@ class Chart(unittest.TestCase):
         self.assertIn("account", mounts(spec["initContainers"][0]))
         self.assertNotIn("account", mounts(spec["containers"][0]))
         self.assertFalse(spec["automountServiceAccountToken"])
-        self.assertEqual([name for name in render(residency={"checkMachines": False}) if "ClusterRole" in name], [])
+        unchecked = render(residency={"checkMachines": False})
+        self.assertEqual([name for name in unchecked if "ClusterRole" in name], [])
+        # Pods that still have the flag must not ask either.
+        self.assertEqual(json.loads(unchecked["ConfigMap/chats"]["data"]["regions.json"])["regions"], {})
 
     def test_without_automation_only_the_checks_run(self) -> None:
         objects = render(automation={"enabled": False})

@@ -37,6 +37,9 @@ class Step:
 
 
 STEPS = [
+    Step("repair-install", installation.repair_install, installs=True),
+    Step("rollback", installation.roll_back),
+    Step("reinstall", installation.reinstall, planned=False),
     Step("install", installation.install, installs=True),
     Step("helm-test", installation.helm_test),
     Step("delete-pod", disruptions.delete_pod),

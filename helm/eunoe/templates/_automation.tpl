@@ -25,6 +25,9 @@
 {{- $automation := .Values.automation | default dict }}
 {{- $release := dict "name" .Release.Name "namespace" .Release.Namespace "realm" (.Values.realm | default "") }}
 {{- $_ := set $release "nodes" .Values.nodes }}
+{{- $_ := set $release "isUpgrade" .Release.IsUpgrade }}
+{{- $_ := set $release "dataGroups" (.Values.dataGroups | default 4) }}
+{{- $_ := set $release "removedNodes" (.Values.removedNodes | default list) }}
 {{- $_ := set $release "lostNodes" (.Values.lostNodes | default list) }}
 {{- $_ := set $release "allowNoSpare" ($automation.allowNoSpare | default false) }}
 {{- $_ := set $release "restoreFrom" ((.Values.restore).from | default list) }}

@@ -10,6 +10,7 @@ data:
   {{- range $country, $regions := (.Values.residency).extraRegions }}
     {{- range $regions }}{{ $_ := set $table.regions . (get $table.aliases $country | default $country) }}{{ end }}
   {{- end }}
+  {{- if not (include "eunoe.checksMachine" .) }}{{ $_ := set $table "regions" dict }}{{ end }}
   regions.json: {{ pick $table "regions" "aliases" | toJson | quote }}
 {{- $old := (.Values.restore).from | default list }}
 {{- range $place, $node := concat .Values.nodes $old }}

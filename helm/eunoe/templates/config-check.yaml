@@ -30,7 +30,7 @@ metadata:
     helm.sh/hook-output-log-policy: hook-failed
 spec:
   backoffLimit: 0
-  activeDeadlineSeconds: {{ $hooks.timeoutSeconds | default 240 }}
+  activeDeadlineSeconds: {{ $hooks.timeoutSeconds | default 240 | int }}
   template:
     metadata:
       labels: {{- include "eunoe.hookLabels" (list $ "check") | nindent 8 }}

@@ -5,7 +5,7 @@
 - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get, patch]}
 - {apiGroups: [""], resources: [services], verbs: [delete]}
 - {apiGroups: [apps], resources: [statefulsets], verbs: [get, list, delete]}
-- {apiGroups: [batch], resources: [jobs], resourceNames: [{{ .Release.Name }}-finish], verbs: [delete]}
+- {apiGroups: [batch], resources: [jobs], verbs: [list, delete]}
 {{- if (.Values.certManager).issuerRef }}
 - {apiGroups: [cert-manager.io], resources: [certificates], verbs: [get, create, patch, delete]}
 {{- end }}
@@ -20,7 +20,7 @@
 # These rights exist only while Helm runs the jobs.
 {{ include "eunoe.account" (list . $account $annotations (include "eunoe.hookRules" . | fromYamlArray)) }}
 {{- /* The configuration checks have the weight 0. */}}
-{{- range list (list "prepare" $before "-2") (list "begin" $before "1") (list "finish" $after "0") }}
+{{- range list (list "prepare" $before "-2") (list "resize" $before "1") (list "finish" $after "0") }}
 ---
 apiVersion: batch/v1
 kind: Job
@@ -36,7 +36,7 @@ spec:
   backoffLimit: 0
   {{- if eq (index . 0) "prepare" }}
   # The first job also finds an image that cannot be pulled. The others limit each of their steps.
-  activeDeadlineSeconds: {{ ($.Values.hooks).timeoutSeconds | default 240 }}
+  activeDeadlineSeconds: {{ ($.Values.hooks).timeoutSeconds | default 240 | int }}
   {{- end }}
   template: {{- include "eunoe.stepPod" (list $ $account (index . 0)) | nindent 4 }}
 {{- end }}

@@ -17,7 +17,7 @@ metadata:
     {{- end }}
 spec:
   restartPolicy: Never
-  activeDeadlineSeconds: {{ (.Values.hooks).timeoutSeconds | default 240 }}
+  activeDeadlineSeconds: {{ (.Values.hooks).timeoutSeconds | default 240 | int }}
   automountServiceAccountToken: false
   {{- include "eunoe.pod" (list . dict) | nindent 2 }}
   {{- with include "eunoe.jobAffinity" . | fromYaml }}

@@ -1,4 +1,7 @@
 {{- /* Refuses values that would harm the cluster. Renders nothing. */}}
+{{- if and .Release.IsInstall (gt (len .Release.Name) 40) }}
+  {{- fail "the release's name has more than 40 characters, which is too long for the names of its jobs" }}
+{{- end }}
 {{- $ids := list }}
 {{- $own := include "eunoe.ownCertificates" . }}
 {{- $old := (.Values.restore).from | default list }}

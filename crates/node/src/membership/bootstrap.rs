@@ -68,8 +68,8 @@ pub(crate) async fn may_start_blank(config: &Config, peers: &Peers) -> Result<()
     let mut round = 0u64;
     loop {
         let states = join_all(others.iter().map(|id| peers.ping(*id))).await;
-        let silent = others.iter().zip(&states).filter(|(_, state)| state.is_err());
-        let missing: Vec<u64> = silent.map(|(id, _)| id.0).collect();
+        let unresponsive = others.iter().zip(&states).filter(|(_, state)| state.is_err());
+        let missing: Vec<u64> = unresponsive.map(|(id, _)| id.0).collect();
         let responses: Vec<PeerState> = states.into_iter().filter_map(Result::ok).collect();
         let refuses = |state: &PeerState| {
             if config.join {

@@ -32,10 +32,7 @@ pub(super) async fn provide(manager: &mut Manager) -> Result<(), Failure> {
         if !entry.admitted {
             entry.key_generation = node.key_generation;
         }
-        // An interrupted key change keeps both keys on record until it is resumed.
-        if entry.next_spki_sha256.as_ref() != Some(&key) {
-            entry.spki_sha256 = key;
-        }
+        entry.spki_sha256 = key;
         entry.site.clone_from(&node.site);
     }
     if let Some(issuer) = &issuer {
@@ -83,6 +80,16 @@ async fn certify_node(manager: &Manager, issuer: &Issuer, node: &Node) -> Result
             return Err(Failure::local(format!(
                 "the Secret {name} lacks the key with which node {} was admitted. Restore the Secret, or replace \
                  the node with lostNodes",
+                node.id
+            )));
+        }
+        if existing
+            .as_ref()
+            .is_some_and(|secret| issuer.is_foreign_to(secret))
+        {
+            let authority = manager.release.object("ca");
+            return Err(Failure::local(format!(
+                "node {} does not trust the authority in the Secret {authority}, so it is not used",
                 node.id
             )));
         }

@@ -11,8 +11,14 @@ use crate::common::https;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Returns why one of these nodes cannot be relied on, or `None` if all can.
-pub(super) fn obstacle(manager: &Manager, workloads: &Workloads, ids: &[u64]) -> Option<String> {
+/// Returns why one of these nodes cannot be relied on, or `None` if all can. A node that knows more than
+/// `voters_max` voters counts on one that the caller does not watch.
+pub(super) fn obstacle(
+    manager: &Manager,
+    workloads: &Workloads,
+    ids: &[u64],
+    voters_max: usize,
+) -> Option<String> {
     let agent: Agent = https::agent(Vec::new(), TIMEOUT).proxy(None).build().into();
     ids.iter().find_map(|id| {
         let address = manager.release.address(*id, ADMIN_PORT);
@@ -21,7 +27,7 @@ pub(super) fn obstacle(manager: &Manager, workloads: &Workloads, ids: &[u64]) ->
             Some(workload) if !workload.is_running() || workload.is_terminating() => {
                 Some(workload.obstacle())
             }
-            Some(workload) => ask(&agent, &address)
+            Some(workload) => ask(&agent, &address, voters_max)
                 .unwrap_or_else(|error| Some(format!("{address} does not respond: {error}")))
                 .or_else(|| (!workload.is_ready()).then(|| workload.obstacle())),
         };
@@ -29,7 +35,7 @@ pub(super) fn obstacle(manager: &Manager, workloads: &Workloads, ids: &[u64]) ->
     })
 }
 
-fn ask(agent: &Agent, address: &str) -> Result<Option<String>, ureq::Error> {
+fn ask(agent: &Agent, address: &str, voters_max: usize) -> Result<Option<String>, ureq::Error> {
     let mut ready = agent.get(format!("http://{address}/readyz")).call()?;
     if !ready.status().is_success() {
         return Ok(Some(ready.body_mut().read_to_string()?));
@@ -39,15 +45,21 @@ fn ask(agent: &Agent, address: &str) -> Result<Option<String>, ureq::Error> {
         .call()?
         .body_mut()
         .read_to_string()?;
-    Ok(obstacle_in(&metrics).map(str::to_owned))
+    Ok(obstacle_in(&metrics, voters_max).map(str::to_owned))
 }
 
-fn obstacle_in(metrics: &str) -> Option<&'static str> {
-    let is_set = |name: &str| {
-        let mut samples = metrics.lines().filter_map(|line| line.strip_prefix(name));
-        samples.any(|rest| rest.starts_with([' ', '{']) && rest.ends_with(" 1"))
+fn obstacle_in(metrics: &str, voters_max: usize) -> Option<&'static str> {
+    let highest = |name: &str| {
+        let samples = metrics.lines().filter_map(|line| line.strip_prefix(name));
+        let own = samples.filter(|rest| rest.starts_with([' ', '{']));
+        own.filter_map(|rest| rest.rsplit(' ').next()?.parse::<usize>().ok())
+            .max()
+            .unwrap_or(0)
     };
-    if is_set("eunoe_group_joint") {
+    let is_set = |name: &str| highest(name) > 0;
+    if highest("eunoe_group_voters") > voters_max {
+        Some("it has a voter that is not listed in nodes or is not ready")
+    } else if is_set("eunoe_group_joint") {
         Some("a change of voters is in progress")
     } else if !is_set("eunoe_unsealed") {
         Some("it does not hold the root key")
@@ -66,21 +78,23 @@ mod tests {
     fn a_voter_needs_its_share_and_a_settled_membership() {
         let metrics = |votes: u8, share: u8, joint: u8| {
             format!(
-                "# TYPE eunoe_root_share_kept gauge\neunoe_unsealed 1\neunoe_root_share_kept {share}\n\
+                "# TYPE eunoe_root_share_kept gauge\neunoe_unsealed 1\neunoe_group_voters 3\n\
+                 eunoe_root_share_kept {share}\n\
                  eunoe_group_votes{{group=\"0\"}} {votes}\neunoe_group_joint{{group=\"0\"}} 0\n\
                  eunoe_group_joint{{group=\"1\"}} {joint}\n"
             )
         };
-        assert_eq!(obstacle_in(&metrics(1, 1, 0)), None);
-        assert_eq!(obstacle_in(&metrics(0, 0, 0)), None);
+        assert_eq!(obstacle_in(&metrics(1, 1, 0), 3), None);
+        assert!(obstacle_in(&metrics(1, 1, 0), 2).unwrap().contains("not listed"));
+        assert_eq!(obstacle_in(&metrics(0, 0, 0), 3), None);
         assert_eq!(
-            obstacle_in(&metrics(1, 0, 0)),
+            obstacle_in(&metrics(1, 0, 0), 3),
             Some("its vault has no share of the root key")
         );
         assert_eq!(
-            obstacle_in(&metrics(1, 1, 1)),
+            obstacle_in(&metrics(1, 1, 1), 3),
             Some("a change of voters is in progress")
         );
-        assert_eq!(obstacle_in(""), Some("it does not hold the root key"));
+        assert_eq!(obstacle_in("", 3), Some("it does not hold the root key"));
     }
 }

@@ -1,6 +1,8 @@
 //! Puts a certificate into a Secret, signed by the built-in authority or by cert-manager.
 
 use eunoe_types::Role;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
 use serde_json::{Value, json};
 use x509_parser::extensions::GeneralName;
 use x509_parser::pem::parse_x509_pem;
@@ -45,6 +47,8 @@ pub(super) enum Renewal {
 pub(super) enum Issuer {
     BuiltIn {
         signer: Box<Signer>,
+        /// The authority's certificate.
+        own: String,
         trusted: String,
         renewal: Renewal,
     },
@@ -82,10 +86,19 @@ impl Issuer {
         let signer = signer.map_err(|problem| Failure::io(&format!("use the Secret {name}"), &problem))?;
         Ok(Self::BuiltIn {
             signer: Box::new(signer),
+            own: cert.clone(),
             // While an authority is being replaced, nodes trust both.
             trusted: secret.file(CA).unwrap_or(cert),
             renewal,
         })
+    }
+
+    /// Returns whether the holder of a Secret would refuse the built-in authority's certificates.
+    pub(super) fn is_foreign_to(&self, secret: &Secret) -> bool {
+        match self {
+            Self::BuiltIn { own, .. } => !secret.file(CA).is_ok_and(|trusted| contains(&trusted, own)),
+            Self::CertManager(_) => false,
+        }
     }
 
     /// Creates the Secret, or renews the certificate in `existing` for the same key.
@@ -101,6 +114,7 @@ impl Issuer {
                 signer,
                 trusted,
                 renewal,
+                ..
             } => (signer, trusted, *renewal),
             Self::CertManager(issuer) => return request(manager, issuer, name, &holder).await,
         };
@@ -138,6 +152,12 @@ fn sign(signer: &Signer, key: &impl rcgen::PublicKeyData, holder: &Holder<'_>) -
         // A certificate cannot be revoked, so one that is renewed automatically is as short-lived as a node's.
         Holder::Client(role, identity) => signer.sign_client(key, role, identity, NODE_VALIDITY),
     }
+}
+
+/// Returns whether a bundle has the first certificate of `chain`.
+fn contains(bundle: &str, chain: &str) -> bool {
+    let mut bundle = CertificateDer::pem_slice_iter(bundle.as_bytes()).flatten();
+    CertificateDer::from_pem_slice(chain.as_bytes()).is_ok_and(|first| bundle.any(|each| each == first))
 }
 
 fn is_current(cert: &str, uri: &str) -> bool {
@@ -216,6 +236,13 @@ fn certificate_spec(issuer: &Value, realm: &str, name: &str, holder: &Holder<'_>
 mod tests {
     use super::*;
     use crate::common::certificates::Validity;
+
+    #[test]
+    fn an_authority_is_found_anywhere_in_a_bundle() {
+        let [one, two] = [(); 2].map(|()| Signer::generate("test", AUTHORITY_VALIDITY).unwrap().0);
+        assert!(contains(&format!("{two}{}", one.replace('\n', "\r\n")), &one));
+        assert!(!contains(&two, &one));
+    }
 
     #[test]
     fn a_certificate_is_due_if_it_expires_soon_or_names_another_holder() {

@@ -88,7 +88,7 @@ async fn remove(manager: &Manager, id: u64) -> Result<bool, Failure> {
     }
     let lost = release.lost_nodes.contains(&id);
     if lost {
-        workloads::stop(manager, id).await?;
+        workloads::stop(manager, id)?;
     } else if !workloads.get(&id).is_some_and(|workload| workload.is_running()) {
         return Err(Failure::local(format!(
             "node {id} does not run, so it cannot attest that it destroyed its keys. Start it or, if it will never \
@@ -178,7 +178,7 @@ async fn admit(manager: &mut Manager, cluster: &Cluster<'_>, id: u64) -> Result<
 /// Waits until these nodes can be relied on.
 pub(super) async fn settle(manager: &Manager, ids: &[u64]) -> Result<(), Failure> {
     wait::until(manager.release.step_timeout(), async || {
-        let obstacle = health::obstacle(manager, &workloads::list(manager)?, ids);
+        let obstacle = health::obstacle(manager, &workloads::list(manager)?, ids, usize::MAX);
         Ok(obstacle.map_or(Poll::Done(()), Poll::Waiting))
     })
     .await

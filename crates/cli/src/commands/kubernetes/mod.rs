@@ -29,7 +29,7 @@ pub(crate) enum KubernetesCommand {
     /// Check the requested change, and create the realm, the authority and the certificates
     Prepare(ReleaseArgs),
     /// Remove the members that are no longer listed, and grow the volumes
-    Begin(ReleaseArgs),
+    Resize(ReleaseArgs),
     /// Add and promote new members, replace outdated pods one at a time, change keys, and wait until all
     /// nodes serve
     Finish(ReleaseArgs),
@@ -51,7 +51,7 @@ pub(crate) async fn run(command: KubernetesCommand) -> Result<(), Failure> {
     let open = |arguments: ReleaseArgs| manager::Manager::open(&arguments.release);
     match command {
         KubernetesCommand::Prepare(arguments) => steps::prepare(open(arguments)?).await,
-        KubernetesCommand::Begin(arguments) => Box::pin(steps::begin(open(arguments)?)).await,
+        KubernetesCommand::Resize(arguments) => Box::pin(steps::resize(open(arguments)?)).await,
         KubernetesCommand::Finish(arguments) => Box::pin(steps::finish(open(arguments)?)).await,
         KubernetesCommand::Renew(arguments) => credentials::renew(&open(arguments)?).await,
         KubernetesCommand::Configure(arguments) => pod_files::configure(&arguments).await,

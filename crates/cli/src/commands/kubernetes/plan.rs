@@ -24,6 +24,12 @@ fn identity_problem(release: &Release, record: &Record) -> Option<String> {
     if !release.realm.is_empty() && !record.realm.is_empty() && release.realm != record.realm {
         return Some(format!("realm cannot change: this release has {}", record.realm));
     }
+    if record.bootstrapped && ![0, release.data_groups].contains(&record.data_groups) {
+        return Some(format!(
+            "dataGroups cannot change: this release has {}",
+            record.data_groups
+        ));
+    }
     release.nodes.iter().find_map(|node| {
         let id = node.id;
         if record.removed.contains(&id) {
@@ -52,14 +58,31 @@ fn restore_problem(release: &Release, record: &Record, ready: &BTreeSet<u64>) ->
         .iter()
         .find(|node| record.member(node.id).is_some())?;
     Some(format!(
-        "a restore needs new ids in nodes, but {} belongs to the old cluster",
+        "a restore needs new ids in nodes, but {} has served. If that was after this restore, remove the value \
+         restore",
         reused.id
     ))
 }
 
+/// Without an operator's certificate, the user removes members. The templates check this too, but a rollback
+/// renders none.
+fn manual_removal_problem(release: &Release, record: &Record) -> Option<String> {
+    let ids = record.nodes.keys().copied();
+    let members = ids.filter(|id| record.member(*id).is_some() && !release.removed_nodes.contains(id));
+    let (kept, dropped): (Vec<u64>, Vec<u64>) = members.partition(|id| release.lists(*id));
+    (dropped.len() > 1 || (dropped.len() == 1 && kept.len() < 2)).then(|| {
+        format!(
+            "dropping {} endangers the majority. Run `eunoe cluster remove` for each, and upgrade with them in \
+             removedNodes",
+            list(&dropped)
+        )
+    })
+}
+
 fn membership_problem(release: &Release, record: &Record, ready: &BTreeSet<u64>) -> Option<String> {
-    // Without an operator's certificate, the user changes the membership and the chart's templates check it.
-    release.operator_secret.as_ref()?;
+    if release.operator_secret.is_none() {
+        return manual_removal_problem(release, record);
+    }
     if release.nodes.len() > VOTERS_MAX {
         return Some(format!(
             "nodes has more than {VOTERS_MAX} entries, the most voters that a cluster can have"
@@ -159,6 +182,41 @@ mod tests {
     }
 
     #[test]
+    fn without_an_operator_only_confirmed_removals_drop_several_nodes() {
+        let manual = |release: &mut Release| release.operator_secret = None;
+        assert!(refusal(THREE, THREE, &[1], manual).contains("3 endangers"));
+        assert!(refusal(&[1, 2], &[1, 2], &[1], manual).starts_with("dropping 2 endangers"));
+        assert_eq!(refusal(THREE, THREE, &[1, 2], manual), "");
+        let confirmed =
+            |release: &mut Release| (release.operator_secret, release.removed_nodes) = (None, vec![2, 3]);
+        assert_eq!(refusal(THREE, &[1], &[1], confirmed), "");
+    }
+
+    #[test]
+    fn the_number_of_data_groups_outlives_an_uninstall() {
+        let record = Record {
+            bootstrapped: true,
+            data_groups: 8,
+            ..Record::default()
+        };
+        let with = |data_groups| {
+            check(
+                &Release {
+                    data_groups,
+                    ..Release::default()
+                },
+                &record,
+                &BTreeSet::new(),
+            )
+        };
+        assert!(with(8).is_ok());
+        assert_eq!(
+            with(4).unwrap_err().to_string(),
+            "dataGroups cannot change: this release has 8"
+        );
+    }
+
+    #[test]
     fn unsafe_changes_are_refused_with_their_cause() {
         let cases = [
             (refusal(THREE, THREE, &[1, 2], |_| ()), "removing 3 leaves 2"),
@@ -193,7 +251,7 @@ mod tests {
             ),
             (
                 refusal(THREE, &[], &[3], |release| release.restore_from = nodes(&[1, 2])),
-                "3 belongs to the old",
+                "3 has served",
             ),
         ];
         for (refusal, expected) in cases {

@@ -117,6 +117,10 @@ fn check_machine(machine: &str, label: &str, site: &str) -> Result<(), Failure> 
     let path = Path::new(INPUT).join("regions.json");
     let regions: Regions =
         serde_json::from_str(&files::read(&path)?).map_err(|error| Failure::file("read", &path, &error))?;
+    // The chart empties the table when it withdraws the permission, which may be before it replaces this pod.
+    if regions.regions.is_empty() {
+        return Ok(());
+    }
     let object = Api::in_pod(None)?.get(MACHINES, machine)?.unwrap_or_default();
     let region = object["metadata"]["labels"][label].as_str().unwrap_or_default();
     match regions.contradiction(region, site) {
@@ -163,8 +167,8 @@ async fn await_old_nodes(addresses: &[String]) -> Result<(), Failure> {
         sockets.any(|socket| TcpStream::connect_timeout(&socket, CONNECT_TIMEOUT).is_ok())
     };
     wait::until(Duration::from_secs(600), async || {
-        let silent = addresses.iter().find(|address| !listens(address));
-        Ok(silent.map_or(Poll::Done(()), |address| {
+        let absent = addresses.iter().find(|address| !listens(address));
+        Ok(absent.map_or(Poll::Done(()), |address| {
             Poll::Waiting(format!("{address} does not offer its share"))
         }))
     })

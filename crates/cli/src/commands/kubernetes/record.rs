@@ -13,6 +13,7 @@ pub(super) const FILE: &str = "cluster.json";
 #[serde(default)]
 pub(super) struct Record {
     pub(super) realm: String,
+    pub(super) data_groups: u32,
     /// Whether the cluster has served. From then on, an empty node joins it and never bootstraps another.
     pub(super) bootstrapped: bool,
     pub(super) nodes: BTreeMap<u64, Node>,

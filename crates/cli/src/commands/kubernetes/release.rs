@@ -16,7 +16,10 @@ pub(super) struct Release {
     pub(super) namespace: String,
     /// Empty if the chart chooses it.
     pub(super) realm: String,
+    pub(super) is_upgrade: bool,
+    pub(super) data_groups: u32,
     pub(super) nodes: Vec<Node>,
+    pub(super) removed_nodes: Vec<u64>,
     pub(super) lost_nodes: Vec<u64>,
     pub(super) allow_no_spare: bool,
     /// The old cluster's nodes that hand their shares over. Empty unless this is a restore.

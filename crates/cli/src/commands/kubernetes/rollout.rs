@@ -8,10 +8,17 @@ use super::workloads::{self, Workloads};
 use crate::common::failure::Failure;
 use crate::common::output;
 
-/// Replaces the outdated pods whose node does not run. That costs no vote, and lets an upgrade repair them.
+/// Immediately replaces the pods that an upgrade may repair, and whose restart costs the cluster nothing.
 pub(super) async fn repair(manager: &Manager) -> Result<(), Failure> {
+    let Manager { release, record, .. } = manager;
+    // The nodes of a cluster that never served may be waiting for one that is no longer listed.
+    let repeats_bootstrap = release.is_upgrade && !record.bootstrapped;
     for (id, workload) in observed(manager).await? {
-        if workload.is_outdated() && !workload.is_running() {
+        // With the user's own certificates, the record may lack a member.
+        let is_new = !release.has_own_certificates() && record.member(id).is_none();
+        let is_stale = workload.is_outdated() || (is_new && repeats_bootstrap);
+        let is_dispensable = !workload.is_running() || is_new || release.nodes.len() == 1;
+        if is_stale && is_dispensable && !workload.is_ready() {
             replace(manager, id)?;
         }
     }
@@ -31,7 +38,9 @@ pub(super) async fn roll(manager: &Manager, members: &[u64]) -> Result<(), Failu
                 .min_by_key(|(_, each)| each.is_ready())
                 .map(|(id, _)| *id);
             let others: Vec<u64> = members.iter().copied().filter(|id| Some(*id) != next).collect();
-            Ok(health::obstacle(manager, &workloads, &others).map_or(Poll::Done(next), Poll::Waiting))
+            let voters_max = next.map_or(usize::MAX, |_| members.len());
+            Ok(health::obstacle(manager, &workloads, &others, voters_max)
+                .map_or(Poll::Done(next), Poll::Waiting))
         });
         match next.await? {
             Some(id) => replace(manager, id)?,

@@ -52,7 +52,7 @@ impl Secret {
     }
 
     /// Replaces some files together. It fails if the Secret changed after it was read, because a certificate
-    /// could otherwise end up beside another key.
+    /// could otherwise end up with another key.
     pub(super) fn update(&mut self, api: &Api, files: &[(&str, &str)]) -> Result<(), Failure> {
         let version = &self.object["metadata"]["resourceVersion"];
         let changes = json!({"metadata": {"resourceVersion": version}, "data": encode(files)});

@@ -1,5 +1,5 @@
 //! The three jobs of an install or upgrade. The configuration checks run after `prepare`, and Helm applies its
-//! objects after `begin`.
+//! objects after `resize`.
 
 use std::collections::BTreeSet;
 
@@ -29,8 +29,9 @@ pub(super) async fn prepare(mut manager: Manager) -> Result<(), Failure> {
     // The job of an upgrade that Helm stopped waiting for must not go on changing the cluster.
     manager.api.delete(JOBS, &manager.release.object("finish"))?;
     if manager.record.realm.is_empty() {
+        let nodes = manager.release.nodes.iter().chain(&manager.release.restore_from);
         manager.record.realm = match manager.release.realm.as_str() {
-            "" if has_volumes(&manager, manager.release.nodes.iter().map(|node| node.id))? => {
+            "" if has_volumes(&manager, nodes.map(|node| node.id))? => {
                 return Err(Failure::usage(
                     "the nodes have volumes already, so set the value realm to theirs",
                 ));
@@ -39,17 +40,23 @@ pub(super) async fn prepare(mut manager: Manager) -> Result<(), Failure> {
             given => given.to_owned(),
         };
     }
+    manager.record.data_groups = manager.release.data_groups;
     credentials::provide(&mut manager).await?;
     // Only the first node of a restore may start by itself.
     manager.record.bootstrapped |= manager.release.is_restore();
     manager.save()
 }
 
-pub(super) async fn begin(mut manager: Manager) -> Result<(), Failure> {
+pub(super) async fn resize(mut manager: Manager) -> Result<(), Failure> {
     let workloads = workloads::list(&manager)?;
+    workloads::end_hand_overs(&manager)?;
     if manager.release.is_restore() {
         for id in workloads.keys().filter(|id| !manager.release.lists(**id)) {
-            workloads::stop(&manager, *id).await?;
+            workloads::stop(&manager, *id)?;
+        }
+        // The other old nodes may be on lost machines, which never confirm that a pod has ended.
+        for node in &manager.release.restore_from {
+            workloads::await_end(&manager, node.id).await?;
         }
         return Ok(());
     }
@@ -70,7 +77,7 @@ pub(super) async fn finish(mut manager: Manager) -> Result<(), Failure> {
         }
         let each = listed
             .iter()
-            .filter_map(|id| health::obstacle(&manager, &workloads, &[*id]));
+            .filter_map(|id| health::obstacle(&manager, &workloads, &[*id], usize::MAX));
         Ok(Poll::Waiting(each.collect::<Vec<_>>().join("; ")))
     })
     .await?;
@@ -99,7 +106,7 @@ pub(super) async fn finish(mut manager: Manager) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Records as members the nodes that serve and, when the cluster is first seen serving, those that it began
+/// Records as members the nodes that serve and, when the cluster is first seen serving, those that it started
 /// with.
 fn note_members(manager: &mut Manager, workloads: &Workloads) {
     if !workloads.values().any(|workload| workload.is_ready()) {
@@ -117,8 +124,8 @@ fn note_members(manager: &mut Manager, workloads: &Workloads) {
     record.bootstrapped = true;
 }
 
-/// After `helm uninstall` the record stays. Without their volumes, its members would wait for each other for
-/// ever.
+/// After `helm uninstall` the record stays. Without their volumes, its members would wait for each other
+/// indefinitely.
 fn require_volumes(manager: &Manager) -> Result<(), Failure> {
     let Manager { release, record, .. } = manager;
     if !record.bootstrapped || has_volumes(manager, record.nodes.keys().copied())? {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::api::{Kind, PODS, SERVICES, STATEFUL_SETS};
+use super::api::{JOBS, Kind, PODS, SERVICES, STATEFUL_SETS};
 use super::manager::Manager;
 use super::wait::{self, Poll};
 use crate::common::failure::Failure;
@@ -20,7 +20,7 @@ pub(super) type Workloads = BTreeMap<u64, Workload>;
 
 pub(super) fn list(manager: &Manager) -> Result<Workloads, Failure> {
     let name = &manager.release.name;
-    let labels = format!("app.kubernetes.io/name=eunoe,app.kubernetes.io/instance={name}");
+    let labels = format!("app.kubernetes.io/name=eunoe,app.kubernetes.io/instance={name},!eunoe/hand-over");
     let by_id = |kind: Kind| {
         let with_id = |object: Value| {
             let id: u64 = object["metadata"]["labels"]["eunoe/node"]
@@ -49,18 +49,32 @@ pub(super) fn ready(manager: &Manager, workloads: &Workloads) -> Vec<u64> {
     ready.map(|(id, _)| *id).collect()
 }
 
-/// Deletes a node's StatefulSet and waits until its process has ended. Its volume stays.
-pub(super) async fn stop(manager: &Manager, id: u64) -> Result<(), Failure> {
-    let (api, release) = (&manager.api, &manager.release);
-    api.delete(STATEFUL_SETS, &release.object(id))?;
-    wait::until(release.step_timeout(), async || {
-        Ok(match api.get(PODS, &release.pod(id))? {
-            // A lost machine never confirms the deletion. The cluster checks by itself that the node is silent.
-            Some(_) if !release.lost_nodes.contains(&id) => Poll::Waiting(format!("node {id} is stopping")),
-            Some(_) | None => Poll::Done(()),
-        })
+/// Deletes a node's StatefulSet. Its volume stays.
+pub(super) fn stop(manager: &Manager, id: u64) -> Result<(), Failure> {
+    manager.api.delete(STATEFUL_SETS, &manager.release.object(id))
+}
+
+/// Waits until a stopped node's process has ended.
+pub(super) async fn await_end(manager: &Manager, id: u64) -> Result<(), Failure> {
+    wait::until(manager.release.step_timeout(), async || {
+        let pod = manager.api.get(PODS, &manager.release.pod(id))?;
+        Ok(pod.map_or(Poll::Done(()), |_| {
+            Poll::Waiting(format!("node {id} is stopping"))
+        }))
     })
     .await
+}
+
+/// Deletes the jobs of an earlier restore, which lock the old nodes' vaults. Helm forgets those of a failed one.
+pub(super) fn end_hand_overs(manager: &Manager) -> Result<(), Failure> {
+    let name = &manager.release.name;
+    let labels = format!("app.kubernetes.io/name=eunoe-hand-over,app.kubernetes.io/instance={name}");
+    for job in manager.api.list(JOBS, &labels)? {
+        if let Some(name) = job["metadata"]["name"].as_str() {
+            manager.api.delete(JOBS, name)?;
+        }
+    }
+    Ok(())
 }
 
 /// Deletes a node's StatefulSet and Service. Helm would leave behind those that a failed upgrade created.
