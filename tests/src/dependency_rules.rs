@@ -212,7 +212,7 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     ("governor", &["eunoe-node", "eunoe-server"]),
     ("tracing-subscriber", &["eunoe-server"]),
     ("jsonwebtoken", &["eunoe-server", "eunoe-cli"]),
-    ("x509-parser", &["eunoe-server"]),
+    ("x509-parser", &["eunoe-server", "eunoe-cli"]),
     (
         "rustls",
         &[

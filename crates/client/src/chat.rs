@@ -1,5 +1,7 @@
 //! The unary calls of `ChatService`.
 
+use std::sync::atomic::Ordering;
+
 use eunoe_proto::chat::get_message_request::Message as Which;
 use eunoe_proto::chat::{
     Ack, AppendMessageRequest, CloseConversationRequest, Conversation, ConversationName,
@@ -45,6 +47,9 @@ impl Client {
                 chat(channel).create_conversation(request).await
             })
             .await?;
+        // Origins and private notes need the same cluster version, so an import needs no further check.
+        self.stores_notes()
+            .fetch_or(reply.origin_stored, Ordering::Relaxed);
         let created = Created {
             conversation: present(reply.conversation)?,
             created: reply.created,
