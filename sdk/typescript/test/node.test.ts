@@ -192,6 +192,9 @@ test("context and token files from a Windows editor are read, and broken ones ar
     assert.equal((await sdk.readContext({ path })).certificate, undefined);
     assert.match((await create(await connect("saved", { path }))).id, /^[0-9a-f]{32}$/);
   }
+  const { endpoints } = await sdk.readContext({ path });
+  await writeFile(path, clean.replaceAll("\n", "\r"));
+  assert.deepEqual((await sdk.readContext({ path })).endpoints, endpoints);
   for (const [content, cause] of [
     ["\nsecret secret", /line 2/],
     ["", /endpoints/],

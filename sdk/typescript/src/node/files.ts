@@ -16,7 +16,8 @@ export async function readText(path: string, what: string): Promise<string> {
   if (bytes.length > FILE_BYTES_MAX) throw badContext(`${what} ${path} is larger than 1 MiB`);
   const isBigEndian = bytes[0] === 0xfe || bytes[0] === 0;
   const isLittleEndian = bytes[0] === 0xff || bytes[1] === 0;
-  return new TextDecoder(isBigEndian ? "utf-16be" : isLittleEndian ? "utf-16le" : "utf-8").decode(bytes);
+  const decoder = new TextDecoder(isBigEndian ? "utf-16be" : isLittleEndian ? "utf-16le" : "utf-8");
+  return decoder.decode(bytes).replace(/\r\n?/g, "\n");
 }
 
 /** Returns the code of a system or TLS error, such as `ECONNREFUSED`. */
