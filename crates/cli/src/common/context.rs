@@ -9,6 +9,7 @@ use eunoe_client::{Client, ClientCertificate, Context, Pem, Token};
 use eunoe_types::{Role, TenantId, text_file};
 use serde::{Deserialize, Serialize};
 
+use super::certificates::SERVER_NAME;
 use super::failure::Failure;
 use super::files;
 use super::options::Global;
@@ -57,6 +58,22 @@ fn localhost() -> String {
 }
 
 impl ContextFile {
+    /// Returns the context of one role in a production cluster. The paths are relative to the file.
+    pub(crate) fn for_role(role: Role, [ca, cert, key]: [&str; 3], nodes: Vec<NodeEndpoint>) -> Self {
+        let identity = Identity {
+            cert: cert.into(),
+            key: key.into(),
+        };
+        Self {
+            endpoints: nodes.iter().map(|node| node.endpoint.clone()).collect(),
+            ca: ca.into(),
+            server_name: SERVER_NAME.to_owned(),
+            token_file: None,
+            roles: BTreeMap::from([(role.name().to_owned(), identity)]),
+            nodes,
+        }
+    }
+
     fn read(path: &Path) -> Result<Self, Failure> {
         let text = std::fs::read(path).and_then(|bytes| text_file::decode(&bytes));
         let text = text.map_err(|error| {

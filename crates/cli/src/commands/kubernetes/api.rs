@@ -183,3 +183,8 @@ impl Api {
         }
     }
 }
+
+/// Returns the elements of an array, which the API omits if it is empty.
+pub(super) fn items(array: &Value) -> impl Iterator<Item = &Value> {
+    array.as_array().into_iter().flatten()
+}

@@ -1,15 +1,13 @@
 //! Issues and renews the certificates of a release's nodes and clients.
 
-use std::collections::BTreeMap;
-
 use eunoe_types::Role;
 
 use super::issuer::{Holder, Issuer, Renewal};
 use super::manager::Manager;
 use super::release::{CLIENT_PORT, Node, Release};
 use super::secrets::{CA, CERT, KEY, Secret};
-use crate::common::certificates::{SERVER_NAME, client_identity, pin};
-use crate::common::context::{ContextFile, Identity, NodeEndpoint};
+use crate::common::certificates::{client_identity, pin};
+use crate::common::context::{ContextFile, NodeEndpoint};
 use crate::common::failure::Failure;
 use crate::common::output;
 
@@ -148,20 +146,9 @@ pub(super) fn write_contexts(
 }
 
 fn context(release: &Release, role: Role) -> ContextFile {
-    let identity = Identity {
-        cert: CERT.into(),
-        key: KEY.into(),
-    };
     let nodes = release.nodes.iter().map(|node| NodeEndpoint {
         id: node.id,
         endpoint: release.address(node.id, CLIENT_PORT),
     });
-    ContextFile {
-        endpoints: nodes.clone().map(|node| node.endpoint).collect(),
-        ca: CA.into(),
-        server_name: SERVER_NAME.to_owned(),
-        token_file: None,
-        roles: BTreeMap::from([(role.name().to_owned(), identity)]),
-        nodes: nodes.collect(),
-    }
+    ContextFile::for_role(role, [CA, CERT, KEY], nodes.collect())
 }

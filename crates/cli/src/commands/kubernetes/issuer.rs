@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use x509_parser::extensions::GeneralName;
 use x509_parser::pem::parse_x509_pem;
 
-use super::api::CERTIFICATES;
+use super::api::{CERTIFICATES, items};
 use super::manager::Manager;
 use super::secrets::{CA, CERT, KEY, Secret};
 use super::wait::{self, Poll};
@@ -192,10 +192,7 @@ async fn request(
     };
     wait::until(release.step_timeout(), async || {
         let certificate = api.get(CERTIFICATES, name)?.unwrap_or_default();
-        let mut conditions = certificate["status"]["conditions"]
-            .as_array()
-            .into_iter()
-            .flatten();
+        let mut conditions = items(&certificate["status"]["conditions"]);
         let ready = conditions
             .find(|each| each["type"] == "Ready")
             .unwrap_or(&Value::Null);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::api::{JOBS, Kind, PODS, SERVICES, STATEFUL_SETS};
+use super::api::{JOBS, Kind, PODS, SERVICES, STATEFUL_SETS, items};
 use super::manager::Manager;
 use super::wait::{self, Poll};
 use crate::common::failure::Failure;
@@ -130,10 +130,6 @@ impl Workload {
             (false, false, None) => "its pod is not ready".to_owned(),
         }
     }
-}
-
-fn items(array: &Value) -> impl Iterator<Item = &Value> {
-    array.as_array().into_iter().flatten()
 }
 
 #[cfg(test)]

@@ -1,6 +1,5 @@
 //! `eunoe setup client`: a client's key, certificate and context.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
 use eunoe_types::Role;
@@ -9,8 +8,8 @@ use serde_json::json;
 use super::args::ClientArgs;
 use super::directory;
 use super::inventory::{Client, Inventory, client_dir};
-use crate::common::certificates::{CA_CERT, SERVER_NAME, Signer, Validity, client_identity, create_key, pin};
-use crate::common::context::{ContextFile, Identity, NodeEndpoint};
+use crate::common::certificates::{CA_CERT, Signer, Validity, client_identity, create_key, pin};
+use crate::common::context::{ContextFile, NodeEndpoint};
 use crate::common::failure::Failure;
 use crate::common::files::{self, Access};
 use crate::common::options::Global;
@@ -91,20 +90,9 @@ pub(super) fn create(
 }
 
 fn context(inventory: &Inventory, role: Role) -> ContextFile {
-    let identity = Identity {
-        cert: CERT.into(),
-        key: KEY.into(),
-    };
     let nodes = inventory.nodes.iter().map(|node| NodeEndpoint {
         id: node.id,
         endpoint: node.client.clone(),
     });
-    ContextFile {
-        endpoints: inventory.nodes.iter().map(|node| node.client.clone()).collect(),
-        ca: CA_CERT.into(),
-        server_name: SERVER_NAME.to_owned(),
-        token_file: None,
-        roles: BTreeMap::from([(role.name().to_owned(), identity)]),
-        nodes: nodes.collect(),
-    }
+    ContextFile::for_role(role, [CA_CERT, CERT, KEY], nodes.collect())
 }
