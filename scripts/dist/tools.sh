@@ -1,4 +1,4 @@
-# Sourced by the scripts in this directory.
+# Sourced by scripts that need Debian packages beyond those of scripts/setup.sh.
 need() { # need PACKAGE:COMMAND-OR-FILE...: installs the Debian packages whose command or file is missing
     local pair missing=() root=()
     for pair; do
