@@ -15,8 +15,10 @@ mod desk;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
 mod invariant;
+mod key_range;
 mod key_set_use;
 mod last_head;
+mod obsolete;
 mod purge;
 mod purge_row;
 mod query;
@@ -38,10 +40,12 @@ pub use desk::listing::IndexRow;
 pub use desk::query::{Activity, ActivityBefore, ChangesAfter, DeskOf, IndexStatus, Query};
 pub use desk::row::DeskRow;
 pub(crate) use invariant::check_row;
+pub use key_range::{KeyRange, key_ranges};
+pub use obsolete::ObsoleteKeys;
 pub use purge_row::ClosedConversation;
 pub use query::{
     AttachmentName, attachment, chunk, closed, conversation, conversation_heads, conversations_of, edit,
-    head, involves, key_ranges, key_set, message, message_seq, messages, next_closed_class, participant,
+    head, involves, key_set, message, message_seq, messages, next_closed_class, participant,
     participant_number, participants, purged, revised, seq_at_time, uploads,
 };
 pub use reply::{Appended, Edited, Redacted, Rejection, Reply, Stored, decode_replies};

@@ -237,21 +237,6 @@ pub fn conversation_heads(
     rows.iter().map(head).collect()
 }
 
-/// Splits a data group's key space into ranges of similar size, so that its files can be rewritten in steps.
-pub fn key_ranges(steps: u8) -> Vec<(Vec<u8>, Vec<u8>)> {
-    // Ids are random. Messages and attachments hold nearly all the bytes, in an unknown proportion.
-    let step = u8::MAX / steps.max(1);
-    let cut = |table| {
-        let inside = (1..steps).map(move |number| vec![table, number * step]);
-        inside.chain([vec![table + 1]])
-    };
-    let cuts = [table::MESSAGE, table::ATTACHMENT].into_iter().flat_map(cut);
-    let cuts = cuts.chain([vec![u8::MAX]]);
-    let mut from = vec![0];
-    cuts.map(|to| (std::mem::replace(&mut from, to.clone()), to))
-        .collect()
-}
-
 /// Returns the sequence number of the last erased key that this group has fully purged.
 pub fn purged(view: &dyn StateView) -> Result<u64, Fault> {
     Ok(decoded(view, &PurgeRow::key(), PurgeRow::decode)?.map_or(0, |row| row.done))

@@ -368,6 +368,24 @@ impl MessageRow {
         e.finish()
     }
 
+    /// Whether an encoded row is neither edited, redacted nor purged. It copies nothing, because it runs for
+    /// every append.
+    pub(super) fn is_as_appended(bytes: &[u8]) -> Result<bool, DecodeError> {
+        let mut d = Decoder::new(bytes);
+        known_format(&mut d)?;
+        let (_id, _time, _participant, _purpose) = (d.array::<16>()?, d.varint()?, d.varint()?, d.u8()?);
+        for _ in 0..d.varint()? {
+            let _key_set = d.varint()?;
+            if d.bytes()?.is_empty() {
+                return Ok(false);
+            }
+        }
+        for _ in 0..d.varint()? {
+            let _attachment = d.array::<16>()?;
+        }
+        Ok(RevisionState::decode(&mut d)? == RevisionState::Original)
+    }
+
     /// Encodes an existing row.
     pub(super) fn to_bytes(&self) -> Vec<u8> {
         let sections = self.sections.iter();

@@ -1,10 +1,10 @@
 //! Forced compaction. Rewrites this node's files so that nothing purged from the groups' states remains in
 //! them, and attests to that in the control group in two stages: see [`eunoe_core::control::AttestPurged`].
 //!
-//! Deleted or replaced data remains in the state's tables, in its snapshots and in the Raft log. The state is
-//! therefore rewritten in steps, a new snapshot replaces the old ones, and the Raft log is purged up to it
-//! and continues in new files. The cost is proportional to the size of the state, so a node batches erasures
-//! for half of the purge deadline, or less if its last compaction was slow.
+//! Deleted or replaced data remains in the state's tables, in its snapshots and in the Raft log. The key
+//! ranges that hold it are therefore rewritten in steps, a new snapshot replaces the old ones, and the Raft
+//! log is purged up to it and continues in new files. This can mean rewriting the whole state, so a node
+//! batches erasures for half of the purge deadline, or less if a compaction was slow.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,7 +47,7 @@ struct ForcedCompaction {
     unpurged_since: Option<Instant>,
     /// The time within which files must be purged of erased data.
     deadline: Duration,
-    /// The duration of the last compaction; `None` before the first.
+    /// The duration of the longest compaction; `None` before the first. The last may have had little to do.
     took: Option<Duration>,
 }
 
@@ -114,9 +114,9 @@ impl ForcedCompaction {
         }
     }
 
-    /// Returns how long to batch erasures. It leaves twice the duration of the last compaction before the
-    /// deadline, because the state has grown and other nodes compact at the same time. A process that has not
-    /// compacted yet has no estimate and starts early.
+    /// Returns how long to batch erasures. It leaves twice the duration of the longest compaction before
+    /// the deadline, because the state has grown and other nodes compact at the same time. A process that has
+    /// not compacted yet has no estimate and starts early.
     fn batching_delay(&self) -> Duration {
         let Some(took) = self.took else {
             return self.deadline / 4;
@@ -213,16 +213,23 @@ impl ForcedCompaction {
     async fn compact_files(&mut self, shared: &Arc<NodeContext>, raft: &RaftNode) -> Result<(), StepError> {
         let (installed, started) = (shared.installed(), Instant::now());
         // Include the control group: its state held key tree rows that can unwrap erased keys.
+        let (mut ranges, mut whole_groups) = (0_usize, 0_usize);
         for group in shared.groups()?.all() {
-            compact_state(shared, group).await?;
+            let obsolete = group.start_rewrite();
+            ranges += rewrite_state(shared, group, &obsolete).await?;
+            group.finish_rewrite();
+            whole_groups += usize::from(obsolete.is_all());
+            replace_snapshots(shared, group).await?;
         }
         let compacted = timeout(COMPACTION_MAX, raft.compact_log()).await;
         compacted.map_err(|_| StepError::TooLong)??;
         self.record_compaction(installed);
         let took = started.elapsed();
-        self.took = Some(took);
+        self.took = self.took.max(Some(took));
         tracing::info!(
             seconds = took.as_secs(),
+            ranges,
+            whole_groups,
             "this node's files are purged of erased data"
         );
         Ok(())
@@ -238,17 +245,27 @@ fn has_received_files<'a>(groups: impl Iterator<Item = &'a GroupHandle>) -> Resu
     Ok(false)
 }
 
-/// Rewrites a group's state and replaces all its snapshots with a new one.
-async fn compact_state(shared: &Arc<NodeContext>, group: &GroupHandle) -> Result<(), StepError> {
-    let steps = u8::try_from(group.state_bytes()? / STEP_BYTES)
-        .unwrap_or(u8::MAX)
-        .max(1);
-    for (from, to) in data::key_ranges(steps) {
+/// Rewrites the ranges of a group's state that contain the `obsolete` keys, and returns their number.
+async fn rewrite_state(
+    shared: &Arc<NodeContext>,
+    group: &GroupHandle,
+    obsolete: &data::ObsoleteKeys,
+) -> Result<usize, StepError> {
+    let steps = group.state_bytes()? / STEP_BYTES;
+    let ranges = obsolete.ranges(group.id(), shared.groups()?.data_groups(), steps);
+    let count = ranges.len();
+    for (from, to) in ranges {
         let (started, rewritten) = (Instant::now(), group.clone());
         shared.blocking(move || rewritten.rewrite(&from, &to)).await??;
         // Leave the disk to other work for as long as the step took.
         sleep(started.elapsed()).await;
     }
+    Ok(count)
+}
+
+/// Replaces all snapshots of a group with a new one. This is needed even if no range was rewritten: the Raft
+/// log may hold ciphertext that never reached the state.
+async fn replace_snapshots(shared: &Arc<NodeContext>, group: &GroupHandle) -> Result<(), StepError> {
     let mut limit = SNAPSHOT_TIMEOUT;
     while limit < COMPACTION_MAX {
         // A snapshot is taken only if an entry was applied since the last one, which still has the old

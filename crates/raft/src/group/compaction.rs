@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use eunoe_core::data::ObsoleteKeys;
 use eunoe_types::{Fault, LogPosition};
 
 use super::GroupHandle;
@@ -12,6 +13,19 @@ use crate::ReadError;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 impl GroupHandle {
+    /// Returns the keys to [`rewrite`](Self::rewrite), so that no state file contains ciphertext that was
+    /// overwritten or deleted before the call. These are all keys for the control group, and after a start or
+    /// a snapshot install. Only one rewrite may run at a time.
+    pub fn start_rewrite(&self) -> ObsoleteKeys {
+        self.inner.state.start_rewrite()
+    }
+
+    /// Records that all keys of the last [`start_rewrite`](Self::start_rewrite) are rewritten. Without this
+    /// call, the next rewrite includes them again.
+    pub fn finish_rewrite(&self) {
+        self.inner.state.finish_rewrite();
+    }
+
     /// Rewrites the keys in `[from, to)`, so that no state file contains a value that was overwritten or
     /// deleted before the call. Blocks.
     pub fn rewrite(&self, from: &[u8], to: &[u8]) -> Result<(), Fault> {

@@ -6,6 +6,7 @@ use std::sync::{
 };
 use std::time::{Duration, Instant};
 
+use eunoe_core::data::ObsoleteKeys;
 use eunoe_core::{Changes, StateView};
 use eunoe_store::{StateEngine, StateFactory};
 use eunoe_types::{Fault, GroupId};
@@ -38,8 +39,15 @@ pub(crate) trait GroupState: Send + Sync + 'static {
     /// Replaces the state with the verified directory `from`, consuming it.
     fn replace(&self, from: &Path) -> Result<(), Fault>;
 
+    /// Returns the keys to rewrite, so that no ciphertext remains that was overwritten or deleted before the
+    /// call. Only one rewrite at a time.
+    fn start_rewrite(&self) -> ObsoleteKeys;
+
     /// Rewrites a key range, so that no previously overwritten or deleted value remains.
     fn rewrite(&self, from: &[u8], to: &[u8]) -> Result<(), Fault>;
+
+    /// Records that all keys of the last `start_rewrite` are rewritten. Otherwise the next includes them.
+    fn finish_rewrite(&self);
 
     /// Returns the files that are not part of the live state: obsolete, or still being written.
     fn non_live_files(&self) -> Result<Vec<PathBuf>, Fault>;
@@ -59,6 +67,16 @@ pub(crate) struct Slot<F: StateFactory> {
     engine: RwLock<Option<F::Engine>>,
     /// The row cache of that engine. Used only while the engine lock is held.
     recent: Mutex<RecentRows>,
+    unpurged: Mutex<Unpurged>,
+}
+
+/// Where the engine's files may hold obsolete ciphertext.
+struct Unpurged {
+    /// The keys that changed since the last rewrite started. All keys if the files were written by another
+    /// process or node, whose changes this slot has not seen.
+    changed: ObsoleteKeys,
+    /// The keys of rewrites that started but have not finished.
+    rewriting: ObsoleteKeys,
 }
 
 impl<F: StateFactory> Slot<F> {
@@ -70,7 +88,15 @@ impl<F: StateFactory> Slot<F> {
             factory,
             engine: RwLock::new(Some(engine)),
             recent: Mutex::default(),
+            unpurged: Mutex::new(Unpurged {
+                changed: ObsoleteKeys::all(),
+                rewriting: ObsoleteKeys::none(),
+            }),
         })
+    }
+
+    fn unpurged(&self) -> MutexGuard<'_, Unpurged> {
+        self.unpurged.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn recent(&self) -> MutexGuard<'_, RecentRows> {
@@ -125,7 +151,12 @@ impl<F: StateFactory> GroupState for Slot<F> {
         self.with_engine(|engine| {
             // The cache is restored only if the commit succeeds.
             let mut recent = std::mem::take(&mut *self.recent());
-            let (changes, applied) = compute(&recent.wrap(&engine.view()))?;
+            let view = engine.view();
+            let (changes, applied) = compute(&recent.wrap(&view))?;
+            // Before the commit, so that a rewrite includes every change that a view has shown. A rewrite
+            // that starts between the two waits for the commit, which holds the engine lock.
+            self.unpurged().changed.record(&view, &changes)?;
+            drop(view);
             recent.update(&changes);
             engine.commit(changes, &applied)?;
             *self.recent() = recent;
@@ -144,11 +175,27 @@ impl<F: StateFactory> GroupState for Slot<F> {
     fn replace(&self, from: &Path) -> Result<(), Fault> {
         let mut slot = self.lock_exclusive();
         *self.recent() = RecentRows::default();
+        self.unpurged().changed = ObsoleteKeys::all();
         let old = slot
             .take()
             .ok_or_else(|| Fault::broken("the state is already closed"))?;
         *slot = Some(self.factory.replace(self.group, old, from)?);
         Ok(())
+    }
+
+    fn start_rewrite(&self) -> ObsoleteKeys {
+        // Only the tables of data groups are tracked.
+        if self.group.is_control() {
+            return ObsoleteKeys::all();
+        }
+        let mut unpurged = self.unpurged();
+        let changed = std::mem::replace(&mut unpurged.changed, ObsoleteKeys::none());
+        unpurged.rewriting.merge(changed);
+        unpurged.rewriting.clone()
+    }
+
+    fn finish_rewrite(&self) {
+        self.unpurged().rewriting = ObsoleteKeys::none();
     }
 
     fn rewrite(&self, from: &[u8], to: &[u8]) -> Result<(), Fault> {
@@ -169,3 +216,7 @@ impl<F: StateFactory> GroupState for Slot<F> {
         self.factory.snapshot_dir(self.group)
     }
 }
+
+#[cfg(test)]
+#[path = "slot_test.rs"]
+mod tests;

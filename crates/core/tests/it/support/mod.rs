@@ -95,9 +95,31 @@ pub(crate) fn run_from(
                 effects: applied.effects,
             });
         }
-        rows.commit(txn.into_changes());
+        let changes = txn.into_changes();
+        assert_obsolete_rows_are_tracked(&*rows, &changes);
+        rows.commit(changes);
     }
     answers
+}
+
+/// A forced compaction must reach every row of ciphertext that a batch replaces or deletes.
+fn assert_obsolete_rows_are_tracked(before: &Rows, changes: &Changes) {
+    let mut obsolete = eunoe_core::data::ObsoleteKeys::none();
+    obsolete.record(before, changes).expect("the rows are readable");
+    for key in changes.keys() {
+        // Conversations, participants, messages, records and chunks.
+        let has_ciphertext = [0x10, 0x12, 0x14, 0x90].contains(&key[0]) || (key[0] == 0x1c && key.len() > 33);
+        if has_ciphertext
+            && StateView::get(before, key)
+                .expect("the row is readable")
+                .is_some()
+        {
+            assert!(
+                obsolete.contains(key),
+                "an obsolete row is not tracked: {key:02x?}"
+            );
+        }
+    }
 }
 
 /// Applies arbitrary bytes. Returns the changes that a replica would write, and either its reply or the fault
