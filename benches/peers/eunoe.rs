@@ -33,14 +33,20 @@ pub(crate) struct Eunoe {
     acknowledged: AtomicU64,
 }
 
-/// Eunoe's names in the report, for [`Calls::Streamed`] and for [`Calls::Unary`].
-pub(crate) const OURS: [&str; 2] = ["Eunoe, streams", "Eunoe, calls"];
+/// Eunoe's names in the report, for [`Calls::Streamed`], [`Calls::Unary`] and [`Calls::Batched`].
+pub(crate) const OURS: [&str; 3] = [
+    "Eunoe, streams",
+    "Eunoe, calls",
+    "Eunoe, unary batched by the SDK",
+];
 
 /// The kind of call that the load uses.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Calls {
     /// AppendMessage and ListMessages, one call per message or page.
     Unary,
+    /// Single appends, which the SDK joins into AppendMessages calls.
+    Batched,
     /// StreamAppend.
     Streamed,
 }
@@ -165,19 +171,20 @@ impl System for EunoeVariant<'_> {
     fn name(&self) -> &'static str {
         match self.1 {
             Calls::Unary => OURS[1],
+            Calls::Batched => OURS[2],
             Calls::Streamed => OURS[0],
         }
     }
 
     async fn run(&self, work: Workload, length: Duration) -> Result<Option<Load>, Failure> {
         let case = match (work, self.1) {
-            (Workload::Append(in_flight), Calls::Unary) => Case::Unary(in_flight),
+            (Workload::Append(in_flight), Calls::Unary | Calls::Batched) => Case::Unary(in_flight),
             (Workload::Append(in_flight), Calls::Streamed) => {
                 let streams = in_flight.min(STREAMS);
                 Case::Streams(streams, in_flight / streams)
             }
             (Workload::Page(in_flight), Calls::Unary) => Case::Page(in_flight),
-            (Workload::Page(_), Calls::Streamed) => return Ok(None),
+            (Workload::Page(_), Calls::Streamed | Calls::Batched) => return Ok(None),
         };
         if matches!(work, Workload::Page(_)) {
             for id in &self.0.conversations {
@@ -186,8 +193,12 @@ impl System for EunoeVariant<'_> {
                 }
             }
         }
+        let client = match self.1 {
+            Calls::Batched => self.0.client.with_batched_appends(),
+            Calls::Unary | Calls::Streamed => self.0.client.clone(),
+        };
         let load = case
-            .run(&self.0.client, &self.0.conversations, length)
+            .run(&client, &self.0.conversations, length)
             .await
             .map_err(to_failure)?;
         if matches!(work, Workload::Append(_)) {

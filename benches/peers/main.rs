@@ -37,7 +37,7 @@ use report::Report;
 use system::{Failure, Workload};
 
 /// Number of systems that are measured in turn.
-const SYSTEMS: usize = 7;
+const SYSTEMS: usize = 8;
 
 #[tokio::main]
 async fn main() -> Result<(), Failure> {
@@ -70,6 +70,7 @@ async fn compare_calls(eunoe: &Eunoe, length: Duration, record: &mut Record) -> 
     let encrypted = Postgres::prepare(&postgres, StorageFormat::Aes).await?;
     let streamed = eunoe.variant(Calls::Streamed);
     let unary = eunoe.variant(Calls::Unary);
+    let batched = eunoe.variant(Calls::Batched);
     let files = [
         Files::find("Eunoe", eunoe.dir(), "node-", Some("log"))?,
         Files::find("etcd", dir.path(), "etcd-", Some("member/wal"))?,
@@ -87,10 +88,11 @@ async fn compare_calls(eunoe: &Eunoe, length: Duration, record: &mut Record) -> 
                 match system {
                     0 => report.measure(&streamed, work, length).await?,
                     1 => report.measure(&unary, work, length).await?,
-                    2 => report.measure(&etcd, work, length).await?,
-                    3 => report.measure(&plain, work, length).await?,
-                    4 => report.measure(&encrypted, work, length).await?,
-                    5 => report.measure(&nats, work, length).await?,
+                    2 => report.measure(&batched, work, length).await?,
+                    3 => report.measure(&etcd, work, length).await?,
+                    4 => report.measure(&plain, work, length).await?,
+                    5 => report.measure(&encrypted, work, length).await?,
+                    6 => report.measure(&nats, work, length).await?,
                     _ => report.measure(&redis, work, length).await?,
                 }
             }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
+use eunoe_benches::cases::VALUE_BYTES;
 use eunoe_benches::measure::{ms, percentile};
 use eunoe_benches::plot::{self, Axes, Curve};
 use eunoe_benches::processes::{total_cpu, total_memory_bytes};
@@ -169,9 +170,18 @@ impl Report {
         let mut disk = Vec::with_capacity(files.len());
         for files in files {
             let (system, messages, growth) = (files.system, self.messages(files.system), files.growth()?);
-            let each = |bytes: f64| bytes / messages.max(1) as f64;
+            // Less than the text itself measures nothing: after a short run, the messages are still in memory
+            // and in log files that were allocated in advance.
+            let each =
+                |bytes: f64| Some(bytes / messages.max(1) as f64).filter(|&each| each >= VALUE_BYTES as f64);
+            let cell =
+                |each: Option<f64>| each.map_or("run too short".to_owned(), |each| format!("{each:.0}"));
             let (without_log, all) = (each(growth.without_log), each(growth.all));
-            println!("| {system} | {messages} | {without_log:.0} | {all:.0} |");
+            println!(
+                "| {system} | {messages} | {} | {} |",
+                cell(without_log),
+                cell(all)
+            );
             disk.push(json!({
                 "system": system,
                 "messages": messages,

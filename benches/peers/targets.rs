@@ -184,7 +184,7 @@ fn calls(report: &Report) -> [Row; 5] {
             shortfalls: Vec::new(),
         }
     };
-    let [streams, unary] = OURS;
+    let [streams, unary, batched] = OURS;
     let per_second: fn(&Figures) -> f64 = |round| round.per_second;
     [
         row(
@@ -208,12 +208,11 @@ fn calls(report: &Report) -> [Row; 5] {
                 (POSTGRES_AES, AtLeast(1.5)),
             ],
         ),
-        // The SDK does not batch unary appends.
-        Row::single(
+        row(
             "the same, batched by the SDK",
-            AtLeast(1.1),
-            &format!("× {NATS}"),
-            None,
+            (batched, Workload::Append(64)),
+            per_second,
+            &[(NATS, AtLeast(1.1))],
         ),
         row(
             "unary append, 1 in flight, p50",

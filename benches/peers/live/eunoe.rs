@@ -118,7 +118,7 @@ async fn prepare(
     let next_person = AtomicUsize::new(ids.len());
     Ok(Load {
         chat: Arc::new(EunoeChat {
-            client,
+            client: client.with_batched_appends(),
             ids,
             next_person,
         }),

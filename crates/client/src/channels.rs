@@ -105,8 +105,7 @@ impl Channels {
         let count = self.nodes.len();
         let first = self.next.fetch_add(1, Ordering::Relaxed);
         let mut order: Vec<usize> = (0..count).map(|step| (first + step) % count).collect();
-        let leader = hint_key.and_then(|hint_key| self.hints.get(hint_key));
-        let leader = leader.filter(|&node| self.nodes[node].is_preferable());
+        let leader = hint_key.and_then(|hint_key| self.leader(hint_key));
         // Compute each sort key once, because penalties can change during the sort.
         order.sort_by_cached_key(|&node| {
             (
@@ -133,6 +132,17 @@ impl Channels {
         }
         let failure = failure.expect("there is at least one endpoint, and it failed");
         Err(self.explain(failure, false).await)
+    }
+
+    pub(crate) fn node_count(&self) -> usize {
+        self.nodes.len()
+    }
+
+    /// Returns the known leader for `hint_key`, if its hint may be followed.
+    pub(crate) fn leader(&self, hint_key: HintKey) -> Option<usize> {
+        self.hints
+            .get(hint_key)
+            .filter(|&node| self.nodes[node].is_preferable())
     }
 
     /// See [`Credentials::explain`].

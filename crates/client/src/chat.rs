@@ -1,5 +1,6 @@
 //! The unary calls of `ChatService`.
 
+use std::ops::ControlFlow;
 use std::sync::atomic::Ordering;
 
 use eunoe_proto::chat::get_message_request::Message as Which;
@@ -13,7 +14,7 @@ use prost_types::Timestamp;
 
 use crate::client::chat;
 use crate::hints::HintKey;
-use crate::retry::{Repeat, ensure_request_id};
+use crate::retry::{CallState, Repeat, ensure_request_id};
 use crate::{Client, ClientError};
 
 /// The result of [`Client::create_conversation`].
@@ -109,17 +110,27 @@ impl Client {
         present(reply.conversation)
     }
 
-    /// Appends one message. Generates a random request id if it is empty.
+    /// Appends one message. Generates a random request id if it is empty. See also
+    /// [`Self::with_batched_appends`].
     pub async fn append(&self, mut message: MessageInput) -> Result<Ack, ClientError> {
         self.check_notes(std::slice::from_ref(&message)).await?;
         ensure_request_id(&mut message.request_id);
+        let mut state = CallState::within(self.timeouts().call);
+        if let Some(senders) = self.batches() {
+            message = match self.append_in_batch(senders, message, &mut state).await {
+                ControlFlow::Break(result) => return result,
+                ControlFlow::Continue(message) => message,
+            };
+        }
         let hint_key = HintKey::of(&message.conversation_id);
         let request = AppendMessageRequest {
             tenant: self.tenant().to_owned(),
             message: Some(message),
         };
         let rpc = |channel, request| async move { chat(channel).append_message(request).await };
-        let reply = self.call_at(Some(hint_key), Repeat::Safe, request, rpc).await?;
+        let (reply, _) = self
+            .call_with_earlier_outcome(state, Some(hint_key), Repeat::Safe, request, rpc)
+            .await?;
         present(reply.ack)
     }
 

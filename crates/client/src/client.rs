@@ -11,9 +11,10 @@ use eunoe_types::{ErrorCode, Outcome, Retry};
 use tonic::metadata::AsciiMetadataValue;
 use tonic::{Response, Status, TimeoutExpired};
 
+use crate::batch::Senders;
 use crate::channels::{Channels, Connection, PooledConnection};
 use crate::hints::HintKey;
-use crate::retry::{Attempts, Repeat};
+use crate::retry::{Attempts, CallState, Repeat};
 use crate::{Audit, ClientError, Cluster, Context, Erasures, Policies, Timeouts, certificate};
 
 /// A page holds at most 4 MiB of encrypted content, plus names, timestamps and framing.
@@ -24,6 +25,7 @@ pub(crate) const RESPONSE_BYTES_MAX: usize = 16 * 1024 * 1024;
 pub struct Client {
     inner: Arc<Inner>,
     traceparent: Option<AsciiMetadataValue>,
+    batches: Option<Arc<Senders>>,
 }
 
 struct Inner {
@@ -53,6 +55,7 @@ impl Client {
                 stores_notes: AtomicBool::new(false),
             }),
             traceparent: None,
+            batches: None,
         };
         let mut attempts = Attempts::within(timeouts.connect);
         loop {
@@ -94,7 +97,33 @@ impl Client {
         Ok(Self {
             inner: Arc::clone(&self.inner),
             traceparent: Some(value),
+            batches: None,
         })
+    }
+
+    /// Returns a clone of this client that joins concurrent [`Self::append`] calls into `AppendMessages`
+    /// calls. Its own clones share its batches.
+    ///
+    /// Each append keeps its own result, request id, retries and deadline. An append is sent immediately if
+    /// no batch is in flight to its node, and a batch is answered when its slowest message is. Appends
+    /// [in a trace](Self::in_trace) are not batched, because a call belongs to one trace.
+    #[must_use]
+    pub fn with_batched_appends(&self) -> Self {
+        let mut client = self.clone();
+        if client.batches.is_none() && client.traceparent.is_none() {
+            client.batches = Some(Arc::new(Senders::new(self.channels().node_count())));
+        }
+        client
+    }
+
+    pub(crate) fn without_batches(&self) -> Self {
+        let mut client = self.clone();
+        client.batches = None;
+        client
+    }
+
+    pub(crate) fn batches(&self) -> Option<&Senders> {
+        self.batches.as_deref()
     }
 
     /// Wraps a message in a request, adding the `traceparent` header if one is set.
@@ -168,16 +197,18 @@ impl Client {
         Rpc: Fn(Connection, tonic::Request<Request>) -> Answer,
         Answer: Future<Output = Result<Response<Reply>, Status>>,
     {
+        let state = CallState::within(self.timeouts().call);
         let result = self
-            .call_with_earlier_outcome(hint_key, repeat, request, rpc)
+            .call_with_earlier_outcome(state, hint_key, repeat, request, rpc)
             .await;
         result.map(|(reply, _)| reply)
     }
 
-    /// Like [`Self::call_at`], but also returns the outcome of earlier attempts. If the reply rejects parts
-    /// of the request, an earlier attempt may still have applied them.
+    /// Like [`Self::call_at`], but continues from `state` and also returns the outcome of earlier attempts.
+    /// If the reply rejects parts of the request, an earlier attempt may still have applied them.
     pub(crate) async fn call_with_earlier_outcome<Request, Reply, Rpc, Answer>(
         &self,
+        mut state: CallState,
         hint_key: Option<HintKey>,
         repeat: Repeat,
         request: Request,
@@ -188,32 +219,24 @@ impl Client {
         Rpc: Fn(Connection, tonic::Request<Request>) -> Answer,
         Answer: Future<Output = Result<Response<Reply>, Status>>,
     {
-        let mut attempts = Attempts::within(self.timeouts().call);
-        let (mut avoid, mut earlier) = (None, Outcome::NoEffect);
         loop {
-            let failure = match self.attempt(&attempts, (avoid, hint_key), &request, &rpc).await {
-                Ok(reply) => return Ok((reply, earlier)),
-                Err((node, error)) => {
-                    avoid = node;
-                    error
-                }
+            let route = (state.avoid, hint_key);
+            let backoff = match self.attempt(&state.attempts, route, &request, &rpc).await {
+                Ok((reply, _)) => return Ok((reply, state.earlier)),
+                Err((node, error)) => state.backoff_after(node, error, repeat)?,
             };
-            let Some(backoff) = attempts.backoff_after(&failure, repeat) else {
-                return Err(attempts.final_error(failure).after(earlier));
-            };
-            earlier = failure.after(earlier).outcome;
             tokio::time::sleep(backoff).await;
         }
     }
 
-    /// Makes one attempt. An error includes the node to avoid on the next attempt.
-    async fn attempt<Request, Reply, Rpc, Answer>(
+    /// Makes one attempt. Also returns the node that answered, or the node to avoid on the next attempt.
+    pub(crate) async fn attempt<Request, Reply, Rpc, Answer>(
         &self,
         attempts: &Attempts,
         (avoid, hint_key): (Option<usize>, Option<HintKey>),
         request: &Request,
         rpc: &Rpc,
-    ) -> Result<Reply, (Option<usize>, ClientError)>
+    ) -> Result<(Reply, usize), (Option<usize>, ClientError)>
     where
         Request: Clone,
         Rpc: Fn(Connection, tonic::Request<Request>) -> Answer,
@@ -230,7 +253,7 @@ impl Client {
                 if let Some(hint_key) = hint_key {
                     self.channels().learn(hint_key, &pooled, response.metadata());
                 }
-                return Ok(response.into_inner());
+                return Ok((response.into_inner(), pooled.node));
             }
             Ok(Err(status)) if !is_timeout(&status) => self.handle_status(&pooled, status).await,
             Ok(Err(_)) | Err(_) => {

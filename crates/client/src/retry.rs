@@ -81,6 +81,41 @@ impl Attempts {
     }
 }
 
+/// What a unary call carries from one attempt to the next.
+pub(crate) struct CallState {
+    pub(crate) attempts: Attempts,
+    /// The node on which the last attempt failed.
+    pub(crate) avoid: Option<usize>,
+    /// The combined outcome of the failed attempts.
+    pub(crate) earlier: Outcome,
+}
+
+impl CallState {
+    pub(crate) fn within(budget: Duration) -> Self {
+        Self {
+            attempts: Attempts::within(budget),
+            avoid: None,
+            earlier: Outcome::NoEffect,
+        }
+    }
+
+    /// Records a failed attempt on `node`. Returns the backoff before the next one, or the call's final
+    /// error.
+    pub(crate) fn backoff_after(
+        &mut self,
+        node: Option<usize>,
+        failure: ClientError,
+        repeat: Repeat,
+    ) -> Result<Duration, ClientError> {
+        let Some(backoff) = self.attempts.backoff_after(&failure, repeat) else {
+            return Err(self.attempts.final_error(failure).after(self.earlier));
+        };
+        self.avoid = node;
+        self.earlier = failure.after(self.earlier).outcome;
+        Ok(backoff)
+    }
+}
+
 /// Sets an empty request id to a random value. Without an id, an attempt could not be retried safely.
 pub(crate) fn ensure_request_id(id: &mut String) {
     if id.is_empty() {

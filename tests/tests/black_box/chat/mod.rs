@@ -1,6 +1,7 @@
 //! Conversations, messages, attachments and subscriptions.
 
 mod attachments;
+mod batched_appends;
 mod browser;
 mod idempotency;
 mod import;

@@ -135,7 +135,7 @@ impl ChatService for Chat {
             .into_iter()
             .map(|message| order.handle_message(message))
             .collect::<Result<_, _>>()?;
-        Ok(Response::new(AppendMessagesResponse { results }))
+        Ok(self.answer(AppendMessagesResponse { results }))
     }
 
     type StreamAppendStream = BoxStream<'static, Result<StreamAppendResponse, Status>>;

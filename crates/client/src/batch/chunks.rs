@@ -9,7 +9,7 @@ use prost::Message as _;
 
 use crate::client::chat;
 use crate::hints::HintKey;
-use crate::retry::{Attempts, Repeat, ensure_request_id};
+use crate::retry::{Attempts, CallState, Repeat, ensure_request_id};
 use crate::{Client, ClientError};
 
 /// Upper bound on the tag and length that precede each message and the tenant field.
@@ -71,8 +71,9 @@ impl Client {
             messages,
         };
         let rpc = |channel, request| async move { chat(channel).append_messages(request).await };
+        let state = CallState::within(self.timeouts().call);
         let response = self
-            .call_with_earlier_outcome(hint_key, Repeat::Safe, request, rpc)
+            .call_with_earlier_outcome(state, hint_key, Repeat::Safe, request, rpc)
             .await?;
         let (results, earlier) = (response.0.results, response.1);
         // A node that stored nothing sends no leader hint, even if it is not the leader.
