@@ -55,8 +55,8 @@ pub(crate) enum Calls {
 pub(crate) struct EunoeVariant<'a>(&'a Eunoe, Calls);
 
 impl Eunoe {
-    pub(crate) async fn start() -> Result<Self, Failure> {
-        let cluster = Cluster::start(&[]).map_err(to_failure)?;
+    pub(crate) async fn start(data_groups: usize) -> Result<Self, Failure> {
+        let cluster = Cluster::start(&["--data-groups", &data_groups.to_string()]).map_err(to_failure)?;
         let client = Client::connect(cluster.context().map_err(to_failure)?).await?;
         let conversations = conversations(&client).await.map_err(to_failure)?;
         Ok(Self {

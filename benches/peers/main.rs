@@ -48,7 +48,7 @@ async fn main() -> Result<(), Failure> {
     let ratios = Box::pin(ratios::run(&plan, &mut record)).await?;
     let (mut report, mut eunoe) = (Report::default(), None);
     if plan.includes(Part::Calls) {
-        let eunoe = eunoe.insert(Eunoe::start().await?);
+        let eunoe = eunoe.insert(Eunoe::start(plan.data_groups).await?);
         report = Box::pin(compare_calls(eunoe, plan.length, &mut record)).await?;
     }
     record.add("targets", targets::print(&plan, live.as_ref(), &report, &ratios))?;

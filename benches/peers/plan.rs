@@ -38,6 +38,8 @@ pub(crate) struct Plan {
     pub(crate) conversations: usize,
     /// The messages to store before the live chat, and the size of `growth`.
     pub(crate) messages: usize,
+    /// Eunoe's data groups in the comparisons with other systems. Two cores gain nothing from more than one.
+    pub(crate) data_groups: usize,
 }
 
 impl Plan {
@@ -54,6 +56,7 @@ impl Plan {
             length: Duration::from_secs(setting("EUNOE_BENCH_SECONDS", 5).max(1) as u64),
             conversations: setting("EUNOE_BENCH_CONVERSATIONS", CONVERSATIONS).max(1),
             messages: setting("EUNOE_BENCH_MESSAGES", 0),
+            data_groups: setting("EUNOE_BENCH_DATA_GROUPS", 1),
         })
     }
 

@@ -118,8 +118,8 @@ impl Cluster {
 
     /// Starts an empty cluster with `settings` appended to the nodes' configuration files. It cannot be
     /// restarted, because `eunoe dev` would overwrite them.
-    pub async fn start_configured(settings: &str) -> Result<Self, Box<dyn Error>> {
-        let mut cluster = Self::start_empty()?;
+    pub async fn start_configured(data_groups: usize, settings: &str) -> Result<Self, Box<dyn Error>> {
+        let mut cluster = Self::start_in(None, NODES, &["--data-groups", &data_groups.to_string()])?;
         cluster.stop()?;
         for node in 1..=NODES {
             let file = cluster.configure(node, settings)?;

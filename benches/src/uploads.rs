@@ -20,6 +20,8 @@ use crate::measure::{Figures, Table};
 const BYTES: usize = 16 << 20;
 /// Number of concurrent uploads.
 const UPLOADS: usize = 4;
+/// Time for the uploads to fill their buffers and reach full speed.
+const SETTLE: Duration = Duration::from_secs(1);
 
 /// Runs both append loads with and without uploads, and prints the results.
 #[expect(
@@ -32,10 +34,10 @@ pub async fn run(
     ids: &[String],
     length: Duration,
 ) -> Result<Value, Box<dyn Error>> {
-    let mut table = Table::default();
+    let (mut table, mut rates) = (Table::default(), Vec::new());
     for uploads in [0, UPLOADS] {
         let (stop, bytes) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
-        let (mut uploading, started) = (JoinSet::new(), Instant::now());
+        let mut uploading = JoinSet::new();
         for (number, id) in ids.iter().enumerate().take(uploads) {
             let upload = upload(
                 client.clone(),
@@ -46,26 +48,43 @@ pub async fn run(
             );
             uploading.spawn(upload);
         }
+        tokio::time::sleep(SETTLE).await;
         for case in [Case::Unary(1), Case::Unary(64)] {
             let before = cluster.counters().await?;
-            let load = case.run(client, ids, length).await?;
+            let (load, rate) = with_upload_rate(&bytes, case.run(client, ids, length)).await;
+            let load = load?;
             let spent = cluster.counters().await? - before;
-            table.add(Figures::new(
-                format!("{}, {uploads} uploads", case.name()),
-                load,
-                spent,
-            ));
+            let name = format!("{}, {uploads} uploads", case.name());
+            if uploads > 0 {
+                println!("{name}: {rate:.1} MiB/s uploaded");
+            }
+            table.add(Figures::new(name, load, spent));
+            rates.push(rate);
+        }
+        if uploads > 0 {
+            tokio::time::sleep(SETTLE).await;
+            let ((), rate) = with_upload_rate(&bytes, tokio::time::sleep(length)).await;
+            println!("no appends, {uploads} uploads: {rate:.1} MiB/s uploaded");
         }
         stop.store(true, Ordering::Relaxed);
         while let Some(done) = uploading.join_next().await {
             done??;
         }
-        let mib = bytes.load(Ordering::Relaxed) as f64 / f64::from(1 << 20);
-        let per_second = mib / started.elapsed().as_secs_f64();
-        println!("{uploads} uploads: {per_second:.1} MiB/s");
     }
     table.print();
-    Ok(table.figures())
+    let mut figures = table.figures();
+    for (row, rate) in rates.into_iter().enumerate() {
+        figures[row]["upload_mib_per_second"] = Value::from(rate);
+    }
+    Ok(figures)
+}
+
+/// Returns the result of `work`, and the MiB per second that were uploaded meanwhile.
+async fn with_upload_rate<T>(bytes: &AtomicU64, work: impl Future<Output = T>) -> (T, f64) {
+    let (before, started) = (bytes.load(Ordering::Relaxed), Instant::now());
+    let result = work.await;
+    let mib = (bytes.load(Ordering::Relaxed) - before) as f64 / f64::from(1 << 20);
+    (result, mib / started.elapsed().as_secs_f64())
 }
 
 async fn upload(
@@ -86,10 +105,15 @@ async fn upload(
             purpose: PURPOSE.into(),
             ..AttachmentHeader::default()
         };
+        // A retry sends bytes again, which count only once.
+        let mut furthest = 0;
+        let progress = |sent: u64| {
+            bytes.fetch_add(sent.saturating_sub(furthest), Ordering::Relaxed);
+            furthest = sent.max(furthest);
+        };
         client
-            .put_attachment(header, &mut Cursor::new(&content), |_| {})
+            .put_attachment(header, &mut Cursor::new(&content), progress)
             .await?;
-        bytes.fetch_add(BYTES as u64, Ordering::Relaxed);
     }
     Ok(())
 }

@@ -1,5 +1,5 @@
-//! Runs the live chat on both systems and reports it. Each has the machine to itself, because Eunoe's idle
-//! subscribers cost CPU.
+//! Runs the live chat on both systems and reports it. Each has the machine to itself, so that neither
+//! pays for the other's background work.
 
 use std::path::Path;
 
@@ -26,7 +26,7 @@ pub(crate) async fn run(plan: &Plan, record: &mut Record) -> Result<Option<Compa
     if !plan.includes(Part::Live) {
         return Ok(None);
     }
-    let cluster = Cluster::start_configured(eunoe::SETTINGS)
+    let cluster = Cluster::start_configured(plan.data_groups, eunoe::SETTINGS)
         .await
         .map_err(to_failure)?;
     let certificates = Certificates::of_node(cluster.dir())?;

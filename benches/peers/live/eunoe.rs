@@ -1,5 +1,6 @@
-//! The live chat on Eunoe: unary appends, and one tail for each subscriber. The purpose needs consent.
+//! The live chat on Eunoe: unary appends, and one feed for each subscriber. The purpose needs consent.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -12,24 +13,23 @@ use eunoe_benches::live_chat::load::{Chat, Load};
 use eunoe_benches::live_chat::ramp::Ramp;
 use eunoe_benches::{processes, to_failure};
 use eunoe_client::types::{ContentState, LegalBasis, MessageInput, Participant, ParticipantKind, part};
-use eunoe_client::{Client, Tail, TailEvent, TailStart, input};
+use eunoe_client::{Client, ClientError, Feed, SubscriptionId, TailEvent, TailStart, input};
 use futures::stream::{self, StreamExt as _};
+use tokio::sync::{Mutex, mpsc};
 use tokio::task::JoinSet;
 
 use crate::eunoe::newest;
 use crate::plan::Plan;
 use crate::system::{Failure, NODES, PAGE};
 
-/// The highest values that a node accepts.
+/// The settings for a busy chat: shared rounds, and limits that allow the whole population.
 pub(super) const SETTINGS: &str = "[limits]
 tenant_messages_per_second = 10000000
-cached_conversations = 32768
-streams_per_connection = 65536
+round_interval_ms = 12
+cached_conversations = 131072
 tails = 1048576
 tails_per_tenant = 1048576
 ";
-/// Tails per client. They fit into one connection, so they may all end up on one node.
-const TAILS_PER_CLIENT: usize = 50_000;
 /// Conversations or tails that are prepared concurrently.
 const CONCURRENCY: usize = 128;
 /// Longest time for creating all conversations, and for opening all tails.
@@ -92,29 +92,29 @@ async fn prepare(
     };
     prepare_all("conversations", plan.conversations, fill, |_, id| ids.push(id)).await?;
 
-    let tails = plan.conversations * SUBSCRIBERS;
-    let mut gateways = Vec::new();
-    for _ in 0..tails.div_ceil(TAILS_PER_CLIENT).max(SUBSCRIBERS) {
-        gateways.push(connect(cluster, "platform").await?);
-    }
     let deliveries = Arc::new(Deliveries::new(plan.conversations, history));
-    let open = async |number: usize| {
-        subscribe(
-            &gateways[number % gateways.len()],
-            &ids[number / SUBSCRIBERS],
-            history,
-        )
-        .await
+    let (proofs, proven) = mpsc::unbounded_channel();
+    for number in 0..SUBSCRIBERS {
+        let mut feed = connect(cluster, "platform").await?.feed();
+        let mut conversations = HashMap::with_capacity(ids.len());
+        for (conversation, id) in ids.iter().enumerate() {
+            let id = feed.subscribe(input::by_id(id), PURPOSE, TailStart::AfterSeq(history - 1));
+            conversations.insert(id, (conversation, false));
+        }
+        let gateway = Gateway {
+            number,
+            feed,
+            conversations,
+        };
+        subscribers.spawn(gateway.follow(proofs.clone(), Arc::clone(&deliveries)));
+    }
+    drop(proofs);
+    let proven = Mutex::new(proven);
+    let prove = async |_: usize| -> Result<(), Failure> {
+        let proof = proven.lock().await.recv().await;
+        Ok(proof.ok_or("the feeds ended")??)
     };
-    prepare_all("subscribers", tails, open, |number, tail| {
-        subscribers.spawn(follow(
-            tail,
-            number / SUBSCRIBERS,
-            number % SUBSCRIBERS,
-            Arc::clone(&deliveries),
-        ));
-    })
-    .await?;
+    prepare_all("subscribers", ids.len() * SUBSCRIBERS, prove, |_, ()| {}).await?;
     let next_person = AtomicUsize::new(ids.len());
     Ok(Load {
         chat: Arc::new(EunoeChat {
@@ -175,33 +175,53 @@ async fn create(client: &Client, number: usize) -> Result<String, Failure> {
     Ok(client.create_conversation(request).await?.conversation.id)
 }
 
-/// The SDK opens a tail when it is first read, so only a message proves that the node holds it.
-async fn subscribe(client: &Client, id: &str, history: u64) -> Result<Tail, Failure> {
-    let mut tail = client
-        .tail(input::by_id(id), PURPOSE, TailStart::AfterSeq(history - 1))
-        .await?;
-    receive(&mut tail).await?;
-    Ok(tail)
+/// One subscriber of every conversation.
+struct Gateway {
+    number: usize,
+    feed: Feed,
+    /// The conversation of each subscription, and whether its first message has arrived.
+    conversations: HashMap<SubscriptionId, (usize, bool)>,
 }
 
-/// The sequence number and the text of the next message.
-async fn receive(tail: &mut Tail) -> Result<(u64, String), Failure> {
-    let TailEvent::Message(mut message) = tail.next().await.ok_or("the tail ended")?? else {
+impl Gateway {
+    /// Only a message proves that a node holds a subscription, so each first message is reported to `proofs`.
+    async fn follow(
+        mut self,
+        proofs: mpsc::UnboundedSender<Result<(), String>>,
+        deliveries: Arc<Deliveries>,
+    ) {
+        let cause = loop {
+            let Some((id, event)) = self.feed.next().await else {
+                break "the feed ended".to_owned();
+            };
+            let (seq, text) = match content(event) {
+                Ok(content) => content,
+                Err(error) => break error.to_string(),
+            };
+            match self.conversations.get_mut(&id) {
+                Some((conversation, true)) => deliveries.deliver(*conversation, self.number, seq, &text),
+                Some((_, is_proven)) => {
+                    *is_proven = true;
+                    // Sending fails only once the preparation is over.
+                    let _ = proofs.send(Ok(()));
+                }
+                None => break "an event has no subscription".to_owned(),
+            }
+        };
+        deliveries.lose(format!("a subscriber was lost: {cause}"));
+        let _ = proofs.send(Err(cause));
+    }
+}
+
+/// The sequence number and the text of a message.
+fn content(event: Result<TailEvent, ClientError>) -> Result<(u64, String), Failure> {
+    let TailEvent::Message(mut message) = event? else {
         return Err("an event is not a message".into());
     };
     let Some(part::Content::Text(text)) = message.parts.pop().and_then(|part| part.content) else {
         return Err("a message has no text".into());
     };
     Ok((message.seq, text))
-}
-
-async fn follow(mut tail: Tail, conversation: usize, subscriber: usize, deliveries: Arc<Deliveries>) {
-    loop {
-        match receive(&mut tail).await {
-            Ok((seq, text)) => deliveries.deliver(conversation, subscriber, seq, &text),
-            Err(error) => return deliveries.lose(format!("a subscriber was lost: {error}")),
-        }
-    }
 }
 
 impl Chat for EunoeChat {

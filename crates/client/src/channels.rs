@@ -102,6 +102,22 @@ impl Channels {
         hint_key: Option<HintKey>,
     ) -> Result<PooledConnection, ClientError> {
         self.credentials.refresh(MAX_AGE_FOR_CALL).await;
+        let order = self.order(avoid, hint_key);
+        self.first_reachable(order).await
+    }
+
+    /// Returns a connection to this node only.
+    pub(crate) async fn checkout_node(&self, node: usize) -> Result<PooledConnection, ClientError> {
+        self.credentials.refresh(MAX_AGE_FOR_CALL).await;
+        self.first_reachable(vec![node]).await
+    }
+
+    pub(crate) fn node_count(&self) -> usize {
+        self.nodes.len()
+    }
+
+    /// Returns all nodes, in the order in which to try them.
+    pub(crate) fn order(&self, avoid: Option<usize>, hint_key: Option<HintKey>) -> Vec<usize> {
         let count = self.nodes.len();
         let first = self.next.fetch_add(1, Ordering::Relaxed);
         let mut order: Vec<usize> = (0..count).map(|step| (first + step) % count).collect();
@@ -114,6 +130,10 @@ impl Channels {
                 Some(node) != leader,
             )
         });
+        order
+    }
+
+    async fn first_reachable(&self, order: Vec<usize>) -> Result<PooledConnection, ClientError> {
         let mut failure = None;
         for node in order {
             match self.nodes[node].connection().await {
@@ -134,8 +154,9 @@ impl Channels {
         Err(self.explain(failure, false).await)
     }
 
-    pub(crate) fn node_count(&self) -> usize {
-        self.nodes.len()
+    /// See [`Hints::home`].
+    pub(crate) fn home(&self) -> Option<HintKey> {
+        self.hints.home()
     }
 
     /// Returns the known leader for `hint_key`, if its hint may be followed.
@@ -167,6 +188,11 @@ impl Channels {
         node
     }
 
+    /// Sets the leader hint for `hint_key`.
+    pub(crate) fn set_leader(&self, hint_key: HintKey, node: Option<usize>) {
+        self.hints.set(hint_key, node);
+    }
+
     /// Clears the leader hint for `hint_key`.
     pub(crate) fn forget_leader(&self, hint_key: HintKey) {
         self.hints.set(hint_key, None);
@@ -182,7 +208,7 @@ impl Channels {
 
     /// Finds `address` among the configured endpoints. The client never contacts any other address, whatever
     /// a response contains.
-    fn position(&self, address: &str) -> Option<usize> {
+    pub(crate) fn position(&self, address: &str) -> Option<usize> {
         self.nodes.iter().position(|node| node.address == address)
     }
 

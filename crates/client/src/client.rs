@@ -284,6 +284,8 @@ impl Client {
         avoid: Option<usize>,
         hint_key: Option<HintKey>,
     ) -> Result<PooledConnection, ClientError> {
+        // Calls that reach the same leader share its Raft rounds.
+        let hint_key = hint_key.or_else(|| self.batches.as_ref().and_then(|_| self.channels().home()));
         let pooled = self.channels().checkout(avoid, hint_key);
         tokio::time::timeout(attempts.attempt_time(Duration::MAX), pooled)
             .await

@@ -145,6 +145,12 @@ impl ClientError {
         Self::local(ErrorCode::ResourceExhausted, "REQUEST_TOO_LARGE", message)
     }
 
+    /// A subscription is so large that it could make a node end the stream that it shares with others.
+    pub(crate) fn subscription_too_large() -> Self {
+        let message = "the conversation's name, the purpose or the position is too long";
+        Self::local(ErrorCode::ResourceExhausted, "REQUEST_TOO_LARGE", message)
+    }
+
     /// An earlier message of the conversation was rejected. `sent` is whether this message may nevertheless
     /// be stored.
     pub(crate) fn earlier_refused(sent: bool) -> Self {

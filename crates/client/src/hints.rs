@@ -45,6 +45,13 @@ impl Hints {
         self.0[hint_key.0].load(Ordering::Relaxed).checked_sub(1)
     }
 
+    /// Returns a key that has a hint. It stays the same for a process, and differs between processes.
+    pub(crate) fn home(&self) -> Option<HintKey> {
+        let first = std::process::id() as usize;
+        let mut keys = (0..SHARDS).map(|step| HintKey((first + step) % SHARDS));
+        keys.find(|key| self.get(*key).is_some())
+    }
+
     /// Sets or clears a hint.
     pub(crate) fn set(&self, hint_key: HintKey, node: Option<usize>) {
         self.0[hint_key.0].store(node.map_or(0, |node| node + 1), Ordering::Relaxed);

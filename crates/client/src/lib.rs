@@ -70,7 +70,7 @@ pub use pages::{ConversationPages, MessagePages, MessageQuery, MessageStart};
 pub use policy::Policies;
 pub use rights::{CasePages, ConsentPages, ExportStream};
 pub use stream::{PendingAck, StreamAppender, StreamOptions};
-pub use tail::{Tail, TailEvent, TailStart};
+pub use tail::{Feed, SubscriptionId, Tail, TailEvent, TailStart};
 
 /// The generated `eunoe.chat.v1` and `eunoe.rights.v1` types that the API uses, and those of the processing
 /// policy.

@@ -42,13 +42,7 @@ impl<Item> ResumableStream<Item> {
                 self.open.insert(opened)
             }
         };
-        let idle_timeout = self.client.timeouts().tail_silence;
-        match tokio::time::timeout(idle_timeout, stream.message()).await {
-            Ok(Ok(Some(item))) => Ok(item),
-            Ok(Ok(None)) => Err(ClientError::interrupted("the node ended the stream")),
-            Ok(Err(status)) => Err(self.client.handle_status(pooled, status).await),
-            Err(_) => Err(ClientError::interrupted("the node stopped responding")),
-        }
+        next_response(&self.client, pooled, stream).await
     }
 
     /// Records progress, which resets the retry budget.
@@ -86,12 +80,36 @@ where
     let pooled = client.checkout(&Attempts::within(limit), avoid).await?;
     // Send no deadline. The stream is unbounded, and only the idle timeout ends it.
     let opening = rpc(pooled.channel.clone(), client.request(request.clone()));
-    match tokio::time::timeout(limit, opening).await {
-        Ok(Ok(response)) => Ok((pooled, response.into_inner())),
-        Ok(Err(status)) => Err(client.handle_status(&pooled, status).await),
+    let stream = await_opening(client, &pooled, opening).await?;
+    Ok((pooled, stream))
+}
+
+/// Waits for a node to accept a stream, for at most one attempt's time.
+pub(crate) async fn await_opening<Item>(
+    client: &Client,
+    pooled: &PooledConnection,
+    opening: impl Future<Output = Result<Response<Streaming<Item>>, Status>>,
+) -> Result<Streaming<Item>, ClientError> {
+    match tokio::time::timeout(client.timeouts().attempt, opening).await {
+        Ok(Ok(response)) => Ok(response.into_inner()),
+        Ok(Err(status)) => Err(client.handle_status(pooled, status).await),
         Err(_) => {
-            client.channels().discard_broken(&pooled);
+            client.channels().discard_broken(pooled);
             Err(ClientError::attempt_timed_out())
         }
+    }
+}
+
+/// Returns the next response of a stream that must neither end nor become idle.
+pub(crate) async fn next_response<Item>(
+    client: &Client,
+    pooled: &PooledConnection,
+    stream: &mut Streaming<Item>,
+) -> Result<Item, ClientError> {
+    match tokio::time::timeout(client.timeouts().tail_silence, stream.message()).await {
+        Ok(Ok(Some(item))) => Ok(item),
+        Ok(Ok(None)) => Err(ClientError::interrupted("the node ended the stream")),
+        Ok(Err(status)) => Err(client.handle_status(pooled, status).await),
+        Err(_) => Err(ClientError::interrupted("the node stopped responding")),
     }
 }

@@ -18,7 +18,7 @@ use crate::custody::attester::{Signer, SigningParts};
 use crate::custody::granted_leases::GrantedLeases;
 use crate::env::{BootClock, SystemEntropy};
 use crate::error::NodeError;
-use crate::groups::{Groups, Reachability};
+use crate::groups::{Groups, Reachability, Traffic};
 use crate::health::{Faults, Health};
 use crate::identity::candidate::Authorities;
 use crate::identity::directory::PeerDirectory;
@@ -28,8 +28,8 @@ use crate::readiness::Quorums;
 use crate::residency::transfers::TransferPolicy;
 use crate::rights::cache::RuleCache;
 
-/// Maximum keys in memory: caches, key tree pages and keys in use.
-const KEYS_MAX: usize = 1 << 20;
+/// Maximum keys in memory apart from the caches: key tree pages and keys in use.
+const UNCACHED_KEYS_MAX: usize = 1 << 20;
 /// Depth of the key trees: each has 32^2 leaf pages in development and 32^3 otherwise
 /// (docs/design/erasure.md#key-trees).
 const LEVELS_DEVELOPMENT: u8 = 2;
@@ -55,6 +55,7 @@ pub struct NodeContext {
     /// The keys that this process holds.
     pub keyring: Arc<Keyring>,
     pub(crate) hub: Arc<Hub>,
+    pub(crate) traffic: Traffic,
     pub(crate) rules: Arc<RuleCache>,
     /// The reads that this node has served.
     pub ledger: Arc<Ledger>,
@@ -97,8 +98,9 @@ impl NodeContext {
         } else {
             Locking::Required
         };
-        let arena = KeyArena::new(locking, KEYS_MAX)?;
         let cached = KeyringLimits::for_conversations(config.limits.cached_conversations);
+        // The caches of two epochs overlap during a re-key.
+        let arena = KeyArena::new(locking, UNCACHED_KEYS_MAX + 2 * cached.keys())?;
         let mut boot = BootId::default();
         SystemEntropy.fill(&mut boot.0).map_err(|_| NodeError::Entropy)?;
         let signer = Signer::new(&config, &*vault, signing)?;
@@ -114,6 +116,7 @@ impl NodeContext {
             blocking,
             keyring: Arc::new(Keyring::new(arena, cached, Arc::new(BootClock))),
             hub: Arc::new(Hub::default()),
+            traffic: Traffic::default(),
             rules: Arc::new(RuleCache::new(config.limits.cached_conversations)),
             ledger: Arc::new(Ledger::new(boot)),
             custodian: Arc::new(Custodian::default()),

@@ -14,7 +14,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::accountability::ledger::flush;
 use crate::backup::report;
-use crate::chat::Edge;
+use crate::chat::{Edge, screen};
 use crate::clock::keeper;
 use crate::config::Config;
 use crate::context::NodeContext;
@@ -230,7 +230,8 @@ impl Node {
         for id in 1..=hosted {
             groups.push(self.raft.start_group(GroupId(id), Arc::clone(data)).await?);
         }
-        shared.set_groups(Groups::new(control, groups, shared.peers.clone(), &self.tasks));
+        let (traffic, peers) = (shared.traffic.clone(), shared.peers.clone());
+        shared.set_groups(Groups::new(control, groups, traffic, peers, &self.tasks));
         Ok(())
     }
 
@@ -255,6 +256,7 @@ impl Node {
         if !shared.config.recovery {
             shared.spawn(jobs::run(&edge));
             shared.spawn(flush::run(&edge));
+            shared.spawn(screen::run(&edge));
         }
         Ok(edge)
     }

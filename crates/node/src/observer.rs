@@ -82,6 +82,9 @@ impl StateObserver for Custodian {
         if group.is_control() && effects.contains(&Effect::ControlChanged) {
             self.reconcile(&shared);
         }
+        if !group.is_control() {
+            shared.traffic.count();
+        }
         shared.hub.applied(group, effects);
     }
 

@@ -278,6 +278,7 @@ pub(crate) async fn propose(groups: &Groups, tenant: Kid, action: RightsAction) 
     let time = groups.clock().date_or_own();
     let command = Command::Rights(RightsCommand { tenant, time, action }).encode();
     check_size(count, command.len())?;
+    groups.control().cadence().tick().await;
     let reply = groups.propose_control(command.into()).await?;
     match control::Reply::decode(&reply).map_err(Fault::from)? {
         control::Reply::Rejected(rejection) => Err(rejection_error(rejection)),
@@ -328,6 +329,11 @@ pub(crate) fn conflict() -> ApiError {
     }
 }
 
+/// Returns whether another write overtook the one that failed.
+pub(crate) fn is_conflict(error: &ApiError) -> bool {
+    error.reason == CONFLICT
+}
+
 /// Returns the state that a write must expect to replace what was read.
 pub(crate) fn unchanged<T>(read: Option<&Opened<T>>) -> Expected {
     read.map_or(Expected::Absent, |read| Expected::Version(read.version))
@@ -340,7 +346,7 @@ where
 {
     for _ in 1..ATTEMPTS {
         match Box::pin(attempt()).await {
-            Err(error) if error.reason == CONFLICT => {}
+            Err(error) if is_conflict(&error) => {}
             result => return result,
         }
     }

@@ -38,6 +38,10 @@ pub struct RaftConfig {
     /// Replicate entries as soon as they are submitted to the log instead of with the next batch. This gives
     /// lower latency and smaller batches.
     pub broadcast_submitted_on_append: bool,
+    /// The interval of the node's [`Cadence`](crate::Cadence). With zero, rounds start on demand.
+    pub round_interval: Duration,
+    /// Number of small rows that each data group keeps in memory for its state machine.
+    pub cached_rows: usize,
 }
 
 impl Default for RaftConfig {
@@ -56,6 +60,8 @@ impl Default for RaftConfig {
             maintenance_interval: Duration::from_millis(500),
             snapshot_chunk_bytes: 256 << 10,
             broadcast_submitted_on_append: false,
+            round_interval: Duration::ZERO,
+            cached_rows: 0,
         }
     }
 }

@@ -11,6 +11,7 @@
 
 mod admission;
 mod blocking;
+mod cadence;
 mod codec;
 mod config;
 mod error;
@@ -34,6 +35,7 @@ mod usage;
 pub mod watch;
 
 pub use blocking::{Blocking, Panicked, with_low_priority};
+pub use cadence::Cadence;
 pub use codec::{applied_position, applied_voters, single_member_applied};
 pub use config::RaftConfig;
 pub use error::{MembershipError, ProposeError, ReadError, ServeError, StartError};

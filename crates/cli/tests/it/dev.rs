@@ -228,6 +228,18 @@ fn a_node_that_cannot_start_fails_the_command_and_leaves_nothing_running() {
 }
 
 #[test]
+fn the_number_of_data_groups_is_chosen_once() {
+    let dev = Dev::new();
+    dev.succeed(&["--nodes", "1", "--data-groups", "1", "--detach"]);
+    dev.succeed(&["stop"]);
+    let refused = dev.run(&["--data-groups", "2", "--detach"]);
+    assert_eq!(refused.status.code(), Some(2));
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("has 1 data groups, not 2"));
+    let cluster = fs::read_to_string(dev.dir().join("cluster.toml")).unwrap();
+    assert!(cluster.contains("data_groups = 1\n"));
+}
+
+#[test]
 fn missing_program_error_names_the_variable() {
     let dev = Dev::new();
     fs::remove_file(&dev.program).unwrap();

@@ -19,7 +19,7 @@ const BATCH_BYTES_MAX: usize = 1024 * 1024;
 pub(super) const WAITING_MESSAGES_MAX: usize = WAITING_BATCHES_MAX * BATCH_MESSAGES_MAX;
 /// While a call is in flight, the next batch waits until it has this many messages or is [`LINGER`] old.
 const ENOUGH_MESSAGES: usize = 32;
-const LINGER: Duration = Duration::from_millis(3);
+const LINGER: Duration = Duration::from_millis(5);
 /// Longest wait for a free call. After that the messages go separately, so that only the slow ones are slow.
 const WAIT_MAX: Duration = Duration::from_millis(250);
 

@@ -5,6 +5,7 @@ mod batched_appends;
 mod credentials;
 mod erasures;
 mod export;
+mod feeds;
 mod streams;
 mod support;
 mod unary;

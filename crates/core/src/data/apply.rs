@@ -50,10 +50,8 @@ impl Machine for DataMachine {
                 && let Some(conversation) = operation.conversation()
             {
                 note_change(&mut effects, conversation);
-                if !matches!(operation, Operation::StoreChunk(_) | Operation::DropUpload(_)) {
-                    *changed.entry(conversation).or_default() |=
-                        matches!(operation, Operation::Annotated(..) | Operation::Desk(..));
-                }
+                *changed.entry(conversation).or_default() |=
+                    matches!(operation, Operation::Annotated(..) | Operation::Desk(..));
             }
             replies.push(answer.unwrap_or_else(Reply::Rejected));
         }
@@ -68,7 +66,7 @@ impl Machine for DataMachine {
 
 impl Operation<'_> {
     /// Returns the conversation that the operation changes for readers. A purge changes none, because the
-    /// purged data was already unreadable.
+    /// purged data was already unreadable, and neither does an upload that no message refers to.
     fn conversation(&self) -> Option<ConversationId> {
         match self {
             Operation::Create(new) => Some(new.id),
@@ -76,9 +74,11 @@ impl Operation<'_> {
             Operation::Close { conversation, .. } | Operation::Desk(conversation, _) => Some(*conversation),
             Operation::Edit(edit) | Operation::Rectify(edit) => Some(edit.conversation),
             Operation::Redact(redact) => Some(redact.conversation),
-            Operation::StoreChunk(chunk) => Some(chunk.conversation),
-            Operation::DropUpload(upload) => Some(upload.conversation),
-            Operation::Purge(_) | Operation::WriteRecords(_) | Operation::BuildIndex => None,
+            Operation::StoreChunk(_)
+            | Operation::DropUpload(_)
+            | Operation::Purge(_)
+            | Operation::WriteRecords(_)
+            | Operation::BuildIndex => None,
         }
     }
 }

@@ -4,7 +4,7 @@ use eunoe_types::{Fault, Kid};
 
 use super::name::RecordName;
 use super::query::{get, names_under_key};
-use super::row::{StoredRecord, Written};
+use super::row::{Sealed, StoredRecord, Written};
 use super::write::{Expected, RecordWrite};
 use crate::Txn;
 
@@ -55,13 +55,21 @@ pub(crate) fn check(
 /// Applies a batch that [`check`] found valid.
 pub(crate) fn write(txn: &mut Txn<'_>, writes: &[RecordWrite], written: Written) -> Result<(), Fault> {
     for RecordWrite { name, sealed, .. } in writes {
-        delete(txn, name)?;
-        if let Some(sealed) = sealed {
-            txn.put(name.key(), StoredRecord::encode(sealed, written));
+        let Some(sealed) = sealed else {
+            delete(txn, name)?;
+            continue;
+        };
+        let former = get(txn, name)?.map(|row| row.sealed);
+        // Most replacements keep their keys, and so their index rows.
+        if former.as_ref().is_none_or(|former| former.refs != sealed.refs) {
+            for kid in former.iter().flat_map(Sealed::indexed_keys) {
+                txn.delete(name.index_key(&kid));
+            }
             for kid in sealed.indexed_keys() {
                 txn.put(name.index_key(&kid), Vec::new());
             }
         }
+        txn.put(name.key(), StoredRecord::encode(sealed, written));
     }
     Ok(())
 }

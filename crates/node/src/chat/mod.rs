@@ -73,8 +73,10 @@ pub use read::{MessagePage, MessageRef, PageRequest, PageStart};
 pub use revision::edit::{EditAck, EditInput};
 pub use revision::redact::RedactionAck;
 pub use sequence::Sequencer;
+pub use tail::feed::{FeedEvent, FeedHandle};
 pub use tail::hub::{Hub, TypingNotice};
-pub use tail::subscription::{TailEvent, TailStart};
+pub(crate) use tail::screen;
+pub use tail::subscription::{TailEvent, TailRequest, TailStart};
 pub use tokens::Position;
 
 /// How long a call waits for a group's read index.
@@ -103,6 +105,7 @@ pub struct Person {
 }
 
 /// How a caller identifies a conversation.
+#[derive(Clone)]
 pub enum ConversationName {
     /// By the server's id.
     Id(ConversationId),

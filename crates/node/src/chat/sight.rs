@@ -80,6 +80,11 @@ impl Sight {
             false => (from, to.min(Seq(from.0.saturating_add(limit.rows as u64) - 1))),
         };
         let (from, to) = (self.stored(range.0), self.stored(range.1));
+        if from == to {
+            // A live tail reads one message at a time, and a lookup costs much less than a scan.
+            let row = data::message(view, id, from)?;
+            return self.page_of(view, id, Vec::from_iter(row.map(|row| (from, row))));
+        }
         let rows = usize::try_from(to.0 - from.0 + 1).unwrap_or(limit.rows);
         self.page_of(
             view,

@@ -144,6 +144,9 @@ struct LogFile {
 struct LimitsFile {
     /// Messages per second per tenant on this node: 1 to 10,000,000.
     tenant_messages_per_second: Option<u32>,
+    /// Milliseconds between the Raft rounds of all groups: 0 to 50. With 0, a round starts as soon as a call
+    /// needs it. A larger value saves CPU under load and adds latency. Use the same value on all nodes.
+    round_interval_ms: Option<u32>,
     /// Proposals per group that may await a reply: 1 to 1,048,576.
     proposals_in_flight: Option<usize>,
     /// A group builds a snapshot once it has logged this many bytes since the last one: 1 MiB to 1 TiB.
@@ -153,8 +156,8 @@ struct LimitsFile {
     /// Total size of all groups' memtables: 16 MiB to 64 GiB. A larger value saves compactions, but up to
     /// that much is applied again after a crash.
     memtable_bytes: Option<usize>,
-    /// Number of recently used conversations whose keys and numbers are cached: 256 to 32,768. A miss costs a
-    /// few state lookups.
+    /// Number of recently used conversations whose keys and numbers are cached: 256 to 1,048,576. A miss costs
+    /// a few state lookups.
     cached_conversations: Option<usize>,
     /// Concurrent client connections: 1 to 1,048,576.
     client_connections: Option<usize>,
@@ -306,6 +309,7 @@ impl LimitsFile {
             tenant_messages_per_second: self
                 .tenant_messages_per_second
                 .unwrap_or(default.tenant_messages_per_second),
+            round_interval_ms: self.round_interval_ms.unwrap_or(default.round_interval_ms),
             proposals_in_flight: self.proposals_in_flight.unwrap_or(default.proposals_in_flight),
             snapshot_log_bytes: self.snapshot_log_bytes.unwrap_or(default.snapshot_log_bytes),
             block_cache_bytes: self.block_cache_bytes.unwrap_or(default.block_cache_bytes),

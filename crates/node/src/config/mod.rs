@@ -155,6 +155,8 @@ pub struct LogConfig {
 pub struct Limits {
     /// Messages per second per tenant on this node.
     pub tenant_messages_per_second: u32,
+    /// Milliseconds between the Raft rounds of all groups. With 0 they start on demand.
+    pub round_interval_ms: u32,
     /// Proposals per group that may await a reply.
     pub proposals_in_flight: usize,
     /// A snapshot is built once this many bytes have been logged since the last one.
@@ -187,6 +189,7 @@ impl Default for Limits {
         let states = eunoe_store::RocksOptions::default();
         Self {
             tenant_messages_per_second: 100_000,
+            round_interval_ms: 0,
             proposals_in_flight: raft.proposals_in_flight_max,
             snapshot_log_bytes: raft.snapshot_log_bytes,
             block_cache_bytes: states.cache_bytes,
@@ -339,6 +342,7 @@ impl Limits {
             (1..=10_000_000).contains(&self.tenant_messages_per_second),
             "limits.tenant_messages_per_second",
         )?;
+        between(self.round_interval_ms <= 50, "limits.round_interval_ms")?;
         between(
             (1..=1 << 20).contains(&self.proposals_in_flight),
             "limits.proposals_in_flight",
@@ -355,9 +359,8 @@ impl Limits {
             (16 << 20..=1 << 36).contains(&self.memtable_bytes),
             "limits.memtable_bytes",
         )?;
-        // Their keys must fit in locked memory twice, because two epochs overlap during a re-key.
         between(
-            (256..=1 << 15).contains(&self.cached_conversations),
+            (256..=1 << 20).contains(&self.cached_conversations),
             "limits.cached_conversations",
         )?;
         between(

@@ -77,7 +77,8 @@ fn a_valid_file_is_parsed() {
 fn settings_that_are_given_replace_the_defaults() {
     let text = format!(
         "{GOOD}\n[placement]\npolicy = \"EEA\"\n[log]\nlevel = \"debug\"\n[limits]\nsnapshot_log_bytes = 1048576\ntails_per_person = 3\n\
-         client_connections_per_address = 5\nblock_cache_bytes = 1073741824\nmemtable_bytes = 536870912\ncached_conversations = 300\n"
+         client_connections_per_address = 5\nblock_cache_bytes = 1073741824\nmemtable_bytes = 536870912\ncached_conversations = 300\n\
+         round_interval_ms = 12\n"
     );
     let config = Config::parse(&text).unwrap();
     assert_eq!(config.log.level, tracing::level_filters::LevelFilter::DEBUG);
@@ -89,6 +90,7 @@ fn settings_that_are_given_replace_the_defaults() {
             block_cache_bytes: 1 << 30,
             memtable_bytes: 1 << 29,
             cached_conversations: 300,
+            round_interval_ms: 12,
             client_connections_per_address: 5,
             tails: CallLimits {
                 per_person: 3,

@@ -23,12 +23,9 @@ const QUEUE_OPERATIONS: usize = 8_192;
 const QUEUE_BYTES: usize = 16 << 20;
 /// Maximum bytes of operations in one command. No single operation is larger.
 const COMMAND_BYTES: usize = 512 << 10;
-/// Linger after a command with several operations, so that the next batch is larger. Every command costs a
-/// round of RPCs and syncs on all replicas, whatever its size.
-const LINGER: Linger = Linger {
-    divisor: 2,
-    longest: Duration::from_millis(5),
-};
+/// Interval between commands that operations share. Every command costs a round of RPCs and syncs on all
+/// replicas, whatever its size.
+const COMMAND_INTERVAL: Duration = Duration::from_millis(4);
 
 struct Pending {
     operation: Vec<u8>,
@@ -110,50 +107,28 @@ fn pending(operation: Vec<u8>, permit: OwnedSemaphorePermit) -> (Pending, Submit
 }
 
 async fn run(group: GroupHandle, peers: Peers, mut waiting: mpsc::Receiver<Pending>) {
-    let mut first = None;
-    loop {
-        let Some(next) = (match first.take() {
-            Some(leftover) => Some(leftover),
-            None => waiting.recv().await,
-        }) else {
-            return;
-        };
-        let mut batch = Vec::with_capacity(16);
-        first = fill_batch(next, &mut waiting, &mut batch);
-        let (operations, started) = (batch.len(), Instant::now());
-        send(&group, &peers, batch).await;
-        // Do not linger if an operation did not fit: it has already waited, as have those behind it.
-        if first.is_none() {
-            LINGER
-                .after(operations, started.elapsed(), || waiting.len())
-                .await;
+    let (mut ready, mut linger) = (Vec::new(), Linger::new(COMMAND_INTERVAL, group.cadence()));
+    while linger
+        .collect(&mut waiting, &mut ready, limits::COMMAND_OPERATIONS_MAX)
+        .await
+    {
+        while !ready.is_empty() {
+            send(&group, &peers, take_batch(&mut ready)).await;
         }
     }
 }
 
-/// Fills `batch` with queued operations and returns the one that did not fit, if any.
-fn fill_batch(
-    first: Pending,
-    waiting: &mut mpsc::Receiver<Pending>,
-    batch: &mut Vec<Pending>,
-) -> Option<Pending> {
+/// Removes the first operations, as many as fit into a command.
+fn take_batch(ready: &mut Vec<Pending>) -> Vec<Pending> {
+    // Skip an operation whose caller has already given up, so that it takes no space in the Raft log.
+    ready.retain(|pending| !pending.reply.is_closed());
     let mut bytes = 0;
-    let mut next = Some(first);
-    while let Some(pending) = next {
-        // Skip an operation whose caller has already given up, so that it takes no space in the Raft log.
-        if !pending.reply.is_closed() {
-            if !batch.is_empty() && bytes + pending.operation.len() > COMMAND_BYTES {
-                return Some(pending);
-            }
-            bytes += pending.operation.len();
-            batch.push(pending);
-            if batch.len() == limits::COMMAND_OPERATIONS_MAX {
-                return None;
-            }
-        }
-        next = waiting.try_recv().ok();
-    }
-    None
+    let fits = |pending: &&Pending| {
+        bytes += pending.operation.len();
+        bytes <= COMMAND_BYTES
+    };
+    let count = ready.iter().take_while(fits).count();
+    ready.drain(..count).collect()
 }
 
 async fn send(group: &GroupHandle, peers: &Peers, batch: Vec<Pending>) {

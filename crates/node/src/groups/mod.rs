@@ -3,9 +3,11 @@
 
 mod batcher;
 mod membership;
+mod pacer;
 mod proposal;
 mod proposer;
 mod ranking;
+mod traffic;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,8 +24,10 @@ use crate::clock::cluster_clock::ClusterClock;
 use crate::peer::calls::Peers;
 use batcher::ProposalBatcher;
 pub use membership::{ChangeError, change, change_locally, transfer_leadership};
+use pacer::Pacer;
 pub use proposer::may_propose;
 pub(crate) use ranking::{Ranking, Reachability};
+pub use traffic::Traffic;
 
 /// How long a caller's operation waits for a leader. Shorter than an SDK attempt, so that the caller learns
 /// that there is no leader.
@@ -80,6 +84,8 @@ pub struct Groups {
     /// A second batcher per data group for large, non-urgent operations, so that they and messages do not
     /// delay each other.
     bulk: Vec<ProposalBatcher>,
+    /// Admits the chunks of uploads.
+    pub(crate) pacer: Pacer,
     peers: Peers,
     clock: ClusterClock,
 }
@@ -87,12 +93,19 @@ pub struct Groups {
 impl Groups {
     /// Wraps the groups' handles; `data[i]` is group `i + 1`. The batchers' tasks end when the groups are
     /// dropped.
-    pub fn new(control: GroupHandle, data: Vec<GroupHandle>, peers: Peers, tasks: &TaskTracker) -> Arc<Self> {
+    pub fn new(
+        control: GroupHandle,
+        data: Vec<GroupHandle>,
+        traffic: Traffic,
+        peers: Peers,
+        tasks: &TaskTracker,
+    ) -> Arc<Self> {
         let start = |group: &GroupHandle| ProposalBatcher::start(group.clone(), peers.clone(), tasks);
         Arc::new(Self {
             control,
             batchers: data.iter().map(start).collect(),
             bulk: data.iter().map(start).collect(),
+            pacer: Pacer::new(traffic),
             data,
             peers,
             clock: ClusterClock::default(),

@@ -115,7 +115,12 @@ fn preferred(group: &GroupHandle) -> Option<NodeId> {
         return None;
     }
     members
-        .by_preference(group.id())
+        // Rounds share their packets and syncs only if one node leads all groups.
+        .by_preference(if group.cadence().is_on() {
+            GroupId::CONTROL
+        } else {
+            group.id()
+        })
         .first()
         .copied()
         .filter(|preferred| *preferred != group.node_id())

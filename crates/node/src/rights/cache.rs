@@ -117,13 +117,20 @@ impl RuleCache {
             Ok::<_, Fault>((control::last_rule_change(view)?, record::get(view, &name)?))
         };
         let (read_at, stored) = records.groups.control().with_view(read)??;
-        let status = match stored.map(|stored| records.open(name, stored)).transpose()? {
+        let status = match stored
+            .map(|stored| records.open::<Status>(name, stored))
+            .transpose()?
+        {
             None => None,
             Some(None) => return Ok(None),
-            Some(Some(opened)) => Some(Arc::new(CachedStatus {
-                status: opened.value,
-                written: opened.written,
-            })),
+            Some(Some(mut opened)) => {
+                // Decoding reserves space for four purposes, which is most of an entry's memory.
+                opened.value.purposes.shrink_to_fit();
+                Some(Arc::new(CachedStatus {
+                    status: opened.value,
+                    written: opened.written,
+                }))
+            }
         };
         self.fill(read_at, || self.statuses.insert(kid, status.clone()));
         Ok(status)

@@ -130,9 +130,12 @@ impl Edge {
             return Err(ApiError::precondition("ALREADY_LINKED", message));
         }
         check_retired_keys(&family, &request.purpose)?;
-        self.store_evidence(&subject, &decision).await?;
         family.decide(&decision);
-        self.create_purpose_keys(tenant, &mut family).await?;
+        // Neither permits anything before the status is stored.
+        tokio::try_join!(
+            self.store_evidence(&subject, &decision),
+            self.create_purpose_keys(tenant, &mut family)
+        )?;
         // A node that has not applied a consent passes a barrier before it refuses, and a restore may lose
         // one.
         family.batch.is_binding = false;

@@ -9,7 +9,7 @@ use eunoe_types::{Kid, TenantId, limits};
 
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Edge;
-use crate::records::retry_conflicts;
+use crate::records::is_conflict;
 use crate::wire::bounded;
 
 /// Returns the start of the ids of a notice's records. The version follows.
@@ -76,13 +76,19 @@ impl Edge {
         self.ensure_key(&mut subject).await?;
         let id = [&id_prefix(&notice.name)?[..], &notice.version.to_be_bytes()].concat();
         let name = subject.record(Collection::NoticeShown, id)?;
-        let shown = retry_conflicts(|| self.first_showing(subject.tenant, &name, &notice)).await?;
+        // No barrier at first: the record never changes, and the write is refused if it exists.
+        let shown = match self.first_showing(subject.tenant, &name, &notice).await {
+            Err(error) if is_conflict(&error) => {
+                self.records().barriers(&name).await?;
+                self.first_showing(subject.tenant, &name, &notice).await?
+            }
+            shown => shown?,
+        };
         Ok(RecordNoticeShownResponse { shown: Some(shown) })
     }
 
     async fn first_showing(&self, tenant: Kid, name: &RecordName, notice: &Notice) -> ApiResult<NoticeShown> {
         let records = self.records();
-        records.barriers(name).await?;
         if let Some(earlier) = records.get(name)? {
             return Ok(earlier.value);
         }
@@ -106,6 +112,14 @@ impl Edge {
     ) -> ApiResult<Option<NoticeShown>> {
         let mut newest: Option<NoticeShown> = None;
         for kid in kids {
+            // The record of a version never changes, so one that this node has needs no barrier.
+            let id = [&id_prefix(notice)?[..], &version.to_be_bytes()].concat();
+            if let Some(shown) = self
+                .records()
+                .get(&RecordName::new(Collection::NoticeShown, *kid, id))?
+            {
+                return Ok(Some(shown.value));
+            }
             let prefix = RecordName::new(Collection::NoticeShown, *kid, id_prefix(notice)?);
             self.records().barriers(&prefix).await?;
             // A notice has at most as many versions as the policy.

@@ -20,19 +20,15 @@ use crate::codec::{decode_log_id, encode_stored_vote};
 use crate::network::Network;
 use crate::state::machine::GroupRaft;
 use crate::types::{LogId, Vote, position};
-use crate::{CallKind, Channel, Linger, PeerTransport, ReadError, Target, watch};
+use crate::{Cadence, CallKind, Channel, Linger, PeerTransport, ReadError, Target, watch};
 
 /// Maximum number of waiting readers per group.
 const READERS_MAX: usize = 16_384;
 /// Delay before retrying a round that found no leader. A leadership change ends it early.
 const RETRY_DELAY: Duration = Duration::from_millis(25);
 
-/// Batching delay after a round that served several readers. A round costs one RPC however many readers it
-/// serves.
-const LINGER: Linger = Linger {
-    divisor: 2,
-    longest: Duration::from_millis(2),
-};
+/// Interval between rounds that readers share. A round costs one RPC however many readers it serves.
+const ROUND_INTERVAL: Duration = Duration::from_millis(2);
 
 /// The reason why a round returned no position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,6 +62,7 @@ pub(crate) struct Rounds {
     transport: Arc<dyn PeerTransport>,
     timeout: Duration,
     quorum_check: ReadQuorumCheck,
+    cadence: Cadence,
     transferred: watch::Receiver<Option<Vote>>,
 }
 
@@ -87,6 +84,7 @@ impl Barrier {
             ),
             transport,
             timeout,
+            cadence: network.cadence.of_barriers(),
             transferred: transferred.subscribe(),
         };
         (Self { tx, transferred }, rounds)
@@ -119,21 +117,16 @@ impl Barrier {
 impl Rounds {
     /// Serves rounds until the group's handles are dropped.
     pub(crate) async fn run(mut self) {
-        let mut waiters = Vec::new();
-        while let served @ 1.. = self.collect_waiters(&mut waiters).await {
-            let started = Instant::now();
+        let (mut waiters, mut linger) = (Vec::new(), Linger::new(ROUND_INTERVAL, self.cadence));
+        loop {
+            tokio::select! {
+                biased;
+                is_open = linger.collect(&mut self.rx, &mut waiters, READERS_MAX) => if !is_open {
+                    return;
+                },
+                never = self.quorum_check.idle() => never,
+            }
             self.serve(&mut waiters).await;
-            let rx = &self.rx;
-            LINGER.after(served, started.elapsed(), || rx.len()).await;
-        }
-    }
-
-    /// Waits for readers and returns their number, which is zero once the handles are dropped.
-    async fn collect_waiters(&mut self, waiters: &mut Vec<Waiter>) -> usize {
-        tokio::select! {
-            biased;
-            count = self.rx.recv_many(waiters, READERS_MAX) => count,
-            never = self.quorum_check.idle() => never,
         }
     }
 

@@ -17,7 +17,7 @@ use crate::state::machine::GroupRaft;
 use crate::state::{GroupState, Snapshots, stored_position};
 use crate::types::{Metrics, position};
 use crate::usage::UsageWaiter;
-use crate::{ReadError, watch};
+use crate::{Cadence, ReadError, watch};
 
 /// How long shutdown waits for work in progress, mainly a snapshot build.
 const SHUTDOWN_MAX: Duration = Duration::from_secs(60);
@@ -48,6 +48,7 @@ pub(crate) struct GroupInner {
     pub(crate) usage_waiter: UsageWaiter,
     pub(crate) leader_contact: LeaderContact,
     pub(crate) followers: Followers,
+    pub(crate) cadence: Cadence,
     pub(crate) election_timeout_max: Duration,
 }
 
@@ -68,6 +69,11 @@ impl LeaderContact {
 }
 
 impl GroupHandle {
+    /// The ticks for which routine proposals should wait.
+    pub fn cadence(&self) -> Cadence {
+        self.inner.cadence
+    }
+
     /// The group's id.
     pub fn id(&self) -> GroupId {
         self.inner.group

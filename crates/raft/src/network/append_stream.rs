@@ -88,10 +88,10 @@ where
         return Ok(stream::empty().boxed());
     };
     let vote = first.vote;
-    // The control group is not paced, because key leases and fences wait for its commits.
-    let input = match peer.group.is_control() {
+    // Key leases and fences wait for the control group's commits, so it is paced only if CPU time matters more.
+    let input = match peer.group.is_control() && !peer.cadence.is_on() {
         true => input.boxed(),
-        false => paced(input, peer.target.id, &peer.followers).boxed(),
+        false => paced(input, peer.target.id, &peer.followers, peer.cadence.pacing()).boxed(),
     };
     let input = stream::iter([first]).chain(input);
     // openraft's timeout is sized for a heartbeat, but a follower answers an append only after its disk has

@@ -20,6 +20,7 @@ async fn result_after(
 ) -> Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>> {
     let (answer, answers) = mpsc::unbounded_channel();
     let peer = Peer {
+        cadence: crate::Cadence::new(Duration::ZERO),
         group: GroupId(1),
         node: NodeId(1),
         target: Target {

@@ -17,7 +17,7 @@ use openraft::RaftNetworkFactory;
 
 use crate::log_store::LogPins;
 use crate::types::TypeConfig;
-use crate::{Blocking, Channel, Node, PeerTransport, Target};
+use crate::{Blocking, Cadence, Channel, Node, PeerTransport, Target};
 pub(crate) use followers::Followers;
 pub(crate) use reversion::AckTracker;
 
@@ -36,6 +36,7 @@ pub(crate) struct Network {
     pub(crate) pins: LogPins,
     /// Pacing hints for the followers.
     pub(crate) followers: Followers,
+    pub(crate) cadence: Cadence,
 }
 
 /// A client for one peer on one channel.
@@ -50,6 +51,7 @@ pub(crate) struct Peer {
     acknowledged: Arc<AckTracker>,
     pins: LogPins,
     followers: Followers,
+    cadence: Cadence,
 }
 
 impl Network {
@@ -69,6 +71,7 @@ impl Network {
             acknowledged: Arc::clone(&self.acknowledged),
             pins: self.pins.clone(),
             followers: self.followers.clone(),
+            cadence: self.cadence,
         }
     }
 }

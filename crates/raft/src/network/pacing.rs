@@ -25,14 +25,21 @@ const DELAYED_BYTES_MAX: usize = 256 << 10;
 
 type Request = AppendEntriesRequest<TypeConfig>;
 
-/// Returns the requests of `input`, merging those that are not urgent.
-pub(super) fn paced<S>(input: S, to: NodeId, followers: &Followers) -> impl Stream<Item = Request> + use<S>
+/// Returns the requests of `input`, merging those that are not urgent. A longer `interval` replaces
+/// [`PACING_INTERVAL`].
+pub(super) fn paced<S>(
+    input: S,
+    to: NodeId,
+    followers: &Followers,
+    interval: Duration,
+) -> impl Stream<Item = Request> + use<S>
 where
     S: Stream<Item = Request> + Unpin,
 {
     let pacer = Pacer {
         input: input.fuse(),
         to,
+        interval: interval.max(PACING_INTERVAL),
         followers: followers.watch(),
         unjoined: None,
         send_at: Instant::now(),
@@ -45,6 +52,7 @@ where
 struct Pacer<S> {
     input: Fuse<S>,
     to: NodeId,
+    interval: Duration,
     followers: watch::Receiver<BTreeMap<NodeId, Follower>>,
     /// A request that could not be merged into the previous one.
     unjoined: Option<Request>,
@@ -71,7 +79,7 @@ impl<S: Stream<Item = Request> + Unpin> Pacer<S> {
             }
         }
         let now = Instant::now();
-        self.send_at = now + PACING_INTERVAL;
+        self.send_at = now + self.interval;
         // openraft sends another request when these entries are committed, which can carry the latest commit
         // position.
         let is_followed = !request.entries.is_empty() && request.leader_commit < last(&request);

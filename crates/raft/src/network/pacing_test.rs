@@ -36,7 +36,7 @@ impl Link {
         leadership.members.voters = (1..=voters).map(NodeId).collect();
         let followers = Followers::new(watch::channel(leadership).1);
         let (input, requests) = mpsc::unbounded();
-        let output = paced(requests, SLOW, &followers).boxed();
+        let output = paced(requests, SLOW, &followers, Duration::ZERO).boxed();
         let mut link = Self {
             followers,
             input,

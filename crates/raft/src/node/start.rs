@@ -21,7 +21,7 @@ use crate::state::machine::GroupRaft;
 use crate::state::{GroupState, Slot, Snapshots, StateMachine};
 use crate::types::TypeConfig;
 use crate::usage::{UsageWaiter, usage_token};
-use crate::{GroupHandle, Leadership, Panicked, StartError, watch};
+use crate::{Cadence, GroupHandle, Leadership, Panicked, StartError, watch};
 
 type Failures = watch::Sender<Option<GroupFailure>>;
 
@@ -39,6 +39,7 @@ pub(super) trait Starter: Send + Sync + 'static {
 struct Parts<L, F> {
     parts: NodeParts<L, F>,
     openraft: Arc<openraft::Config>,
+    cadence: Cadence,
 }
 
 /// Creates a starter that builds groups from `parts`.
@@ -46,7 +47,12 @@ pub(super) fn starter<L: LogEngine, F: StateFactory>(
     parts: NodeParts<L, F>,
 ) -> Result<Box<dyn Starter>, StartError> {
     let openraft = parts.config.for_openraft()?;
-    Ok(Box::new(Parts { parts, openraft }))
+    let cadence = Cadence::new(parts.config.round_interval);
+    Ok(Box::new(Parts {
+        parts,
+        openraft,
+        cadence,
+    }))
 }
 
 impl<L: LogEngine, F: StateFactory> Starter for Parts<L, F> {
@@ -68,7 +74,13 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
         failures: Failures,
     ) -> Result<GroupHandle, StartError> {
         let states = Arc::clone(&self.parts.states);
-        let state: Arc<dyn GroupState> = self.open(move || Slot::open(group, states)).await?;
+        let rows = if group.is_control() {
+            0
+        } else {
+            self.parts.config.cached_rows
+        };
+        let open = move || Slot::open(group, states).map(|slot| slot.with_cached_rows(rows));
+        let state: Arc<dyn GroupState> = self.open(open).await?;
         let (root, blocking) = (state.snapshot_dir(), self.parts.blocking);
         let snapshots = self.open(move || Snapshots::open(root, blocking)).await?;
         let (usage, usage_waiter) = usage_token();
@@ -120,6 +132,7 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
             acknowledged: Arc::default(),
             pins: meter.pins(),
             followers: Followers::new(leadership),
+            cadence: self.cadence,
         }
     }
 
@@ -192,6 +205,7 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
             usage_waiter,
             leader_contact,
             followers: network.followers,
+            cadence: self.cadence.of_proposals(group),
             election_timeout_max: config.election_timeout_max,
         };
         GroupHandle {

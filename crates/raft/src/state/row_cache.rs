@@ -10,34 +10,59 @@ use std::collections::HashMap;
 use eunoe_core::{Changes, Row, ScanRange, StateView};
 use eunoe_types::Fault;
 
-/// Maximum cached rows per group, slightly over a megabyte. A full cache is cleared; the hot rows return
-/// after one command.
-const ROWS_MAX: usize = 4_096;
+/// Minimum rows in a generation, about half a megabyte.
+const ROWS_MIN: usize = 4_096;
 /// Fits a table tag, an id and a number. Longer keys identify single messages, which are not read again.
 const KEY_BYTES_MAX: usize = 21;
 const VALUE_BYTES_MAX: usize = 192;
 
+/// A key's length and its padded bytes. Stored inline, so that a lookup follows no pointer.
+type Key = (u8, [u8; KEY_BYTES_MAX]);
+type Rows = HashMap<Key, Option<Box<[u8]>>>;
+
 /// Cached values by key, including absent keys.
 #[derive(Default)]
-pub(super) struct RecentRows(RefCell<HashMap<Vec<u8>, Option<Vec<u8>>>>);
+pub(super) struct RecentRows(RefCell<Generations>);
+
+/// A row is in at most one of them. When `young` is full it replaces `old`, so a row stays while it is read.
+#[derive(Default)]
+struct Generations {
+    young: Rows,
+    old: Rows,
+}
 
 impl RecentRows {
-    /// Wraps `view`, which must be of the newest state, with this cache.
-    pub(super) fn wrap<'a>(&'a self, view: &'a dyn StateView) -> impl StateView {
-        CachedView { rows: self, view }
+    /// Wraps `view`, which must be of the newest state, with this cache. It keeps at least the last `rows`
+    /// that were read, and at most twice as many.
+    pub(super) fn wrap<'a>(&'a self, view: &'a dyn StateView, rows: usize) -> impl StateView {
+        CachedView {
+            rows: self,
+            rows_max: rows.max(ROWS_MIN),
+            view,
+        }
     }
 
     /// Updates the cache with the changes of a commit.
     pub(super) fn update(&mut self, changes: &Changes) {
-        let rows = self.0.get_mut();
-        for (key, value) in changes.iter().filter(|(key, _)| key.len() <= KEY_BYTES_MAX) {
-            if !is_small(value.as_deref()) {
-                rows.remove(key);
-            } else if let Some(cached) = rows.get_mut(key) {
-                cached.clone_from(value);
+        let Generations { young, old } = self.0.get_mut();
+        for (key, value) in changes
+            .iter()
+            .filter_map(|(key, value)| Some((short(key)?, value.as_deref())))
+        {
+            old.remove(&key);
+            if !is_small(value) {
+                young.remove(&key);
+            } else if let Some(cached) = young.get_mut(&key) {
+                *cached = value.map(Box::from);
             }
         }
     }
+}
+
+fn short(key: &[u8]) -> Option<Key> {
+    let mut padded = [0; KEY_BYTES_MAX];
+    padded.get_mut(..key.len())?.copy_from_slice(key);
+    Some((u8::try_from(key.len()).ok()?, padded))
 }
 
 fn is_small(value: Option<&[u8]>) -> bool {
@@ -46,24 +71,28 @@ fn is_small(value: Option<&[u8]>) -> bool {
 
 struct CachedView<'a> {
     rows: &'a RecentRows,
+    rows_max: usize,
     view: &'a dyn StateView,
 }
 
 impl StateView for CachedView<'_> {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
-        if key.len() > KEY_BYTES_MAX {
+        let Some(short) = short(key) else {
             return self.view.get(key);
+        };
+        let Generations { young, old } = &mut *self.rows.0.borrow_mut();
+        if let Some(cached) = young.get(&short) {
+            return Ok(cached.as_deref().map(Vec::from));
         }
-        let mut rows = self.rows.0.borrow_mut();
-        if let Some(cached) = rows.get(key) {
-            return Ok(cached.clone());
-        }
-        let value = self.view.get(key)?;
+        let value = match old.remove(&short) {
+            Some(cached) => cached.map(Vec::from),
+            None => self.view.get(key)?,
+        };
         if is_small(value.as_deref()) {
-            if rows.len() == ROWS_MAX {
-                rows.clear();
+            if young.len() >= self.rows_max {
+                *old = std::mem::take(young);
             }
-            rows.insert(key.to_vec(), value.clone());
+            young.insert(short, value.as_deref().map(Box::from));
         }
         Ok(value)
     }
@@ -110,17 +139,34 @@ mod tests {
         ] {
             stored.rows = Changes::from([(vec![7], value.clone())]);
             recent.update(&stored.rows);
-            assert_eq!(recent.wrap(&stored).get(&[7]).unwrap(), value);
+            assert_eq!(recent.wrap(&stored, 0).get(&[7]).unwrap(), value);
             assert_eq!(stored.reads.get(), reads);
         }
     }
 
     #[test]
-    fn the_cache_size_is_bounded() {
+    fn the_cache_is_bounded_and_keeps_a_row_that_is_read() {
         let (recent, stored) = (RecentRows::default(), Stored::default());
-        for key in 0..2 * ROWS_MAX {
-            recent.wrap(&stored).get(&key.to_be_bytes()).unwrap();
-            assert!(recent.0.borrow().len() <= ROWS_MAX);
+        for key in 0..4 * ROWS_MIN {
+            let view = recent.wrap(&stored, 0);
+            view.get(&key.to_be_bytes()).unwrap();
+            view.get(b"hot").unwrap();
         }
+        assert_eq!(stored.reads.get(), 4 * ROWS_MIN + 1);
+        let rows = recent.0.borrow();
+        assert!(rows.young.len() + rows.old.len() <= 2 * ROWS_MIN);
+    }
+
+    #[test]
+    fn a_commit_reaches_a_row_of_the_old_generation() {
+        let (mut recent, mut stored) = (RecentRows::default(), Stored::default());
+        recent.wrap(&stored, 0).get(&[7]).unwrap();
+        for key in 0..ROWS_MIN {
+            recent.wrap(&stored, 0).get(&key.to_be_bytes()).unwrap();
+        }
+        stored.rows = Changes::from([(vec![7], Some(vec![1]))]);
+        recent.update(&stored.rows);
+        assert_eq!(recent.wrap(&stored, 0).get(&[7]).unwrap(), Some(vec![1]));
+        assert_eq!(recent.wrap(&stored, 0).get(&[7, 0]).unwrap(), None);
     }
 }

@@ -67,6 +67,7 @@ pub(crate) struct Slot<F: StateFactory> {
     engine: RwLock<Option<F::Engine>>,
     /// The row cache of that engine. Used only while the engine lock is held.
     recent: Mutex<RecentRows>,
+    cached_rows: usize,
     unpurged: Mutex<Unpurged>,
 }
 
@@ -88,11 +89,18 @@ impl<F: StateFactory> Slot<F> {
             factory,
             engine: RwLock::new(Some(engine)),
             recent: Mutex::default(),
+            cached_rows: 0,
             unpurged: Mutex::new(Unpurged {
                 changed: ObsoleteKeys::all(),
                 rewriting: ObsoleteKeys::none(),
             }),
         })
+    }
+
+    /// Enlarges the row cache.
+    pub(crate) fn with_cached_rows(mut self, rows: usize) -> Self {
+        self.cached_rows = rows;
+        self
     }
 
     fn unpurged(&self) -> MutexGuard<'_, Unpurged> {
@@ -152,7 +160,7 @@ impl<F: StateFactory> GroupState for Slot<F> {
             // The cache is restored only if the commit succeeds.
             let mut recent = std::mem::take(&mut *self.recent());
             let view = engine.view();
-            let (changes, applied) = compute(&recent.wrap(&view))?;
+            let (changes, applied) = compute(&recent.wrap(&view, self.cached_rows))?;
             // Before the commit, so that a rewrite includes every change that a view has shown. A rewrite
             // that starts between the two waits for the commit, which holds the engine lock.
             self.unpurged().changed.record(&view, &changes)?;

@@ -214,7 +214,7 @@ impl Responder {
 
 /// Returns the next request, or an error if it cannot be decoded. A broken connection is treated like the end
 /// of the stream: submitted messages are still processed.
-async fn next(requests: &mut Streaming<StreamAppendRequest>) -> ApiResult<Option<StreamAppendRequest>> {
+pub(super) async fn next<T>(requests: &mut Streaming<T>) -> ApiResult<Option<T>> {
     match requests.message().await {
         Ok(request) => Ok(request),
         Err(status) => decode_error(&status).map_or(Ok(None), Err),

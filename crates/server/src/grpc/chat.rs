@@ -1,15 +1,12 @@
 //! `eunoe.chat.v1.ChatService`.
 
 use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::chat::{
-    ConversationName, Edge, MessageRef, PageRequest, PageStart, Position, TailEvent, TailStart,
-};
+use eunoe_node::chat::{ConversationName, Edge, MessageRef, PageRequest, PageStart, TailRequest};
 use eunoe_node::health::Faults;
 use eunoe_proto::chat as proto;
 use eunoe_proto::chat::chat_service_server::ChatService;
 use eunoe_proto::chat::{
     edit_message_request, get_message_request, list_messages_request, redact_message_request,
-    tail_conversation_request,
 };
 use eunoe_types::Seq;
 use futures::StreamExt;
@@ -18,7 +15,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::append::{self, AppendStream};
 use super::status::to_status;
-use super::{auth, convert, input, transfers};
+use super::{auth, convert, input, tails, transfers};
 use crate::grpc::status::Respond as _;
 
 /// The chat service of one node.
@@ -261,17 +258,11 @@ impl Chat {
         let reader = auth::reading(&caller)?;
         let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
-        let name = input::conversation_name(request.conversation)?;
-        let purpose = input::purpose("purpose", request.purpose)?;
-        let start = match request.start {
-            None => TailStart::Now,
-            Some(tail_conversation_request::Start::AfterSeq(seq)) => TailStart::After(Seq(seq)),
-            Some(tail_conversation_request::Start::Position(token)) => TailStart::Position(token),
-        };
+        let TailRequest { name, purpose, start } = tails::request(request)?;
         let events = self.edge.tail(&tenant, &reader, &name, &purpose, start).await?;
         let faults = self.faults.clone();
         Ok(auth::until_expired(caller, events)
-            .map(move |item| item.map(tail_event).map_err(|error| to_status(&error, &faults)))
+            .map(move |item| item.map(tails::event).map_err(|error| to_status(&error, &faults)))
             .boxed())
     }
 
@@ -338,34 +329,12 @@ pub(super) fn page_request(request: &proto::ListMessagesRequest) -> ApiResult<Pa
     })
 }
 
-fn tail_event((event, position): (TailEvent, Position)) -> proto::TailConversationResponse {
-    use proto::tail_conversation_response::Event;
-    let event = match event {
-        TailEvent::Message(message) => Event::Message(convert::message(*message)),
-        TailEvent::Edited(message) => Event::Edited(convert::message(*message)),
-        TailEvent::Redacted(message) => Event::Redacted(convert::message(*message)),
-        TailEvent::Closed(time) => Event::Closed(proto::ConversationClosed {
-            time: Some(convert::timestamp(time)),
-        }),
-        TailEvent::Typing(participant, active) => Event::Typing(proto::TypingNotice {
-            participant: Some(convert::participant(participant)),
-            active,
-        }),
-        TailEvent::Erased => Event::Erased(proto::ContentErased {}),
-        TailEvent::Withheld => Event::Withheld(proto::ContentWithheld {}),
-        TailEvent::Heartbeat => Event::Heartbeat(proto::Heartbeat {}),
-    };
-    proto::TailConversationResponse {
-        event: Some(event),
-        position: position.encode(),
-    }
-}
-
 #[tonic::async_trait]
 impl ChatService for Chat {
     type GetAttachmentStream = ResponseStream<proto::GetAttachmentResponse>;
     type StreamAppendStream = ResponseStream<proto::StreamAppendResponse>;
     type TailConversationStream = ResponseStream<proto::TailConversationResponse>;
+    type TailConversationsStream = ResponseStream<proto::TailConversationsResponse>;
 
     async fn create_conversation(
         &self,
@@ -477,6 +446,14 @@ impl ChatService for Chat {
         request: Request<proto::TailConversationRequest>,
     ) -> Result<Response<Self::TailConversationStream>, Status> {
         self.faults.respond(self.tail(request).await)
+    }
+
+    async fn tail_conversations(
+        &self,
+        request: Request<Streaming<proto::TailConversationsRequest>>,
+    ) -> Result<Response<Self::TailConversationsStream>, Status> {
+        self.faults
+            .respond(tails::serve(&self.edge, &self.faults, request))
     }
 
     async fn typing(

@@ -64,6 +64,7 @@ const METHODS: &[(&str, &[Row])] = &[
             ("PutAttachment", WRITERS),
             ("GetAttachment", READERS),
             ("TailConversation", READERS),
+            ("TailConversations", READERS),
             ("Typing", READERS),
         ],
     ),
@@ -255,13 +256,14 @@ const WORK_SEALED: [&str; 4] = [
 ];
 
 /// Methods that return people's content or names.
-const CONTENT: [&str; 6] = [
+const CONTENT: [&str; 7] = [
     "GetConversation",
     "ListConversations",
     "GetMessage",
     "ListMessages",
     "GetAttachment",
     "TailConversation",
+    "TailConversations",
 ];
 
 /// Methods of the other services that return personal data.

@@ -24,6 +24,7 @@ mod response;
 mod rights;
 mod roots;
 mod status;
+mod tails;
 mod transfers;
 
 pub use accountability::Accountability;

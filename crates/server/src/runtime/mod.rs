@@ -79,6 +79,9 @@ fn parts(config: Config, disk: Disk, network: &NetworkStack) -> NodeComponents<S
         proposals_in_flight_max: limits.proposals_in_flight,
         snapshot_log_bytes: limits.snapshot_log_bytes,
         log_tail_bytes: (limits.snapshot_log_bytes / 4).max(1 << 20),
+        round_interval: Duration::from_millis(limits.round_interval_ms.into()),
+        // A head and an erasure marker for each conversation.
+        cached_rows: 2 * limits.cached_conversations / config.data_groups as usize,
         ..RaftConfig::default()
     };
     let (identity, material) = (config.clone(), network.material.clone());

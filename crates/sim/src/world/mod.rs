@@ -92,6 +92,8 @@ struct World {
     attachment_rng: Option<SmallRng>,
     /// The state of day jumps, if enabled.
     days: Option<faults::day_jumps::DayJumps>,
+    /// The nodes' `limits.round_interval_ms`.
+    round_interval_ms: u32,
     /// The state of the rights workload, if enabled.
     rights: Option<workload::rights::Rights>,
     /// The state of the desk workload, if enabled.
@@ -119,8 +121,10 @@ impl World {
         let bootstrap_nodes: Vec<NodeId> = (1..=BOOTSTRAP_NODES).map(NodeId).collect();
         for id in &bootstrap_nodes {
             let disk = self.disk_of(*id);
-            self.nodes
-                .push(Node::new(settings::node(*id, &bootstrap_nodes), disk));
+            self.nodes.push(Node::new(
+                settings::node(*id, &bootstrap_nodes, self.round_interval_ms),
+                disk,
+            ));
         }
         let clients = Process {
             replies: Arc::default(),
@@ -139,8 +143,10 @@ impl World {
         let bootstrap_nodes: Vec<NodeId> = (1..=BOOTSTRAP_NODES).map(NodeId).collect();
         let id = NodeId(self.nodes.len() as u64 + 1);
         let disk = self.disk_of(id);
-        self.nodes
-            .push(Node::new(settings::node(id, &bootstrap_nodes), disk));
+        self.nodes.push(Node::new(
+            settings::node(id, &bootstrap_nodes, self.round_interval_ms),
+            disk,
+        ));
         self.start(self.nodes.len() - 1);
         id
     }

@@ -111,7 +111,7 @@ impl Node {
             directory: PeerDirectory::new(config.placement, config.peer_entries()),
             authorities: Box::new(settings::candidate),
             config,
-            raft: settings::raft(),
+            raft: settings::raft(&self.config.limits),
             log: self.disk.log.clone(),
             states: Arc::clone(&self.disk.states),
             machines: (Arc::clone(&machines.control), Arc::clone(&machines.data)),

@@ -33,8 +33,9 @@ pub(super) fn runtime() -> Runtime {
 }
 
 /// Short timeouts and small logs, so that a short run exercises a lot.
-pub(super) fn raft() -> RaftConfig {
+pub(super) fn raft(limits: &Limits) -> RaftConfig {
     RaftConfig {
+        round_interval: Duration::from_millis(limits.round_interval_ms.into()),
         snapshot_log_bytes: 48 << 10,
         log_tail_bytes: 8 << 10,
         snapshot_timeout: Duration::from_secs(5),
@@ -45,7 +46,7 @@ pub(super) fn raft() -> RaftConfig {
 }
 
 /// The configuration of a node in a cluster bootstrapped by `bootstrap_nodes`. Any other node joins it.
-pub(super) fn node(id: NodeId, bootstrap_nodes: &[NodeId]) -> Config {
+pub(super) fn node(id: NodeId, bootstrap_nodes: &[NodeId], round_interval_ms: u32) -> Config {
     let unused = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
     let mut members: Vec<Member> = bootstrap_nodes.iter().map(|id| member(*id)).collect();
     let join = !bootstrap_nodes.contains(&id);
@@ -78,7 +79,10 @@ pub(super) fn node(id: NodeId, bootstrap_nodes: &[NodeId]) -> Config {
         log: LogConfig {
             level: LevelFilter::OFF,
         },
-        limits: Limits::default(),
+        limits: Limits {
+            round_interval_ms,
+            ..Limits::default()
+        },
         erasure: Erasure {
             epoch_period_s: EPOCH_PERIOD_S,
             lease_s: LEASE_S,

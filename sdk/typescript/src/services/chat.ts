@@ -18,6 +18,7 @@ const REPLACED = [
   "appendMessages",
   "streamAppend",
   "tailConversation",
+  "tailConversations",
   "putAttachment",
   "getAttachment",
 ] as const;

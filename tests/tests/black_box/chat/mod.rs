@@ -3,6 +3,7 @@
 mod attachments;
 mod batched_appends;
 mod browser;
+mod feeds;
 mod idempotency;
 mod import;
 mod lists;

@@ -1,8 +1,7 @@
 //! What visitors and removed agents do not get.
 
 use eunoe_client::types::ParticipantKind;
-use eunoe_client::{Client, TailEvent, Token, input};
-use eunoe_tests::cluster::connect;
+use eunoe_client::{TailEvent, input};
 use serde_json::json;
 
 use super::ticket::{assert_column, open};
@@ -21,22 +20,11 @@ async fn notes_and_removals_limit_access() {
     );
 }
 
-async fn client_of(tenant: &Tenant<'_>, role: &str, subject: &str) -> Client {
-    let option = tenant.token(role, subject).await;
-    let file = tenant
-        .cluster
-        .dir()
-        .join(option.trim_start_matches("--token-file "));
-    let mut context = tenant.cluster.context("platform", tenant.name, None);
-    (context.certificate, context.token) = (None, Some(Token::Path(file)));
-    connect(context).await
-}
-
 async fn a_visitor_gets_no_note(tenant: &Tenant<'_>) {
     open(tenant, "anna", "question").await;
     tenant.run("conversation assign --ref anna ida").await;
     let anna = tenant.token("subject", "anna").await;
-    let mut tail = caught_up(&client_of(tenant, "subject", "anna").await, "anna", "support", 1).await;
+    let mut tail = caught_up(&tenant.client_of("subject", "anna").await, "anna", "support", 1).await;
     let note = string(
         &tenant.run("append --ref anna --private --text SECRET").await,
         "message_id",
@@ -66,7 +54,7 @@ async fn a_visitor_gets_no_note(tenant: &Tenant<'_>) {
     tenant.append("anna", "support", "thanks").await;
     assert!(matches!(next_event(&mut tail).await, Ok(TailEvent::Message(it)) if it.seq == 3));
     tenant.assert_refused(&format!("inbox {anna}"), "ROLE").await;
-    let client = client_of(tenant, "subject", "anna").await;
+    let client = tenant.client_of("subject", "anna").await;
     let read = client
         .get_message_by_id(input::by_ref("anna"), &note, "support")
         .await;
@@ -110,7 +98,7 @@ async fn a_visitor_gets_no_attachment_of_a_note(tenant: &Tenant<'_>) {
 async fn a_removal_ends_an_open_tail(tenant: &Tenant<'_>) {
     let id = open(tenant, "anna", "before").await;
     tenant.run("conversation add --ref anna --agent ida").await;
-    let client = client_of(tenant, "agent", "ida").await;
+    let client = tenant.client_of("agent", "ida").await;
     let mut tail = caught_up(&client, "anna", "support", 1).await;
     tenant.run("conversation remove --ref anna ida").await;
     tenant.append("anna", "support", "after").await;

@@ -3,8 +3,8 @@
 use std::fs;
 use std::process::Output;
 
-use eunoe_client::{Client, Tail, TailEvent, TailStart, input};
-use eunoe_tests::cluster::Cluster;
+use eunoe_client::{Client, Tail, TailEvent, TailStart, Token, input};
+use eunoe_tests::cluster::{Cluster, connect};
 use eunoe_tests::wait::WAIT_TIMEOUT;
 use serde_json::Value;
 use tokio::sync::Mutex;
@@ -239,6 +239,18 @@ impl<'a> Tenant<'a> {
         let printed = self.cluster.dev(&arguments).await;
         let file = self.write(&format!("{subject}.token"), printed["token"].as_str().unwrap());
         format!("--token-file {file}")
+    }
+
+    /// Returns a client that authenticates as a person.
+    pub(crate) async fn client_of(&self, role: &str, subject: &str) -> Client {
+        let option = self.token(role, subject).await;
+        let file = self
+            .cluster
+            .dir()
+            .join(option.trim_start_matches("--token-file "));
+        let mut context = self.cluster.context("platform", self.name, None);
+        (context.certificate, context.token) = (None, Some(Token::Path(file)));
+        connect(context).await
     }
 
     /// Exports a person's data and returns its JSON Lines.

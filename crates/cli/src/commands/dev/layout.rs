@@ -105,6 +105,7 @@ impl Layout {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct ClusterOptions {
     pub(super) nodes: Option<u64>,
+    pub(super) data_groups: Option<u32>,
     /// One site per node, or empty.
     pub(super) sites: Vec<String>,
     /// One host per node, or empty.
@@ -208,6 +209,12 @@ impl Cluster {
                     "--site, --host and --policy apply only when a cluster is created",
                 ));
             }
+            if let Some(groups) = options.data_groups.filter(|it| *it != cluster.data_groups) {
+                let (root, present) = (layout.root().display(), cluster.data_groups);
+                return Err(Failure::usage(format!(
+                    "the cluster in {root} has {present} data groups, not {groups}"
+                )));
+            }
             let present = cluster.admitted().count();
             return match options.nodes {
                 Some(nodes) if usize::try_from(nodes).ok() != Some(present) => Err(Failure::usage(format!(
@@ -251,7 +258,7 @@ impl Cluster {
             .collect::<Result<_, _>>()?;
         let cluster = Self {
             realm,
-            data_groups: DATA_GROUPS,
+            data_groups: options.data_groups.unwrap_or(DATA_GROUPS),
             policy: options
                 .policy
                 .clone()

@@ -42,6 +42,9 @@ pub(crate) struct DevArgs {
     /// Number of nodes in a new cluster [default: 3]; an existing cluster keeps its size
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=7))]
     nodes: Option<u64>,
+    /// Number of data groups in a new cluster [default: 4]; fewer groups use less CPU, and more spread the load
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=64))]
+    data_groups: Option<u32>,
     /// Site of a node in a new cluster, as <country>/<place>/<facility>; give it once per node, or omit it
     #[arg(long, value_name = "SITE")]
     site: Vec<String>,
@@ -103,6 +106,7 @@ pub(crate) async fn run(global: &Global, arguments: DevArgs) -> Result<(), Failu
         dir,
         timeout,
         nodes,
+        data_groups,
         site: sites,
         host: hosts,
         policy,
@@ -114,6 +118,7 @@ pub(crate) async fn run(global: &Global, arguments: DevArgs) -> Result<(), Failu
     } = arguments;
     let options = ClusterOptions {
         nodes,
+        data_groups,
         sites,
         hosts,
         policy,
@@ -123,8 +128,8 @@ pub(crate) async fn run(global: &Global, arguments: DevArgs) -> Result<(), Failu
     };
     if command.is_some() && (options != ClusterOptions::default() || detach) {
         return Err(Failure::usage(
-            "--nodes, --site, --host, --policy, --epoch-period, --lease, --purge-deadline and --detach \
-             apply only to `eunoe dev` itself and cannot precede a subcommand",
+            "--nodes, --data-groups, --site, --host, --policy, --epoch-period, --lease, --purge-deadline and \
+             --detach apply only to `eunoe dev` itself and cannot precede a subcommand",
         ));
     }
     match command {

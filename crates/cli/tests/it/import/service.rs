@@ -223,6 +223,7 @@ impl ChatService for Chat {
     type StreamAppendStream = Empty<Result<StreamAppendResponse, Status>>;
     type GetAttachmentStream = Empty<Result<GetAttachmentResponse, Status>>;
     type TailConversationStream = Empty<Result<TailConversationResponse, Status>>;
+    type TailConversationsStream = Empty<Result<TailConversationsResponse, Status>>;
 
     async fn stream_append(
         &self,
@@ -235,6 +236,13 @@ impl ChatService for Chat {
         &self,
         _: Request<TailConversationRequest>,
     ) -> RpcResult<Self::TailConversationStream> {
+        unused()
+    }
+
+    async fn tail_conversations(
+        &self,
+        _: Request<Streaming<TailConversationsRequest>>,
+    ) -> RpcResult<Self::TailConversationsStream> {
         unused()
     }
 

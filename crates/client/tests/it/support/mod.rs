@@ -1,6 +1,7 @@
 //! An in-process mock cluster with real TLS and gRPC, one shared message list and injected faults.
 
 pub(crate) mod erasure;
+pub(crate) mod feed;
 mod service;
 mod tls;
 
@@ -52,6 +53,7 @@ pub(crate) struct State {
     /// event.
     pub(crate) tails: Mutex<VecDeque<Vec<u64>>>,
     pub(crate) tail_starts: Mutex<Vec<String>>,
+    pub(crate) feeds: feed::Feeds,
     pub(crate) deadlines: Mutex<Vec<bool>>,
     /// The leader's address. The other nodes return it as a hint, and the leader returns none.
     pub(crate) leader: Mutex<Option<String>>,

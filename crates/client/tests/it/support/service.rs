@@ -10,7 +10,7 @@ use eunoe_proto::chat::*;
 use futures::stream::{self, BoxStream, StreamExt as _};
 use tonic::{Code, Request, Response, Status, Streaming};
 
-use super::{Fault, State, WITHHELD, message_with_seq, status};
+use super::{Fault, State, WITHHELD, feed, message_with_seq, status};
 
 #[derive(Clone)]
 pub(crate) struct Chat {
@@ -18,14 +18,25 @@ pub(crate) struct Chat {
     pub(crate) address: String,
 }
 
-fn error_result(status: &Status) -> AppendResult {
-    let error = tonic_types::pb::Status {
+pub(super) fn rpc_status(status: &Status) -> tonic_types::pb::Status {
+    tonic_types::pb::Status {
         code: status.code() as i32,
         message: status.message().to_owned(),
         details: prost_details(status),
-    };
+    }
+}
+
+pub(super) fn start_of(request: TailConversationRequest) -> String {
+    match request.start {
+        Some(Start::AfterSeq(seq)) => format!("seq:{seq}"),
+        Some(Start::Position(position)) => position,
+        None => "now".to_owned(),
+    }
+}
+
+fn error_result(status: &Status) -> AppendResult {
     AppendResult {
-        result: Some(append_result::Result::Error(error)),
+        result: Some(append_result::Result::Error(rpc_status(status))),
     }
 }
 
@@ -80,7 +91,7 @@ impl OrderGuard {
 
 impl Chat {
     /// Records that this node served a call. Returns the leader's address, unless this node is the leader.
-    fn record_served(&self) -> Option<String> {
+    pub(super) fn record_served(&self) -> Option<String> {
         self.state.served_by.lock().unwrap().push(self.address.clone());
         let leader = self.state.leader.lock().unwrap().clone();
         leader.filter(|leader| *leader != self.address)
@@ -173,11 +184,7 @@ impl ChatService for Chat {
         &self,
         request: Request<TailConversationRequest>,
     ) -> Result<Response<Self::TailConversationStream>, Status> {
-        let start = match request.into_inner().start {
-            Some(Start::AfterSeq(seq)) => format!("seq:{seq}"),
-            Some(Start::Position(position)) => position,
-            None => "now".to_owned(),
-        };
+        let start = start_of(request.into_inner());
         self.state.tail_starts.lock().unwrap().push(start);
         let Some(seqs) = self.state.tails.lock().unwrap().pop_front() else {
             let event = Some(Event::Closed(ConversationClosed::default()));
@@ -206,6 +213,25 @@ impl ChatService for Chat {
         Ok(Response::new(
             stream::iter(events.collect::<Vec<_>>()).chain(broken).boxed(),
         ))
+    }
+
+    type TailConversationsStream = BoxStream<'static, Result<TailConversationsResponse, Status>>;
+
+    async fn tail_conversations(
+        &self,
+        request: Request<Streaming<TailConversationsRequest>>,
+    ) -> Result<Response<Self::TailConversationsStream>, Status> {
+        if self.state.feeds.outdated.lock().unwrap().contains(&self.address) {
+            return Err(Status::unimplemented("no such method"));
+        }
+        let chat = self.clone();
+        let answers = request.into_inner().flat_map(move |request| {
+            stream::iter(match request {
+                Ok(request) => feed::answers(&chat, request),
+                Err(status) => vec![Err(status)],
+            })
+        });
+        Ok(Response::new(answers.boxed()))
     }
 
     async fn get_conversation(

@@ -155,6 +155,11 @@ impl Ledger {
         state.queue.len() + state.taken
     }
 
+    /// Whether someone waits for a flush, or reads arrive faster than a spread flush stores them.
+    pub(super) fn is_urgent(&self) -> bool {
+        self.finished.receiver_count() > 0 || self.state().queue.len() >= 2 * BATCH
+    }
+
     pub(super) fn is_full(&self) -> bool {
         self.pending() >= PENDING_MAX
     }

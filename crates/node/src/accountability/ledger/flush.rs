@@ -6,8 +6,10 @@ use std::time::Duration;
 
 use eunoe_core::control::{self, KeyState};
 use eunoe_core::record::{Expected, RecordWrite};
-use eunoe_types::{Bucket, Fault, GroupId, Kid, NodeId, TenantId, limits};
-use futures::future::join_all;
+use eunoe_types::{Bucket, Fault, GroupId, Kid, NodeId, TenantId};
+use futures::future::{FutureExt as _, join_all};
+use futures::stream::{FuturesUnordered, StreamExt as _};
+use tokio::time::Instant;
 
 use super::buffer::{FLUSH_TIMEOUT, HOUR_MS, Key, Tally};
 use super::entry;
@@ -15,14 +17,19 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Edge;
 use crate::error::NodeError;
 
-/// Interval between flushes, and so the reads that a crash can lose.
-const INTERVAL: Duration = Duration::from_secs(5);
+/// Interval between flushes. Together with [`SPREAD`], it bounds the reads that a crash can lose.
+const INTERVAL: Duration = Duration::from_secs(4);
+/// A flush that no caller waits for takes up to this long. In one piece, thousands of entries would occupy
+/// every node for longer than a message may take.
+const SPREAD: Duration = Duration::from_secs(1);
+/// Longest pause between slices, and so the longest that a spread flush ignores a caller who starts to wait.
+const PAUSE_MAX: Duration = Duration::from_millis(20);
 /// The pause after a failed flush, during which requests for another one wait.
 const RETRY_DELAY: Duration = Duration::from_millis(250);
 /// The retention class of the ledger, if the tenant has one with this name.
 pub(in crate::accountability) const RETENTION_CLASS: &str = "access-ledger";
 /// Number of entries that are encrypted before other tasks get a turn.
-const YIELD_AFTER: usize = 64;
+const SLICE: usize = 32;
 
 /// Returns the task that flushes until the node stops. Between flushes it does not keep the edge alive.
 pub(crate) fn run(edge: &Edge) -> impl Future<Output = Result<(), NodeError>> + Send + use<> {
@@ -34,7 +41,7 @@ pub(crate) fn run(edge: &Edge) -> impl Future<Output = Result<(), NodeError>> + 
             let Some(inner) = due.await.and_then(|_| weak.upgrade()) else {
                 return Ok(());
             };
-            let flushed = Edge { inner }.flush_ledger().await;
+            let flushed = Edge { inner }.flush_over(SPREAD).await;
             if let Err(error) = flushed {
                 tracing::warn!(
                     reason = error.reason,
@@ -63,49 +70,52 @@ impl Edge {
     /// Stores this node's buffered reads. What fails stays in the buffer. Do not cancel it unless the node is
     /// stopping.
     pub async fn flush_ledger(&self) -> ApiResult<()> {
+        self.flush_over(Duration::ZERO).await
+    }
+
+    /// Flushes in slices that are spread over a time, until someone waits.
+    async fn flush_over(&self, spread: Duration) -> ApiResult<()> {
         let ledger = &self.inner.ledger;
         let _turn = ledger.turn.lock().await;
-        let taken = ledger.take();
+        let (taken, started) = (ledger.take(), Instant::now());
         let (mut is_done, mut failure, mut days) = (vec![false; taken.len()], None, DayKeys::new());
-        let mut batches: BTreeMap<GroupId, Vec<(usize, RecordWrite)>> = BTreeMap::new();
-        for (at, (key, tally)) in taken.iter().enumerate() {
-            match self.plan(key, tally, &mut days).await {
-                Ok(Plan::Write(write)) => {
-                    let group = self.records().group(&write.name).id();
-                    batches.entry(group).or_default().push((at, write));
-                }
-                Ok(Plan::Discard) => is_done[at] = true,
-                Ok(Plan::Postpone) => {}
-                Err(error) => failure = Some(error),
-            }
-            if (at + 1).is_multiple_of(YIELD_AFTER) {
-                tokio::task::yield_now().await;
-            }
-        }
-        let chunks = batches
-            .values()
-            .flat_map(|batch| batch.chunks(limits::RECORD_WRITES_MAX));
-        let chunks: Vec<&[(usize, RecordWrite)]> = chunks.collect();
-        let mut pending = Vec::new();
-        for chunk in &chunks {
-            pending.push(
-                self.records()
-                    .write_data(chunk.iter().map(|(_, write)| write.clone()).collect()),
-            );
-        }
-        let mut new = Vec::new();
-        for (chunk, written) in chunks.into_iter().zip(join_all(pending).await) {
-            match written {
-                Ok(()) => {
-                    for (at, _) in chunk {
-                        is_done[*at] = true;
-                        new.extend(
-                            Some(&taken[*at])
-                                .filter(|it| it.1.stored == 0)
-                                .map(|it| it.0.clone()),
-                        );
+        let (mut writing, mut written) = (FuturesUnordered::new(), Vec::new());
+        for (number, slice) in taken.chunks(SLICE).enumerate() {
+            let mut batches: BTreeMap<GroupId, (Vec<usize>, Vec<RecordWrite>)> = BTreeMap::new();
+            for (at, (key, tally)) in (number * SLICE..).zip(slice) {
+                match self.plan(key, tally, &mut days).await {
+                    Ok(Plan::Write(write)) => {
+                        let batch = batches.entry(self.records().group(&write.name).id()).or_default();
+                        batch.0.push(at);
+                        batch.1.push(write);
                     }
+                    Ok(Plan::Discard) => is_done[at] = true,
+                    Ok(Plan::Postpone) => {}
+                    Err(error) => failure = Some(error),
                 }
+            }
+            let write = async |(entries, writes)| (entries, self.records().write_data(writes).await);
+            writing.extend(batches.into_values().map(write));
+            // Polling submits the new writes.
+            while let Some(Some(result)) = writing.next().now_or_never() {
+                written.push(result);
+            }
+            let next = (number + 1) * SLICE;
+            let due = started + spread.mul_f64(next as f64 / taken.len() as f64);
+            match next >= taken.len() || ledger.is_urgent() || self.inner.stopping.is_cancelled() {
+                true => tokio::task::yield_now().await,
+                false => tokio::time::sleep_until(due.min(Instant::now() + PAUSE_MAX)).await,
+            }
+        }
+        written.extend(writing.collect::<Vec<_>>().await);
+        let mut new = Vec::new();
+        for (entries, result) in written {
+            match result {
+                Ok(()) => entries.into_iter().for_each(|at: usize| {
+                    is_done[at] = true;
+                    let (key, tally) = &taken[at];
+                    new.extend((tally.stored == 0).then(|| key.clone()));
+                }),
                 Err(error) => failure = Some(error),
             }
         }

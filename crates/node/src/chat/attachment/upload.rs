@@ -232,13 +232,18 @@ impl Upload {
     async fn propose(&mut self) -> ApiResult<bool> {
         let deadline = Instant::now() + CAPACITY_TIMEOUT;
         self.edge.inner.quota.wait(&self.tenant, deadline).await?;
+        // The turn comes first: the policy and the keys may change during the wait, and encrypting is part of
+        // the work that is paced.
+        let (groups, asked) = (&self.edge.inner.groups, Instant::now());
+        let turn = groups.pacer.admit().await;
+        let deadline = deadline + asked.elapsed();
         self.edge.permit_read(&self.purpose.0, &self.purpose.1)?;
         let operation = self.operation()?;
-        let groups = &self.edge.inner.groups;
         let submitted = groups
             .submit_bulk(&self.conversation, operation, deadline)
             .await?;
         let reply = submitted.await.unwrap_or(Err(SubmitError::Unknown))?;
+        drop(turn);
         if reply == Reply::Rejected(data::Rejection::OutOfOrder) {
             // The upload was idle for so long that its earlier chunks were discarded.
             return Err(upload_gone());

@@ -8,69 +8,148 @@ use std::sync::Arc;
 
 use eunoe_core::control::{self, FencedKey, KeyState, KeyStateRow};
 use eunoe_core::{StateView, data};
-use eunoe_raft::watch;
 use eunoe_types::{ConversationId, ErrorCode, Fault, Kid, Retry, TenantId};
 use futures::stream::{BoxStream, Stream, StreamExt as _};
 
+use super::hub::Hub;
+use super::inbox::Signal;
 use crate::accountability::ledger::buffer::Object;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Edge;
 use crate::chat::cache::CachedConversation;
 use crate::chat::decrypt::{EncryptedPage, MessageView};
+use crate::groups::Groups;
 use crate::identity::caller::Caller;
+use crate::rights::cache::RuleCache;
 use crate::rights::permit;
 
 /// Delay after which the caller should resume an ended stream.
 const RESUME_AFTER_MS: u64 = 10;
 /// Number of fences checked per batch.
-const FENCES: usize = 1_024;
+pub(super) const FENCES: usize = 1_024;
 /// Maximum key sets searched for an erased key. A conversation with more is assumed to have used the key.
 const KEY_SETS_MAX: u32 = 4_096;
 
-/// Watches the keys of one conversation.
-#[derive(Clone)]
-pub(crate) struct ErasureGuard {
-    edge: Edge,
-    conversation: Arc<CachedConversation>,
-    /// The last fence that was checked.
-    fence: FencedKey,
-    /// The epoch at the last check. Fence rows are removed when the epoch changes.
-    epoch: u64,
-    /// The purpose of the read.
-    purpose: Arc<str>,
-    /// The last change of rules that was checked.
-    rule_change: u64,
-    keys: watch::Receiver<u64>,
+/// How far the changes of keys and rules have been checked.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Checked {
+    /// The hub's count of alerts.
+    pub(super) alerts: u64,
+    /// The log index and the key of the last fence.
+    pub(super) fence: (u64, Kid),
+    /// Fence rows are removed when the epoch changes.
+    pub(super) epoch: u64,
+    pub(super) rule_change: u64,
 }
+
+impl Checked {
+    pub(super) fn now(hub: &Hub, groups: &Groups, rules: &RuleCache) -> Result<Self, Fault> {
+        // Read this first: a fence in between then counts as a new alert.
+        let alerts = hub.alerts();
+        let index = groups.control().applied().map_or(0, |at| at.index);
+        Ok(Self {
+            alerts,
+            fence: (index, Kid([u8::MAX; 16])),
+            epoch: groups.control().with_view(epoch_of)??,
+            rule_change: *rules.last_change(),
+        })
+    }
+
+    pub(super) fn fence(&self) -> FencedKey {
+        let (index, kid) = self.fence;
+        FencedKey { index, kid }
+    }
+
+    fn max(self, other: Self) -> Self {
+        Self {
+            alerts: self.alerts.max(other.alerts),
+            fence: self.fence.max(other.fence),
+            epoch: self.epoch.max(other.epoch),
+            rule_change: self.rule_change.max(other.rule_change),
+        }
+    }
+}
+
+/// A conversation that a stream serves.
+pub(super) struct Watched {
+    edge: Edge,
+    pub(super) conversation: Arc<CachedConversation>,
+    /// The index of the read's purpose among the conversation's.
+    purpose: u8,
+}
+
+/// Watches the keys of one conversation for a download.
+pub(crate) struct ErasureGuard(Watched, Checked);
 
 impl ErasureGuard {
     /// Starts watching from now. Call this before decrypting anything for the stream.
     pub(crate) fn new(edge: Edge, conversation: Arc<CachedConversation>, purpose: &str) -> ApiResult<Self> {
-        let mut keys = edge.inner.hub.watch_keys();
-        keys.mark_unchanged();
-        // Read after subscribing: a fence in between is checked when the next one arrives.
-        let control = edge.inner.groups.control();
-        let index = control.applied().map_or(0, |at| at.index);
-        let epoch = control.with_view(epoch_of)??;
-        let rule_change = *edge.inner.rules.last_change();
-        Ok(Self {
-            purpose: purpose.into(),
-            rule_change,
-            conversation,
-            fence: FencedKey {
-                index,
-                kid: Kid([u8::MAX; 16]),
-            },
-            epoch,
-            keys,
-            edge,
-        })
+        Watched::start(edge, conversation, purpose).map(|(watched, checked)| Self(watched, checked))
     }
 
-    /// Fails if the stream must end because of what has changed since the last call.
-    fn check(&mut self) -> ApiResult<()> {
-        self.check_rules()?;
-        match self.is_affected()? {
+    /// Wraps a stream so that it drops content decrypted before a fence.
+    pub(crate) fn guard_stream<T: Send + 'static>(
+        self,
+        events: impl Stream<Item = ApiResult<T>> + Send + 'static,
+    ) -> BoxStream<'static, ApiResult<T>> {
+        let guarded = events.scan((self, false), |(Self(watched, checked), ended), event| {
+            if *ended {
+                return std::future::ready(None);
+            }
+            let verdict = watched.check(checked);
+            *ended = verdict.is_err();
+            std::future::ready(Some(verdict.and(event)))
+        });
+        guarded.boxed()
+    }
+}
+
+impl Watched {
+    /// Starts watching from now. Call this before decrypting anything for the stream.
+    pub(super) fn start(
+        edge: Edge,
+        conversation: Arc<CachedConversation>,
+        purpose: &str,
+    ) -> ApiResult<(Self, Checked)> {
+        let checked = Checked::now(&edge.inner.hub, &edge.inner.groups, &edge.inner.rules)?;
+        let watched = Self {
+            purpose: conversation.purpose(purpose)?,
+            conversation,
+            edge,
+        };
+        Ok((watched, checked))
+    }
+
+    fn purpose(&self) -> &str {
+        self.conversation.purpose_name(self.purpose)
+    }
+
+    /// Like [`check`](Self::check), but skips the changes that the screen found to be unrelated.
+    pub(super) fn check_screened(&self, checked: &mut Checked, signal: &Signal) -> ApiResult<()> {
+        let hub = &self.edge.inner.hub;
+        // The screen marks subscriptions before it advances, so read in the opposite order.
+        let screened = *hub.screened();
+        if signal.take_suspicion() {
+            // Even without a new alert: the screen may have read a fence before its alert, and marks only once.
+            return self.check_state(checked);
+        }
+        *checked = checked.max(screened);
+        self.check(checked)
+    }
+
+    /// Fails if the stream must end because of what has changed since `checked`, and advances that.
+    fn check(&self, checked: &mut Checked) -> ApiResult<()> {
+        match self.edge.inner.hub.alerts() == checked.alerts {
+            true => Ok(()),
+            false => self.check_state(checked),
+        }
+    }
+
+    fn check_state(&self, checked: &mut Checked) -> ApiResult<()> {
+        // Before the check, so that a fence in between counts as a new alert.
+        checked.alerts = self.edge.inner.hub.alerts();
+        self.check_rules(checked)?;
+        match self.is_affected(checked)? {
             true => Err(resumable(ApiError::new(
                 ErrorCode::Aborted,
                 "ERASED_MEANWHILE",
@@ -80,14 +159,14 @@ impl ErasureGuard {
         }
     }
 
-    fn check_rules(&mut self) -> ApiResult<()> {
+    fn check_rules(&self, checked: &mut Checked) -> ApiResult<()> {
         // Read this first. The cache reflects all changes up to it, but the list may already have later ones.
-        let (before, last) = (self.rule_change, *self.edge.inner.rules.last_change());
+        let (before, last) = (checked.rule_change, *self.edge.inner.rules.last_change());
         if last == before {
             return Ok(());
         }
-        self.rule_change = last;
-        self.edge.permit_read(&self.conversation, &self.purpose)?;
+        checked.rule_change = last;
+        self.edge.permit_read(&self.conversation, self.purpose())?;
         let (id, groups) = (self.conversation.id, &self.edge.inner.groups);
         let is_affected = match groups
             .control()
@@ -130,7 +209,7 @@ impl ErasureGuard {
     }
 
     /// Returns whether any of the conversation was, or may have been, withheld after a control group index.
-    pub(crate) fn withheld_after(&self, control_index: u64) -> ApiResult<bool> {
+    pub(super) fn withheld_after(&self, control_index: u64) -> ApiResult<bool> {
         if !self.edge.rules(self.conversation.tenant())?.is_active {
             return Ok(false);
         }
@@ -145,39 +224,41 @@ impl ErasureGuard {
     }
 
     /// Decrypts what the policy permits of a page. Pass the control barrier first.
-    pub(crate) async fn decrypt(
+    pub(super) async fn decrypt(
         &self,
         mut page: EncryptedPage,
         tenant: &TenantId,
         caller: &Caller,
     ) -> ApiResult<Vec<MessageView>> {
         let object = Object::Conversation(self.conversation.id);
-        let visit = self.edge.visit(tenant, caller, object, &self.purpose).await?;
-        self.edge.permit_read(&self.conversation, &self.purpose)?;
-        self.edge.withhold(&self.conversation, &self.purpose, &mut page)?;
+        let visit = self.edge.visit(tenant, caller, object, self.purpose()).await?;
+        self.edge.permit_read(&self.conversation, self.purpose())?;
+        self.edge
+            .withhold(&self.conversation, self.purpose(), &mut page)?;
         self.edge.note_page(visit.as_ref(), &self.conversation, &page)?;
         self.edge.decrypt_page(&self.conversation.id, page)
     }
 
     /// Returns whether a participant's reference must not be served.
-    pub(crate) fn conceals(&self, kid: Kid) -> ApiResult<bool> {
+    pub(super) fn conceals(&self, kid: Kid) -> ApiResult<bool> {
         let rules = self.edge.rules(self.conversation.tenant())?;
-        self.edge.is_concealed(&rules, kid, Some(&self.purpose))
+        self.edge.is_concealed(&rules, kid, Some(self.purpose()))
     }
 
     /// Returns whether a key that encrypts any of the conversation was fenced since the last call.
-    fn is_affected(&mut self) -> ApiResult<bool> {
+    fn is_affected(&self, checked: &mut Checked) -> ApiResult<bool> {
         let control = self.edge.inner.groups.control();
         loop {
-            let fences = control.with_view(|view| control::fenced(view, Some(&self.fence), FENCES))??;
+            let fences =
+                control.with_view(|view| control::fenced(view, Some(&checked.fence()), FENCES))??;
             let Some(last) = fences.last() else { break };
-            self.fence = *last;
+            checked.fence = (last.index, last.kid);
             if self.uses_any_key(&fences)? {
                 return Ok(true);
             }
         }
-        let (before, epoch) = (self.epoch, control.with_view(epoch_of)??);
-        self.epoch = epoch;
+        let (before, epoch) = (checked.epoch, control.with_view(epoch_of)??);
+        checked.epoch = epoch;
         // Fences of an ended epoch may have been missed, so check the keys' states instead.
         Ok(epoch != before
             && self.has_key_where(
@@ -232,7 +313,7 @@ impl ErasureGuard {
     }
 
     /// Returns whether a key of the conversation was, or may have been, fenced after a control group index.
-    pub(crate) fn erased_after(&self, control_index: u64) -> ApiResult<bool> {
+    pub(super) fn erased_after(&self, control_index: u64) -> ApiResult<bool> {
         self.has_key_where(|key| match key.state {
             KeyState::Active => false,
             KeyState::Fenced { index, .. } => index > control_index,
@@ -241,52 +322,9 @@ impl ErasureGuard {
             KeyState::Erased { .. } => key.bucket.is_none(),
         })
     }
-
-    /// Waits until a key of the conversation is fenced or that can no longer be determined. The error
-    /// indicates which.
-    pub(crate) async fn reset(&mut self) -> ApiError {
-        loop {
-            if self.keys.changed().await.is_err() {
-                return ApiError::stopping();
-            }
-            if let Err(error) = self.check() {
-                return error;
-            }
-        }
-    }
-
-    /// Returns an error if content that was already decrypted must not be delivered.
-    fn obstacle(&mut self) -> Option<ApiError> {
-        let Ok(changed) = self.keys.has_changed() else {
-            return Some(ApiError::stopping());
-        };
-        if !changed {
-            return None;
-        }
-        // Mark only an observed change, and before the check, so that a fence in between counts as a new
-        // change.
-        self.keys.mark_unchanged();
-        self.check().err()
-    }
-
-    /// Wraps a stream so that it drops content decrypted before a fence.
-    pub(crate) fn guard_stream<T: Send + 'static>(
-        self,
-        events: impl Stream<Item = ApiResult<T>> + Send + 'static,
-    ) -> BoxStream<'static, ApiResult<T>> {
-        let guarded = events.scan((self, false), |(guard, ended), event| {
-            if *ended {
-                return std::future::ready(None);
-            }
-            let obstacle = guard.obstacle();
-            *ended = obstacle.is_some();
-            std::future::ready(Some(obstacle.map_or(event, Err)))
-        });
-        guarded.boxed()
-    }
 }
 
-fn epoch_of(view: &dyn StateView) -> Result<u64, Fault> {
+pub(super) fn epoch_of(view: &dyn StateView) -> Result<u64, Fault> {
     Ok(control::epoch(view)?.map_or(0, |epoch| epoch.epoch))
 }
 

@@ -1,18 +1,15 @@
-//! Notifies the waiting tails on this node that a conversation changed. Notifications are only hints: a tail
-//! reads the state itself.
+//! Finds the subscriptions on this node that a change concerns, and marks them as due.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use eunoe_core::Effect;
-use eunoe_raft::watch;
-use eunoe_types::{ConversationId, GroupId};
-use tokio::sync::broadcast;
+use eunoe_raft::{StateObserver, watch};
+use eunoe_types::{ConversationId, GroupId, Kid};
 
-use eunoe_raft::StateObserver;
-
-/// Number of typing notices buffered for a slow tail before it misses some.
-const TYPING_BUFFER: usize = 16;
+use super::guard::Checked;
+use super::inbox::Signal;
 
 /// A typing notice. It carries a participant's number, never a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,140 +20,205 @@ pub struct TypingNotice {
     pub active: bool,
 }
 
-struct Channels {
-    changed: watch::Sender<()>,
-    typing: broadcast::Sender<TypingNotice>,
-    listeners: usize,
+#[derive(Default)]
+struct Listeners {
+    /// By conversation and serial number, with the tenant's key.
+    signals: BTreeMap<(ConversationId, u64), (Kid, Arc<Signal>)>,
+    last_serial: u64,
+    /// The number of listeners of each tenant.
+    tenants: BTreeMap<Kid, usize>,
 }
 
-/// Notification hub for the tails on this node.
+impl Listeners {
+    fn of(&self, id: ConversationId) -> impl Iterator<Item = &Arc<Signal>> {
+        let entries = self.signals.range((id, 0)..=(id, u64::MAX));
+        entries.map(|(_, (_, signal))| signal)
+    }
+}
+
+/// Notification hub for the subscriptions on this node.
 #[derive(Default)]
 pub struct Hub {
-    conversations: Mutex<HashMap<ConversationId, Channels>>,
-    /// Counts changes to the set of usable keys.
-    keys: watch::Sender<u64>,
+    listeners: Mutex<Listeners>,
+    /// Counts changes to the set of usable keys and to rules.
+    alerts: AtomicU64,
+    keys: watch::Sender<()>,
+    /// Every listener that a change up to here may concern has been marked as suspect.
+    screened: Mutex<Checked>,
 }
 
-/// One tail's subscription.
-pub(crate) struct Listener {
+/// One subscription's entry in the hub, removed on drop.
+pub(super) struct Listener {
     hub: Arc<Hub>,
-    id: ConversationId,
-    /// Signals that the conversation may have changed.
-    pub(crate) changed: watch::Receiver<()>,
-    /// Typing notices.
-    pub(crate) typing: broadcast::Receiver<TypingNotice>,
+    key: (ConversationId, u64),
 }
 
 impl Drop for Listener {
     fn drop(&mut self) {
-        let mut conversations = self.hub.lock();
-        if let Some(channels) = conversations.get_mut(&self.id) {
-            channels.listeners -= 1;
-            if channels.listeners == 0 {
-                conversations.remove(&self.id);
-            }
+        let mut listeners = self.hub.lock();
+        let Some((tenant, signal)) = listeners.signals.remove(&self.key) else {
+            return;
+        };
+        // Under the lock, so that the screen either finds the signal or leaves it like this.
+        signal.unlist();
+        let count = listeners.tenants.entry(tenant).or_insert(1);
+        *count -= 1;
+        if *count == 0 {
+            listeners.tenants.remove(&tenant);
         }
     }
 }
 
 impl Hub {
-    fn lock(&self) -> MutexGuard<'_, HashMap<ConversationId, Channels>> {
-        self.conversations.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, Listeners> {
+        self.listeners.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Subscribes from now on. Read the state after this call, or a change may be missed.
-    pub(crate) fn listen(self: &Arc<Self>, id: ConversationId) -> Listener {
-        let mut conversations = self.lock();
-        let channels = conversations.entry(id).or_insert_with(|| Channels {
-            changed: watch::Sender::new(()),
-            typing: broadcast::Sender::new(TYPING_BUFFER),
-            listeners: 0,
-        });
-        channels.listeners += 1;
+    pub(super) fn listen(self: &Arc<Self>, id: ConversationId, tenant: Kid, signal: Arc<Signal>) -> Listener {
+        let mut listeners = self.lock();
+        listeners.last_serial += 1;
+        let key = (id, listeners.last_serial);
+        listeners.signals.insert(key, (tenant, signal));
+        *listeners.tenants.entry(tenant).or_default() += 1;
         Listener {
             hub: Arc::clone(self),
-            id,
-            changed: channels.changed.subscribe(),
-            typing: channels.typing.subscribe(),
+            key,
         }
     }
 
-    /// Passes a typing notice to the tails of a conversation.
+    pub(super) fn has_listeners(&self) -> bool {
+        !self.lock().signals.is_empty()
+    }
+
+    /// Passes a typing notice to the subscriptions of a conversation.
     pub fn typing(&self, id: &ConversationId, notice: TypingNotice) {
-        if let Some(channels) = self.lock().get(id) {
-            // There may be no listeners left.
-            let _listeners = channels.typing.send(notice);
-        }
+        self.lock().of(*id).for_each(|signal| signal.typing(notice));
     }
 
-    /// Signals that keys were fenced, changed or dropped.
+    /// Signals that keys were fenced, changed or dropped, or that rules changed.
     pub fn keys_changed(&self) {
-        self.keys.send_modify(|count| *count += 1);
+        self.alerts.fetch_add(1, Ordering::SeqCst);
+        self.keys.send_replace(());
     }
 
-    /// Subscribes to changes to the set of usable keys.
-    pub fn watch_keys(&self) -> watch::Receiver<u64> {
+    /// The number of calls to [`keys_changed`](Self::keys_changed).
+    pub(super) fn alerts(&self) -> u64 {
+        self.alerts.load(Ordering::SeqCst)
+    }
+
+    /// Subscribes to calls to [`keys_changed`](Self::keys_changed).
+    pub fn watch_keys(&self) -> watch::Receiver<()> {
         self.keys.subscribe()
     }
 
-    fn wake(&self, changed: impl IntoIterator<Item = ConversationId>) {
-        let conversations = self.lock();
-        if conversations.is_empty() {
-            return;
-        }
-        for id in changed {
-            if let Some(channels) = conversations.get(&id) {
-                channels.changed.send_replace(());
-            }
+    pub(super) fn screened(&self) -> MutexGuard<'_, Checked> {
+        self.screened.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Marks the subscriptions of these conversations as suspect.
+    pub(super) fn suspect(&self, conversations: &[ConversationId]) {
+        let listeners = self.lock();
+        let signals = conversations.iter().flat_map(|id| listeners.of(*id));
+        signals.for_each(|signal| signal.suspect());
+    }
+
+    /// Marks as suspect the subscriptions that need a key for all of their content: those of the tenant or
+    /// the conversation whose key it is.
+    pub(super) fn suspect_below(&self, kid: Kid) {
+        let listeners = self.lock();
+        listeners
+            .of(ConversationId(kid.0))
+            .for_each(|signal| signal.suspect());
+        if listeners.tenants.contains_key(&kid) {
+            let own = listeners.signals.values().filter(|(tenant, _)| *tenant == kid);
+            own.for_each(|(_, signal)| signal.suspect());
         }
     }
 
-    fn wake_all(&self) {
-        self.lock().values().for_each(|channels| {
-            channels.changed.send_replace(());
-        });
+    pub(super) fn suspect_all(&self) {
+        let listeners = self.lock();
+        listeners.signals.values().for_each(|(_, it)| it.suspect());
     }
 }
 
 impl StateObserver for Hub {
     fn applied(&self, _group: GroupId, effects: &[Effect]) {
-        self.wake(effects.iter().filter_map(|effect| match effect {
-            Effect::ConversationChanged(id) => Some(*id),
-            Effect::ControlChanged => None,
-        }));
+        let listeners = self.lock();
+        for effect in effects {
+            match effect {
+                Effect::ConversationChanged(id) => listeners.of(*id).for_each(Signal::wake),
+                Effect::ControlChanged => {}
+            }
+        }
     }
 
     fn replacing(&self, _group: GroupId) {}
 
     fn replaced(&self, _group: GroupId) {
-        self.wake_all();
+        let listeners = self.lock();
+        listeners.signals.values().for_each(|(_, it)| it.wake());
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use super::super::inbox::{Due, Inbox};
     use super::*;
+
+    const ONE: ConversationId = ConversationId([1; 16]);
+    const TWO: ConversationId = ConversationId([2; 16]);
+    const ACME: Kid = Kid([8; 16]);
+    const OTHER: Kid = Kid([9; 16]);
 
     #[test]
     fn listener_gets_only_its_conversation_and_is_removed_on_drop() {
-        let hub = Arc::new(Hub::default());
-        let (one, two) = (ConversationId([1; 16]), ConversationId([2; 16]));
-        let mut listener = hub.listen(one);
-        let second = hub.listen(one);
-        hub.applied(GroupId(1), &[Effect::ConversationChanged(two)]);
-        assert!(!listener.changed.has_changed().expect("the hub is alive"));
-        hub.applied(GroupId(1), &[Effect::ConversationChanged(one)]);
-        assert!(listener.changed.has_changed().expect("the hub is alive"));
-        hub.typing(
-            &one,
-            TypingNotice {
-                participant: 3,
-                active: true,
-            },
-        );
-        assert_eq!(listener.typing.try_recv().map(|notice| notice.participant), Ok(3));
-        drop(second);
+        let (hub, inbox) = (Arc::new(Hub::default()), Arc::new(Inbox::default()));
+        let listener = hub.listen(ONE, ACME, inbox.signal(7));
+        hub.applied(GroupId(1), &[Effect::ConversationChanged(TWO)]);
+        assert_eq!(inbox.take(8), []);
+        hub.applied(GroupId(1), &[Effect::ConversationChanged(ONE)]);
+        assert_eq!(inbox.take(8), [(7, Due::Read)]);
+        let notice = TypingNotice {
+            participant: 3,
+            active: true,
+        };
+        hub.typing(&ONE, notice);
+        assert_eq!(inbox.take(8), [(7, Due::Typing(notice))]);
         drop(listener);
-        assert!(hub.lock().is_empty());
+        assert!(!hub.has_listeners() && hub.lock().tenants.is_empty());
+    }
+
+    #[test]
+    fn subscription_that_left_the_hub_checks_for_itself_and_gets_no_typing_notice() {
+        let (hub, inbox) = (Arc::new(Hub::default()), Arc::new(Inbox::default()));
+        let signal = inbox.signal(7);
+        let listener = hub.listen(ONE, ACME, Arc::clone(&signal));
+        let (participant, active) = (3, true);
+        hub.typing(&ONE, TypingNotice { participant, active });
+        assert!(!signal.take_suspicion());
+        drop(listener);
+        assert!(signal.take_suspicion() && signal.take_suspicion());
+        assert_eq!(inbox.take(8), []);
+    }
+
+    #[test]
+    fn change_of_a_key_concerns_only_the_listeners_below_it() {
+        let (hub, inbox) = (Arc::new(Hub::default()), Arc::new(Inbox::default()));
+        let signals = [inbox.signal(1), inbox.signal(2)];
+        let _listeners = [
+            hub.listen(ONE, ACME, Arc::clone(&signals[0])),
+            hub.listen(TWO, OTHER, Arc::clone(&signals[1])),
+        ];
+        hub.keys_changed();
+        assert_eq!(inbox.take(8), [], "an alert alone wakes no subscription");
+        for (kid, suspects) in [
+            (ACME, [true, false]),
+            (TWO.kid(), [false, true]),
+            (Kid([5; 16]), [false, false]),
+        ] {
+            hub.suspect_below(kid);
+            assert_eq!(signals.each_ref().map(|it| it.take_suspicion()), suspects);
+        }
     }
 }

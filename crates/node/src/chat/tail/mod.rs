@@ -1,7 +1,14 @@
 //! Live subscriptions to conversations, and typing notices.
+//!
+//! A subscription has no task of its own. The `hub` marks it as due in the `inbox` of its `feed`, whose task
+//! reads all due subscriptions and passes one barrier for them.
 
+mod cursor;
+pub(crate) mod feed;
 pub(crate) mod guard;
 pub(crate) mod hub;
+mod inbox;
 mod outbox;
+pub(crate) mod screen;
 pub(crate) mod subscription;
 mod typing;

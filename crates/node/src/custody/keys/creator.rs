@@ -1,9 +1,11 @@
 //! Batches key creations into control group commands.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use eunoe_core::control::{self, Command, KeyOutcome, Rejection, Reply};
 use eunoe_custody::PreparedKey;
+use eunoe_raft::Linger;
 use eunoe_types::Kid;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::task::TaskTracker;
@@ -17,6 +19,8 @@ use crate::groups::{Groups, SubmitError};
 const QUEUE: usize = 4_096;
 /// Maximum keys per command, about 300 KiB.
 const COMMAND_KEYS: usize = 512;
+/// Interval between commands that keys share.
+const COMMAND_INTERVAL: Duration = Duration::from_millis(4);
 
 struct Pending {
     key: PreparedKey,
@@ -64,7 +68,8 @@ impl Creator {
 
 async fn run(groups: Arc<Groups>, mut waiting: mpsc::Receiver<Pending>, tasks: TaskTracker) {
     let mut batch: Vec<Pending> = Vec::new();
-    while waiting.recv_many(&mut batch, COMMAND_KEYS).await > 0 {
+    let mut linger = Linger::new(COMMAND_INTERVAL, groups.control().cadence());
+    while linger.collect(&mut waiting, &mut batch, COMMAND_KEYS).await {
         let keys = batch.iter().map(|pending| pending.key.as_new_key()).collect();
         let command = Command::CreateKeys {
             time: env::now(),

@@ -40,6 +40,7 @@ async fn table(world: &World) -> Vec<Row> {
         chat::lists(world),
         reads::pages(world, &token, &position),
         reads::tails(world, &position),
+        reads::feeds(world),
         reads::typing(world),
         revisions::edits(world),
         revisions::redactions(world),

@@ -3,8 +3,8 @@
 use eunoe_client::input::by_id;
 use eunoe_client::types::{Participant, ParticipantKind};
 use eunoe_proto::chat::{
-    GetMessageRequest, ListMessagesRequest, TailConversationRequest, get_message_request,
-    list_messages_request, tail_conversation_request,
+    GetMessageRequest, ListMessagesRequest, Subscription, TailConversationRequest, TailConversationsRequest,
+    get_message_request, list_messages_request, tail_conversation_request,
 };
 use prost_types::Timestamp;
 
@@ -14,6 +14,7 @@ use super::{PURPOSE, TENANT, chat};
 
 const GET_MESSAGE: &str = "/eunoe.chat.v1.ChatService/GetMessage";
 const TAIL: &str = "/eunoe.chat.v1.ChatService/TailConversation";
+const FEED: &str = "/eunoe.chat.v1.ChatService/TailConversations";
 
 pub(super) fn pages(world: &World, foreign_token: &str, foreign_position: &str) -> Vec<Row> {
     use get_message_request::Message as Named;
@@ -104,6 +105,43 @@ pub(super) fn tails(world: &World, foreign_position: &str) -> Vec<Row> {
         ..tail(Start::AfterSeq(0))
     };
     rows.absent("another tenant's", TAIL, &absent, "conversation");
+    rows.finish()
+}
+
+pub(super) fn feeds(world: &World) -> Vec<Row> {
+    use tail_conversation_request::Start;
+    let mut rows = Rows::of(world.certified("platform"));
+    let feed = |tenant: &str, id: &str, start| TailConversationsRequest {
+        tenant: tenant.into(),
+        subscribe: vec![Subscription {
+            id: 1,
+            tail: Some(TailConversationRequest {
+                tenant: String::new(),
+                conversation: Some(by_id(id)),
+                purpose: PURPOSE.into(),
+                start: Some(start),
+            }),
+        }],
+        unsubscribe: Vec::new(),
+    };
+    let call = feed("", &world.closed, Start::AfterSeq(0));
+    rows.invalid("no tenant", FEED, &call, "tenant");
+    let call = feed(TENANT, &world.closed, Start::AfterSeq(99));
+    rows.invalid("after a future seq", FEED, &call, "after_seq");
+    let call = feed(TENANT, &world.closed, Start::Position("?".into()));
+    rows.invalid("a malformed position", FEED, &call, "position");
+    let call = feed(TENANT, &world.foreign, Start::AfterSeq(0));
+    rows.absent("another tenant's", FEED, &call, "conversation");
+    let mut call = feed(TENANT, &world.closed, Start::AfterSeq(0));
+    call.unsubscribe = (2..1_003).collect();
+    rows.invalid("1,001 ids to end", FEED, &call, "unsubscribe");
+    call.unsubscribe.clear();
+    let tail = call.subscribe[0].tail.clone();
+    call.subscribe.extend((2..=1_001).map(|id| Subscription {
+        id,
+        tail: tail.clone(),
+    }));
+    rows.invalid("1,001 subscriptions", FEED, &call, "subscribe");
     rows.finish()
 }
 

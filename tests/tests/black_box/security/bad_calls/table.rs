@@ -3,7 +3,10 @@
 use std::fmt;
 
 use bytes::Bytes;
-use eunoe_proto::chat::{AppendMessagesResponse, AppendResult, StreamAppendResponse, append_result};
+use eunoe_proto::chat::{
+    AppendMessagesResponse, AppendResult, StreamAppendResponse, TailConversationsResponse, append_result,
+    subscription_event,
+};
 use prost::Message;
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
@@ -28,6 +31,16 @@ impl Refusal {
             reason: reason.to_owned(),
             field: field.to_owned(),
         }
+    }
+
+    /// The rejection of one message or subscription of a call.
+    fn of_item(error: tonic_types::Status) -> Self {
+        let details = error.encode_to_vec().into();
+        Self::of(&Status::with_details(
+            Code::from(error.code),
+            error.message,
+            details,
+        ))
     }
 
     fn of(status: &Status) -> Self {
@@ -83,6 +96,13 @@ impl Row {
 /// The rejection of the last message, for methods that return one result per message.
 pub(super) fn refusal_in(path: &str, responses: &[Bytes]) -> Option<Refusal> {
     let last = responses.last()?.clone();
+    if path.ends_with("/TailConversations") {
+        let event = TailConversationsResponse::decode(last).unwrap().events.pop()?;
+        return match event.outcome? {
+            subscription_event::Outcome::Tail(_) => None,
+            subscription_event::Outcome::Error(error) => Some(Refusal::of_item(error)),
+        };
+    }
     let result: Option<AppendResult> = if path.ends_with("/AppendMessages") {
         AppendMessagesResponse::decode(last).unwrap().results.pop()
     } else if path.ends_with("/StreamAppend") {
@@ -92,14 +112,7 @@ pub(super) fn refusal_in(path: &str, responses: &[Bytes]) -> Option<Refusal> {
     };
     match result?.result? {
         append_result::Result::Ack(_) => None,
-        append_result::Result::Error(error) => {
-            let details = error.encode_to_vec().into();
-            Some(Refusal::of(&Status::with_details(
-                Code::from(error.code),
-                error.message,
-                details,
-            )))
-        }
+        append_result::Result::Error(error) => Some(Refusal::of_item(error)),
     }
 }
 

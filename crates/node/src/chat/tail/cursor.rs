@@ -1,0 +1,195 @@
+//! A subscription's place in its conversation. It reads what is new from this node's applied state, and turns it
+//! into events once the control barrier has passed.
+
+use std::sync::Arc;
+
+use eunoe_core::StateView;
+use eunoe_core::data::{self, ConversationState, MessageRow, ParticipantRow, RevisionState};
+use eunoe_types::{ConversationId, Fault, Seq, TimeMs};
+
+use super::guard::Watched;
+use super::hub::{Listener, TypingNotice};
+use super::subscription::{Subscriber, Subscription, TailEvent};
+use crate::api_error::ApiResult;
+use crate::chat::Position;
+use crate::chat::decrypt::EncryptedPage;
+use crate::chat::read::ReadLimit;
+use crate::chat::sight::Sight;
+
+/// Limits of what one subscription reads in a round.
+const BATCH: ReadLimit = ReadLimit {
+    rows: 128,
+    bytes: 128 * 1024,
+};
+/// In-memory overhead of an event in bytes, in addition to its content.
+pub(super) const FRAME_BYTES: usize = 256;
+
+pub(super) struct Cursor {
+    pub(super) subscription: Arc<Subscription>,
+    /// The reader's participant number, unless it may read the whole tenant.
+    pub(super) member: Option<u32>,
+    /// The last message that was sent, as the reader numbers it.
+    pub(super) last: Seq,
+    /// The last message revision that was sent or skipped. A revision is skipped if its message is sent
+    /// later, in its state at that time.
+    pub(super) revision: u64,
+    pub(super) _listener: Listener,
+}
+
+/// Rows that are read and not yet decrypted.
+pub(super) enum Unsent {
+    /// New messages, and whether the conversation has more to report after them.
+    Messages(EncryptedPage, bool),
+    /// Changed messages with their revision numbers, and the last revision that was scanned.
+    Revisions(EncryptedPage, Vec<u64>, u64),
+    Typing(ParticipantRow, bool),
+    Closed(TimeMs),
+}
+
+impl Unsent {
+    /// Returns an upper bound on the size of its events. Plaintext is never longer than its envelopes.
+    pub(super) fn bytes(&self) -> usize {
+        match self {
+            Self::Messages(page, _) | Self::Revisions(page, ..) => {
+                page.messages.iter().map(|(_, row)| size(row)).sum()
+            }
+            Self::Typing(..) | Self::Closed(_) => FRAME_BYTES,
+        }
+    }
+
+    pub(super) fn needs_barrier(&self) -> bool {
+        match self {
+            Self::Messages(page, _) | Self::Revisions(page, ..) => !page.messages.is_empty(),
+            Self::Typing(..) => true,
+            Self::Closed(_) => false,
+        }
+    }
+}
+
+impl Cursor {
+    fn watched(&self) -> &Watched {
+        &self.subscription.watched
+    }
+
+    /// Reads one batch of what is new. Revisions precede new messages and the close event.
+    pub(super) fn read(&self, subscriber: &Subscriber) -> ApiResult<Option<Unsent>> {
+        let id = &self.watched().conversation.id;
+        subscriber.edge.inner.groups.of(id).with_view(|view| {
+            let Some(head) = data::head(view, id)? else {
+                return Ok(None);
+            };
+            let sight = Sight::read(view, id, &subscriber.reader)?;
+            sight.admit(self.member)?;
+            if head.revisions > self.revision {
+                return Ok(Some(revised(view, (id, &sight), self.revision, self.last)?));
+            }
+            let newest = sight.shown(head.last_seq);
+            let page = sight.page(view, id, (Seq(self.last.0 + 1), newest), false, BATCH)?;
+            let reached = page.messages.last().map(|(seq, _)| *seq);
+            Ok(match (reached, head.state) {
+                (None, ConversationState::Open) => None,
+                (None, ConversationState::Closed(time)) => Some(Unsent::Closed(time)),
+                (Some(reached), state) => {
+                    let has_more = reached < newest || state != ConversationState::Open;
+                    Some(Unsent::Messages(page, has_more))
+                }
+            })
+        })?
+    }
+
+    /// Reads the participant of a typing notice. If this node does not know them yet, the notice is dropped.
+    pub(super) fn read_typing(
+        &self,
+        subscriber: &Subscriber,
+        notice: TypingNotice,
+    ) -> ApiResult<Option<Unsent>> {
+        let id = &self.watched().conversation.id;
+        let group = subscriber.edge.inner.groups.of(id);
+        let row = group.with_view(|view| {
+            Sight::read(view, id, &subscriber.reader)?.admit(self.member)?;
+            ApiResult::Ok(data::participant(view, id, notice.participant)?)
+        })??;
+        Ok(row.map(|row| Unsent::Typing(row, notice.active)))
+    }
+
+    /// Decrypts rows, advances over them and passes their events to `emit`.
+    pub(super) async fn decrypt(
+        &mut self,
+        subscriber: &Subscriber,
+        unsent: Unsent,
+        mut emit: impl FnMut(TailEvent, Position),
+    ) -> ApiResult<()> {
+        let (tenant, caller) = (&subscriber.tenant, &subscriber.caller);
+        match unsent {
+            Unsent::Messages(page, has_more) => {
+                for message in self.watched().decrypt(page, tenant, caller).await? {
+                    self.last = message.seq;
+                    emit(TailEvent::Message(Box::new(message)), self.position(subscriber)?);
+                }
+                if has_more {
+                    self.subscription.signal.wake();
+                }
+            }
+            Unsent::Revisions(page, revisions, last) => {
+                let messages = self.watched().decrypt(page, tenant, caller).await?;
+                for (message, revision) in messages.into_iter().zip(revisions) {
+                    self.revision = revision;
+                    let event = match message.revision_state {
+                        RevisionState::Redacted { .. } => TailEvent::Redacted,
+                        RevisionState::Original | RevisionState::Edited { .. } => TailEvent::Edited,
+                    };
+                    emit(event(Box::new(message)), self.position(subscriber)?);
+                }
+                self.revision = last;
+                self.subscription.signal.wake();
+            }
+            Unsent::Typing(row, active) if !self.watched().conceals(row.kid)? => {
+                let id = &self.watched().conversation.id;
+                let participant = subscriber.edge.decrypt_participant(id, &row)?;
+                emit(TailEvent::Typing(participant, active), self.position(subscriber)?);
+            }
+            Unsent::Typing(..) => {}
+            Unsent::Closed(time) => emit(TailEvent::Closed(time), self.position(subscriber)?),
+        }
+        Ok(())
+    }
+
+    pub(super) fn position(&self, Subscriber { edge, reader, .. }: &Subscriber) -> ApiResult<Position> {
+        edge.position(edge.position_seq(reader, self.last)?, self.revision)
+    }
+}
+
+/// Reads one batch of messages up to `last_sent` whose last revision is after `after`.
+fn revised(
+    view: &dyn StateView,
+    (id, sight): (&ConversationId, &Sight),
+    after: u64,
+    last_sent: Seq,
+) -> Result<Unsent, Fault> {
+    let (mut revisions, mut messages, mut bytes, mut last) = (Vec::new(), Vec::new(), 0, None);
+    for (revision, seq) in data::revised(view, id, after, BATCH.rows)? {
+        if bytes > BATCH.bytes {
+            break;
+        }
+        last = Some(revision);
+        if sight.hides(seq) || sight.shown(seq) > last_sent {
+            continue;
+        }
+        let row = data::message(view, id, seq)?;
+        let row = row.ok_or_else(|| Fault::broken("a changed message is missing"))?;
+        bytes += size(&row);
+        revisions.push(revision);
+        messages.push((seq, row));
+    }
+    let last = last.ok_or_else(|| Fault::broken("a message revision is missing from the index"))?;
+    Ok(Unsent::Revisions(
+        sight.page_of(view, id, messages)?,
+        revisions,
+        last,
+    ))
+}
+
+fn size(row: &MessageRow) -> usize {
+    let sections = row.sections.iter().map(|section| section.envelope.len());
+    FRAME_BYTES + sections.sum::<usize>()
+}

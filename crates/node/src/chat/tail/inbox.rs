@@ -1,0 +1,186 @@
+//! The subscriptions of one feed that need attention. An entry is only a hint: the feed reads the state itself.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+
+use tokio::sync::Notify;
+
+use super::hub::TypingNotice;
+
+/// Number of typing notices buffered for a slow feed before it misses some.
+const TYPING_MAX: usize = 256;
+/// Checks per round. A new policy makes all subscriptions of a tenant check, which must not delay messages.
+const CHECKS_MAX: usize = 32;
+
+/// What a subscription needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Due {
+    /// Its conversation may have changed.
+    Read,
+    /// One of its keys or rules may have changed.
+    Check,
+    Typing(TypingNotice),
+}
+
+/// A feed's queue, in which a subscription has at most one read.
+#[derive(Default)]
+pub(super) struct Inbox {
+    queues: Mutex<Queues>,
+    filled: Notify,
+}
+
+#[derive(Default)]
+struct Queues {
+    reads: VecDeque<Arc<Signal>>,
+    checks: VecDeque<u64>,
+    typing: VecDeque<(Arc<Signal>, TypingNotice)>,
+}
+
+/// How others reach one subscription.
+pub(super) struct Signal {
+    /// The subscription's id in its feed.
+    pub(super) id: u64,
+    /// Weak, because the inbox holds signals.
+    inbox: Weak<Inbox>,
+    is_queued: AtomicBool,
+    /// Whether a fence or a change of rules may concern the conversation.
+    is_suspect: AtomicBool,
+    /// Whether it has left the hub, where the screen would find it.
+    is_unlisted: AtomicBool,
+}
+
+impl Inbox {
+    fn lock(&self) -> MutexGuard<'_, Queues> {
+        self.queues.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn signal(self: &Arc<Self>, id: u64) -> Arc<Signal> {
+        Arc::new(Signal {
+            id,
+            inbox: Arc::downgrade(self),
+            is_queued: AtomicBool::new(false),
+            is_suspect: AtomicBool::new(false),
+            is_unlisted: AtomicBool::new(false),
+        })
+    }
+
+    /// Takes all typing notices, some checks and up to `reads_max` reads, at most one of each subscription. A later change
+    /// queues the subscription again.
+    pub(super) fn take(&self, reads_max: usize) -> Vec<(u64, Due)> {
+        let Queues {
+            reads,
+            checks,
+            typing,
+        } = &mut *self.lock();
+        // The id of an ended subscription may belong to another conversation by now.
+        let typing = typing
+            .drain(..)
+            .filter(|(signal, _)| !signal.is_unlisted.load(Ordering::SeqCst));
+        let mut due = Vec::from_iter(typing.map(|(signal, notice)| (signal.id, Due::Typing(notice))));
+        due.extend(
+            checks
+                .drain(..CHECKS_MAX.min(checks.len()))
+                .map(|id| (id, Due::Check)),
+        );
+        let mut ids = BTreeSet::new();
+        for signal in reads.drain(..reads_max.min(reads.len())) {
+            signal.is_queued.store(false, Ordering::SeqCst);
+            // An ended subscription may share its id with a new one.
+            due.extend(ids.insert(signal.id).then_some((signal.id, Due::Read)));
+        }
+        due
+    }
+
+    /// Waits until there is an entry. Cancel-safe.
+    pub(super) async fn filled(&self) {
+        while self.is_empty() {
+            self.filled.notified().await;
+        }
+    }
+
+    fn is_empty(&self) -> bool {
+        let queues = self.lock();
+        queues.reads.is_empty() && queues.checks.is_empty() && queues.typing.is_empty()
+    }
+}
+
+impl Signal {
+    /// Queues a read, unless one is queued.
+    pub(super) fn wake(self: &Arc<Self>) {
+        if !self.is_queued.swap(true, Ordering::SeqCst)
+            && let Some(inbox) = self.inbox.upgrade()
+        {
+            inbox.lock().reads.push_back(Arc::clone(self));
+            inbox.filled.notify_one();
+        }
+    }
+
+    pub(super) fn typing(self: &Arc<Self>, notice: TypingNotice) {
+        let Some(inbox) = self.inbox.upgrade() else { return };
+        let mut queues = inbox.lock();
+        if queues.typing.len() == TYPING_MAX {
+            queues.typing.pop_front();
+        }
+        queues.typing.push_back((Arc::clone(self), notice));
+        inbox.filled.notify_one();
+    }
+
+    /// Makes the subscription check its keys and rules.
+    pub(super) fn suspect(&self) {
+        if !self.is_suspect.swap(true, Ordering::SeqCst)
+            && let Some(inbox) = self.inbox.upgrade()
+        {
+            inbox.lock().checks.push_back(self.id);
+            inbox.filled.notify_one();
+        }
+    }
+
+    pub(super) fn unlist(&self) {
+        self.is_unlisted.store(true, Ordering::SeqCst);
+    }
+
+    /// Returns whether a check was requested since the last call. Always true once the screen cannot request
+    /// one, because events may still be in transit.
+    pub(super) fn take_suspicion(&self) -> bool {
+        self.is_suspect.swap(false, Ordering::SeqCst) || self.is_unlisted.load(Ordering::SeqCst)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn subscription_is_queued_once_until_it_is_taken() {
+        let inbox = Arc::new(Inbox::default());
+        let (one, two) = (inbox.signal(1), inbox.signal(2));
+        [&one, &two, &one, &inbox.signal(2)]
+            .into_iter()
+            .for_each(Signal::wake);
+        assert_eq!(inbox.take(8), [(1, Due::Read), (2, Due::Read)]);
+        one.wake();
+        assert_eq!(inbox.take(8), [(1, Due::Read)]);
+    }
+
+    #[test]
+    fn backlog_of_checks_does_not_delay_a_read() {
+        let inbox = Arc::new(Inbox::default());
+        (0..1_000).for_each(|id| inbox.signal(id).suspect());
+        inbox.signal(999).wake();
+        assert_eq!(inbox.take(8)[CHECKS_MAX..], [(999, Due::Read)]);
+    }
+
+    #[test]
+    fn slow_feed_keeps_the_newest_typing_notices() {
+        let inbox = Arc::new(Inbox::default());
+        let notice = |participant| TypingNotice {
+            participant,
+            active: true,
+        };
+        (0..300).for_each(|participant| inbox.signal(1).typing(notice(participant)));
+        let kept = inbox.take(8);
+        assert_eq!(kept.len(), TYPING_MAX);
+        assert_eq!(kept.last(), Some(&(1, Due::Typing(notice(299)))));
+    }
+}

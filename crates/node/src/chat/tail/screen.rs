@@ -1,0 +1,126 @@
+//! Finds the subscriptions that a fence, an epoch or a change of rules may concern, once for the whole node.
+//! Only those check their keys, so the cost of a consent or an erasure does not grow with the number of
+//! subscriptions. When in doubt, all are marked.
+
+use std::sync::Arc;
+
+use eunoe_core::{StateView, control, data};
+use eunoe_types::{Fault, Kid};
+
+use super::guard::{Checked, FENCES, epoch_of};
+use super::hub::Hub;
+use crate::chat::Edge;
+use crate::error::NodeError;
+use crate::groups::Groups;
+use crate::rights::cache::RuleCache;
+
+/// Maximum conversations of one key and group that are looked up. A retention day or an agent may have more.
+const CONVERSATIONS_MAX: usize = 4_096;
+/// Maximum erased keys that are looked up in one pass.
+const ERASED_MAX: usize = 4_096;
+
+/// How far the control group's changes have been screened.
+struct Screen {
+    checked: Checked,
+    /// The number of erased keys.
+    erased: u64,
+}
+
+/// Returns the task that screens until the node stops. While it waits, it does not keep the edge alive.
+pub(crate) fn run(edge: &Edge) -> impl Future<Output = Result<(), NodeError>> + Send + use<> {
+    let (weak, stopping) = (Arc::downgrade(&edge.inner), edge.inner.stopping.clone());
+    let mut alerts = edge.inner.hub.watch_keys();
+    // Before the edge serves a call, so that no subscription is older.
+    let started = Screen::start(&edge.inner.hub, &edge.inner.groups, &edge.inner.rules);
+    async move {
+        let mut screen = started?;
+        loop {
+            let alert = stopping.run_until_cancelled(alerts.changed()).await;
+            let Some(inner) = alert.and_then(Result::ok).and_then(|()| weak.upgrade()) else {
+                return Ok(());
+            };
+            // Read first, so that a subscription that starts after the test is newer.
+            let now = Screen::start(&inner.hub, &inner.groups, &inner.rules)?;
+            match inner.hub.has_listeners() {
+                true => screen.pass(&inner.hub, &inner.groups, &inner.rules)?,
+                false => screen = now,
+            }
+            *inner.hub.screened() = screen.checked;
+        }
+    }
+}
+
+impl Screen {
+    fn start(hub: &Hub, groups: &Groups, rules: &RuleCache) -> Result<Self, Fault> {
+        let erased = groups.control().with_view(control::erased_count)??;
+        Ok(Self {
+            checked: Checked::now(hub, groups, rules)?,
+            erased,
+        })
+    }
+
+    fn pass(&mut self, hub: &Hub, groups: &Groups, rules: &RuleCache) -> Result<(), Fault> {
+        // Read these first, so that the view is at least as new.
+        self.checked.alerts = hub.alerts();
+        let rule_change = *rules.last_change();
+        let changed = groups
+            .control()
+            .with_view(|view| self.advance(view, rule_change))??;
+        let is_complete = match changed {
+            Some(kids) => suspect_users(hub, groups, &kids)?,
+            None => false,
+        };
+        if !is_complete {
+            hub.suspect_all();
+        }
+        Ok(())
+    }
+
+    /// Advances to a view, and returns the keys whose state or rules changed. `None` if there are too many.
+    fn advance(&mut self, view: &dyn StateView, rule_change: u64) -> Result<Option<Vec<Kid>>, Fault> {
+        let (checked, mut kids, mut is_complete) = (&mut self.checked, Vec::new(), true);
+        if rule_change != checked.rule_change {
+            match control::rule_changes(view, checked.rule_change)? {
+                Some(owners) => kids = owners,
+                None => is_complete = false,
+            }
+            checked.rule_change = rule_change;
+        }
+        let fences = control::fenced(view, Some(&checked.fence()), FENCES)?;
+        kids.extend(fences.iter().map(|fence| fence.kid));
+        // The next pass continues after these. Marked subscriptions read all fences themselves.
+        is_complete &= fences.len() < FENCES;
+        checked.fence = fences.last().map_or(checked.fence, |it| (it.index, it.kid));
+        let epoch = epoch_of(view)?;
+        if epoch != checked.epoch {
+            // An epoch removes the fence rows of its keys, possibly before a pass has seen them.
+            let erased = control::erased_keys(view, self.erased, ERASED_MAX)?;
+            is_complete &= erased.len() < ERASED_MAX;
+            kids.extend(erased);
+            (checked.epoch, self.erased) = (epoch, control::erased_count(view)?);
+        }
+        Ok(is_complete.then_some(kids))
+    }
+}
+
+/// Marks the subscriptions whose conversations use one of these keys. Returns whether it found all.
+fn suspect_users(hub: &Hub, groups: &Groups, kids: &[Kid]) -> Result<bool, Fault> {
+    kids.iter().for_each(|kid| hub.suspect_below(*kid));
+    for group in groups.data().iter().filter(|_| !kids.is_empty()) {
+        let is_complete = group.with_view(|view| {
+            for kid in kids {
+                let conversations = data::conversations_of(view, kid, None, CONVERSATIONS_MAX)?;
+                // A purge removes the index rows of a key, and this node may apply it before the erasure.
+                if conversations.len() == CONVERSATIONS_MAX || data::is_purge_started(view, kid)? {
+                    return Ok(false);
+                }
+                hub.suspect(&conversations);
+            }
+            Ok::<_, Fault>(true)
+        })??;
+        if !is_complete {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}

@@ -1,0 +1,234 @@
+//! A feed carries many tails on one stream per node, and keeps its subscriptions independent.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use eunoe_client::{Client, Feed, SubscriptionId, TailEvent, TailStart, input};
+use eunoe_tests::cluster::{Cluster, Setup, connect};
+use eunoe_tests::wait::{WAIT_TIMEOUT, until_true};
+
+use crate::erasure::{PURPOSE, TENANT, append_text, erase, read_conversation, subject, visitor};
+use crate::rights::scenario::start_cluster;
+use crate::rights::tenant::Tenant;
+
+/// The next event in words, or the reason of the error.
+async fn next(feed: &mut Feed) -> (SubscriptionId, String) {
+    let next = tokio::time::timeout(WAIT_TIMEOUT, Box::pin(feed.next())).await;
+    let (id, event) = next.expect("an event arrives").expect("a subscription is left");
+    let words = match event {
+        Ok(TailEvent::Message(message)) => format!("message {}", message.seq),
+        Ok(TailEvent::Edited(message)) => format!("edited {}", message.seq),
+        Ok(TailEvent::Redacted(message)) => format!("redacted {}", message.seq),
+        Ok(TailEvent::Closed(_)) => "closed".to_owned(),
+        Ok(TailEvent::Typing(_)) => "typing".to_owned(),
+        Ok(TailEvent::Erased) => "erased".to_owned(),
+        Ok(TailEvent::Withheld) => "withheld".to_owned(),
+        Err(error) => error.reason.into_owned(),
+    };
+    (id, words)
+}
+
+/// Asserts the next event of a feed, apart from those of the same subscription that are `skipped`.
+async fn assert_next(feed: &mut Feed, id: SubscriptionId, expected: &str, skipped: &[&str]) {
+    loop {
+        let (actual, words) = next(feed).await;
+        if actual != id || !skipped.contains(&words.as_str()) {
+            return assert_eq!((actual, words.as_str()), (id, expected));
+        }
+    }
+}
+
+fn subscribe(feed: &mut Feed, reference: &str, purpose: &str, after: u64) -> SubscriptionId {
+    feed.subscribe(input::by_ref(reference), purpose, TailStart::AfterSeq(after))
+}
+
+/// Subscribes, and receives the conversation's `last` message.
+async fn follow(feed: &mut Feed, reference: &str, purpose: &str, last: u64) -> SubscriptionId {
+    let id = subscribe(feed, reference, purpose, last - 1);
+    assert_next(feed, id, &format!("message {last}"), &[]).await;
+    id
+}
+
+/// Creates a conversation that is named after its visitor and has one message. Returns its id.
+async fn create(client: &Client, name: &str) -> String {
+    let request = input::support(name, visitor(name), PURPOSE);
+    let id = client.create_conversation(request).await.unwrap().conversation.id;
+    append_text(client, &id, name, "first").await.unwrap();
+    id
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn subscriptions_are_independent_and_survive_a_killed_node() {
+    let cluster = start_cluster().await;
+    tokio::join!(
+        Box::pin(every_kind_of_event_arrives(&cluster)),
+        Box::pin(an_erasure_resets_only_its_subscription(&cluster)),
+        Box::pin(an_erasure_drops_what_a_finished_tail_has_buffered(&cluster)),
+        Box::pin(a_withdrawal_ends_only_its_subscription(&cluster)),
+        Box::pin(a_visitor_gets_only_what_is_theirs(&cluster)),
+    );
+    Box::pin(each_message_arrives_once_and_in_order(&cluster)).await;
+}
+
+async fn every_kind_of_event_arrives(cluster: &Cluster) {
+    let tenant = Tenant::new(cluster, "events");
+    let client = cluster.client(tenant.name).await;
+    let conversation = create(&client, "anna").await;
+    let mut feed = client.feed();
+    let anna = follow(&mut feed, "anna", PURPOSE, 1).await;
+    let absent = subscribe(&mut feed, "absent", PURPOSE, 0);
+    assert_next(&mut feed, absent, "NOT_FOUND", &[]).await;
+    // A notice may be lost, so repeat it until it is received.
+    until_true("the typing notice is delivered", async || {
+        client.typing(&conversation, visitor("anna"), true).await.unwrap();
+        let notice = tokio::time::timeout(Duration::from_millis(500), next(&mut feed)).await;
+        notice.is_ok_and(|(id, words)| id == anna && words == "typing")
+    })
+    .await;
+    tenant.run("edit --ref anna --seq 1 --text changed").await;
+    assert_next(&mut feed, anna, "edited 1", &["typing"]).await;
+    tenant.run("conversation close --ref anna").await;
+    assert_next(&mut feed, anna, "closed", &["typing"]).await;
+    assert!(feed.next().await.is_none());
+}
+
+async fn an_erasure_resets_only_its_subscription(cluster: &Cluster) {
+    let client = cluster.client_of(2, "erasure").await;
+    create(&client, "anna").await;
+    let kept = create(&client, "bert").await;
+    let mut feed = client.feed();
+    let anna = follow(&mut feed, "anna", PURPOSE, 1).await;
+    let bert = follow(&mut feed, "bert", PURPOSE, 1).await;
+    erase(&client, subject("anna", false)).await;
+    assert_next(&mut feed, anna, "erased", &[]).await;
+    append_text(&client, &kept, "bert", "second").await.unwrap();
+    assert_next(&mut feed, bert, "message 2", &[]).await;
+}
+
+/// The conversation exceeds the SDK's flow-control window by less than the node buffers. So the node has read
+/// all of it, and still holds its end.
+async fn an_erasure_drops_what_a_finished_tail_has_buffered(cluster: &Cluster) {
+    const LAST: u64 = 47;
+    let tenant = Tenant::new(cluster, "buffers");
+    let client = cluster.client(tenant.name).await;
+    let (id, text) = (create(&client, "anna").await, "x".repeat(100_000));
+    for _ in 1..LAST {
+        append_text(&client, &id, "anna", &text).await.unwrap();
+    }
+    tenant.run("conversation close --ref anna").await;
+    let start = TailStart::AfterSeq(0);
+    let mut tail = client.tail(input::by_id(&id), PURPOSE, start).await.unwrap();
+    assert!(matches!(tail.next().await, Some(Ok(TailEvent::Message(_)))));
+    assert_eq!(read_conversation(&client, &id).await.0.len() as u64, LAST);
+    erase(&client, subject("anna", false)).await;
+    let mut last_readable = 1;
+    loop {
+        match tail.next().await.expect("the erasure is reported").unwrap() {
+            TailEvent::Message(message) => last_readable = message.seq,
+            event => break assert!(matches!(event, TailEvent::Erased)),
+        }
+    }
+    assert!(last_readable < LAST);
+}
+
+async fn a_withdrawal_ends_only_its_subscription(cluster: &Cluster) {
+    let tenant = Tenant::with_policy(cluster, "withdrawal").await;
+    tenant.marketing_chat("anna").await;
+    tenant.marketing_chat("bert").await;
+    let mut feed = cluster.client_of(3, tenant.name).await.feed();
+    let anna = follow(&mut feed, "anna", "marketing", 2).await;
+    let bert = follow(&mut feed, "bert", "marketing", 2).await;
+    tenant.run("consent withdraw anna --purpose marketing").await;
+    assert_next(&mut feed, anna, "PURPOSE_ENDED", &["withheld", "erased"]).await;
+    tenant.append("bert", "marketing", "more").await;
+    assert_next(&mut feed, bert, "message 3", &[]).await;
+}
+
+async fn a_visitor_gets_only_what_is_theirs(cluster: &Cluster) {
+    let tenant = Tenant::new(cluster, "visitors");
+    for name in ["anna", "bert"] {
+        let create = format!("conversation create --ref {name} --visitor {name} --agent ida");
+        tenant.run(&create).await;
+        tenant.append(name, PURPOSE, "question").await;
+    }
+    let mut feed = tenant.client_of("subject", "anna").await.feed();
+    let own = follow(&mut feed, "anna", PURPOSE, 1).await;
+    let foreign = subscribe(&mut feed, "bert", PURPOSE, 0);
+    assert_next(&mut feed, foreign, "NOT_FOUND", &[]).await;
+    tenant.run("append --ref anna --private --text SECRET").await;
+    tenant.run("append --ref anna --from agent --text answer").await;
+    let event = tokio::time::timeout(WAIT_TIMEOUT, feed.next()).await.unwrap();
+    let Some((id, Ok(TailEvent::Message(message)))) = event else {
+        panic!("expected a message");
+    };
+    assert_eq!((id, message.seq), (own, 2));
+    assert!(message.parts[0].content == input::text("answer").content);
+}
+
+async fn each_message_arrives_once_and_in_order(cluster: &Cluster) {
+    let client = cluster.client(TENANT).await;
+    let (mut feed, mut chats) = (client.feed(), HashMap::new());
+    for number in 0..24 {
+        let name = format!("chat-{number}");
+        let conversation = create(&client, &name).await;
+        let id = feed.subscribe(input::by_id(&conversation), PURPOSE, TailStart::AfterSeq(0));
+        chats.insert(id, (name, conversation, 0));
+    }
+    for last in [2, 3] {
+        for (name, conversation, _) in chats.values() {
+            append_text(&client, conversation, name, "more").await.unwrap();
+        }
+        while chats.values().any(|(_, _, seq)| *seq < last) {
+            let (id, words) = next(&mut feed).await;
+            let (_, _, seq) = chats.get_mut(&id).unwrap();
+            *seq += 1;
+            assert_eq!(words, format!("message {seq}"));
+        }
+        if last == 2 {
+            // The subscriptions are on the leaders.
+            let mut groups = cluster.status_of(1).await.groups.into_iter();
+            let leader = groups.find_map(|group| group.leader.filter(|_| group.kind == "data"));
+            cluster.kill(leader.unwrap()).await;
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unsubscribing_releases_the_tail_limit() {
+    let setup = Setup {
+        limits: "tails_per_tenant = 2",
+        ..Setup::default()
+    };
+    let cluster = Cluster::start_with(setup).await;
+    create(&cluster.client_of(1, TENANT).await, "anna").await;
+    let mut context = cluster.context("platform", TENANT, Some(1));
+    // Shorter than the wait that a full node asks for, so its refusal is final.
+    context.timeouts.call = Duration::from_secs(4);
+    let mut feed = connect(context).await.feed();
+    let first = follow(&mut feed, "anna", PURPOSE, 1).await;
+    follow(&mut feed, "anna", PURPOSE, 1).await;
+    let refused = subscribe(&mut feed, "anna", PURPOSE, 0);
+    assert_next(&mut feed, refused, "CALLER_TAILS", &[]).await;
+    feed.unsubscribe(first);
+    until_true("the node accepts another subscription", async || {
+        let id = subscribe(&mut feed, "anna", PURPOSE, 0);
+        next(&mut feed).await == (id, "message 1".to_owned())
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn with_a_round_interval_one_node_leads_and_feeds_work() {
+    let setup = Setup {
+        limits: "round_interval_ms = 12",
+        ..Setup::default()
+    };
+    let cluster = Cluster::start_with(setup).await;
+    until_true("one node leads all groups", async || {
+        let groups = cluster.status_of(1).await.groups;
+        groups.iter().all(|group| group.leader == Some(1))
+    })
+    .await;
+    Box::pin(an_erasure_resets_only_its_subscription(&cluster)).await;
+    Box::pin(each_message_arrives_once_and_in_order(&cluster)).await;
+}
