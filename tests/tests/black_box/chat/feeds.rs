@@ -122,13 +122,14 @@ async fn an_erasure_drops_what_a_finished_tail_has_buffered(cluster: &Cluster) {
     assert_eq!(read_conversation(&client, &id).await.0.len() as u64, LAST);
     erase(&client, subject("anna", false)).await;
     let mut last_readable = 1;
-    loop {
-        match tail.next().await.expect("the erasure is reported").unwrap() {
-            TailEvent::Message(message) => last_readable = message.seq,
-            event => break assert!(matches!(event, TailEvent::Erased)),
-        }
-    }
-    assert!(last_readable < LAST);
+    let ending = loop {
+        let event = tail.next().await.expect("the erasure is reported").unwrap();
+        let TailEvent::Message(message) = event else {
+            break event;
+        };
+        last_readable = message.seq;
+    };
+    assert!(matches!(ending, TailEvent::Erased) && last_readable < LAST);
 }
 
 async fn a_withdrawal_ends_only_its_subscription(cluster: &Cluster) {

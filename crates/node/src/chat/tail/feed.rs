@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep_until};
 use super::cursor::{Cursor, FRAME_BYTES, Unsent};
 use super::inbox::Due;
 use super::outbox::{Outbox, outbox};
-use super::subscription::{Subscriber, Subscription, TailEvent, TailRequest, TailStart, Verdict};
+use super::subscription::{Opened, Subscriber, Subscription, TailEvent, TailRequest, TailStart, Verdict};
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::{Caller, ConversationName, Edge, Position};
 
@@ -81,7 +81,7 @@ impl FeedEvent {
 /// Subscriptions to end, and then subscriptions that were opened or refused.
 struct Change {
     ended: Vec<u64>,
-    opened: Vec<(u64, ApiResult<(Cursor, Vec<TailEvent>)>)>,
+    opened: Vec<(u64, ApiResult<Opened>)>,
 }
 
 /// Changes the subscriptions of a feed. Once it is dropped, the feed ends with its last subscription.
@@ -271,7 +271,7 @@ impl Feed {
         Ok(())
     }
 
-    fn add(&mut self, id: u64, (cursor, first): (Cursor, Vec<TailEvent>)) {
+    fn add(&mut self, id: u64, (cursor, first): Opened) {
         let position = match cursor.position(&self.subscriber) {
             Ok(position) => position,
             Err(error) => return self.queued.push(Queued::Refused(id, error)),

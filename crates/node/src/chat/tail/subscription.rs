@@ -56,6 +56,9 @@ pub enum TailEvent {
     Heartbeat,
 }
 
+/// A new subscription and its first events.
+pub(super) type Opened = (Cursor, Vec<TailEvent>);
+
 /// The caller of a feed.
 pub(super) struct Subscriber {
     pub(super) edge: Edge,
@@ -119,7 +122,7 @@ impl Subscription {
 impl Subscriber {
     /// Starts a subscription, and returns its first events. They give a caller that loses the connection a
     /// position to resume from.
-    pub(super) async fn open(&self, id: u64, request: TailRequest) -> ApiResult<(Cursor, Vec<TailEvent>)> {
+    pub(super) async fn open(&self, id: u64, request: TailRequest) -> ApiResult<Opened> {
         let Self {
             edge, tenant, reader, ..
         } = self;
