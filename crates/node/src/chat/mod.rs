@@ -169,6 +169,11 @@ impl Edge {
         }
     }
 
+    /// Resolves when the node starts to shut down.
+    pub async fn stopping(&self) {
+        self.inner.stopping.cancelled().await;
+    }
+
     /// The records of all groups.
     pub(crate) fn records(&self) -> Records<'_> {
         Records {

@@ -115,7 +115,7 @@ impl AppendStream {
     }
 
     async fn run(mut self, out: &mpsc::Sender<ResponseItem>) -> ApiResult<()> {
-        let Some(first) = next(&mut self.requests).await? else {
+        let Some(first) = next(&self.edge, &mut self.requests).await? else {
             return Ok(());
         };
         let tenant = auth::tenant(&self.identity, &first.tenant)?;
@@ -130,9 +130,7 @@ impl AppendStream {
         };
         loop {
             if let Some(request) = pending.take() {
-                if !request.tenant.is_empty() && request.tenant != tenant.as_str() {
-                    return Err(ApiError::invalid("tenant", "must stay the same in a stream"));
-                }
+                auth::same_tenant(&tenant, &request.tenant)?;
                 if sequencer.is_full() {
                     let message = "the stream has too many conversations with rejected messages";
                     return Err(ApiError::exhausted("STREAM_CONVERSATIONS", message, 0));
@@ -161,7 +159,7 @@ impl AppendStream {
                         return Ok(());
                     }
                 }
-                request = next(&mut self.requests), if has_capacity && !ended => match request {
+                request = next(&self.edge, &mut self.requests), if has_capacity && !ended => match request {
                     Ok(Some(request)) => pending = Some(request),
                     Ok(None) => ended = true,
                     // Respond to the earlier requests first.
@@ -212,11 +210,12 @@ impl Responder {
     }
 }
 
-/// Returns the next request, or an error if it cannot be decoded. A broken connection is treated like the end
-/// of the stream: submitted messages are still processed.
-pub(super) async fn next<T>(requests: &mut Streaming<T>) -> ApiResult<Option<T>> {
-    match requests.message().await {
-        Ok(request) => Ok(request),
-        Err(status) => decode_error(&status).map_or(Ok(None), Err),
+/// Returns the next request, or an error if it cannot be decoded or the node stops while the stream is idle. A
+/// broken connection is treated like the end of the stream: submitted messages are still processed.
+pub(super) async fn next<T>(edge: &Edge, requests: &mut Streaming<T>) -> ApiResult<Option<T>> {
+    tokio::select! {
+        biased;
+        request = requests.message() => request.or_else(|status| decode_error(&status).map_or(Ok(None), Err)),
+        () = edge.stopping() => Err(ApiError::stopping()),
     }
 }

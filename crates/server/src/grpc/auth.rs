@@ -46,6 +46,14 @@ pub(super) fn tenant(identity: &ClientIdentity, name: &str) -> ApiResult<TenantI
     }
 }
 
+/// Checks the tenant in a later request of a stream, which may leave it empty.
+pub(super) fn same_tenant(first: &TenantId, name: &str) -> ApiResult<()> {
+    match name.is_empty() || name == first.as_str() {
+        true => Ok(()),
+        false => Err(ApiError::invalid("tenant", "must stay the same in a stream")),
+    }
+}
+
 /// Returns the caller as the edge knows it.
 pub(super) fn accessor(identity: &ClientIdentity) -> Caller {
     Caller {

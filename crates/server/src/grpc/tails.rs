@@ -80,31 +80,28 @@ async fn start(
     caller: Caller,
     mut requests: Requests,
 ) -> ApiResult<Batches> {
-    let Some(first) = next(&mut requests).await? else {
+    let Some(first) = next(&edge, &mut requests).await? else {
         return Ok(stream::empty().boxed());
     };
     let tenant = auth::tenant(&identity, &first.tenant)?;
     let (feed, batches) = edge.feed(&tenant, &caller)?;
     // In its own task, because a subscription holds keys while it starts, even if the caller stops reading.
-    let changing = AbortOnDropHandle::new(tokio::spawn(change(feed, tenant, first, requests)));
+    let changing = AbortOnDropHandle::new(tokio::spawn(change(edge, feed, tenant, first, requests)));
     let failure = stream::once(changing).filter_map(async |ended| Some(Err(ended.ok()?.err()?)));
     Ok(stream::select(batches, failure).boxed())
 }
 
 /// Applies the requests in order, until they or the feed end.
 async fn change(
+    edge: Edge,
     feed: FeedHandle,
     tenant: TenantId,
     first: proto::TailConversationsRequest,
     mut requests: Requests,
 ) -> ApiResult<()> {
-    let check_tenant = |named: &str| match named.is_empty() || named == tenant.as_str() {
-        true => Ok(()),
-        false => Err(ApiError::invalid("tenant", "must stay the same in a stream")),
-    };
     let mut pending = Some(first);
     while let Some(changes) = pending {
-        check_tenant(&changes.tenant)?;
+        auth::same_tenant(&tenant, &changes.tenant)?;
         for (field, entries) in [
             ("subscribe", changes.subscribe.len()),
             ("unsubscribe", changes.unsubscribe.len()),
@@ -117,14 +114,14 @@ async fn change(
             let tail = tail.ok_or_else(|| ApiError::invalid("tail", "must be set"));
             (
                 id,
-                tail.and_then(|tail| check_tenant(&tail.tenant).and_then(|()| request(tail))),
+                tail.and_then(|tail| auth::same_tenant(&tenant, &tail.tenant).and_then(|()| request(tail))),
             )
         };
         let subscribe = changes.subscribe.into_iter().map(parse).collect();
         if !feed.change(changes.unsubscribe, subscribe).await {
             break;
         }
-        pending = next(&mut requests).await?;
+        pending = next(&edge, &mut requests).await?;
     }
     Ok(())
 }

@@ -212,7 +212,8 @@ async fn lifecycle(
         tracing::warn!(?left, "some leaderships could not be transferred");
     }
     stop_clients.cancel();
-    let _served_or_late = tokio::time::timeout(GRACE, &mut serving).await;
+    // A call that uses up the grace period must leave time for the access ledger.
+    let _served_or_late = tokio::time::timeout(GRACE + services::LAST_FLUSH, &mut serving).await;
     Ok(ExitReason::Requested)
 }
 

@@ -51,7 +51,7 @@ use crate::web::web_server;
 use crate::{admin, reload};
 
 /// How long a stopping node tries to store its last reads.
-const LAST_FLUSH: Duration = Duration::from_secs(2);
+pub(super) const LAST_FLUSH: Duration = Duration::from_secs(2);
 
 type Service = BoxFuture<'static, Result<(), NodeError>>;
 

@@ -6,6 +6,7 @@ use eunoe_tests::cluster::Cluster;
 use serde_json::json;
 
 use super::shop::{column, erase, shop};
+use super::shutdown;
 use crate::erasure::visitor;
 use crate::rights::scenario::start_cluster;
 use crate::rights::tenant::{Tenant, caught_up};
@@ -19,20 +20,10 @@ async fn the_ledger_records_every_kind_of_read() {
     let plain = Tenant::new(&cluster, "plain");
     plain.chat("anna").await;
     plain.assert_refused("subject accesses anna", "NO_POLICY").await;
-
-    let tenant = shop(&cluster, "stopped").await;
-    tenant.run("subject set anna email=anna@nord.example").await;
-    tenant.run("subject get anna --node 2").await;
-    cluster.terminate(2).await;
-    cluster.restart(&[2]).await;
-    let kept = Tenant::new(&cluster, "stopped")
-        .lines("subject accesses anna")
-        .await;
-    assert_eq!(
-        column(&kept, "kind"),
-        ["ATTRIBUTES"],
-        "a node stores its reads before it stops"
-    );
+    Box::pin(shutdown::idle_streams_end_and_a_stalled_upload_loses_no_read(
+        &mut cluster,
+    ))
+    .await;
 }
 
 async fn a_thousand_pages_are_one_entry(cluster: &Cluster) {

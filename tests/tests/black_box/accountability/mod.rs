@@ -6,3 +6,4 @@ mod outbox;
 mod relay;
 mod reports;
 mod shop;
+mod shutdown;
