@@ -1,7 +1,6 @@
 //! Finds the subscriptions on this node that a change concerns, and marks them as due.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use eunoe_core::Effect;
@@ -41,8 +40,7 @@ impl Listeners {
 pub struct Hub {
     listeners: Mutex<Listeners>,
     /// Counts changes to the set of usable keys and to rules.
-    alerts: AtomicU64,
-    keys: watch::Sender<()>,
+    alerts: watch::Sender<u64>,
     /// Every listener that a change up to here may concern has been marked as suspect.
     screened: Mutex<Checked>,
 }
@@ -98,18 +96,17 @@ impl Hub {
 
     /// Signals that keys were fenced, changed or dropped, or that rules changed.
     pub fn keys_changed(&self) {
-        self.alerts.fetch_add(1, Ordering::SeqCst);
-        self.keys.send_replace(());
+        self.alerts.send_modify(|count| *count += 1);
     }
 
     /// The number of calls to [`keys_changed`](Self::keys_changed).
     pub(super) fn alerts(&self) -> u64 {
-        self.alerts.load(Ordering::SeqCst)
+        *self.alerts.borrow()
     }
 
     /// Subscribes to calls to [`keys_changed`](Self::keys_changed).
-    pub fn watch_keys(&self) -> watch::Receiver<()> {
-        self.keys.subscribe()
+    pub fn watch_keys(&self) -> watch::Receiver<u64> {
+        self.alerts.subscribe()
     }
 
     pub(super) fn screened(&self) -> MutexGuard<'_, Checked> {

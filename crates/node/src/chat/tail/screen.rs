@@ -39,11 +39,12 @@ pub(crate) fn run(edge: &Edge) -> impl Future<Output = Result<(), NodeError>> + 
             let Some(inner) = alert.and_then(Result::ok).and_then(|()| weak.upgrade()) else {
                 return Ok(());
             };
-            // Read first, so that a subscription that starts after the test is newer.
-            let now = Screen::start(&inner.hub, &inner.groups, &inner.rules)?;
-            match inner.hub.has_listeners() {
-                true => screen.pass(&inner.hub, &inner.groups, &inner.rules)?,
-                false => screen = now,
+            let (hub, groups, rules) = (&inner.hub, &inner.groups, &inner.rules);
+            let now = (!hub.has_listeners()).then(|| Screen::start(hub, groups, rules));
+            // Test again, so that a subscription that starts after the test is newer than `now`.
+            match now.filter(|_| !hub.has_listeners()) {
+                Some(now) => screen = now?,
+                None => screen.pass(hub, groups, rules)?,
             }
             *inner.hub.screened() = screen.checked;
         }
