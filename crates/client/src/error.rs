@@ -10,6 +10,7 @@ use tonic_types::{ErrorDetails, RpcStatusExt as _, StatusExt as _};
 
 /// The domain of the server's `ErrorInfo`. A status without it comes from the transport or a proxy.
 const DOMAIN: &str = "eunoe";
+const INTERRUPTED: &str = "INTERRUPTED";
 
 /// Describes why a call failed, and whether to retry it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -115,9 +116,19 @@ impl ClientError {
         }
     }
 
+    /// Whether [`Self::interrupted`] created this error.
+    pub(crate) fn is_interrupted(&self) -> bool {
+        self.reason == INTERRUPTED
+    }
+
+    /// Whether the node does not know the call, because it runs an older release.
+    pub(crate) fn is_unimplemented(&self) -> bool {
+        self.reason == reason_of(Code::Unimplemented)
+    }
+
     /// The connection or the node failed while the request was in flight.
     pub(crate) fn interrupted(message: &'static str) -> Self {
-        let error = Self::local(ErrorCode::Unavailable, "INTERRUPTED", message);
+        let error = Self::local(ErrorCode::Unavailable, INTERRUPTED, message);
         Self {
             retry: Retry::SameRequestId,
             outcome: Outcome::Unknown,

@@ -2,13 +2,13 @@
 
 use eunoe_proto::chat::{AppendMessagesRequest, AppendResult, MessageInput, append_result};
 use eunoe_types::Retry;
-use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
+use futures::{FutureExt as _, StreamExt as _};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::chunks::acked;
-use super::queue::{Batch, Entry, Queue, Verdict};
+use super::queue::{Batch, Entry, InFlight, Queue, Verdict};
 use crate::client::chat;
 use crate::hints::HintKey;
 use crate::retry::Attempts;
@@ -18,12 +18,15 @@ use crate::{Client, ClientError};
 pub(super) async fn dispatch(client: Client, mut arrivals: mpsc::Receiver<Entry>) {
     let mut queue = Queue::new(client.timeouts().call);
     let mut calls = FuturesUnordered::new();
-    let mut turn = 0_usize;
+    let (mut sent, mut turn) = (InFlight::default(), 0_usize);
     loop {
-        let due = queue.due(calls.len());
+        let due = queue.due(sent);
         tokio::select! {
             biased;
-            Some(()) = calls.next() => {}
+            Some(messages) = calls.next() => {
+                sent.calls -= 1;
+                sent.messages -= messages;
+            }
             arrival = arrivals.recv() => match arrival {
                 Some(entry) => queue.push(entry),
                 None => return,
@@ -37,9 +40,12 @@ pub(super) async fn dispatch(client: Client, mut arrivals: mpsc::Receiver<Entry>
         while let Ok(entry) = arrivals.try_recv() {
             queue.push(entry);
         }
-        while let Some(batch) = queue.take(calls.len()) {
+        while let Some(batch) = queue.take(sent) {
+            let messages = batch.entries.len();
+            sent.calls += 1;
+            sent.messages += messages;
             turn = turn.wrapping_add(1);
-            calls.push(send(&client, batch, turn));
+            calls.push(send(&client, batch, turn).map(move |()| messages));
         }
     }
 }

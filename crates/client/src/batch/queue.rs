@@ -17,7 +17,8 @@ const WAITING_BATCHES_MAX: usize = 4;
 const BATCH_MESSAGES_MAX: usize = 128;
 const BATCH_BYTES_MAX: usize = 1024 * 1024;
 pub(super) const WAITING_MESSAGES_MAX: usize = WAITING_BATCHES_MAX * BATCH_MESSAGES_MAX;
-/// While a call is in flight, the next batch waits until it has this many messages or is [`LINGER`] old.
+/// While calls are in flight, the next batch waits until it has this many messages or half as many as those
+/// calls, or is [`LINGER`] old. Without the half, a few callers would never have two calls in flight.
 const ENOUGH_MESSAGES: usize = 32;
 const LINGER: Duration = Duration::from_millis(5);
 /// Longest wait for a free call. After that the messages go separately, so that only the slow ones are slow.
@@ -77,6 +78,13 @@ impl Batch {
     }
 }
 
+/// What has been sent and not answered.
+#[derive(Clone, Copy, Default)]
+pub(super) struct InFlight {
+    pub(super) calls: usize,
+    pub(super) messages: usize,
+}
+
 /// The batches that are not sent yet, oldest first.
 pub(super) struct Queue {
     batches: VecDeque<Batch>,
@@ -108,12 +116,12 @@ impl Queue {
         }
     }
 
-    /// Returns when the oldest batch must leave the queue, given the number of calls in flight.
-    pub(super) fn due(&self, calls: usize) -> Option<Instant> {
+    /// Returns when the oldest batch must leave the queue.
+    pub(super) fn due(&self, sent: InFlight) -> Option<Instant> {
         let batch = self.batches.front()?;
-        let wait = if calls >= CALLS_MAX {
+        let wait = if sent.calls >= CALLS_MAX {
             self.wait_max
-        } else if calls == 0 || batch.entries.len() >= ENOUGH_MESSAGES {
+        } else if batch.entries.len() >= ENOUGH_MESSAGES.min(sent.messages.div_ceil(2)) {
             Duration::ZERO
         } else {
             LINGER.min(self.wait_max)
@@ -122,10 +130,10 @@ impl Queue {
     }
 
     /// Returns the next batch to send now. Dissolves those that have waited too long for a free call.
-    pub(super) fn take(&mut self, calls: usize) -> Option<Batch> {
-        while self.due(calls)? <= Instant::now() {
+    pub(super) fn take(&mut self, sent: InFlight) -> Option<Batch> {
+        while self.due(sent)? <= Instant::now() {
             let batch = self.batches.pop_front()?;
-            if calls < CALLS_MAX {
+            if sent.calls < CALLS_MAX {
                 return Some(batch);
             }
             for entry in batch.entries {
@@ -159,8 +167,13 @@ mod tests {
         verdict
     }
 
+    fn full(calls: usize) -> InFlight {
+        let messages = calls * BATCH_MESSAGES_MAX;
+        InFlight { calls, messages }
+    }
+
     fn sizes(queue: &mut Queue, calls: usize) -> Vec<usize> {
-        let batches = std::iter::from_fn(|| queue.take(calls));
+        let batches = std::iter::from_fn(|| queue.take(full(calls)));
         batches.map(|batch| batch.entries.len()).collect()
     }
 
@@ -189,17 +202,30 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    async fn a_batch_follows_a_small_call_without_waiting_for_it() {
+        let mut queue = queue();
+        let sent = InFlight {
+            calls: 1,
+            messages: 4,
+        };
+        push(&mut queue, "a", 1);
+        assert!(queue.take(sent).is_none());
+        push(&mut queue, "b", 1);
+        assert_eq!(queue.take(sent).unwrap().entries.len(), 2);
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn slow_calls_delay_a_message_for_a_bounded_time() {
         let mut queue = queue();
         push(&mut queue, "a", 1);
-        assert!(queue.take(1).is_none());
+        assert!(queue.take(full(1)).is_none());
         tokio::time::advance(LINGER).await;
-        assert!(queue.take(CALLS_MAX).is_none());
+        assert!(queue.take(full(CALLS_MAX)).is_none());
         assert_eq!(sizes(&mut queue, 1), [1]);
 
         let mut verdict = push(&mut queue, "a", 1);
         tokio::time::advance(WAIT_MAX).await;
-        assert!(queue.take(CALLS_MAX).is_none());
+        assert!(queue.take(full(CALLS_MAX)).is_none());
         assert!(matches!(verdict.try_recv(), Ok(Verdict::Separate(None))));
     }
 }

@@ -321,10 +321,10 @@ impl Feed {
             return;
         }
         let ids = route.evacuate();
-        if error.reason == "INTERRUPTED" {
+        if error.is_interrupted() {
             // An unresponsive node may still hold its connection, and be named as the leader.
             self.client.channels().penalise(node);
-        } else if error.reason == "UNIMPLEMENTED" {
+        } else if error.is_unimplemented() {
             route.outdated_at = Some(Instant::now());
             if !self.routes.iter().all(Route::is_outdated) {
                 for id in ids {
