@@ -6,6 +6,7 @@ use eunoe_core::{Effect, control};
 use eunoe_custody::Reconciled;
 use eunoe_raft::{StateObserver, watch};
 use eunoe_types::GroupId;
+use futures::FutureExt as _;
 
 use crate::context::NodeContext;
 
@@ -41,7 +42,7 @@ impl Custodian {
     fn reconcile(&self, shared: &NodeContext) {
         if let Some(control) = shared.group(GroupId::CONTROL) {
             let _guard = shared.keyring.update_lock();
-            let mut rules_changed = false;
+            let (former, mut rules_changed) = (shared.keyring.unsealed().ok(), false);
             let reconciled = control.with_view(|view| {
                 rules_changed = shared.rules.reconcile(view)?;
                 if shared.keyring.holds_any_root()
@@ -52,6 +53,10 @@ impl Custodian {
                 }
                 shared.keyring.reconcile(view)
             });
+            if matches!(reconciled, Ok(Ok(Reconciled::Switched))) {
+                // Wiping large caches would stall the control group. The keys count as held until it is done.
+                let _detached = shared.blocking(move || drop(former)).now_or_never();
+            }
             match reconciled {
                 Ok(Ok(Reconciled::Unchanged)) if rules_changed => shared.hub.keys_changed(),
                 Ok(Ok(Reconciled::Unchanged)) => {}

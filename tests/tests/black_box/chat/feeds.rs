@@ -65,6 +65,7 @@ async fn subscriptions_are_independent_and_survive_a_killed_node() {
         Box::pin(an_erasure_resets_only_its_subscription(&cluster)),
         Box::pin(an_erasure_drops_what_a_finished_tail_has_buffered(&cluster)),
         Box::pin(a_withdrawal_ends_only_its_subscription(&cluster)),
+        Box::pin(a_subscription_far_behind_on_changes_still_ends(&cluster)),
         Box::pin(a_visitor_gets_only_what_is_theirs(&cluster)),
     );
     Box::pin(each_message_arrives_once_and_in_order(&cluster)).await;
@@ -130,6 +131,30 @@ async fn an_erasure_drops_what_a_finished_tail_has_buffered(cluster: &Cluster) {
         last_readable = message.seq;
     };
     assert!(matches!(ending, TailEvent::Erased) && last_readable < LAST);
+}
+
+/// Past a few changes, a subscription lists its conversation's keys instead of looking up each change.
+async fn a_subscription_far_behind_on_changes_still_ends(cluster: &Cluster) {
+    let tenant = Tenant::with_policy(cluster, "behind").await;
+    let client = cluster.client_of(1, tenant.name).await;
+    let mut feed = client.feed();
+    let mut subscriptions = Vec::new();
+    for (name, guest) in [("anna", "ada"), ("bert", "ben")] {
+        let id = create(&client, name).await;
+        let mut message = input::text_message(id, visitor(name), PURPOSE, "news");
+        message.parts[0].about = vec![visitor(guest).subject];
+        client.append(message).await.unwrap();
+        subscriptions.push(follow(&mut feed, name, PURPOSE, 2).await);
+    }
+    for number in 0..10 {
+        let name = format!("other-{number}");
+        tenant.consent(&visitor(&name).subject).await;
+        erase(&client, subject(&name, false)).await;
+    }
+    erase(&client, subject("ada", false)).await;
+    assert_next(&mut feed, subscriptions[0], "erased", &[]).await;
+    tenant.run("subject restrict visitor/ben").await;
+    assert_next(&mut feed, subscriptions[1], "withheld", &[]).await;
 }
 
 async fn a_withdrawal_ends_only_its_subscription(cluster: &Cluster) {

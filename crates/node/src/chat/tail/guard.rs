@@ -30,6 +30,10 @@ pub(super) const FENCES: usize = 1_024;
 /// Maximum key sets searched for an erased key. A conversation with more is assumed to have used the key.
 const KEY_SETS_MAX: u32 = 4_096;
 
+/// Beyond this many changes, listing a conversation's keys is cheaper than looking up each change. An idle
+/// subscription can be thousands of changes behind.
+const LOOKUPS_MAX: usize = 8;
+
 /// How far the changes of keys and rules have been checked.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Checked {
@@ -167,6 +171,9 @@ impl Watched {
         }
         checked.rule_change = last;
         self.edge.permit_read(&self.conversation, self.purpose())?;
+        if last.saturating_sub(before) > LOOKUPS_MAX as u64 && !self.any_key_withholds(0)? {
+            return Ok(());
+        }
         let (id, groups) = (self.conversation.id, &self.edge.inner.groups);
         let is_affected = match groups
             .control()
@@ -210,9 +217,14 @@ impl Watched {
 
     /// Returns whether any of the conversation was, or may have been, withheld after a control group index.
     pub(super) fn withheld_after(&self, control_index: u64) -> ApiResult<bool> {
-        if !self.edge.rules(self.conversation.tenant())?.is_active {
-            return Ok(false);
-        }
+        Ok(
+            self.edge.rules(self.conversation.tenant())?.is_active
+                && self.any_key_withholds(control_index)?,
+        )
+    }
+
+    /// Like [`Self::any_withholds`], for all people of the conversation. True if they cannot be listed.
+    fn any_key_withholds(&self, control_index: u64) -> ApiResult<bool> {
         let id = self.conversation.id;
         let kids = self
             .edge
@@ -273,6 +285,11 @@ impl Watched {
         }
         let group = self.edge.inner.groups.of(&id);
         Ok(group.with_view(|view| {
+            if fences.len() > LOOKUPS_MAX
+                && let Some(kids) = conversation_keys(view, &id)?
+            {
+                return Ok(fences.iter().any(|fence| kids.contains(&fence.kid)));
+            }
             for fence in fences {
                 if data::involves(view, &id, &fence.kid)? {
                     return Ok(true);

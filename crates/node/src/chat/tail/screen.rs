@@ -2,6 +2,7 @@
 //! Only those check their keys, so the cost of a consent or an erasure does not grow with the number of
 //! subscriptions. When in doubt, all are marked.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use eunoe_core::{StateView, control, data};
@@ -24,6 +25,35 @@ struct Screen {
     checked: Checked,
     /// The number of erased keys.
     erased: u64,
+    fenced: ScreenedFences,
+}
+
+/// The keys whose fences have been screened. No subscription has decrypted anything with them since, so their
+/// epoch concerns none. A lookup at that time would race with the purge, and mark all if it lost.
+#[derive(Default)]
+struct ScreenedFences {
+    kids: BTreeSet<Kid>,
+    /// The number of reinstatements.
+    reinstatements: u64,
+}
+
+impl ScreenedFences {
+    /// Forgets all keys after a reinstatement, because one of them may be fenced again unnoticed.
+    fn validate(&mut self, reinstatements: u64) {
+        if std::mem::replace(&mut self.reinstatements, reinstatements) != reinstatements {
+            self.kids.clear();
+        }
+    }
+
+    fn add(&mut self, kids: impl Iterator<Item = Kid>) {
+        self.kids.extend(kids.take(ERASED_MAX - self.kids.len()));
+    }
+
+    /// Returns the erased keys that were not screened, and forgets the others.
+    fn unscreened(&mut self, mut erased: Vec<Kid>) -> Vec<Kid> {
+        erased.retain(|kid| !self.kids.remove(kid));
+        erased
+    }
 }
 
 /// Returns the task that screens until the node stops. While it waits, it does not keep the edge alive.
@@ -57,6 +87,7 @@ impl Screen {
         Ok(Self {
             checked: Checked::now(hub, groups, rules)?,
             erased,
+            fenced: ScreenedFences::default(),
         })
     }
 
@@ -89,6 +120,8 @@ impl Screen {
         }
         let fences = control::fenced(view, Some(&checked.fence()), FENCES)?;
         kids.extend(fences.iter().map(|fence| fence.kid));
+        self.fenced.validate(control::reinstated(view)?.number);
+        self.fenced.add(fences.iter().map(|fence| fence.kid));
         // The next pass continues after these. Marked subscriptions read all fences themselves.
         is_complete &= fences.len() < FENCES;
         checked.fence = fences.last().map_or(checked.fence, |it| (it.index, it.kid));
@@ -97,7 +130,11 @@ impl Screen {
             // An epoch removes the fence rows of its keys, possibly before a pass has seen them.
             let erased = control::erased_keys(view, self.erased, ERASED_MAX)?;
             is_complete &= erased.len() < ERASED_MAX;
-            kids.extend(erased);
+            kids.extend(self.fenced.unscreened(erased));
+            if !is_complete {
+                // Some of its keys may be among the erased ones that were not read.
+                self.fenced.kids.clear();
+            }
             (checked.epoch, self.erased) = (epoch, control::erased_count(view)?);
         }
         Ok(is_complete.then_some(kids))
@@ -124,4 +161,31 @@ fn suspect_users(hub: &Hub, groups: &Groups, kids: &[Kid]) -> Result<bool, Fault
         }
     }
     Ok(true)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SEEN: Kid = Kid([1; 16]);
+    const MISSED: Kid = Kid([2; 16]);
+
+    #[test]
+    fn epoch_looks_up_only_keys_whose_last_fence_may_have_been_missed() {
+        for (reinstatements, expected) in [(0, vec![MISSED]), (1, vec![SEEN, MISSED])] {
+            let mut fenced = ScreenedFences::default();
+            fenced.add([SEEN].into_iter());
+            fenced.validate(reinstatements);
+            assert_eq!(fenced.unscreened(vec![SEEN, MISSED]), expected);
+            assert!(fenced.kids.is_empty());
+        }
+    }
+
+    #[test]
+    fn keys_past_the_limit_count_as_missed() {
+        let mut fenced = ScreenedFences::default();
+        fenced.add((1..=ERASED_MAX as u128).map(|number| Kid(number.to_be_bytes())));
+        fenced.add([SEEN].into_iter());
+        assert_eq!(fenced.unscreened(vec![SEEN]), [SEEN]);
+    }
 }
