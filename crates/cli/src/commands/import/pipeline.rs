@@ -15,8 +15,9 @@ use super::opening::Opener;
 use super::tally::Tally;
 use crate::common::failure::Failure;
 
-/// Maximum number of conversations being created concurrently.
-const OPENING_MAX: usize = 64;
+/// Maximum number of conversations being created concurrently. A creation is a sequence of Raft rounds, and
+/// only concurrent ones share them.
+const OPENING_MAX: usize = 256;
 /// Maximum number of batches in flight.
 const BATCHES_MAX: usize = 8;
 
