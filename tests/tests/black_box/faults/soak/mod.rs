@@ -1,8 +1,10 @@
-//! The soak test: nodes in their own network namespaces, a load, erasures, and one fault after another. After
-//! every round, each acknowledged message must be on every node, once and at its position, and no erased
-//! person may be readable. After the last round the same is checked again, and everything must be restorable.
+//! The soak test: nodes in their own network namespaces, a load, erasures, customers who use their rights, and
+//! one fault after another. After every round, each acknowledged message must be on every node, once and at its
+//! position, and nothing that is erased, withdrawn or restricted may be readable. After the last round the
+//! same is checked again, and everything must be restorable.
 
 mod bounds;
+mod customers;
 mod events;
 mod logs;
 mod plan;
@@ -24,6 +26,7 @@ use tempfile::TempDir;
 use super::kill_loop::{ErasureLoad, assert_files_intact};
 use crate::erasure::{SHORT_LEASE, TENANT, read_conversation};
 use crate::load::{Anomalies, Load, Progress, StoredMessages};
+use customers::{Customer, CustomerLoad};
 use report::Report;
 
 /// The node that is never killed, so that its resource leaks become visible. All other faults apply to it
@@ -73,6 +76,7 @@ struct Soak {
     stored: Vec<StoredMessages>,
     /// The conversations of all erased people.
     erased: Vec<String>,
+    customers: Vec<Customer>,
     /// The process of the long-running node.
     long_running: Process,
     // Declared before the cluster, so that it is printed before the cluster is dropped.
@@ -100,11 +104,13 @@ impl Soak {
             ..Setup::default()
         })
         .await;
+        customers::apply_policy(&cluster).await;
         Self {
             time,
             until: Instant::now() + time,
             stored: Vec::new(),
             erased: Vec::new(),
+            customers: Vec::new(),
             long_running: cluster.process(LONG_RUNNING).clone(),
             report: Report::start(&cluster),
             cluster,
@@ -124,7 +130,9 @@ impl Soak {
         let progress = load.progress();
         self.report.follow(&progress);
         self.limit_rate(&progress).await;
-        let erasing = ErasureLoad::start(&self.cluster, &format!("round-{}", self.stored.len())).await;
+        let name = format!("round-{}", self.stored.len());
+        let erasing = ErasureLoad::start(&self.cluster, &name).await;
+        let serving = CustomerLoad::start(&self.cluster, name).await;
         let (limited_since, before) = (Instant::now(), progress.acks());
         for step in plan::round(random, self.cluster.nodes().len()) {
             Box::pin(self.execute(&step, &progress)).await;
@@ -138,20 +146,26 @@ impl Soak {
         let pace = &mut self.report.findings.pace;
         pace.note(progress.acks() - before, limited_since.elapsed());
         let (erased, mut anomalies) = erasing.end().await;
-        anomalies.merge(self.check_erased(&erased).await);
+        let customers = serving.end().await;
+        anomalies.merge(self.check_hidden(&erased, &customers).await);
         let (stored, load_anomalies) = load.end_and_compare(&self.cluster).await;
         anomalies.merge(load_anomalies);
         self.report.findings.fenced += erased.len();
         self.report.findings.messages += stored.messages;
+        self.report.findings.customers += customers.len();
         self.erased.extend(erased);
+        self.customers.extend(customers);
         self.stored.push(stored);
         self.assert_no_anomalies(anomalies);
     }
 
-    /// Checks the erased conversations on all nodes concurrently.
-    async fn check_erased(&self, conversations: &[String]) -> Anomalies {
-        let nodes = self.cluster.nodes().into_iter();
-        let checks = nodes.map(|node| self.check_erased_on(node, conversations));
+    /// Checks erased conversations and customers on all nodes concurrently.
+    async fn check_hidden(&self, conversations: &[String], customers: &[Customer]) -> Anomalies {
+        let checks = self.cluster.nodes().into_iter().map(async |node| {
+            let mut anomalies = self.check_erased_on(node, conversations).await;
+            anomalies.merge(customers::check(&self.cluster, node, customers).await);
+            anomalies
+        });
         let mut anomalies = Anomalies::default();
         for node_anomalies in join_all(checks).await {
             anomalies.merge(node_anomalies);
@@ -195,7 +209,7 @@ impl Soak {
             "the long-running node exited unexpectedly"
         );
         let nodes = self.cluster.nodes();
-        let mut anomalies = self.check_erased(&self.erased).await;
+        let mut anomalies = self.check_hidden(&self.erased, &self.customers).await;
         for (stored, node) in self.stored.iter().zip(nodes.iter().cycle()) {
             let client = self.cluster.client_of(*node, TENANT).await;
             anomalies.merge(stored.compare(&client).await);

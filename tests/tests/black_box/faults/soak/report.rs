@@ -33,6 +33,7 @@ const LATE_MIN: Duration = Duration::from_millis(10);
 pub(super) struct Findings {
     pub(super) messages: usize,
     pub(super) fenced: usize,
+    pub(super) customers: usize,
     /// The anomalies, of which there must be none.
     pub(super) anomalies: Anomalies,
     /// The newest epoch.
@@ -199,7 +200,7 @@ impl Display for Findings {
 }
 
 impl Findings {
-    fn counts(&self) -> [(&'static str, String); 12] {
+    fn counts(&self) -> [(&'static str, String); 13] {
         let (pace, anomalies) = (&self.pace, &self.anomalies);
         let pace = [pace.initial, pace.target(), pace.reached()].map(|pace| pace.to_string());
         let end = match self.is_complete {
@@ -217,6 +218,10 @@ impl Findings {
             ("out of order", count(anomalies.out_of_order.len())),
             ("people fenced, and checked on every node", count(self.fenced)),
             ("of them read after FENCED", count(anomalies.read_again.len())),
+            (
+                "customers served, and checked on every node",
+                count(self.customers),
+            ),
             ("run and checks completed", end.to_owned()),
             (
                 "messages in the backup read by the restore drill",

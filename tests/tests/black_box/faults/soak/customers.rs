@@ -1,0 +1,283 @@
+//! The customers of a tenant with a policy. Each consents, chats with an agent through a feed and batched
+//! appends, is found in the inbox and by a search, and gets an export. Most then use a right, after which
+//! every node must hide exactly what that right covers.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use eunoe_client::desk_types::{
+    AssignConversationRequest, InboxFilter, ListInboxRequest, SearchMessagesRequest,
+};
+use eunoe_client::types::export_subject_response::Item;
+use eunoe_client::types::{
+    Attribute, ConsentMethod, ExportSubjectRequest, Message, RecordConsentRequest, RecordNoticeShownRequest,
+    RestrictSubjectRequest, RestrictionGround, SetAttributesRequest, WithdrawConsentRequest, part,
+};
+use eunoe_client::{Client, ClientError, MessageQuery, TailEvent, TailStart, input};
+use eunoe_tests::cluster::Cluster;
+use eunoe_tests::wait::WAIT_TIMEOUT;
+use futures::TryStreamExt as _;
+use tokio::task::JoinHandle;
+
+use crate::erasure::{PURPOSE, erase, subject, visitor};
+use crate::load::Anomalies;
+use crate::rights::tenant::{Tenant, until_upgraded};
+
+const TENANT: &str = "shop";
+const MARKETING: &str = "marketing";
+const NOTICE: &str = "chat";
+/// Attempts at one export.
+const EXPORTS_MAX: usize = 5;
+/// Each customer's messages, with their purposes.
+const MESSAGES: [(&str, &str); 2] = [(PURPOSE, "help"), (MARKETING, "offer")];
+
+/// The right that a customer uses at the end.
+#[derive(Clone, Copy, Debug)]
+enum Right {
+    None,
+    Withdrawal,
+    Restriction,
+    Erasure,
+}
+
+pub(super) struct Customer {
+    name: String,
+    conversation: String,
+    right: Right,
+}
+
+/// Serves one customer after another.
+pub(super) struct CustomerLoad {
+    ended: Arc<AtomicBool>,
+    task: JoinHandle<Vec<Customer>>,
+}
+
+pub(super) async fn apply_policy(cluster: &Cluster) {
+    until_upgraded(cluster).await;
+    Tenant::with_policy(cluster, TENANT).await;
+}
+
+/// Compares what a node shows of these customers with what their rights allow.
+pub(super) async fn check(cluster: &Cluster, node: u64, customers: &[Customer]) -> Anomalies {
+    let (client, mut anomalies) = (cluster.client_of(node, TENANT).await, Anomalies::default());
+    for customer in customers {
+        if let Some(difference) = customer.compare(&client).await {
+            anomalies.other.push(format!("node {node}: {difference}"));
+        }
+    }
+    anomalies
+}
+
+impl CustomerLoad {
+    /// `prefix` starts the customers' names.
+    pub(super) async fn start(cluster: &Cluster, prefix: String) -> Self {
+        let client = cluster.client(TENANT).await.with_batched_appends();
+        let ended = Arc::new(AtomicBool::new(false));
+        let has_ended = Arc::clone(&ended);
+        let task = tokio::spawn(async move {
+            let rights = [Right::None, Right::Withdrawal, Right::Restriction, Right::Erasure];
+            let mut customers = Vec::new();
+            while customers.len() < rights.len() || !has_ended.load(Ordering::Relaxed) {
+                let number = customers.len();
+                let served = serve(
+                    &client,
+                    format!("{prefix}-{number}"),
+                    rights[number % rights.len()],
+                );
+                customers.push(Box::pin(served).await);
+            }
+            customers
+        });
+        Self { ended, task }
+    }
+
+    /// Stops, once every right has been used.
+    pub(super) async fn end(self) -> Vec<Customer> {
+        self.ended.store(true, Ordering::Relaxed);
+        self.task.await.unwrap()
+    }
+}
+
+async fn serve(client: &Client, name: String, right: Right) -> Customer {
+    consent(client, &visitor(&name).subject).await;
+    let mut request = input::support(&name, visitor(&name), PURPOSE);
+    request.purposes.push(MARKETING.into());
+    let created = client.create_conversation(request).await.unwrap();
+    let customer = Customer {
+        name,
+        conversation: created.conversation.id,
+        right,
+    };
+    Box::pin(customer.chat(client)).await;
+    Box::pin(customer.is_found_by_the_desk(client)).await;
+    Box::pin(customer.gets_an_export(client)).await;
+    Box::pin(customer.use_right(client)).await;
+    assert_eq!(customer.compare(client).await, None);
+    customer
+}
+
+async fn consent(client: &Client, subject: &str) {
+    let shown = RecordNoticeShownRequest {
+        subject: subject.into(),
+        notice: NOTICE.into(),
+        version: 1,
+        ..Default::default()
+    };
+    client.record_notice_shown(shown).await.unwrap();
+    let consent = RecordConsentRequest {
+        subject: subject.into(),
+        purpose: MARKETING.into(),
+        notice: NOTICE.into(),
+        notice_version: 1,
+        method: ConsentMethod::Checkbox.into(),
+        ..Default::default()
+    };
+    client.record_consent(consent).await.unwrap();
+}
+
+fn texts(messages: impl IntoIterator<Item = Message>) -> Vec<String> {
+    let parts = messages.into_iter().flat_map(|message| message.parts);
+    let texts = parts.filter_map(|part| match part.content {
+        Some(part::Content::Text(text)) => Some(text),
+        Some(_) | None => None,
+    });
+    texts.collect()
+}
+
+impl Customer {
+    fn subject(&self) -> String {
+        visitor(&self.name).subject
+    }
+
+    async fn chat(&self, client: &Client) {
+        let mut feed = client.feed();
+        feed.subscribe(input::by_id(&self.conversation), PURPOSE, TailStart::AfterSeq(0));
+        for (purpose, text) in MESSAGES {
+            let message = input::text_message(&self.conversation, visitor(&self.name), purpose, text);
+            client.append(message).await.unwrap();
+        }
+        let first = tokio::time::timeout(WAIT_TIMEOUT, Box::pin(feed.next())).await;
+        let (_, event) = first.expect("the feed delivers").unwrap();
+        let TailEvent::Message(message) = event.unwrap() else {
+            panic!("the first event of {} is not a message", self.name);
+        };
+        assert_eq!(texts([*message]), ["help"]);
+        let email = Attribute {
+            name: "email".into(),
+            value: format!("{}@nord.example", self.name),
+            ..Default::default()
+        };
+        let request = SetAttributesRequest {
+            subject: self.subject(),
+            purpose: PURPOSE.into(),
+            attributes: vec![email],
+            ..Default::default()
+        };
+        client.set_attributes(request).await.unwrap();
+    }
+
+    async fn is_found_by_the_desk(&self, client: &Client) {
+        let assignment = AssignConversationRequest {
+            conversation: Some(input::by_id(&self.conversation)),
+            purpose: PURPOSE.into(),
+            assignee: "agent/ute".into(),
+            ..Default::default()
+        };
+        client.assign_conversation(assignment.clone()).await.unwrap();
+        let filter = InboxFilter {
+            purpose: PURPOSE.into(),
+            assignee: assignment.assignee,
+            ..Default::default()
+        };
+        let inbox = ListInboxRequest {
+            filter: Some(filter),
+            page_size: 1,
+            ..Default::default()
+        };
+        let newest = client.list_inbox(inbox).await.unwrap().entries.remove(0);
+        assert_eq!(newest.conversation.unwrap().id, self.conversation);
+        let search = SearchMessagesRequest {
+            query: "help".into(),
+            purpose: PURPOSE.into(),
+            subject: self.subject(),
+            ..Default::default()
+        };
+        let hits = client.search_messages(search).await.unwrap().hits;
+        assert_eq!(texts(hits.into_iter().filter_map(|hit| hit.message)), ["help"]);
+    }
+
+    async fn gets_an_export(&self, client: &Client) {
+        // An export cannot be resumed, so an interrupted one starts again.
+        let mut attempts = 1..EXPORTS_MAX;
+        let items = loop {
+            match self.export(client).await {
+                Err(error) if error.is_retryable() && attempts.next().is_some() => {}
+                result => break result.unwrap(),
+            }
+        };
+        let (mut messages, mut attributes) = (Vec::new(), Vec::new());
+        for item in items {
+            if let Item::Message(message) = item {
+                messages.push(message);
+            } else if let Item::Attribute(attribute) = item {
+                attributes.push(attribute.value);
+            }
+        }
+        assert_eq!(texts(messages), ["help", "offer"]);
+        assert_eq!(attributes, [format!("{}@nord.example", self.name)]);
+    }
+
+    async fn export(&self, client: &Client) -> Result<Vec<Item>, ClientError> {
+        let request = ExportSubjectRequest {
+            subject: self.subject(),
+            ..Default::default()
+        };
+        let responses = client.export_subject(request).await?.into_stream();
+        let responses: Vec<_> = responses.try_collect().await?;
+        Ok(responses.into_iter().filter_map(|it| it.item).collect())
+    }
+
+    async fn use_right(&self, client: &Client) {
+        match self.right {
+            Right::None => {}
+            Right::Withdrawal => {
+                let request = WithdrawConsentRequest {
+                    subject: self.subject(),
+                    purpose: MARKETING.into(),
+                    ..Default::default()
+                };
+                client.withdraw_consent(request).await.unwrap();
+            }
+            Right::Restriction => {
+                let request = RestrictSubjectRequest {
+                    subject: self.subject(),
+                    ground: RestrictionGround::Accuracy.into(),
+                    ..Default::default()
+                };
+                client.restrict_subject(request).await.unwrap();
+            }
+            Right::Erasure => drop(erase(client, subject(&self.name, false)).await),
+        }
+    }
+
+    /// Describes the difference between the readable texts and those that should be readable.
+    async fn compare(&self, client: &Client) -> Option<String> {
+        let mut readable = Vec::new();
+        for (purpose, _) in MESSAGES {
+            let query = MessageQuery::all(input::by_id(&self.conversation), purpose);
+            match client.list_messages(query).next_page().await {
+                // A refusal shows nothing. If it is wrong, an expected text is missing.
+                Err(error) if !error.is_retryable() => {}
+                page => readable.extend(texts(page.unwrap().unwrap().messages)),
+            }
+        }
+        readable.sort();
+        readable.dedup();
+        let expected: &[&str] = match self.right {
+            Right::None => &["help", "offer"],
+            Right::Withdrawal => &["help"],
+            Right::Restriction | Right::Erasure => &[],
+        };
+        (readable != expected).then(|| format!("{} shows {readable:?} after {:?}", self.name, self.right))
+    }
+}
