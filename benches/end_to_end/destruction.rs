@@ -2,10 +2,9 @@
 //! destroyed.
 
 use std::error::Error;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use eunoe_client::erasure_types::{ErasureReason, ErasureState, RequestErasureRequest, Target};
-use eunoe_client::types::{ParticipantKind, Timestamp};
+use eunoe_client::types::ParticipantKind;
 use eunoe_client::{Client, ClientError, input};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use serde_json::{Value, json};
@@ -13,6 +12,7 @@ use serde_json::{Value, json};
 use eunoe_benches::background::{AppendStats, Background};
 use eunoe_benches::cases::PURPOSE;
 use eunoe_benches::cluster::{Cluster, IntervalUsage};
+use eunoe_benches::erasures::erase;
 use eunoe_benches::measure::{ms, percentile};
 use eunoe_benches::setting;
 
@@ -23,14 +23,10 @@ const ERASURES: usize = 200;
 /// For every this many erasures under load, one more runs first without load, where the cost of an erasure
 /// can be isolated.
 const PER_QUIET: usize = 10;
-/// Concurrency for creating people, and for erasure requests.
+/// Concurrency for creating people.
 const CREATE_CONCURRENCY: usize = 64;
-const ERASE_CONCURRENCY: usize = 4;
 /// The duration of the two baseline phases: load only, and idle.
 const BASELINE: Duration = Duration::from_secs(10);
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// An erasure that is not destroyed within this time is treated as stuck.
-const TIMEOUT: Duration = Duration::from_secs(600);
 
 /// One phase of the run.
 struct Phase {
@@ -157,47 +153,6 @@ async fn phase(
 
 async fn epoch(client: &Client) -> Result<u64, ClientError> {
     Ok(client.cluster().status().await?.epoch)
-}
-
-/// Erases people urgently. Returns the time from fence to key destruction for each, in ascending order.
-pub(crate) async fn erase(client: &Client, names: &[String]) -> Result<Vec<Duration>, Box<dyn Error>> {
-    let requests = stream::iter(names).map(async |name| {
-        let request = RequestErasureRequest {
-            target: Some(Target::Subject(name.clone())),
-            reason: ErasureReason::SubjectRequest.into(),
-            urgent: true,
-            ..RequestErasureRequest::default()
-        };
-        Ok::<_, ClientError>(client.erasures().request(request).await?.erasure.id)
-    });
-    let ids: Vec<String> = requests.buffer_unordered(ERASE_CONCURRENCY).try_collect().await?;
-    let started = Instant::now();
-    let waiting = stream::iter(ids).map(async |id| {
-        loop {
-            let erasure = client.erasures().get(&id).await?;
-            if erasure.state() == ErasureState::Destroyed {
-                let took = between(&erasure.fence_time, &erasure.destroy_time);
-                return took.ok_or("an erasure has no timestamps".into());
-            }
-            if started.elapsed() > TIMEOUT {
-                return Err::<_, Box<dyn Error>>("an erasure was not destroyed".into());
-            }
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
-    });
-    let mut times: Vec<Duration> = waiting.buffer_unordered(ERASE_CONCURRENCY).try_collect().await?;
-    times.sort_unstable();
-    Ok(times)
-}
-
-/// The time between two states of an erasure, if it reached both.
-pub(crate) fn between(from: &Option<Timestamp>, to: &Option<Timestamp>) -> Option<Duration> {
-    let at = |time: &Option<Timestamp>| {
-        let time = time.as_ref()?;
-        let seconds = u64::try_from(time.seconds).ok()?;
-        Some(Duration::new(seconds, u32::try_from(time.nanos).ok()?))
-    };
-    at(to)?.checked_sub(at(from)?)
 }
 
 impl Phase {

@@ -9,11 +9,11 @@ use eunoe_client::types::ParticipantKind;
 use eunoe_client::{Client, ClientError, StreamOptions, input};
 use serde_json::{Value, json};
 
-use crate::destruction::between;
 use eunoe_benches::background::{AppendStats, Background};
 use eunoe_benches::cases::PURPOSE;
 use eunoe_benches::clocks::Clocks;
 use eunoe_benches::cluster::{Cluster, Counters};
+use eunoe_benches::erasures::between;
 use eunoe_benches::measure::ms;
 use eunoe_benches::setting;
 

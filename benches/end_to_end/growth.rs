@@ -13,14 +13,13 @@ use eunoe_client::Client;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use serde_json::{Map, Value, json};
 
-use crate::destruction;
 use eunoe_benches::cases::Case;
 use eunoe_benches::cluster::{Cluster, NODES};
 use eunoe_benches::measure::{ms, percentile};
 use eunoe_benches::plot::{self, Axes, Curve};
 use eunoe_benches::population::{CREATE_CONCURRENCY, EACH, TALKATIVE, create_person, fill, name, sample};
 use eunoe_benches::record::Record;
-use eunoe_benches::{fences, processes, setting};
+use eunoe_benches::{erasures, fences, processes, setting};
 
 /// Number of messages at the first measurement. Each later measurement has ten times as many.
 const FIRST: usize = 100_000;
@@ -182,7 +181,7 @@ async fn measure(
         state_bytes += processes::disk_bytes(&cluster.dir().join(format!("node-{node}/state")))?;
     }
     let creation_cpu = creation_cpu(cluster, &client, size).await?;
-    let destroy = percentile(&destruction::erase(&client, erased).await?, 50);
+    let destroy = percentile(&erasures::erase(&client, erased).await?, 50);
     let memory_mb_later = self::memory_mb(cluster).await?;
     drop(client);
     let started = Instant::now();

@@ -3,13 +3,13 @@
 //! compared. Absolute times from different machines are not comparable.
 //!
 //! Arguments select the parts: `calls`, `fences`, `uploads`, `destruction`, `disk`, `expiry`, `growth`,
-//! `ledger`, `policy`, `export`, `inbox`, `indexing` and `search`. Without arguments, the first five run. The
-//! last five use single nodes.
+//! `purge`, `ledger`, `policy`, `export`, `inbox`, `indexing` and `search`. Without arguments, the first five
+//! run. The last five use single nodes.
 //!
 //! - `EUNOE_BENCH_SECONDS` (default 5): the duration of each case of `calls`.
 //! - `EUNOE_BENCH_PEOPLE` and `EUNOE_BENCH_ERASURES`: the size of `destruction`.
 //! - `EUNOE_BENCH_LOAD`: the background appends per second during `destruction` and other parts.
-//! - `EUNOE_BENCH_MESSAGES`: the size of `expiry`, `growth`, `export` and `search`.
+//! - `EUNOE_BENCH_MESSAGES`: the size of `expiry`, `growth`, `purge`, `export` and `search`.
 //! - `EUNOE_BENCH_CONVERSATIONS`: the size of the large inbox in `inbox`.
 //! - `EUNOE_BENCH_ROUNDS`: the rounds of `ledger`, `policy`, `inbox`, `indexing` and `search`.
 //! - `EUNOE_BENCH_CALLS`: the calls per round of `policy`, `inbox` and `indexing`.
@@ -28,6 +28,7 @@ mod inbox;
 mod indexing;
 mod ledger;
 mod policy;
+mod purge;
 mod search;
 
 use std::error::Error;
@@ -43,7 +44,9 @@ use eunoe_client::Client;
 use serde_json::Value;
 
 /// The parts that start their own nodes.
-const SEPARATE: [&str; 6] = ["policy", "ledger", "export", "inbox", "indexing", "search"];
+const SEPARATE: [&str; 7] = [
+    "purge", "policy", "ledger", "export", "inbox", "indexing", "search",
+];
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
@@ -56,8 +59,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let is_selected = |part: &str| named.is_empty() || is_named(part);
     if named.is_empty() {
         eprintln!(
-            "skipping `expiry`, which needs differently configured nodes, and `growth`, `policy`, \
-             `ledger`, `export`, `inbox`, `indexing` and `search`, which are slow; name them to run them"
+            "skipping `expiry`, which needs differently configured nodes, and `growth`, `purge`, \
+             `policy`, `ledger`, `export`, `inbox`, `indexing` and `search`, which are slow; name them to run them"
         );
     }
     let clocks = is_named("expiry").then(Clocks::find).transpose()?;
@@ -109,6 +112,9 @@ async fn separate(
     record: &mut Record,
     length: Duration,
 ) -> Result<(), Box<dyn Error>> {
+    if is_named("purge") {
+        Box::pin(purge::run(record)).await?;
+    }
     if is_named("policy") {
         policy::run(record).await?;
     }

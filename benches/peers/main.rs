@@ -7,7 +7,7 @@
 //!
 //! docs/performance.md describes the live chat and the `EUNOE_BENCH_*` settings. `EUNOE_ETCD`,
 //! `EUNOE_NATS_SERVER`, `EUNOE_REDIS_SERVER` and `EUNOE_POSTGRES_BIN` locate the servers; `make bench-peers`
-//! installs them.
+//! installs them. The argument `training` runs the load for profile-guided optimisation instead.
 
 mod disk;
 mod etcd;
@@ -21,6 +21,7 @@ mod redis;
 mod report;
 mod system;
 mod targets;
+mod training;
 
 use std::time::Duration;
 
@@ -42,6 +43,9 @@ const SYSTEMS: usize = 8;
 #[tokio::main]
 async fn main() -> Result<(), Failure> {
     let plan = Plan::from_env()?;
+    if std::env::args().any(|argument| argument == "training") {
+        return Box::pin(training::run(&plan)).await;
+    }
     let mut record = Record::from_env();
     // The workloads take turns, so that the idle servers of one take no CPU from another.
     let live = Box::pin(live::run(&plan, &mut record)).await?;

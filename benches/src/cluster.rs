@@ -227,6 +227,18 @@ impl Cluster {
         Ok(result)
     }
 
+    /// Gracefully stops the nodes of [`Self::start_configured`], which a drop would kill.
+    pub fn terminate(&mut self) -> Result<(), Box<dyn Error>> {
+        for child in &self.children {
+            kill_process(Pid::from_child(child), Signal::TERM)?;
+        }
+        for child in &mut self.children {
+            child.wait()?;
+        }
+        self.children.clear();
+        Ok(())
+    }
+
     pub(crate) fn stop(&self) -> Result<(), Box<dyn Error>> {
         succeed(
             Command::new(&self.eunoe)

@@ -5,6 +5,7 @@ pub mod cases;
 pub mod clocks;
 pub mod cluster;
 pub mod consent;
+pub mod erasures;
 pub mod fences;
 pub mod live_chat;
 pub mod measure;

@@ -16,9 +16,13 @@ use super::{eunoe, postgres};
 use crate::plan::{Part, Plan};
 use crate::system::{Failure, NODES};
 
+const EPOCH_ROWS: [&str; 2] = ["Eunoe before an epoch", "Eunoe after an epoch"];
+
 pub(crate) struct Comparison {
     pub(crate) eunoe: Ramp,
     pub(crate) postgres: Ramp,
+    /// Eunoe at half of its score, before and after an epoch.
+    epoch: Option<[Step; 2]>,
 }
 
 /// Returns `None` if the plan excludes the live chat.
@@ -30,16 +34,37 @@ pub(crate) async fn run(plan: &Plan, record: &mut Record) -> Result<Option<Compa
         .await
         .map_err(to_failure)?;
     let certificates = Certificates::of_node(cluster.dir())?;
-    let eunoe = eunoe::measure(&cluster, plan).await?;
+    let (eunoe, epoch) = measure_eunoe(&cluster, plan).await?;
     drop(cluster);
     let postgres = postgres::measure(&certificates, plan).await?;
-    let comparison = Comparison { eunoe, postgres };
+    let comparison = Comparison {
+        eunoe,
+        postgres,
+        epoch,
+    };
     comparison.print(plan);
     record.add("live_chat", comparison.figures(plan))?;
     if let Some(dir) = plot::output_dir() {
         comparison.plot(&dir.join("live-chat.svg"))?;
     }
     Ok(Some(comparison))
+}
+
+/// A cluster that cannot hold the population gives a ramp with an obstacle.
+async fn measure_eunoe(cluster: &Cluster, plan: &Plan) -> Result<(Ramp, Option<[Step; 2]>), Failure> {
+    let chat = match eunoe::LiveChat::start(cluster, plan).await {
+        Ok(chat) => chat,
+        Err(error) => {
+            let (steps, obstacle) = (Vec::new(), Some(error.to_string()));
+            return Ok((Ramp { steps, obstacle }, None));
+        }
+    };
+    let ramp = Ramp::search(async |rate| chat.run(rate).await).await;
+    let epoch = match ramp.best().filter(|_| ramp.obstacle.is_none()) {
+        Some(best) => Some(chat.around_epoch((best.rate / 2.0).round()).await?),
+        None => None,
+    };
+    Ok((ramp, epoch))
 }
 
 /// Makes an error message fit into a cell of a table.
@@ -77,21 +102,16 @@ impl Comparison {
         for (name, ramp) in self.systems() {
             for step in by_rate(ramp) {
                 let is_best = ramp.best().is_some_and(|best| std::ptr::eq(best, step));
-                println!(
-                    "| {name} | {:.0} | {:.1} | {:.1} | {:.0} | {:.0} | {:.0} | {} |",
-                    step.rate,
-                    step.p50_ms,
-                    step.p99_ms,
-                    step.server_cpu_us,
-                    step.client_cpu_us,
-                    step.memory_mb,
-                    if is_best {
-                        "**score**".to_owned()
-                    } else {
-                        verdict(step)
-                    },
-                );
+                let result = if is_best {
+                    "**score**".to_owned()
+                } else {
+                    verdict(step)
+                };
+                println!("{}", row(name, step, &result));
             }
+        }
+        for (name, step) in EPOCH_ROWS.iter().zip(self.epoch.iter().flatten()) {
+            println!("{}", row(name, step, &verdict(step)));
         }
         for obstacle in self.obstacles() {
             println!("\n{obstacle}");
@@ -100,27 +120,19 @@ impl Comparison {
 
     fn figures(&self, plan: &Plan) -> Value {
         let systems = self.systems().map(|(name, ramp)| {
-            let steps = ramp.steps.iter().map(|step| {
-                json!({
-                    "per_second": step.rate,
-                    "delivered": step.delivered,
-                    "p50_ms": step.p50_ms,
-                    "p99_ms": step.p99_ms,
-                    "server_cpu_us": step.server_cpu_us,
-                    "client_cpu_us": step.client_cpu_us,
-                    "memory_mb_per_node": step.memory_mb,
-                    "block_cache_mb_per_node": step.block_cache_mb,
-                    "result": verdict(step),
-                })
-            });
             json!({
                 "system": name,
                 "score": ramp.best().map(|step| step.rate),
                 "obstacle": ramp.obstacle,
-                "steps": steps.collect::<Value>(),
+                "steps": ramp.steps.iter().map(step_figures).collect::<Value>(),
             })
         });
-        json!({ "conversations": plan.conversations, "history": plan.history(), "systems": systems })
+        json!({
+            "conversations": plan.conversations,
+            "history": plan.history(),
+            "systems": systems,
+            "around_epoch": self.epoch.iter().flatten().map(step_figures).collect::<Value>(),
+        })
     }
 
     fn plot(&self, file: &Path) -> Result<(), Failure> {
@@ -158,6 +170,27 @@ impl Comparison {
         };
         plot::draw(file, axes, &curves)
     }
+}
+
+fn row(name: &str, step: &Step, result: &str) -> String {
+    format!(
+        "| {name} | {:.0} | {:.1} | {:.1} | {:.0} | {:.0} | {:.0} | {result} |",
+        step.rate, step.p50_ms, step.p99_ms, step.server_cpu_us, step.client_cpu_us, step.memory_mb,
+    )
+}
+
+fn step_figures(step: &Step) -> Value {
+    json!({
+        "per_second": step.rate,
+        "delivered": step.delivered,
+        "p50_ms": step.p50_ms,
+        "p99_ms": step.p99_ms,
+        "server_cpu_us": step.server_cpu_us,
+        "client_cpu_us": step.client_cpu_us,
+        "memory_mb_per_node": step.memory_mb,
+        "block_cache_mb_per_node": step.block_cache_mb,
+        "result": verdict(step),
+    })
 }
 
 fn by_rate(ramp: &Ramp) -> Vec<&Step> {

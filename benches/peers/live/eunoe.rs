@@ -9,9 +9,8 @@ use eunoe_benches::cases::PURPOSE;
 use eunoe_benches::cluster::Cluster;
 use eunoe_benches::consent::{consent, put_policy};
 use eunoe_benches::live_chat::deliveries::{Deliveries, SUBSCRIBERS, text};
-use eunoe_benches::live_chat::load::{Chat, Load};
-use eunoe_benches::live_chat::ramp::Ramp;
-use eunoe_benches::{processes, to_failure};
+use eunoe_benches::live_chat::load::{Chat, Load, Step};
+use eunoe_benches::{erasures, processes, to_failure};
 use eunoe_client::types::{ContentState, LegalBasis, MessageInput, Participant, ParticipantKind, part};
 use eunoe_client::{Client, ClientError, Feed, SubscriptionId, TailEvent, TailStart, input};
 use futures::stream::{self, StreamExt as _};
@@ -23,7 +22,7 @@ use crate::plan::Plan;
 use crate::system::{Failure, NODES, PAGE};
 
 /// The settings for a busy chat: shared rounds, and limits that allow the whole population.
-pub(super) const SETTINGS: &str = "[limits]
+pub(crate) const SETTINGS: &str = "[limits]
 tenant_messages_per_second = 10000000
 round_interval_ms = 12
 cached_conversations = 131072
@@ -43,31 +42,45 @@ struct EunoeChat {
     next_person: AtomicUsize,
 }
 
-/// A cluster that cannot hold the population gives a ramp with an obstacle.
-pub(super) async fn measure(cluster: &Cluster, plan: &Plan) -> Result<Ramp, Failure> {
-    put_policy(&connect(cluster, "dpo").await?, LegalBasis::Consent).await?;
-    let mut subscribers = JoinSet::new();
-    let ramp = match prepare(cluster, plan, &mut subscribers).await {
-        Ok(load) => {
-            eprintln!("live chat on Eunoe, processes {:?}", load.pids);
-            Ramp::search(async |rate| {
-                let mut step = load.run(rate).await?;
-                let [cached] = cluster
-                    .metrics(["eunoe_block_cache_bytes"])
-                    .await
-                    .map_err(to_failure)?;
-                step.block_cache_mb = cached as f64 / 1e6 / NODES as f64;
-                Ok(step)
-            })
-            .await
-        }
-        Err(error) => Ramp {
-            steps: Vec::new(),
-            obstacle: Some(error.to_string()),
-        },
-    };
-    subscribers.shutdown().await;
-    Ok(ramp)
+/// A cluster with the population and its subscribers.
+pub(crate) struct LiveChat<'a> {
+    cluster: &'a Cluster,
+    load: Load<EunoeChat>,
+    _subscribers: JoinSet<()>,
+}
+
+impl<'a> LiveChat<'a> {
+    /// Fails if the cluster cannot hold the population.
+    pub(crate) async fn start(cluster: &'a Cluster, plan: &Plan) -> Result<Self, Failure> {
+        put_policy(&connect(cluster, "dpo").await?, LegalBasis::Consent).await?;
+        let mut subscribers = JoinSet::new();
+        let load = prepare(cluster, plan, &mut subscribers).await?;
+        eprintln!("live chat on Eunoe, processes {:?}", load.pids);
+        Ok(Self {
+            cluster,
+            load,
+            _subscribers: subscribers,
+        })
+    }
+
+    pub(crate) async fn run(&self, rate: f64) -> Result<Step, Failure> {
+        let mut step = self.load.run(rate).await?;
+        let metrics = self.cluster.metrics(["eunoe_block_cache_bytes"]).await;
+        let [cached] = metrics.map_err(to_failure)?;
+        step.block_cache_mb = cached as f64 / 1e6 / NODES as f64;
+        Ok(step)
+    }
+
+    /// Runs a rate before and after an epoch, which empties the caches of keys. The erased person has no
+    /// subscribers.
+    pub(crate) async fn around_epoch(&self, rate: f64) -> Result<[Step; 2], Failure> {
+        let (before, chat) = (self.run(rate).await?, &self.load.chat);
+        let person = chat.next_person.fetch_add(1, Ordering::Relaxed);
+        create(&chat.client, person).await?;
+        let erased = erasures::erase(&chat.client, &[visitor(person).subject]).await;
+        erased.map_err(to_failure)?;
+        Ok([before, self.run(rate).await?])
+    }
 }
 
 async fn connect(cluster: &Cluster, role: &str) -> Result<Client, Failure> {

@@ -6,3 +6,4 @@ mod postgres;
 mod tls;
 
 pub(crate) use comparison::{Comparison, cell, run};
+pub(crate) use eunoe::{LiveChat, SETTINGS};

@@ -1,0 +1,38 @@
+//! The load from which scripts/dist/pgo.sh collects the compiler's profile: the live chat, an erasure, and the
+//! appends and pages of the comparison. It needs no other system.
+
+use std::time::Duration;
+
+use eunoe_benches::cluster::Cluster;
+use eunoe_benches::to_failure;
+
+use crate::eunoe::{Calls, Eunoe};
+use crate::live::{LiveChat, SETTINGS};
+use crate::plan::Plan;
+use crate::report::Report;
+use crate::system::{Failure, Workload};
+
+/// A rate that instrumented nodes sustain on two cores.
+const RATE: f64 = 800.0;
+/// Short, because these cases are much faster than the live chat and would outweigh it.
+const CASE_LENGTH: Duration = Duration::from_secs(1);
+
+pub(crate) async fn run(plan: &Plan) -> Result<(), Failure> {
+    let cluster = Cluster::start_configured(plan.data_groups, SETTINGS).await;
+    let mut cluster = cluster.map_err(to_failure)?;
+    let steps = LiveChat::start(&cluster, plan).await?.around_epoch(RATE).await?;
+    if let Some(fault) = steps.into_iter().find_map(|step| step.fault) {
+        return Err(fault.into());
+    }
+    // A killed process writes no profile.
+    cluster.terminate().map_err(to_failure)?;
+
+    let (eunoe, mut report) = (Eunoe::start(plan.data_groups).await?, Report::default());
+    for calls in [Calls::Streamed, Calls::Unary, Calls::Batched] {
+        let system = eunoe.variant(calls);
+        for work in Workload::ALL {
+            report.measure(&system, work, CASE_LENGTH).await?;
+        }
+    }
+    Ok(())
+}
