@@ -12,11 +12,8 @@ SOURCE_DATE_EPOCH="${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}"
 export SOURCE_DATE_EPOCH
 
 if [ -z "$programs" ]; then
-    scripts/setup.sh build
-    scripts/rocksdb.sh
-    # Selecting the whole workspace would enable features that only the tests may have.
-    cargo build --locked --release -p eunoe-server -p eunoe-cli --bins
-    programs="$CARGO_TARGET_DIR/release"
+    scripts/dist/pgo.sh
+    programs="$CARGO_TARGET_DIR/pgo-programs"
 fi
 version="$("$programs/eunoe" --version | cut -d' ' -f2)"
 if [ "$("$programs/eunoed" --version | cut -d' ' -f2)" != "$version" ]; then
