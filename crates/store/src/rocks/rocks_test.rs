@@ -162,15 +162,20 @@ fn removing_a_group_touches_no_other_groups_files() {
         engine.flush().unwrap();
     }
     snapshot::build(&second, &states.snapshot_dir(B), "1", b"meta").unwrap();
-    drop(first);
+    // An open database removes obsolete files in the background, so a third group is the one that stays open.
+    let open = states.open(GroupId(3)).unwrap();
+    drop((first, second));
     let second_dir = storage.dir().join("group-2");
     let before = files(&second_dir);
     assert!(before.len() > 5);
     states.remove(A).unwrap();
     assert_eq!(files(&second_dir), before);
-    assert_eq!(disk::list(&storage.dir()).unwrap(), [second_dir]);
-    put(&second, "key", "later", b"2");
-    second.flush().unwrap();
+    assert_eq!(
+        disk::list(&storage.dir()).unwrap(),
+        [second_dir, storage.dir().join("group-3")]
+    );
+    put(&open, "key", "later", b"2");
+    open.flush().unwrap();
 }
 
 #[test]

@@ -34,7 +34,7 @@ fn purged_segments_are_removed() {
 
 #[test]
 fn after_rotation_no_file_contains_purged_records() {
-    let storage = TestStorage::new(64 << 10);
+    let mut storage = TestStorage::new(64 << 10);
     let log = storage.open();
     append(&log, A, 1..=3, 100);
     append(&log, B, 9..=9, 100);
@@ -54,6 +54,8 @@ fn after_rotation_no_file_contains_purged_records() {
     while log.files().0 < rotated {
         thread::yield_now();
     }
+    // The housekeeper may still be removing segments, so search a copy.
+    storage.crash();
     let purged_data = record(1, 100).data;
     for segment in file::list(&storage.dir()).unwrap() {
         let bytes = fs::read(file::path(&storage.dir(), segment)).unwrap();
