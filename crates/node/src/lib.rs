@@ -30,6 +30,7 @@ pub mod identity;
 pub mod membership;
 pub mod node;
 mod observer;
+mod page_token;
 pub mod peer;
 pub mod peer_handler;
 pub mod readiness;

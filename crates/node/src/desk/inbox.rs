@@ -8,7 +8,7 @@ use super::index::Activities;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::page_size::RESPONSE_BYTES_MAX;
 use crate::chat::{Caller, Edge, Reader};
-use crate::rights::subject::{decode_cursor, encode_cursor};
+use crate::page_token::{decode_cursor, encode_cursor, invalid_token};
 use crate::wire::page_size;
 
 /// Maximum entries or hits per page.
@@ -38,7 +38,7 @@ pub(super) fn encode_place((time, id, seq): Place) -> String {
 }
 
 pub(super) fn decode_place(token: &str) -> ApiResult<Option<Place>> {
-    let bytes = decode_cursor(token)?.1;
+    let bytes = decode_cursor(token, |list, _| list == 0)?.1;
     let place = bytes.split_first_chunk().and_then(|(time, rest)| {
         let (id, seq) = rest.split_first_chunk()?;
         Some((
@@ -49,10 +49,7 @@ pub(super) fn decode_place(token: &str) -> ApiResult<Option<Place>> {
     });
     match place.is_some() || token.is_empty() {
         true => Ok(place),
-        false => Err(ApiError::invalid(
-            "page_token",
-            "must be a token that a page returned",
-        )),
+        false => Err(invalid_token()),
     }
 }
 

@@ -12,14 +12,17 @@ use eunoe_types::{ErrorCode, TenantId, limits};
 
 use super::family::Family;
 use super::permit::{self, is_based_on_consent};
-use super::subject::{Subject, decode_token, encode_token};
+use super::subject::Subject;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Edge;
+use crate::page_token::{decode_token, encode_token};
 use crate::records::retry_conflicts;
 use crate::wire::{bounded, page_size, stored_time};
 
 /// Maximum bytes of a front end's own evidence.
 const EVIDENCE_BYTES_MAX: usize = 1_024;
+/// Bytes of a decision's id in a history: its time, and a keyed hash.
+const DECISION_ID_BYTES: usize = 12;
 /// Maximum purpose keys of one purpose that a legal hold keeps from being erased.
 const RETIRED_KEYS_MAX: usize = 32;
 
@@ -236,7 +239,10 @@ impl Edge {
             .await?
             .lookup()
             .message_id(&unique);
-        let name = subject.record(Collection::Decision, [&time[..], &unique.0[..4]].concat())?;
+        let name = subject.record(
+            Collection::Decision,
+            [&time[..], &unique.0[..DECISION_ID_BYTES - time.len()]].concat(),
+        )?;
         let write = self
             .records()
             .put(name, &[subject.tenant], Expected::Any, decision)?;
@@ -252,7 +258,7 @@ impl Edge {
         let size = page_size(request.page_size)?;
         let subject = self.known_subject(tenant, &request.subject).await?;
         let prefix = subject.record(Collection::Decision, [])?;
-        let after = decode_token(&prefix, &request.page_token)?;
+        let after = decode_token(&prefix, DECISION_ID_BYTES, &request.page_token)?;
         self.records().barriers(&prefix).await?;
         let (page, last) = self
             .records()

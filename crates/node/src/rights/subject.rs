@@ -1,7 +1,5 @@
 //! Resolves the person that a call names.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use eunoe_core::record::{Collection, RecordName};
 use eunoe_proto::policy::{ProcessingPolicy, Purpose};
 use eunoe_types::{Kid, TenantId, limits};
@@ -15,6 +13,8 @@ use crate::wire::{bounded, timestamp};
 
 /// Maximum bytes of a note, reason or other free text.
 pub(crate) const TEXT_BYTES_MAX: usize = 4 * 1024;
+/// Bytes of the id of a case, a breach or another record that a call creates.
+pub(crate) const ID_BYTES: usize = 16;
 
 /// A person. It holds no key, so a call may keep it while it waits for a quorum.
 pub(crate) struct Subject {
@@ -119,7 +119,7 @@ impl Edge {
         tenant: &TenantId,
         kind: Collection,
         request_id: &str,
-    ) -> ApiResult<[u8; 16]> {
+    ) -> ApiResult<[u8; ID_BYTES]> {
         bounded("request_id", request_id, 0, limits::REFERENCE_BYTES_MAX)?;
         if request_id.is_empty() {
             return random_id();
@@ -133,36 +133,4 @@ impl Edge {
     pub(crate) fn now(&self) -> Option<Timestamp> {
         Some(timestamp(self.inner.groups.clock().date_or_own()))
     }
-}
-
-/// Returns the token of the page after a record.
-pub(crate) fn encode_token(last: Option<&RecordName>) -> String {
-    last.map(|name| URL_SAFE_NO_PAD.encode(&name.id))
-        .unwrap_or_default()
-}
-
-/// Returns the record of `prefix`'s owner and collection after which a page starts.
-pub(crate) fn decode_token(prefix: &RecordName, token: &str) -> ApiResult<Option<RecordName>> {
-    let id = token_bytes(token)?;
-    Ok((!id.is_empty()).then(|| RecordName::new(prefix.collection, prefix.owner, id)))
-}
-
-/// Returns the token of a position in the `list`th of several lists.
-pub(crate) fn encode_cursor(list: usize, position: &[u8]) -> String {
-    URL_SAFE_NO_PAD.encode([&[u8::try_from(list).unwrap_or(u8::MAX)], position].concat())
-}
-
-/// Parses such a token. The empty token is the start of the first list.
-pub(crate) fn decode_cursor(token: &str) -> ApiResult<(usize, Vec<u8>)> {
-    let bytes = token_bytes(token)?;
-    let split = bytes.split_first();
-    Ok(split.map_or((0, Vec::new()), |(list, position)| {
-        (usize::from(*list), position.to_vec())
-    }))
-}
-
-fn token_bytes(token: &str) -> ApiResult<Vec<u8>> {
-    let bytes = URL_SAFE_NO_PAD.decode(token).ok();
-    let bytes = bytes.filter(|bytes| bytes.len() <= limits::RECORD_ID_BYTES_MAX);
-    bytes.ok_or_else(|| ApiError::invalid("page_token", "must be a token that a page returned"))
 }

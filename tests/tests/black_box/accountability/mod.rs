@@ -3,6 +3,7 @@
 mod breaches;
 mod ledger;
 mod outbox;
+mod page_tokens;
 mod relay;
 mod reports;
 mod shop;

@@ -18,7 +18,7 @@ use crate::accountability::rows::Rows;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Edge;
 use crate::hex;
-use crate::rights::subject::{decode_cursor, encode_cursor};
+use crate::page_token::{decode_cursor, encode_cursor};
 use crate::wire::stored_time;
 
 /// Number of rows after which a page of people ends.
@@ -159,7 +159,10 @@ impl Edge {
         tenant: &TenantId,
         request: ListAffectedRequest,
     ) -> ApiResult<ListAffectedResponse> {
-        let (group, position) = decode_cursor(&request.page_token)?;
+        let groups = self.inner.groups.data().len();
+        let (group, position) = decode_cursor(&request.page_token, |group, position| {
+            group < groups && position.len() > size_of::<Kid>()
+        })?;
         let read = self.named_breach(tenant, &request.breach_id).await?;
         match read.value.breach.as_ref().map(|breach| breach.scope()) {
             Some(BreachScope::Node) => {

@@ -15,8 +15,9 @@ use crate::accountability::ledger::names::accessor;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Edge;
 use crate::hex;
+use crate::page_token::{decode_token, encode_token};
 use crate::records::{Opened, retry_conflicts, unchanged};
-use crate::rights::subject::{TEXT_BYTES_MAX, decode_token, encode_token};
+use crate::rights::subject::{ID_BYTES, TEXT_BYTES_MAX};
 use crate::wire::{bounded, id16, optional_time, stored_time, timestamp};
 
 /// Maximum breaches per tenant.
@@ -309,7 +310,7 @@ impl Edge {
         request: ListBreachesRequest,
     ) -> ApiResult<ListBreachesResponse> {
         let prefix = RecordName::new(Collection::Breach, self.start_call(tenant).await?, []);
-        let after = decode_token(&prefix, &request.page_token)?;
+        let after = decode_token(&prefix, ID_BYTES, &request.page_token)?;
         let (page, last) = self.records().page(&prefix, after.as_ref(), PAGE)?;
         Ok(ListBreachesResponse {
             next_page_token: encode_token(last.as_ref().filter(|_| page.len() == PAGE)),

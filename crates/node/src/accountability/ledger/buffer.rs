@@ -11,6 +11,8 @@ use quick_cache::sync::Cache;
 use tokio::sync::{Notify, watch};
 
 pub(in crate::accountability) const HOUR_MS: u64 = 3_600_000;
+/// Bytes that tell the entries of one access apart: a part of the boot id, and a counter.
+pub(super) const SUFFIX_BYTES: usize = 12;
 /// Number of unstored entries at which reads wait.
 const PENDING_MAX: usize = 65_536;
 /// Number of changed entries that start a flush before its interval has passed.
@@ -64,7 +66,7 @@ pub(super) struct Key {
 #[derive(Clone)]
 pub(super) struct Tally {
     /// Distinguishes its record from those of other processes, and from that of a forgotten entry.
-    pub(super) suffix: [u8; 12],
+    pub(super) suffix: [u8; SUFFIX_BYTES],
     pub(super) first: TimeMs,
     pub(super) last: TimeMs,
     pub(super) reads: u64,
@@ -126,7 +128,7 @@ impl Ledger {
         let state = &mut *self.state();
         let tally = state.entries.entry(key.clone()).or_insert_with(|| {
             state.created = state.created.wrapping_add(1);
-            let mut suffix = [0; 12];
+            let mut suffix = [0; SUFFIX_BYTES];
             suffix[..8].copy_from_slice(&self.boot.0[..8]);
             suffix[8..].copy_from_slice(&state.created.to_be_bytes());
             Tally {

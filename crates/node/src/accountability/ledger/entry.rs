@@ -7,11 +7,13 @@ use eunoe_proto::accountability::AccessKind;
 use eunoe_proto::record::LedgerEntry;
 use prost::Message as _;
 
-use super::buffer::{Key, Object, Tally};
+use super::buffer::{Key, Object, SUFFIX_BYTES, Tally};
 use crate::accountability::keyed::keyed;
 
 /// Bytes of an id that the entries of one access share.
 const ACCESS_BYTES: usize = 16;
+/// Bytes of a whole id.
+pub(super) const ID_BYTES: usize = ACCESS_BYTES + SUFFIX_BYTES;
 
 /// Returns the name and content of an entry's record.
 pub(super) fn record(tenant: &Tenant, key: &Key, tally: &Tally) -> (RecordName, LedgerEntry) {

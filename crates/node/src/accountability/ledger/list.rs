@@ -7,12 +7,13 @@ use eunoe_proto::accountability::{Access, ListAccessesRequest, ListAccessesRespo
 use eunoe_proto::record::LedgerEntry;
 use eunoe_types::{Kid, Role, TenantId, TimeMs};
 
-use super::entry::is_same_access;
+use super::entry::{ID_BYTES, is_same_access};
 use super::names::accessor;
 use crate::api_error::ApiResult;
 use crate::chat::{Caller, Edge};
 use crate::hex;
-use crate::rights::subject::{Subject, decode_cursor, encode_cursor};
+use crate::page_token::{decode_cursor, encode_cursor};
+use crate::rights::subject::Subject;
 use crate::wire::{page_size, timestamp};
 
 impl Edge {
@@ -24,7 +25,7 @@ impl Edge {
         caller: &Caller,
     ) -> ApiResult<ListAccessesResponse> {
         let size = page_size(request.page_size)?;
-        let (mut at, id) = decode_cursor(&request.page_token)?;
+        let (mut at, id) = decode_cursor(&request.page_token, |_, id| matches!(id.len(), 0 | ID_BYTES))?;
         let subject = self.known_subject(tenant, &request.subject).await?;
         self.policy_of(subject.tenant)?;
         let mut response = ListAccessesResponse::default();

@@ -20,10 +20,10 @@ use crate::accountability::ledger::buffer::{Object, Visit};
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::{Caller, Edge};
 use crate::hex;
+use crate::page_token::{decode_cursor, encode_cursor};
 use crate::records::{Opened, conflict, rows_in};
 use crate::rights::family::stored_kid;
 use crate::rights::permit::{self, Refusal};
-use crate::rights::subject::{decode_cursor, encode_cursor};
 use crate::wire::{page_size, timestamp};
 
 /// Maximum notifications per page or acknowledgement.
@@ -62,7 +62,8 @@ impl Edge {
         caller: &Caller,
     ) -> ApiResult<PullNotificationsResponse> {
         caller.check_recipient(&request.recipient)?;
-        let (size, start) = (page_size(request.page_size)?, decode_cursor(&request.page_token)?);
+        let (size, groups) = (page_size(request.page_size)?, self.inner.groups.all().count());
+        let start = decode_cursor(&request.page_token, |group, _| group < groups)?;
         let outbox = Outbox::named(self.start_call(tenant_id).await?, &request.recipient)?;
         let rules = self.rules(outbox.tenant)?;
         let mut recipients = rules.settings.policy.iter().flat_map(|policy| &policy.recipients);

@@ -5,16 +5,17 @@ use eunoe_proto::rights::{
     Case, CaseKind, CaseOutcome, CloseCaseRequest, CloseCaseResponse, ExtendCaseRequest, ExtendCaseResponse,
     ListCasesRequest, ListCasesResponse, OpenCaseRequest, OpenCaseResponse,
 };
-use eunoe_types::{ErrorCode, Kid, TenantId};
+use eunoe_types::{ErrorCode, Kid, TenantId, TimeMs};
 
 use super::deadline::{self, months_after};
 use super::store::{StoredCase, case_closed};
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Edge;
+use crate::page_token::{decode_token, encode_token};
 use crate::records::retry_conflicts;
 use crate::rights::objection::objection_binding;
 use crate::rights::permit::is_based_on_consent;
-use crate::rights::subject::{Subject, TEXT_BYTES_MAX, decode_token, encode_token};
+use crate::rights::subject::{ID_BYTES, Subject, TEXT_BYTES_MAX};
 use crate::wire::{self, bounded, page_size, stored_time, timestamp};
 
 /// Maximum cases per page, which keeps a page of the longest texts below 3 MiB.
@@ -211,13 +212,13 @@ impl Edge {
     ) -> ApiResult<ListCasesResponse> {
         let size = page_size(request.page_size)?.min(PAGE_MAX);
         let tenant = self.start_call(tenant).await?;
-        let collection = if request.closed {
-            Collection::Case
+        let (collection, id_bytes) = if request.closed {
+            (Collection::Case, ID_BYTES)
         } else {
-            Collection::Deadline
+            (Collection::Deadline, size_of::<TimeMs>() + ID_BYTES)
         };
         let prefix = RecordName::new(collection, tenant, []);
-        let after = decode_token(&prefix, &request.page_token)?;
+        let after = decode_token(&prefix, id_bytes, &request.page_token)?;
         let page = self.records().rows(&prefix, after.as_ref(), size)?;
         let mut cases = Vec::new();
         for (name, _) in &page {
