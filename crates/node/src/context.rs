@@ -270,6 +270,11 @@ impl NodeContext {
         self.blocking.run(work).await.map_err(|_| NodeError::Panicked)
     }
 
+    /// Starts blocking work without waiting for it.
+    pub(crate) fn detached(&self, work: impl FnOnce() + Send + 'static) {
+        self.blocking.spawn_detached(work);
+    }
+
     /// Runs long CPU-bound work that is not urgent at low priority.
     pub(crate) async fn low_priority<T: Send + 'static>(
         &self,

@@ -6,7 +6,6 @@ use eunoe_core::{Effect, control};
 use eunoe_custody::Reconciled;
 use eunoe_raft::{StateObserver, watch};
 use eunoe_types::GroupId;
-use futures::FutureExt as _;
 
 use crate::context::NodeContext;
 
@@ -55,7 +54,7 @@ impl Custodian {
             });
             if matches!(reconciled, Ok(Ok(Reconciled::Switched))) {
                 // Wiping large caches would stall the control group. The keys count as held until it is done.
-                let _detached = shared.blocking(move || drop(former)).now_or_never();
+                shared.detached(move || drop(former));
             }
             match reconciled {
                 Ok(Ok(Reconciled::Unchanged)) if rules_changed => shared.hub.keys_changed(),

@@ -39,7 +39,7 @@ impl Blocking {
 
     /// Starts `call` without waiting for it. For synchronous callers that may be running on a runtime worker
     /// thread.
-    pub(crate) fn spawn_detached(self, call: impl FnOnce() + Send + 'static) {
+    pub fn spawn_detached(self, call: impl FnOnce() + Send + 'static) {
         match tokio::runtime::Handle::try_current() {
             Ok(runtime) if self == Blocking::Pool => drop(runtime.spawn_blocking(call)),
             _ => call(),

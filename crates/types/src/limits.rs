@@ -51,6 +51,8 @@ pub const VOTERS_MAX: usize = 7;
 pub const DATA_GROUPS_MAX: u32 = 64;
 /// Maximum unacknowledged messages per StreamAppend.
 pub const STREAM_IN_FLIGHT_MAX: usize = 1_024;
+/// Maximum entries in `subscribe`, and in `unsubscribe`, of one TailConversations request.
+pub const FEED_CHANGES_MAX: usize = 1_000;
 /// Maximum keys that exist for one name at the same time: the one in use, and earlier ones that are fenced.
 pub const NAME_SLOTS_MAX: u32 = 4;
 /// Maximum keys that one epoch erases.

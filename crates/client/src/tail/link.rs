@@ -7,6 +7,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use eunoe_proto::chat::{Subscription, SubscriptionEvent, TailConversationsRequest};
+use eunoe_types::limits::FEED_CHANGES_MAX;
 use futures::Stream;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
@@ -15,8 +16,6 @@ use crate::client::chat;
 use crate::resumable_stream::{await_opening, next_response};
 use crate::{Client, ClientError};
 
-/// A node accepts this many entries in each list of a request.
-const BATCH_MAX: usize = 1_000;
 /// A full batch of subscriptions of this size stays below the 4 MiB of a request.
 pub(super) const SUBSCRIPTION_BYTES_MAX: usize = 4_000;
 
@@ -140,7 +139,11 @@ impl Stream for Requests {
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let mut changes = Vec::new();
-        if ready!(self.queued.poll_recv_many(context, &mut changes, BATCH_MAX)) == 0 {
+        if ready!(
+            self.queued
+                .poll_recv_many(context, &mut changes, FEED_CHANGES_MAX)
+        ) == 0
+        {
             return Poll::Ready(None);
         }
         let (mut subscribe, mut unsubscribe) = (Vec::new(), Vec::new());

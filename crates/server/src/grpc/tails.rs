@@ -4,6 +4,7 @@ use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_node::chat::{Caller, Edge, FeedEvent, FeedHandle, Position, TailEvent, TailRequest, TailStart};
 use eunoe_node::health::Faults;
 use eunoe_proto::chat::{self as proto, subscription_event::Outcome, tail_conversation_request::Start};
+use eunoe_types::limits::FEED_CHANGES_MAX;
 use eunoe_types::{Seq, TenantId};
 use futures::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
 use tokio_util::task::AbortOnDropHandle;
@@ -13,9 +14,6 @@ use super::append::next;
 use super::status::{to_rpc_status, to_status};
 use super::{auth, convert, input};
 use crate::tls::ClientIdentity;
-
-/// Maximum entries in each list of a request.
-const CHANGES_MAX: usize = 1_000;
 
 type Requests = Streaming<proto::TailConversationsRequest>;
 type Batches = BoxStream<'static, ApiResult<Vec<FeedEvent>>>;
@@ -106,8 +104,11 @@ async fn change(
             ("subscribe", changes.subscribe.len()),
             ("unsubscribe", changes.unsubscribe.len()),
         ] {
-            if entries > CHANGES_MAX {
-                return Err(ApiError::invalid(field, format!("must be at most {CHANGES_MAX}")));
+            if entries > FEED_CHANGES_MAX {
+                return Err(ApiError::invalid(
+                    field,
+                    format!("must be at most {FEED_CHANGES_MAX}"),
+                ));
             }
         }
         let parse = |proto::Subscription { id, tail }| {

@@ -14,8 +14,8 @@ use crate::control::scan::{prefixed, range};
 use crate::state_view::decoded;
 use crate::{Row, StateView, table};
 
-/// A fenced key that the current root can still unwrap.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// A fenced key that the current root can still unwrap. Keys sort in the order in which they are listed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FencedKey {
     /// Raft log index of its fence.
     pub index: u64,

@@ -39,8 +39,8 @@ const LOOKUPS_MAX: usize = 8;
 pub(super) struct Checked {
     /// The hub's count of alerts.
     pub(super) alerts: u64,
-    /// The log index and the key of the last fence.
-    pub(super) fence: (u64, Kid),
+    /// The last fence.
+    pub(super) fence: FencedKey,
     /// Fence rows are removed when the epoch changes.
     pub(super) epoch: u64,
     pub(super) rule_change: u64,
@@ -53,15 +53,13 @@ impl Checked {
         let index = groups.control().applied().map_or(0, |at| at.index);
         Ok(Self {
             alerts,
-            fence: (index, Kid([u8::MAX; 16])),
+            fence: FencedKey {
+                index,
+                kid: Kid([u8::MAX; 16]),
+            },
             epoch: groups.control().with_view(epoch_of)??,
             rule_change: *rules.last_change(),
         })
-    }
-
-    pub(super) fn fence(&self) -> FencedKey {
-        let (index, kid) = self.fence;
-        FencedKey { index, kid }
     }
 
     fn max(self, other: Self) -> Self {
@@ -261,10 +259,9 @@ impl Watched {
     fn is_affected(&self, checked: &mut Checked) -> ApiResult<bool> {
         let control = self.edge.inner.groups.control();
         loop {
-            let fences =
-                control.with_view(|view| control::fenced(view, Some(&checked.fence()), FENCES))??;
+            let fences = control.with_view(|view| control::fenced(view, Some(&checked.fence), FENCES))??;
             let Some(last) = fences.last() else { break };
-            checked.fence = (last.index, last.kid);
+            checked.fence = *last;
             if self.uses_any_key(&fences)? {
                 return Ok(true);
             }

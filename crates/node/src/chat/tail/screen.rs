@@ -118,13 +118,13 @@ impl Screen {
             }
             checked.rule_change = rule_change;
         }
-        let fences = control::fenced(view, Some(&checked.fence()), FENCES)?;
+        let fences = control::fenced(view, Some(&checked.fence), FENCES)?;
         kids.extend(fences.iter().map(|fence| fence.kid));
         self.fenced.validate(control::reinstated(view)?.number);
         self.fenced.add(fences.iter().map(|fence| fence.kid));
         // The next pass continues after these. Marked subscriptions read all fences themselves.
         is_complete &= fences.len() < FENCES;
-        checked.fence = fences.last().map_or(checked.fence, |it| (it.index, it.kid));
+        checked.fence = fences.last().copied().unwrap_or(checked.fence);
         let epoch = epoch_of(view)?;
         if epoch != checked.epoch {
             // An epoch removes the fence rows of its keys, possibly before a pass has seen them.
