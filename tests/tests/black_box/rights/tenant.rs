@@ -3,6 +3,7 @@
 use std::fs;
 use std::process::Output;
 
+use eunoe_client::types::{ConsentMethod, RecordConsentRequest, RecordNoticeShownRequest};
 use eunoe_client::{Client, Tail, TailEvent, TailStart, Token, input};
 use eunoe_tests::cluster::{Cluster, connect};
 use eunoe_tests::wait::WAIT_TIMEOUT;
@@ -80,6 +81,33 @@ pub(crate) async fn until_upgraded(cluster: &Cluster) {
     for node in cluster.nodes() {
         cluster.until_newest_version(node).await;
     }
+}
+
+/// Shows the first version of a notice to a person, and records their consent to one of its purposes.
+pub(crate) async fn record_consent(
+    client: &Client,
+    subject: &str,
+    notice: &str,
+    purpose: &str,
+    evidence: String,
+) {
+    let shown = RecordNoticeShownRequest {
+        subject: subject.into(),
+        notice: notice.into(),
+        version: 1,
+        ..Default::default()
+    };
+    client.record_notice_shown(shown).await.unwrap();
+    let consent = RecordConsentRequest {
+        subject: subject.into(),
+        purpose: purpose.into(),
+        notice: notice.into(),
+        notice_version: 1,
+        method: ConsentMethod::Checkbox.into(),
+        evidence,
+        ..Default::default()
+    };
+    client.record_consent(consent).await.unwrap();
 }
 
 /// A tenant. Command lines are split at spaces, and run in the cluster's directory.

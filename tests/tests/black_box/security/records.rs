@@ -4,14 +4,15 @@ use std::time::{Duration, SystemTime};
 
 use eunoe_client::Client;
 use eunoe_client::types::{
-    Attribute, AutomatedDecision, CaseKind, CaseOutcome, CloseCaseRequest, ConsentMethod, Controller,
-    ExtendCaseRequest, HoldGround, LegalBasis, Notice, OpenCaseRequest, PlaceHoldRequest, ProcessingPolicy,
-    Purpose, PutProcessingPolicyRequest, RecordConsentRequest, RecordDecisionRequest,
-    RecordNoticeShownRequest, ReleaseHoldRequest, SetAttributesRequest, place_hold_request,
+    Attribute, AutomatedDecision, CaseKind, CaseOutcome, CloseCaseRequest, Controller, ExtendCaseRequest,
+    HoldGround, LegalBasis, Notice, OpenCaseRequest, PlaceHoldRequest, ProcessingPolicy, Purpose,
+    PutProcessingPolicyRequest, RecordDecisionRequest, ReleaseHoldRequest, SetAttributesRequest,
+    place_hold_request,
 };
 use eunoe_tests::cluster::{Cluster, connect};
 
 use crate::erasure::{PURPOSE, TENANT};
+use crate::rights::tenant::record_consent;
 
 /// A purpose that needs consent.
 pub(super) const OFFERS: &str = "offers";
@@ -88,23 +89,7 @@ async fn put_policy(dpo: &Client) {
 
 /// Records a consent to [`OFFERS`].
 pub(super) async fn consent(client: &Client, subject: &str, evidence: String) {
-    let shown = RecordNoticeShownRequest {
-        subject: subject.into(),
-        notice: NOTICE.into(),
-        version: 1,
-        ..RecordNoticeShownRequest::default()
-    };
-    client.record_notice_shown(shown).await.unwrap();
-    let consent = RecordConsentRequest {
-        subject: subject.into(),
-        purpose: OFFERS.into(),
-        notice: NOTICE.into(),
-        notice_version: 1,
-        method: ConsentMethod::Checkbox.into(),
-        evidence,
-        ..RecordConsentRequest::default()
-    };
-    client.record_consent(consent).await.unwrap();
+    record_consent(client, subject, NOTICE, OFFERS, evidence).await;
 }
 
 async fn refuse_case(dpo: &Client, subject: &str, [note, reason, ground]: [String; 3]) {

@@ -10,8 +10,8 @@ use eunoe_client::desk_types::{
 };
 use eunoe_client::types::export_subject_response::Item;
 use eunoe_client::types::{
-    Attribute, ConsentMethod, ExportSubjectRequest, Message, RecordConsentRequest, RecordNoticeShownRequest,
-    RestrictSubjectRequest, RestrictionGround, SetAttributesRequest, WithdrawConsentRequest, part,
+    Attribute, ExportSubjectRequest, Message, RestrictSubjectRequest, RestrictionGround,
+    SetAttributesRequest, WithdrawConsentRequest, part,
 };
 use eunoe_client::{Client, ClientError, MessageQuery, TailEvent, TailStart, input};
 use eunoe_tests::cluster::Cluster;
@@ -21,7 +21,7 @@ use tokio::task::JoinHandle;
 
 use crate::erasure::{PURPOSE, erase, subject, visitor};
 use crate::load::Anomalies;
-use crate::rights::tenant::{Tenant, until_upgraded};
+use crate::rights::tenant::{Tenant, record_consent, until_upgraded};
 
 const TENANT: &str = "shop";
 const MARKETING: &str = "marketing";
@@ -99,7 +99,7 @@ impl CustomerLoad {
 }
 
 async fn serve(client: &Client, name: String, right: Right) -> Customer {
-    consent(client, &visitor(&name).subject).await;
+    record_consent(client, &visitor(&name).subject, NOTICE, MARKETING, String::new()).await;
     let mut request = input::support(&name, visitor(&name), PURPOSE);
     request.purposes.push(MARKETING.into());
     let created = client.create_conversation(request).await.unwrap();
@@ -114,25 +114,6 @@ async fn serve(client: &Client, name: String, right: Right) -> Customer {
     Box::pin(customer.use_right(client)).await;
     assert_eq!(customer.compare(client).await, None);
     customer
-}
-
-async fn consent(client: &Client, subject: &str) {
-    let shown = RecordNoticeShownRequest {
-        subject: subject.into(),
-        notice: NOTICE.into(),
-        version: 1,
-        ..Default::default()
-    };
-    client.record_notice_shown(shown).await.unwrap();
-    let consent = RecordConsentRequest {
-        subject: subject.into(),
-        purpose: MARKETING.into(),
-        notice: NOTICE.into(),
-        notice_version: 1,
-        method: ConsentMethod::Checkbox.into(),
-        ..Default::default()
-    };
-    client.record_consent(consent).await.unwrap();
 }
 
 fn texts(messages: impl IntoIterator<Item = Message>) -> Vec<String> {
@@ -260,24 +241,26 @@ impl Customer {
         }
     }
 
-    /// Describes the difference between the readable texts and those that should be readable.
+    /// Describes the difference between what reads return and what they should return. A read for each purpose
+    /// gives the readable texts, or the reason for its refusal.
     async fn compare(&self, client: &Client) -> Option<String> {
-        let mut readable = Vec::new();
+        let mut seen = Vec::new();
         for (purpose, _) in MESSAGES {
             let query = MessageQuery::all(input::by_id(&self.conversation), purpose);
             match client.list_messages(query).next_page().await {
-                // A refusal shows nothing. If it is wrong, an expected text is missing.
-                Err(error) if !error.is_retryable() => {}
-                page => readable.extend(texts(page.unwrap().unwrap().messages)),
+                Err(error) if !error.is_retryable() => seen.push(error.reason.into_owned()),
+                page => seen.extend(texts(page.unwrap().unwrap().messages)),
             }
         }
-        readable.sort();
-        readable.dedup();
+        seen.sort();
+        seen.dedup();
         let expected: &[&str] = match self.right {
             Right::None => &["help", "offer"],
-            Right::Withdrawal => &["help"],
-            Right::Restriction | Right::Erasure => &[],
+            Right::Withdrawal => &["PURPOSE_ENDED", "help"],
+            Right::Restriction => &["RESTRICTED"],
+            // The messages remain as tombstones, without text.
+            Right::Erasure => &[],
         };
-        (readable != expected).then(|| format!("{} shows {readable:?} after {:?}", self.name, self.right))
+        (seen != expected).then(|| format!("{} shows {seen:?} after {:?}", self.name, self.right))
     }
 }
