@@ -2,7 +2,7 @@
 //! ciphertext is then purged from all files under load.
 
 use std::error::Error;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use eunoe_client::erasure_types::{Erasure, ErasureReason, ErasureState};
 use eunoe_client::types::ParticipantKind;
@@ -13,7 +13,7 @@ use eunoe_benches::background::{AppendStats, Background};
 use eunoe_benches::cases::PURPOSE;
 use eunoe_benches::clocks::Clocks;
 use eunoe_benches::cluster::{Cluster, Counters};
-use eunoe_benches::erasures::between;
+use eunoe_benches::erasures::{PURGE_TIMEOUT, between, is_purged, wait_for};
 use eunoe_benches::measure::ms;
 use eunoe_benches::setting;
 
@@ -28,8 +28,6 @@ const PER_CONVERSATION: usize = 100;
 const DAYS: u32 = 400;
 /// The duration of the two baselines: load only, and idle.
 const BASELINE: Duration = Duration::from_secs(10);
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
-const TIMEOUT: Duration = Duration::from_secs(900);
 
 /// The measurements for an expired day.
 struct Day {
@@ -89,7 +87,7 @@ async fn expire_day(
     let fenced = newest(client, expired as usize, |_| true).await?;
     client
         .erasures()
-        .wait_for(&fenced.id, ErasureState::Rekeyed, TIMEOUT)
+        .wait_for(&fenced.id, ErasureState::Rekeyed, PURGE_TIMEOUT)
         .await?;
     let spent = (cluster.reading().await? - before).without(idle);
     let load = Background::start(client, ids);
@@ -160,11 +158,6 @@ async fn write(client: &Client, day: u32, messages: usize) -> Result<(), ClientE
     Ok(())
 }
 
-/// Whether the erasure's ciphertext is purged from all files.
-fn is_purged(erasure: &Erasure) -> bool {
-    erasure.state() == ErasureState::Destroyed && erasure.purge_time.is_some()
-}
-
 /// Waits until the cluster has started `count` retention erasures and the newest satisfies `is_far_enough`,
 /// then returns that one.
 async fn newest(
@@ -172,20 +165,13 @@ async fn newest(
     count: usize,
     is_far_enough: fn(&Erasure) -> bool,
 ) -> Result<Erasure, Box<dyn Error>> {
-    let started = Instant::now();
-    while started.elapsed() < TIMEOUT {
-        let page = client.erasures().list(0).next_page().await?.unwrap_or_default();
-        let own: Vec<Erasure> = page
+    wait_for(client, |mut erasures| {
+        erasures.retain(|erasure| erasure.reason() == ErasureReason::Retention);
+        let has_started = erasures.len() == count;
+        erasures
             .into_iter()
-            .filter(|erasure| erasure.reason() == ErasureReason::Retention)
-            .collect();
-        if own.len() == count
-            && let Some(newest) = own.into_iter().next()
-            && is_far_enough(&newest)
-        {
-            return Ok(newest);
-        }
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
-    Err("a day did not expire, or its messages were not purged from the files".into())
+            .next()
+            .filter(|newest| has_started && is_far_enough(newest))
+    })
+    .await
 }

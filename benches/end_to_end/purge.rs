@@ -5,7 +5,7 @@ use std::error::Error;
 use std::time::{Duration, Instant};
 
 use eunoe_benches::cluster::{Cluster, NODES};
-use eunoe_benches::erasures::erase;
+use eunoe_benches::erasures::{erase, is_purged, wait_for};
 use eunoe_benches::population::{fill, name};
 use eunoe_benches::record::Record;
 use eunoe_benches::{processes, setting};
@@ -21,8 +21,6 @@ const ERASURES: usize = 3;
 const DEADLINE_S: &str = "10";
 /// The time for the background work of the previous step to finish.
 const SETTLE: Duration = Duration::from_secs(10);
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
-const TIMEOUT: Duration = Duration::from_secs(900);
 
 #[expect(clippy::print_stdout, reason = "the program's purpose is to print the table")]
 pub(crate) async fn run(record: &mut Record) -> Result<(), Box<dyn Error>> {
@@ -38,7 +36,7 @@ pub(crate) async fn run(record: &mut Record) -> Result<(), Box<dyn Error>> {
         tokio::time::sleep(SETTLE).await;
         let (before, written, started) = (cluster.counters().await?, written_mb(&cluster)?, Instant::now());
         erase(&client, &[name(person)]).await?;
-        until_purged(&client).await?;
+        wait_for(&client, |erasures| erasures.iter().all(is_purged).then_some(())).await?;
         let cpu = (cluster.counters().await? - before).cpu.as_secs_f64();
         let (seconds, written) = (started.elapsed().as_secs_f64(), written_mb(&cluster)? - written);
         println!("| {} | {seconds:.1} | {cpu:.1} | {written:.1} |", person + 1);
@@ -55,16 +53,4 @@ fn written_mb(cluster: &Cluster) -> std::io::Result<f64> {
         .iter()
         .map(|pid| processes::io_count(*pid, "wchar"));
     Ok(counts.sum::<std::io::Result<u64>>()? as f64 / 1e6 / NODES as f64)
-}
-
-async fn until_purged(client: &Client) -> Result<(), Box<dyn Error>> {
-    let started = Instant::now();
-    while started.elapsed() < TIMEOUT {
-        let erasures = client.erasures().list(0).next_page().await?.unwrap_or_default();
-        if erasures.iter().all(|erasure| erasure.purge_time.is_some()) {
-            return Ok(());
-        }
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
-    Err("an erasure was not purged from the files".into())
 }

@@ -17,13 +17,16 @@ use crate::plan::{Part, Plan};
 use crate::system::{Failure, NODES};
 
 const EPOCH_ROWS: [&str; 2] = ["Eunoe before an epoch", "Eunoe after an epoch"];
+const NO_SCORE: &str = "Eunoe has no reliable score";
 
 pub(crate) struct Comparison {
     pub(crate) eunoe: Ramp,
     pub(crate) postgres: Ramp,
-    /// Eunoe at half of its score, before and after an epoch.
-    epoch: Option<[Step; 2]>,
+    epoch: AroundEpoch,
 }
+
+/// Eunoe at half of its score, before and after an epoch, or why that was not measured.
+type AroundEpoch = Result<[Step; 2], String>;
 
 /// Returns `None` if the plan excludes the live chat.
 pub(crate) async fn run(plan: &Plan, record: &mut Record) -> Result<Option<Comparison>, Failure> {
@@ -34,7 +37,7 @@ pub(crate) async fn run(plan: &Plan, record: &mut Record) -> Result<Option<Compa
         .await
         .map_err(to_failure)?;
     let certificates = Certificates::of_node(cluster.dir())?;
-    let (eunoe, epoch) = measure_eunoe(&cluster, plan).await?;
+    let (eunoe, epoch) = measure_eunoe(&cluster, plan).await;
     drop(cluster);
     let postgres = postgres::measure(&certificates, plan).await?;
     let comparison = Comparison {
@@ -51,20 +54,23 @@ pub(crate) async fn run(plan: &Plan, record: &mut Record) -> Result<Option<Compa
 }
 
 /// A cluster that cannot hold the population gives a ramp with an obstacle.
-async fn measure_eunoe(cluster: &Cluster, plan: &Plan) -> Result<(Ramp, Option<[Step; 2]>), Failure> {
+async fn measure_eunoe(cluster: &Cluster, plan: &Plan) -> (Ramp, AroundEpoch) {
     let chat = match eunoe::LiveChat::start(cluster, plan).await {
         Ok(chat) => chat,
         Err(error) => {
             let (steps, obstacle) = (Vec::new(), Some(error.to_string()));
-            return Ok((Ramp { steps, obstacle }, None));
+            return (Ramp { steps, obstacle }, Err(NO_SCORE.to_owned()));
         }
     };
     let ramp = Ramp::search(async |rate| chat.run(rate).await).await;
     let epoch = match ramp.best().filter(|_| ramp.obstacle.is_none()) {
-        Some(best) => Some(chat.around_epoch((best.rate / 2.0).round()).await?),
-        None => None,
+        Some(best) => {
+            let steps = chat.around_epoch((best.rate / 2.0).round()).await;
+            steps.map_err(|error| error.to_string())
+        }
+        None => Err(NO_SCORE.to_owned()),
     };
-    Ok((ramp, epoch))
+    (ramp, epoch)
 }
 
 /// Makes an error message fit into a cell of a table.
@@ -113,6 +119,9 @@ impl Comparison {
         for (name, step) in EPOCH_ROWS.iter().zip(self.epoch.iter().flatten()) {
             println!("{}", row(name, step, &verdict(step)));
         }
+        if let Err(reason) = &self.epoch {
+            println!("\nThe effect of an epoch was not measured: {reason}");
+        }
         for obstacle in self.obstacles() {
             println!("\n{obstacle}");
         }
@@ -132,6 +141,7 @@ impl Comparison {
             "history": plan.history(),
             "systems": systems,
             "around_epoch": self.epoch.iter().flatten().map(step_figures).collect::<Value>(),
+            "epoch_obstacle": self.epoch.as_ref().err(),
         })
     }
 
