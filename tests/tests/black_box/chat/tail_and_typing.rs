@@ -4,7 +4,7 @@ use std::fs;
 
 use eunoe_client::types::{Message, Participant, ParticipantKind};
 use eunoe_client::{Client, Tail, TailEvent, TailStart, input};
-use eunoe_tests::cluster::Cluster;
+use eunoe_tests::cluster::{Cluster, Setup, connect};
 use eunoe_tests::scan::files_below;
 use eunoe_tests::wait::{WAIT_TIMEOUT, until};
 
@@ -108,6 +108,35 @@ async fn typing_is_delivered_on_every_node_and_stored_on_none() {
         .unwrap();
     assert_eq!(page.head_seq, 1);
     assert_eq!(logged().await, before, "typing was written to the log");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lagging_node_does_not_deny_that_a_new_participant_exists() {
+    let setup = Setup {
+        cuttable: true,
+        ..Setup::default()
+    };
+    let cluster = Cluster::start_with(setup).await;
+    let writer = cluster.client_of(1, TENANT).await;
+    let conversation = create(&writer, "talk").await;
+    let lagging = cluster.client_of(3, TENANT).await;
+    lagging.typing(&conversation, visitor(), true).await.unwrap();
+    let mut context = cluster.context("platform", TENANT, Some(3));
+    context.timeouts.call = std::time::Duration::from_secs(2);
+    let impatient = connect(context).await;
+
+    cluster.cut_off(3);
+    let agent = input::participant(ParticipantKind::Agent, "agent/ute");
+    let message = input::text_message(&conversation, agent.clone(), PURPOSE, "hello");
+    writer.append(message).await.unwrap();
+    let error = impatient
+        .typing(&conversation, agent.clone(), true)
+        .await
+        .unwrap_err();
+    assert!(error.is_retryable(), "{error}");
+
+    cluster.heal();
+    lagging.typing(&conversation, agent, true).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use eunoe_core::control;
 use eunoe_core::data::{self, DeskOf, Query as _};
+use eunoe_custody::Tenant;
 use eunoe_types::{ConversationId, Fault, TenantId};
 
 use crate::api_error::{ApiError, ApiResult};
@@ -24,28 +25,12 @@ impl Edge {
         self.inner.quota.take(tenant, 1)?;
         let tenant = self.known_tenant(tenant).await?;
         self.conversation(&tenant, id, "conversation_id").await?;
-        let kid = self.find_subject(&tenant, &person.subject)?;
-        let number = match kid {
-            Some(kid) => {
-                let group = self.inner.groups.of(id);
-                let find = || {
-                    group.with_view(|view| {
-                        let removed = DeskOf(*id).run(view)?.removed;
-                        Ok::<_, Fault>(
-                            data::participant_number(view, id, &kid)?.filter(|it| !removed.contains(it)),
-                        )
-                    })
-                };
-                match find()?? {
-                    Some(number) => Some(number),
-                    None => {
-                        self.barrier_of(group).await?;
-                        find()??
-                    }
-                }
-            }
-            None => None,
-        };
+        let mut number = self.current_participant(&tenant, id, person)?;
+        if number.is_none() {
+            // This node may not have applied the person's key or their first message yet.
+            self.barriers(id).await?;
+            number = self.current_participant(&tenant, id, person)?;
+        }
         let participant = number.ok_or_else(|| match reader {
             Reader::Tenant => {
                 ApiError::invalid("participant.subject", "must be a participant of the conversation")
@@ -54,6 +39,23 @@ impl Edge {
             Reader::Participant(_) | Reader::Visitor(_) => conversation_not_found("conversation_id"),
         })?;
         self.relay(id, TypingNotice { participant, active })
+    }
+
+    /// Returns a person's number in a conversation according to this node's state, unless they were removed.
+    fn current_participant(
+        &self,
+        tenant: &Tenant,
+        id: &ConversationId,
+        person: &Person,
+    ) -> ApiResult<Option<u32>> {
+        let Some(kid) = self.find_subject(tenant, &person.subject)? else {
+            return Ok(None);
+        };
+        Ok(self.inner.groups.of(id).with_view(|view| {
+            let removed = DeskOf(*id).run(view)?.removed;
+            let number = data::participant_number(view, id, &kid)?;
+            Ok::<_, Fault>(number.filter(|it| !removed.contains(it)))
+        })??)
     }
 
     fn relay(&self, id: &ConversationId, notice: TypingNotice) -> ApiResult<()> {
