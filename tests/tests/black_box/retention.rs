@@ -220,6 +220,12 @@ async fn after_purged_the_bytes_are_in_no_file_of_any_node() {
         create_chat(&client, "anna").await,
         create_chat(&client, "bert").await,
     );
+    // A follower may lag behind the acks. A read makes it apply them.
+    for node in cluster.nodes() {
+        let reader = cluster.client_of(node, TENANT).await;
+        assert_intact(&reader, &erased).await;
+        assert_intact(&reader, &kept).await;
+    }
     cluster.stop().await;
     let needles = |id: &str| {
         let id = ConversationId(kid(id).0);
