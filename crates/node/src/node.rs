@@ -38,7 +38,9 @@ use crate::scrub;
 
 /// A Raft log write that takes longer means that the disk is hung. The node then shuts down so that other
 /// nodes can lead.
-const DISK_STALL_MAX: Duration = Duration::from_secs(20);
+pub const DISK_STALL_MAX: Duration = Duration::from_secs(20);
+/// The reason that the node then logs.
+pub const DISK_HUNG: &str = "a write to the Raft log does not complete: the disk is hung";
 /// Interval between warnings while recovery to the committed index is in progress.
 const RECOVERY_REPORT: Duration = Duration::from_secs(30);
 
@@ -267,9 +269,7 @@ impl Node {
             loop {
                 tokio::time::sleep(Duration::from_secs(1)).await;
                 if self.raft.log_stalled_for() > DISK_STALL_MAX {
-                    return NodeError::Faulted(
-                        "a write to the Raft log does not complete: the disk is hung".into(),
-                    );
+                    return NodeError::Faulted(DISK_HUNG.into());
                 }
             }
         };

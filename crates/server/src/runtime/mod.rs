@@ -9,6 +9,7 @@ mod gauges;
 mod network;
 mod removed;
 mod services;
+mod watchdog;
 
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
@@ -22,7 +23,7 @@ use eunoe_node::custody::seal_check;
 use eunoe_node::error::NodeError;
 use eunoe_node::health::HealthState;
 use eunoe_node::membership::{admission, drain};
-use eunoe_node::node::{FirstRunMarker, Node, NodeComponents};
+use eunoe_node::node::{DISK_HUNG, DISK_STALL_MAX, FirstRunMarker, Node, NodeComponents};
 use eunoe_node::peer_handler;
 use eunoe_raft::{Blocking, RaftConfig};
 use eunoe_store::{RocksStates, SegmentLog};
@@ -39,9 +40,12 @@ use crate::telemetry::Telemetry;
 use crate::transparency::log::TransparencyLog;
 use disk::Disk;
 use network::NetworkStack;
+use watchdog::Watchdog;
 
 /// How long a faulted node has to close its files.
 const CLOSE_MAX: Duration = Duration::from_secs(5);
+/// How often the watchdog checks the Raft log.
+const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long the final log line may take before the process kills itself.
 const FINAL_LOG_TIMEOUT: Duration = Duration::from_millis(100);
 
@@ -68,9 +72,17 @@ pub async fn run(config: Config) -> Result<(), NodeError> {
     let core = Node::new(parts(config, disk, &network))?;
     let telemetry = Telemetry::start(&core.shared.config, &network.material, &network.directory)?;
     gauges::observe_all(&core.shared, &log, states);
+    let _watchdog = watch_disk(log.clone())?;
     let ended = serve(&core, &network, &log).await;
     telemetry.shutdown().await;
     ended
+}
+
+/// Kills this process if its disk hangs and the node does not stop by itself. The node's own check is a task,
+/// which never runs if all workers wait for the disk.
+fn watch_disk(log: SegmentLog) -> Result<Watchdog, Fault> {
+    let is_hung = move || Duration::from_micros(log.stats().stalled_us) > DISK_STALL_MAX;
+    Watchdog::start(DISK_CHECK_INTERVAL, is_hung, || kill_itself(DISK_HUNG.to_owned()))
 }
 
 fn parts(config: Config, disk: Disk, network: &NetworkStack) -> NodeComponents<SegmentLog, RocksStates> {
