@@ -6,7 +6,7 @@ cd "$(dirname "$0")/../.."
 . scripts/tools/node.sh
 # The build type-checks the SDK, and the other workspaces import its declarations.
 npm run --silent build --workspace @eunoe/client
-for project in examples/live-chat tests/web crates/cli/src/commands/console/assets; do
+for project in examples/live-chat tests/web crates/console/assets; do
     if [ -f "$project/tsconfig.json" ]; then
         node_modules/.bin/tsc --noEmit --project "$project"
     fi

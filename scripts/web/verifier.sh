@@ -4,7 +4,7 @@
 #   scripts/web/verifier.sh --check   fail if the sources or the module changed since the last rebuild
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-module=crates/cli/src/commands/console/assets/verifier.wasm
+module=crates/console/assets/verifier.wasm
 target=wasm32-unknown-unknown
 
 # Prints the hash of the module, and one hash of the sources and library versions that decide its verdicts.

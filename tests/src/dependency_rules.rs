@@ -62,6 +62,44 @@ pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ),
     ("eunoe-client", &["eunoe-types", "eunoe-proto"]),
     (
+        "eunoe-cli-common",
+        &["eunoe-types", "eunoe-evidence", "eunoe-verifier", "eunoe-client"],
+    ),
+    (
+        "eunoe-views",
+        &[
+            "eunoe-types",
+            "eunoe-evidence",
+            "eunoe-client",
+            "eunoe-cli-common",
+        ],
+    ),
+    (
+        "eunoe-import",
+        &[
+            "eunoe-types",
+            "eunoe-evidence",
+            "eunoe-client",
+            "eunoe-cli-common",
+        ],
+    ),
+    (
+        "eunoe-relay",
+        &["eunoe-types", "eunoe-client", "eunoe-cli-common", "eunoe-views"],
+    ),
+    (
+        "eunoe-console",
+        &[
+            "eunoe-types",
+            "eunoe-evidence",
+            "eunoe-verifier",
+            "eunoe-witness",
+            "eunoe-client",
+            "eunoe-cli-common",
+            "eunoe-views",
+        ],
+    ),
+    (
         "eunoe-cli",
         &[
             "eunoe-types",
@@ -69,6 +107,11 @@ pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "eunoe-verifier",
             "eunoe-witness",
             "eunoe-client",
+            "eunoe-cli-common",
+            "eunoe-views",
+            "eunoe-import",
+            "eunoe-relay",
+            "eunoe-console",
         ],
     ),
     // Depends on the formats but not on serving code, so that what it recovers is independent of what a node
@@ -141,8 +184,8 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     ("object_store", &["eunoe-backup"]),
     ("crc32c", &["eunoe-store"]),
     ("aws-lc-rs", &["eunoe-crypto"]),
-    // The CLI encrypts the temporary copy of an import that it reads from a pipe.
-    ("chacha20", &["eunoe-crypto", "eunoe-cli"]),
+    // An import encrypts the temporary copy of what it reads from a pipe.
+    ("chacha20", &["eunoe-crypto", "eunoe-import"]),
     ("chacha20poly1305", &["eunoe-crypto"]),
     ("subtle", &["eunoe-crypto"]),
     // Checksums of stored files, and key derivation.
@@ -153,7 +196,7 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     // PKCS#11, for vaults whose keys are stored in an external token.
     ("cryptoki", &["eunoe-vault"]),
     // HTTP calls to a key server, to witnesses and to webhooks.
-    ("ureq", &["eunoe-vault", "eunoe-witness", "eunoe-cli"]),
+    ("ureq", &["eunoe-vault", "eunoe-witness", COMMAND_LINE]),
     // The transparency log's tree and key ids, and fingerprints of the public keys that nodes must present.
     (
         "sha2",
@@ -162,7 +205,7 @@ pub const OWNERS: &[(&str, &[&str])] = &[
             "eunoe-evidence",
             "eunoe-backup",
             "eunoe-server",
-            "eunoe-cli",
+            COMMAND_LINE,
         ],
     ),
     ("ed25519-dalek", &["eunoe-evidence"]),
@@ -177,14 +220,14 @@ pub const OWNERS: &[(&str, &[&str])] = &[
             "eunoe-node",
             "eunoe-server",
             "eunoe-witness",
-            "eunoe-cli",
+            COMMAND_LINE,
         ],
     ),
     // A node's keys come from `eunoe_crypto::Entropy`. A witness generates its own key; the other crates
     // generate request ids and serial numbers.
     (
         "getrandom",
-        &["eunoe-crypto", "eunoe-client", "eunoe-cli", "eunoe-witness"],
+        &["eunoe-crypto", "eunoe-client", COMMAND_LINE, "eunoe-witness"],
     ),
     (
         "prost",
@@ -208,7 +251,7 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     ("tonic-reflection", &["eunoe-server"]),
     ("tonic-web", &["eunoe-server"]),
     ("tower-http", &["eunoe-server"]),
-    ("axum", &["eunoe-server", "eunoe-witness", "eunoe-cli"]),
+    ("axum", &["eunoe-server", "eunoe-witness", "eunoe-console"]),
     ("governor", &["eunoe-node", "eunoe-server"]),
     ("tracing-subscriber", &["eunoe-server"]),
     ("jsonwebtoken", &["eunoe-server", "eunoe-cli"]),
@@ -220,21 +263,33 @@ pub const OWNERS: &[(&str, &[&str])] = &[
             "eunoe-client",
             "eunoe-vault",
             "eunoe-witness",
-            "eunoe-cli",
+            COMMAND_LINE,
         ],
     ),
     ("tokio-rustls", &["eunoe-server", "eunoe-client"]),
-    ("backon", &["eunoe-client", "eunoe-cli"]),
+    ("backon", &["eunoe-client", "eunoe-relay"]),
     (
         "clap",
-        &["eunoe-cli", "eunoe-server", "eunoe-sim", "eunoe-attack"],
+        &[COMMAND_LINE, "eunoe-server", "eunoe-sim", "eunoe-attack"],
     ),
     ("clap_complete", &["eunoe-cli"]),
-    ("indicatif", &["eunoe-cli"]),
-    ("rcgen", &["eunoe-cli"]),
-    ("flate2", &["eunoe-cli"]),
+    ("indicatif", &[COMMAND_LINE]),
+    ("rcgen", &[COMMAND_LINE]),
+    ("flate2", &["eunoe-import"]),
     ("libfuzzer-sys", &[FUZZ]),
     ("fuser", &[]),
+];
+
+/// Stands, as an owner, for the crates of the `eunoe` program.
+const COMMAND_LINE: &str = "the command line";
+
+const COMMAND_LINE_CRATES: &[&str] = &[
+    "eunoe-cli-common",
+    "eunoe-views",
+    "eunoe-import",
+    "eunoe-relay",
+    "eunoe-console",
+    "eunoe-cli",
 ];
 
 /// Crates with no clock, randomness, I/O or threads of their own. Their code runs unchanged in the simulator.
@@ -297,8 +352,9 @@ fn violation(from: &Package, to: &Dependency) -> Option<String> {
     let owners = OWNERS.iter().find(|(library, _)| *library == name)?.1;
     // The test and benchmark packages may measure and test a library directly.
     let is_exempt = matches!(from, "eunoe-tests" | "eunoe-benches");
-    (!owners.contains(&from) && !is_exempt)
-        .then(|| format!("{from} depends on {name}, which only {owners:?} may"))
+    let is_owner =
+        owners.contains(&from) || (owners.contains(&COMMAND_LINE) && COMMAND_LINE_CRATES.contains(&from));
+    (!is_owner && !is_exempt).then(|| format!("{from} depends on {name}, which only {owners:?} may"))
 }
 
 fn member_violation(from: &str, to: &Dependency) -> Option<String> {

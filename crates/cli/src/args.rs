@@ -2,6 +2,10 @@
 
 use clap::{Parser, Subcommand};
 use clap_complete::Shell;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::options::Global;
+use eunoe_console::ConsoleArgs;
+use eunoe_import::ImportArgs;
 
 use crate::commands::accountability::accesses::AccessCommand;
 use crate::commands::accountability::breach::BreachCommand;
@@ -17,10 +21,8 @@ use crate::commands::chat::args::{
 use crate::commands::chat::inbox::InboxArgs;
 use crate::commands::chat::search::SearchArgs;
 use crate::commands::cluster::ClusterCommand;
-use crate::commands::console::ConsoleArgs;
 use crate::commands::dev::DevArgs;
 use crate::commands::erasure::args::{ErasureCommand, SubjectCommand, TenantCommand};
-use crate::commands::import::ImportArgs;
 use crate::commands::kubernetes::KubernetesCommand;
 use crate::commands::residency::ResidencyCommand;
 use crate::commands::retention::RetentionCommand;
@@ -34,8 +36,6 @@ use crate::commands::setup::SetupCommand;
 use crate::commands::tenant_export::ExportArgs;
 use crate::commands::verify::VerifyCommand;
 use crate::commands::witness::WitnessArgs;
-use crate::common::failure::Failure;
-use crate::common::options::Global;
 
 /// Command-line client for Eunoe, the chat store that can prove it forgot.
 ///

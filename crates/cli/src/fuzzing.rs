@@ -1,11 +1,11 @@
 //! Fuzzing entry points. Built only with the `fuzzing` feature.
 
+use eunoe_cli_common::context::ContextFile;
+use eunoe_import::fuzzing;
 use eunoe_types::fuzzing::{Reader, text};
 
 use crate::commands::dev;
-use crate::commands::import::fuzzing;
 use crate::commands::rights::policy;
-use crate::common::context::ContextFile;
 
 /// Parsers for the program's inputs.
 pub const READERS: &[Reader] = &[
@@ -19,7 +19,7 @@ pub const READERS: &[Reader] = &[
     ("cluster", |bytes| text(bytes).is_ok_and(dev::fuzzing::is_cluster)),
     ("processes", dev::fuzzing::is_processes),
     ("seconds", |bytes| {
-        text(bytes).is_ok_and(|text| crate::common::options::seconds(text).is_ok())
+        text(bytes).is_ok_and(|text| eunoe_cli_common::options::seconds(text).is_ok())
     }),
     ("chatwoot", |file| fuzzing::is_good(file, "chatwoot")),
     ("intercom", |file| fuzzing::is_good(file, "intercom")),

@@ -6,17 +6,16 @@
 
 mod args;
 mod commands;
-mod common;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser as _};
+use eunoe_cli_common::failure::Failure;
 
 use args::{Arguments, Command, SubjectGroup};
 use commands::accountability;
-use common::failure::Failure;
 
 /// Runs the command given by the process arguments.
 pub fn main() -> ExitCode {
@@ -36,7 +35,7 @@ fn run(mut arguments: Arguments) -> Result<(), Failure> {
     if let Command::Completions { shell } = arguments.command {
         let mut script = Vec::new();
         clap_complete::generate(shell, &mut Arguments::command(), "eunoe", &mut script);
-        return common::output::bytes(&script);
+        return eunoe_cli_common::output::bytes(&script);
     }
     tokio::runtime::Builder::new_multi_thread()
         .enable_all()
@@ -58,7 +57,7 @@ async fn dispatch(arguments: Arguments) -> Result<(), Failure> {
         Command::Inbox(command) => Box::pin(commands::chat::inbox::run(global, command)).await,
         Command::Search(command) => Box::pin(commands::chat::search::run(global, command)).await,
         Command::Export(command) => Box::pin(commands::tenant_export::run(global, command)).await,
-        Command::Import(command) => Box::pin(commands::import::run(global, command)).await,
+        Command::Import(command) => Box::pin(eunoe_import::run(global, command)).await,
         Command::Policy(command) => Box::pin(commands::rights::policy::run(global, command)).await,
         Command::Notice(command) => Box::pin(commands::rights::notice::run(global, command)).await,
         Command::Consent(command) => Box::pin(commands::rights::consent::run(global, command)).await,
@@ -79,7 +78,7 @@ async fn dispatch(arguments: Arguments) -> Result<(), Failure> {
         Command::Ropa(arguments) => Box::pin(accountability::ropa::run(global, arguments)).await,
         Command::Evidence(arguments) => Box::pin(accountability::evidence::run(global, arguments)).await,
         Command::Doctor(arguments) => Box::pin(accountability::doctor::run(global, arguments)).await,
-        Command::Console(arguments) => Box::pin(commands::console::run(global, arguments)).await,
+        Command::Console(arguments) => Box::pin(eunoe_console::run(global, arguments)).await,
         Command::Tenant(command) => Box::pin(commands::erasure::tenant(global, command)).await,
         Command::Erasure(command) => Box::pin(commands::erasure::run(global, command)).await,
         Command::Retention(command) => Box::pin(commands::retention::run(global, command)).await,

@@ -5,15 +5,14 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use clap::Args;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::output;
 use eunoe_evidence::{KeyName, VerifierKey};
 use eunoe_witness::{Fork, WitnessStore, serve};
 use serde_json::json;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
-
-use crate::common::failure::Failure;
-use crate::common::options::Global;
-use crate::common::output;
 
 /// `eunoe witness`
 #[derive(Args)]

@@ -3,21 +3,21 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum};
+use eunoe_cli_common::context::tenant_client_as;
+use eunoe_cli_common::encoding::hex;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files;
+use eunoe_cli_common::json::{insert_text, insert_time, object, short, spelling, time_text};
+use eunoe_cli_common::options::{Global, date_or_time};
+use eunoe_cli_common::output::{self, labelled};
 use eunoe_client::accountability_types::{
     AddDocumentRequest, Document, DocumentKind, ListDocumentsRequest, RevokeDocumentRequest,
 };
 use eunoe_client::types::Timestamp;
 use eunoe_types::Role;
+use eunoe_views::document::{document_json, document_text};
 use serde_json::{Map, Value};
 use sha2::{Digest as _, Sha256};
-
-use crate::common::context::tenant_client_as;
-use crate::common::encoding::hex;
-use crate::common::failure::Failure;
-use crate::common::files;
-use crate::common::json::{insert_text, insert_time, object, short, spelling, time_text};
-use crate::common::options::{Global, date_or_time};
-use crate::common::output::{self, labelled};
 
 /// `eunoe document …`
 #[derive(Subcommand)]
@@ -142,42 +142,6 @@ fn request(arguments: AddArgs) -> Result<AddDocumentRequest, Failure> {
         request_id: arguments.request_id.unwrap_or_default(),
         ..Default::default()
     })
-}
-
-fn kind(document: &Document) -> &'static str {
-    short(document.kind().as_str_name(), "DOCUMENT_KIND_")
-}
-
-/// Formats a document as JSON.
-pub(crate) fn document_json(document: &Document) -> Map<String, Value> {
-    let mut json = object([
-        ("document", document.id.clone().into()),
-        ("kind", kind(document).into()),
-        ("title", document.title.clone().into()),
-        ("sha256", hex(&document.sha256).into()),
-        ("policy_version", document.policy_version.into()),
-        ("valid", document.valid.into()),
-    ]);
-    insert_text(&mut json, "party", &document.party);
-    insert_text(&mut json, "country", &document.country);
-    insert_time(&mut json, "issued_at_ms", document.issue_time.as_ref());
-    insert_time(&mut json, "expires_at_ms", document.expire_time.as_ref());
-    insert_time(&mut json, "recorded_at_ms", document.record_time.as_ref());
-    insert_time(&mut json, "revoked_at_ms", document.revoke_time.as_ref());
-    json
-}
-
-fn document_text(document: &Document) -> String {
-    let state = if document.valid { "valid" } else { "NOT VALID" };
-    let details = labelled(&[
-        ("title", &document.title),
-        ("party", &document.party),
-        ("country", &document.country),
-        ("issued", &time_text(document.issue_time.as_ref())),
-        ("expires", &time_text(document.expire_time.as_ref())),
-        ("revoked", &time_text(document.revoke_time.as_ref())),
-    ]);
-    format!("{}  {}  {state}{details}", document.id, spelling(kind(document)))
 }
 
 #[cfg(test)]

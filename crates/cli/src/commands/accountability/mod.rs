@@ -6,6 +6,5 @@ pub(crate) mod breach;
 pub(crate) mod doctor;
 pub(crate) mod document;
 pub(crate) mod evidence;
-pub(crate) mod page;
 pub(crate) mod recipient;
 pub(crate) mod ropa;

@@ -3,14 +3,13 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use eunoe_cli_common::evidence::{read_checkpoint, read_log, read_policy, unproved};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::{files, output};
 use eunoe_evidence::{Conviction, Surfaced, Suspicion};
 use eunoe_verifier::receipt::{ReceiptChecks, VerifiedReceipt};
 use serde_json::json;
-
-use crate::common::evidence::{read_checkpoint, read_log, read_policy, unproved};
-use crate::common::failure::Failure;
-use crate::common::options::Global;
-use crate::common::{files, output};
 
 /// `eunoe audit convict`
 #[derive(Args)]

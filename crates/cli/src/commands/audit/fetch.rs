@@ -4,6 +4,11 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use eunoe_cli_common::evidence::{read_checkpoint, unproved};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files::{self, Access};
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::output;
 use eunoe_client::Client;
 use eunoe_evidence::merkle::{Hash, leaf_hash, root_at};
 use eunoe_evidence::{
@@ -12,11 +17,6 @@ use eunoe_evidence::{
 use serde_json::json;
 
 use super::monitor::saved_checkpoints;
-use crate::common::evidence::{read_checkpoint, unproved};
-use crate::common::failure::Failure;
-use crate::common::files::{self, Access};
-use crate::common::options::Global;
-use crate::common::output;
 
 /// Staging directory for tiles that are fetched but not yet verified.
 const STAGING_DIR: &str = ".eunoe-fetch";

@@ -8,14 +8,14 @@ mod monitor;
 use std::path::PathBuf;
 
 use clap::Subcommand;
+use eunoe_cli_common::context::{auditor_client, operator_client};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files::{self, Access};
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::output;
 use eunoe_evidence::Policy;
 use serde_json::json;
 
-use crate::common::context::{auditor_client, operator_client};
-use crate::common::failure::Failure;
-use crate::common::files::{self, Access};
-use crate::common::options::Global;
-use crate::common::output;
 use disproof::DisproofArgs;
 use monitor::MonitorArgs;
 

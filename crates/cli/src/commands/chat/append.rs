@@ -1,5 +1,9 @@
 //! `eunoe append`
 
+use eunoe_cli_common::context::tenant_client;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::options::{ConversationSelector, Global};
+use eunoe_cli_common::{output, reference};
 use eunoe_client::types::{ContentState, Conversation, Participant, ParticipantKind};
 use eunoe_client::{Client, input};
 use serde_json::json;
@@ -7,10 +11,6 @@ use serde_json::json;
 use super::args::{AppendArgs, AuthorRole};
 use super::show::content_state;
 use super::{kind_of, name_of};
-use crate::common::context::tenant_client;
-use crate::common::failure::Failure;
-use crate::common::options::{ConversationSelector, Global};
-use crate::common::{output, reference};
 
 /// Appends the message and prints its sequence number and id.
 pub(crate) async fn run(global: &Global, arguments: AppendArgs) -> Result<(), Failure> {

@@ -4,10 +4,10 @@ use std::path::PathBuf;
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand, ValueEnum};
+use eunoe_cli_common::options::{ConversationSelector, date_or_time};
 use eunoe_client::types::Timestamp;
 
 use crate::commands::erasure::args::EraseConversation;
-use crate::common::options::{ConversationSelector, date_or_time};
 
 /// Roles in a conversation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

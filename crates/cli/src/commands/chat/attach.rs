@@ -3,6 +3,11 @@
 use std::io::Cursor;
 use std::path::Path;
 
+use eunoe_cli_common::context::tenant_client;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files::{self, Access};
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::{output, reference};
 use eunoe_client::types::{AttachmentHeader, MessageInput};
 use eunoe_client::{Client, input};
 use eunoe_types::limits::ATTACHMENT_BYTES_MAX;
@@ -13,11 +18,6 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncSeek};
 use super::append::resolve;
 use super::args::{AttachCommand, AttachGet, AttachPut};
 use super::{kind_of, name_of};
-use crate::common::context::tenant_client;
-use crate::common::failure::Failure;
-use crate::common::files::{self, Access};
-use crate::common::options::Global;
-use crate::common::{output, reference};
 
 /// Runs the command.
 pub(crate) async fn run(global: &Global, command: AttachCommand) -> Result<(), Failure> {

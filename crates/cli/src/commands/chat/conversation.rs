@@ -1,5 +1,9 @@
 //! `eunoe conversation …`
 
+use eunoe_cli_common::context::tenant_client;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::{output, reference};
 use eunoe_client::input;
 use eunoe_client::types::{Conversation, CreateConversationRequest, Participant, ParticipantKind, Profile};
 use eunoe_types::limits;
@@ -9,10 +13,6 @@ use super::args::{ConversationCommand, CreateArgs, ProfileName};
 use super::show::{conversation_json, conversation_text};
 use super::{desk, name_of};
 use crate::commands::erasure;
-use crate::common::context::tenant_client;
-use crate::common::failure::Failure;
-use crate::common::options::Global;
-use crate::common::{output, reference};
 
 /// Runs the command.
 pub(crate) async fn run(global: &Global, command: ConversationCommand) -> Result<(), Failure> {

@@ -1,5 +1,8 @@
 //! `eunoe conversation reopen`, `assign`, `add`, `remove`, `update` and `mark-read`
 
+use eunoe_cli_common::context::has_token;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::options::{Global, attribute_pairs};
 use eunoe_client::desk_types::{
     AddParticipantRequest, AssignConversationRequest, MarkReadRequest, RemoveParticipantRequest,
     ReopenConversationRequest, UpdateConversationRequest,
@@ -9,9 +12,6 @@ use eunoe_client::{Client, input};
 
 use super::args::{DeskCommand, DetailChanges, NewParticipant};
 use super::name_of;
-use crate::common::context::has_token;
-use crate::common::failure::Failure;
-use crate::common::options::{Global, attribute_pairs};
 
 /// Makes the change, and returns the conversation after it.
 pub(super) async fn change(

@@ -2,19 +2,19 @@
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
+use eunoe_cli_common::context::{has_token, tenant_client};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::json::{insert_text, insert_time, time_text};
+use eunoe_cli_common::options::{Global, desk_page_size};
+use eunoe_cli_common::output::{self, Output, printable};
+use eunoe_cli_common::reference;
+use eunoe_cli_common::signals::StopSignals;
 use eunoe_client::InboxWatch;
 use eunoe_client::desk_types::{InboxEntry, InboxFilter, ListInboxRequest, WatchInboxResponse};
 use eunoe_client::types::ConversationState;
 use serde_json::{Map, Value, json};
 
 use super::show::{conversation_json, conversation_text, kind, participant_text};
-use crate::common::context::{has_token, tenant_client};
-use crate::common::failure::Failure;
-use crate::common::json::{insert_text, insert_time, time_text};
-use crate::common::options::{Global, desk_page_size};
-use crate::common::output::{self, Output, printable};
-use crate::common::reference;
-use crate::common::signals::StopSignals;
 
 /// `eunoe inbox`
 #[derive(Args)]

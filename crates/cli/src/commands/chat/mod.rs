@@ -12,10 +12,10 @@ pub(crate) mod search;
 mod show;
 pub(crate) mod tail;
 
+use eunoe_cli_common::options::ConversationSelector;
 use eunoe_client::input;
 use eunoe_client::types::{ConversationName, ParticipantKind};
 
-use crate::common::options::ConversationSelector;
 use args::AuthorRole;
 
 /// Converts the command line's selector to the API's conversation name.

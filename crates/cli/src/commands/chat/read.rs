@@ -1,5 +1,9 @@
 //! `eunoe read`
 
+use eunoe_cli_common::context::tenant_client;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::output::{self, Output};
 use eunoe_client::types::{Message, Order};
 use eunoe_client::{MessageQuery, MessageStart};
 use eunoe_types::limits;
@@ -8,10 +12,6 @@ use serde_json::Value;
 use super::args::ReadArgs;
 use super::name_of;
 use super::show::{message_json, message_text};
-use crate::common::context::tenant_client;
-use crate::common::failure::Failure;
-use crate::common::options::Global;
-use crate::common::output::{self, Output};
 
 /// Prints messages page by page, one per line.
 pub(crate) async fn run(global: &Global, arguments: ReadArgs) -> Result<(), Failure> {

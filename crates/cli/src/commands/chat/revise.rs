@@ -1,5 +1,10 @@
 //! `eunoe edit` and `eunoe redact`
 
+use eunoe_cli_common::context::tenant_client;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::json::insert_time;
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::output;
 use eunoe_client::types::{
     AttachmentHeader, EditMessageRequest, Message, Participant, RedactMessageRequest, RedactionReason,
     edit_message_request, redact_message_request,
@@ -11,11 +16,6 @@ use super::args::{EditArgs, MessageSelector, Reason, RedactArgs};
 use super::attach::{attachment_name, upload};
 use super::name_of;
 use super::show::{content_state, redaction_reason};
-use crate::common::context::tenant_client;
-use crate::common::failure::Failure;
-use crate::common::json::insert_time;
-use crate::common::options::Global;
-use crate::common::output;
 
 /// Replaces the content of a message on behalf of its author.
 pub(crate) async fn edit(global: &Global, arguments: EditArgs) -> Result<(), Failure> {

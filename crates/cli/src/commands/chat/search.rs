@@ -2,17 +2,17 @@
 
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
+use eunoe_cli_common::context::tenant_client;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::json::insert_text;
+use eunoe_cli_common::options::{Global, date_or_time, desk_page_size};
+use eunoe_cli_common::output::{self, Output, printable};
+use eunoe_cli_common::reference;
 use eunoe_client::desk_types::{SearchHit, SearchMessagesRequest};
 use eunoe_client::input;
 use eunoe_client::types::Timestamp;
 
 use super::show::{message_json, message_text};
-use crate::common::context::tenant_client;
-use crate::common::failure::Failure;
-use crate::common::json::insert_text;
-use crate::common::options::{Global, date_or_time, desk_page_size};
-use crate::common::output::{self, Output, printable};
-use crate::common::reference;
 
 /// `eunoe search`
 #[derive(Args)]

@@ -4,6 +4,9 @@
 #[cfg(test)]
 mod tests;
 
+use eunoe_cli_common::encoding::hex;
+use eunoe_cli_common::json::{insert_text, insert_time, short};
+use eunoe_cli_common::output::{labelled, printable};
 use eunoe_client::types::part::Content;
 use eunoe_client::types::{
     Attachment, ContentState, Conversation, ConversationState, Data, Message, Part, Participant,
@@ -11,10 +14,6 @@ use eunoe_client::types::{
 };
 use eunoe_types::content_type::{EVENT, REACTION};
 use serde_json::{Map, Value, json};
-
-use crate::common::encoding::hex;
-use crate::common::json::{insert_text, insert_time, short};
-use crate::common::output::{labelled, printable};
 
 /// `OK`, `ERASED`, `PARTLY_ERASED`, `REDACTED` or `WITHHELD`.
 pub(super) fn content_state(state: ContentState) -> &'static str {

@@ -1,6 +1,11 @@
 //! `eunoe tail`: prints events as they arrive, until the conversation is closed, the limit is reached or the
 //! user interrupts.
 
+use eunoe_cli_common::context::tenant_client;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::json::insert_time;
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::output::{self, printable};
 use eunoe_client::types::Timestamp;
 use eunoe_client::{TailEvent, TailStart};
 use serde_json::{Map, Value, json};
@@ -8,11 +13,6 @@ use serde_json::{Map, Value, json};
 use super::args::TailArgs;
 use super::name_of;
 use super::show::{message_json, message_text, participant_json};
-use crate::common::context::tenant_client;
-use crate::common::failure::Failure;
-use crate::common::json::insert_time;
-use crate::common::options::Global;
-use crate::common::output::{self, printable};
 
 /// Prints events, one per line.
 pub(crate) async fn run(global: &Global, arguments: TailArgs) -> Result<(), Failure> {

@@ -3,16 +3,16 @@
 use std::path::Path;
 
 use clap::Args;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files;
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::output::{self, Output};
 use eunoe_client::cluster_types::{
     AddNodeRequest, Node, NodeState, RemoveNodeRequest, SetNodeAddressRequest,
 };
 use eunoe_client::{ClientError, Cluster, Outcome};
 
 use super::{node_json, node_text};
-use crate::common::failure::Failure;
-use crate::common::files;
-use crate::common::options::Global;
-use crate::common::output::{self, Output};
 
 /// Advice for a change that may be incomplete.
 const RETRY_ADVICE: &str =

@@ -1,28 +1,25 @@
 //! `eunoe cluster …`: cluster administration.
 
-pub(crate) mod backup;
-pub(crate) mod backup_status;
-pub(crate) mod clock;
+mod backup;
+mod clock;
 mod members;
 mod rotate;
-pub(crate) mod show;
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
+use eunoe_cli_common::context::operator_client;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files::{self, digest_of};
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::output::{self, list};
 use eunoe_client::Cluster;
 use eunoe_client::cluster_types::{AddNodeRequest, DecommissionNodeRequest, EvidenceKind, RemoveNodeRequest};
+use eunoe_views::cluster::status::{leader_text, node_json, node_text, print_node, status_json, status_text};
 use serde_json::json;
 
 use super::residency::controls;
-use crate::common::context::operator_client;
-use crate::common::failure::Failure;
-use crate::common::files::{self, digest_of};
-use crate::common::options::Global;
-use crate::common::output::{self, list};
-pub(crate) use show::root_json;
-use show::{leader_text, node_json, node_text, print_node, status_json, status_text};
 
 /// The kind of evidence that a node's vault and memory are gone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

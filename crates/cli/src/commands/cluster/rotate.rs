@@ -3,14 +3,13 @@
 use std::time::Duration;
 
 use clap::Args;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::options::{Global, seconds};
+use eunoe_cli_common::output;
 use eunoe_client::Cluster;
 use eunoe_client::cluster_types::RotateRootResponse;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
-
-use crate::common::failure::Failure;
-use crate::common::options::{Global, seconds};
-use crate::common::output;
 
 /// Interval between progress checks.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);

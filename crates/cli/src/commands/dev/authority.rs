@@ -3,11 +3,10 @@
 
 use std::path::{Path, PathBuf};
 
+use eunoe_cli_common::certificates::{CA_CERT, Signer, Validity, create_key, pin};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files::{self, Access};
 use eunoe_types::Role;
-
-use crate::common::certificates::{CA_CERT, Signer, Validity, create_key, pin};
-use crate::common::failure::Failure;
-use crate::common::files::{self, Access};
 
 /// The certificates are never renewed, and must survive a wrong clock.
 const VALIDITY: Validity = Validity {
@@ -96,7 +95,7 @@ mod tests {
     use x509_parser::pem::parse_x509_pem;
 
     use super::*;
-    use crate::common::encoding::hex;
+    use eunoe_cli_common::encoding::hex;
 
     fn pem_of(dir: &Path, name: &str) -> x509_parser::pem::Pem {
         let text = std::fs::read(dir.join(cert_name(name))).unwrap();

@@ -4,6 +4,9 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 use std::time::Duration;
 
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files;
+use eunoe_cli_common::output::{self, Output};
 use eunoe_client::cluster_types::AddNodeRequest;
 use eunoe_client::{Client, ClientError, Context, ErrorCode, Pem};
 use eunoe_types::Role;
@@ -17,9 +20,6 @@ use super::processes::Processes;
 use super::published;
 use super::spawn::Children;
 use super::stop::stop_processes;
-use crate::common::failure::Failure;
-use crate::common::files;
-use crate::common::output::{self, Output};
 
 /// Delay between attempts to promote a node that is still catching up.
 const RETRY_DELAY: Duration = Duration::from_millis(250);

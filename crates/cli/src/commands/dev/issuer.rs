@@ -4,6 +4,10 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files::{self, Access};
+use eunoe_cli_common::options::{Global, seconds};
+use eunoe_cli_common::{output, reference};
 use eunoe_types::{Role, TenantId};
 use jsonwebtoken::jwk::{Jwk, JwkSet};
 use jsonwebtoken::{Algorithm, EncodingKey, Header};
@@ -12,10 +16,6 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::layout::Layout;
-use crate::common::failure::Failure;
-use crate::common::files::{self, Access};
-use crate::common::options::{Global, seconds};
-use crate::common::{output, reference};
 
 /// The tokens' `iss` claim.
 pub(super) const ISSUER: &str = "https://issuer.eunoe.invalid";

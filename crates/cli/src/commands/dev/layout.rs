@@ -6,14 +6,14 @@
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 
+use eunoe_cli_common::encoding::{hex, random};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files;
 use serde::{Deserialize, Serialize};
 
 use super::NODES_DEFAULT;
 use super::authority::Authority;
 use super::ports::{free_addresses, with_host};
-use crate::common::encoding::{hex, random};
-use crate::common::failure::Failure;
-use crate::common::files;
 
 /// Number of data Raft groups. It is fixed when the cluster is created.
 const DATA_GROUPS: u32 = 4;

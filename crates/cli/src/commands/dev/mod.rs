@@ -22,9 +22,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::options::{Global, seconds};
 
-use crate::common::failure::Failure;
-use crate::common::options::{Global, seconds};
 use layout::ClusterOptions;
 
 /// Default number of nodes in a new cluster.

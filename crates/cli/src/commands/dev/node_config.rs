@@ -2,14 +2,14 @@
 
 use std::path::PathBuf;
 
+use eunoe_cli_common::config_tables::{Listen, Member, Placement, Tls};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files;
 use serde::Serialize;
 
 use super::authority::{ca_name, cert_name, key_name};
 use super::issuer::{self, AUDIENCE, ISSUER};
 use super::layout::{Cluster, ErasureTiming, Layout, Node};
-use crate::common::config_tables::{Listen, Member, Placement, Tls};
-use crate::common::failure::Failure;
-use crate::common::files;
 
 /// The largest certificate validity that `eunoed` can be configured to accept. A development cluster's
 /// certificates are never renewed, so they are valid for years.

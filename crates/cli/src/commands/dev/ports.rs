@@ -3,8 +3,8 @@
 
 use std::net::{Ipv4Addr, TcpListener};
 
-use crate::common::encoding::random;
-use crate::common::failure::Failure;
+use eunoe_cli_common::encoding::random;
+use eunoe_cli_common::failure::Failure;
 
 const FIRST: u16 = 10_000;
 const LAST: u16 = 29_999;

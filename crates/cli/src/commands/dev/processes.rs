@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
 use std::time::Duration;
 
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files;
 use rustix::fs::{FlockOperation, flock};
 use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::layout::Layout;
-use crate::common::failure::Failure;
-use crate::common::files;
 
 const LOCK_TRIES: u32 = 200;
 const POLL: Duration = Duration::from_millis(50);

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use eunoe_cli_common::context::{ContextFile, Identity, NodeEndpoint};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files;
 use eunoe_types::Role;
 use serde::{Deserialize, Serialize};
 
 use super::authority::{Authority, ca_name, cert_name, key_name};
 use super::layout::{Cluster, Layout};
 use super::processes::Processes;
-use crate::common::context::{ContextFile, Identity, NodeEndpoint};
-use crate::common::failure::Failure;
-use crate::common::files;
 
 /// The contents of `ready.json`. All lists are ordered by node id.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,6 +3,10 @@
 use std::path::Path;
 use std::time::Duration;
 
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files;
+use eunoe_cli_common::output::{self, Output};
+use eunoe_cli_common::signals::StopSignals;
 use serde_json::to_value;
 
 use super::health::Probe;
@@ -11,10 +15,6 @@ use super::processes::{Process, Processes};
 use super::published::{self, Ready};
 use super::spawn::Children;
 use super::stop::stop_nodes;
-use crate::common::failure::Failure;
-use crate::common::files;
-use crate::common::output::{self, Output};
-use crate::common::signals::StopSignals;
 
 /// Starts the cluster. In the foreground, returns once the cluster has been stopped.
 pub(super) async fn run(

@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files;
 use tokio::process::{Child, Command};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -13,8 +15,6 @@ use super::health::{self, Probe};
 use super::layout::{Cluster, Layout, Node};
 use super::node_config;
 use super::processes::{Process, Processes};
-use crate::common::failure::Failure;
-use crate::common::files;
 
 /// Environment variable that overrides the path of `eunoed`. The default is this program's directory.
 const EUNOED: &str = "EUNOE_EUNOED";
@@ -126,7 +126,7 @@ impl Children {
             tokio::select! {
                 exit = self.next_exit() => {
                     if exit.is_removed() && nodes.len() > 1 {
-                        crate::common::output::note(&exit.describe());
+                        eunoe_cli_common::output::note(&exit.describe());
                         waiting.retain(|node| node.id != exit.id);
                         continue;
                     }
@@ -180,7 +180,7 @@ fn last_lines(path: &Path) -> String {
     let mut end = format!("; last lines of {}:", path.display());
     for line in lines.iter().rev() {
         end.push_str("\n  ");
-        end.push_str(&crate::common::output::printable(line));
+        end.push_str(&eunoe_cli_common::output::printable(line));
     }
     end
 }

@@ -3,6 +3,8 @@
 use std::path::Path;
 use std::time::Duration;
 
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::output::{self, Output};
 use serde_json::json;
 
 use super::health::Probe;
@@ -10,8 +12,6 @@ use super::layout::{Layout, Node};
 use super::processes::{Process, Processes};
 use super::published;
 use super::spawn::Children;
-use crate::common::failure::Failure;
-use crate::common::output::{self, Output};
 
 /// Starts the nodes and leaves them running. Waits for them to become ready only if `ready_timeout` is set.
 pub(super) async fn run(

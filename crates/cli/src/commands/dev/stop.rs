@@ -3,14 +3,14 @@
 use std::path::Path;
 use std::time::Duration;
 
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files;
+use eunoe_cli_common::output::{self, Output};
 use rustix::process::Signal;
 use serde_json::json;
 
 use super::layout::Layout;
 use super::processes::{Process, Processes, wait_for_exit};
-use crate::common::failure::Failure;
-use crate::common::files;
-use crate::common::output::{self, Output};
 
 /// How long a node may take to drain.
 const DRAIN_TIME: Duration = Duration::from_secs(20);

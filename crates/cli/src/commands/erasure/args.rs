@@ -4,10 +4,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
+use eunoe_cli_common::options::{ConversationSelector, seconds};
 use eunoe_client::erasure_types::{ErasureReason, ErasureState};
 use eunoe_types::limits;
-
-use crate::common::options::{ConversationSelector, seconds};
 
 /// `eunoe subject …`
 #[derive(Subcommand)]

@@ -5,21 +5,21 @@ use std::path::Path;
 use std::time::Duration;
 
 use clap::ValueEnum as _;
+use eunoe_cli_common::encoding::{hex, random};
+use eunoe_cli_common::evidence::unproved;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files::{self, Access};
+use eunoe_cli_common::json::insert_time;
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::output::{self, Output, list, printable};
 use eunoe_client::erasure_types::{Erasure, ErasureReason, ErasureState, RequestErasureRequest, Target};
 use eunoe_client::{Client, Erasures, Waited};
 use eunoe_evidence::Ticket;
 use eunoe_types::Role;
+use eunoe_views::erasure::{erasure_text, insert_redacted, status};
 use serde_json::{Map, Value};
 
 use super::args::{EraseConversation, EraseOptions, Reason, Wait};
-use super::show::{erasure_text, insert_redacted, status};
-use crate::common::encoding::{hex, random};
-use crate::common::evidence::unproved;
-use crate::common::failure::Failure;
-use crate::common::files::{self, Access};
-use crate::common::json::insert_time;
-use crate::common::options::Global;
-use crate::common::output::{self, Output, list, printable};
 
 /// Erases a person.
 pub(super) async fn subject(

@@ -3,15 +3,15 @@
 pub(crate) mod args;
 mod erase;
 mod receipt;
-pub(crate) mod show;
 
+use eunoe_cli_common::context::{any_tenant_client, tenant_client, tenant_client_as};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::{files, reference};
 use eunoe_client::{Client, Erasures};
 use eunoe_types::{Role, limits};
+use eunoe_views::erasure as show;
 
-use crate::common::context::{any_tenant_client, tenant_client, tenant_client_as};
-use crate::common::failure::Failure;
-use crate::common::options::Global;
-use crate::common::{files, reference};
 use args::{ErasureCommand, ErasureSelector, SubjectCommand, TenantCommand};
 
 pub(crate) use erase::{conversation, wait};

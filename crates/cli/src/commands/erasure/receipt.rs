@@ -2,14 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
+use eunoe_cli_common::annex::{self, AnnexReport};
+use eunoe_cli_common::encoding::hex;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files::{self, Access};
+use eunoe_cli_common::output::{self, Output};
 use eunoe_client::erasure_types::GetReceiptResponse;
 use serde_json::json;
-
-use crate::common::annex::{self, AnnexReport};
-use crate::common::encoding::hex;
-use crate::common::failure::Failure;
-use crate::common::files::{self, Access};
-use crate::common::output::{self, Output};
 
 /// Prints the receipt, or saves it with its annex next to it.
 pub(super) fn receipt(

@@ -5,7 +5,7 @@ use std::io::{self, BufWriter, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
-use crate::common::failure::Failure;
+use eunoe_cli_common::failure::Failure;
 
 /// The subdirectory for attachments.
 pub(super) const ATTACHMENTS: &str = "attachments";

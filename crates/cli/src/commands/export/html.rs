@@ -1,9 +1,9 @@
 //! Turns untrusted text into HTML that shows it as text.
 
+use eunoe_cli_common::json::short;
 use eunoe_client::types::Timestamp;
 
 use super::directory::ATTACHMENTS;
-use crate::common::json::short;
 
 /// The extensions of files that a browser can open without running them. Some browsers ignore a link's
 /// `download` attribute on a local page, so other files get no link.

@@ -1,6 +1,8 @@
 //! Formats the items of an export as the objects of `data.jsonl`. This is a stable interface: keys may be
 //! added, but never changed.
 
+use eunoe_cli_common::encoding::hex;
+use eunoe_cli_common::json::short;
 use eunoe_client::accountability_types::Access;
 use eunoe_client::types::part::Content;
 use eunoe_client::types::{
@@ -11,8 +13,6 @@ use serde_json::{Value, json};
 
 use super::attachments::{Named, file_of};
 use super::directory::ATTACHMENTS;
-use crate::common::encoding::hex;
-use crate::common::json::short;
 
 /// Adds the key `type` to an object.
 pub(super) fn typed(kind: &str, mut object: Value) -> Value {

@@ -14,15 +14,15 @@ mod writer;
 use std::path::PathBuf;
 
 use clap::Args;
+use eunoe_cli_common::context::tenant_client;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::output::{self, counted};
+use eunoe_cli_common::reference;
+use eunoe_cli_common::signals::StopSignals;
 use eunoe_client::types::{ExportSubjectRequest, ExportSummary};
 use serde_json::json;
 
-use crate::common::context::tenant_client;
-use crate::common::failure::Failure;
-use crate::common::options::Global;
-use crate::common::output::{self, counted};
-use crate::common::reference;
-use crate::common::signals::StopSignals;
 use writer::Writer;
 
 /// `eunoe subject export`

@@ -5,6 +5,8 @@ use std::io::{self, BufWriter, Write as _};
 use std::mem;
 use std::path::Path;
 
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::output::json_line;
 use eunoe_client::types::export_subject_response::Item;
 use eunoe_client::types::{AttachmentPiece, ExportHeader, ExportSummary, Message};
 use serde_json::{Value, json};
@@ -13,8 +15,6 @@ use super::attachments::Attachments;
 use super::directory::{self, Directory};
 use super::page::{Page, Section};
 use super::{html, lines, records};
-use crate::common::failure::Failure;
-use crate::common::output::json_line;
 
 /// The files have these names until they are complete, because a killed process cannot remove them.
 const PARTIAL_DATA: &str = "data.jsonl.partial";

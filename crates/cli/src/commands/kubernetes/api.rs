@@ -3,12 +3,11 @@
 use std::path::Path;
 use std::time::Duration;
 
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::{files, https};
 use serde_json::{Value, json};
 use ureq::Agent;
 use ureq::http::{Method, Request};
-
-use crate::common::failure::Failure;
-use crate::common::{files, https};
 
 const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 const TIMEOUT: Duration = Duration::from_secs(15);

@@ -1,15 +1,15 @@
 //! Issues and renews the certificates of a release's nodes and clients.
 
+use eunoe_cli_common::certificates::{client_identity, pin};
+use eunoe_cli_common::context::{ContextFile, NodeEndpoint};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::output;
 use eunoe_types::Role;
 
 use super::issuer::{Holder, Issuer, Renewal};
 use super::manager::Manager;
 use super::release::{CLIENT_PORT, Node, Release};
 use super::secrets::{CA, CERT, KEY, Secret};
-use crate::common::certificates::{client_identity, pin};
-use crate::common::context::{ContextFile, NodeEndpoint};
-use crate::common::failure::Failure;
-use crate::common::output;
 
 const CONTEXT: &str = "context.toml";
 

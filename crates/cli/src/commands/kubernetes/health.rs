@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use eunoe_cli_common::https;
 use ureq::Agent;
 
 use super::manager::Manager;
 use super::release::ADMIN_PORT;
 use super::workloads::Workloads;
-use crate::common::https;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -1,5 +1,10 @@
 //! Puts a certificate into a Secret, signed by the built-in authority or by cert-manager.
 
+use eunoe_cli_common::certificates::{
+    AUTHORITY_VALIDITY, NODE_VALIDITY, SERVER_NAME, Signer, generate_key, node_identity,
+};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::output;
 use eunoe_types::Role;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
@@ -11,11 +16,6 @@ use super::api::{CERTIFICATES, items};
 use super::manager::Manager;
 use super::secrets::{CA, CERT, KEY, Secret};
 use super::wait::{self, Poll};
-use crate::common::certificates::{
-    AUTHORITY_VALIDITY, NODE_VALIDITY, SERVER_NAME, Signer, generate_key, node_identity,
-};
-use crate::common::failure::Failure;
-use crate::common::output;
 
 /// A certificate with less time left is due for renewal.
 const DAYS_LEFT_MIN: i64 = 20;
@@ -232,7 +232,7 @@ fn certificate_spec(issuer: &Value, realm: &str, name: &str, holder: &Holder<'_>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::certificates::Validity;
+    use eunoe_cli_common::certificates::Validity;
 
     #[test]
     fn an_authority_is_found_anywhere_in_a_bundle() {

@@ -1,5 +1,7 @@
 //! Replaces the key of each node whose `keyGeneration` changed.
 
+use eunoe_cli_common::certificates::pin;
+use eunoe_cli_common::failure::Failure;
 use eunoe_client::Cluster;
 use serde_json::json;
 
@@ -10,8 +12,6 @@ use super::membership;
 use super::release::Node;
 use super::secrets::{CA, CERT, KEY, Secret};
 use super::wait::{self, Poll};
-use crate::common::certificates::pin;
-use crate::common::failure::Failure;
 
 pub(super) async fn change_keys(manager: &mut Manager, cluster: &Cluster<'_>) -> Result<(), Failure> {
     for node in manager.release.nodes.clone() {

@@ -1,5 +1,7 @@
 //! The context of a job: the requested release, the record, and the connections to Kubernetes and to Eunoe.
 
+use eunoe_cli_common::certificates::SERVER_NAME;
+use eunoe_cli_common::failure::Failure;
 use eunoe_client::{Client, Context, Pem};
 use serde_json::{Value, json};
 
@@ -7,8 +9,6 @@ use super::api::{Api, CONFIG_MAPS};
 use super::record::{self, Record};
 use super::release::{CLIENT_PORT, Release};
 use super::secrets::Secret;
-use crate::common::certificates::SERVER_NAME;
-use crate::common::failure::Failure;
 
 pub(super) struct Manager {
     pub(super) api: Api,

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::output;
 use eunoe_client::cluster_types::{AddNodeRequest, Node, NodeState, RemoveNodeRequest};
 use eunoe_client::{ClientError, Cluster};
 
@@ -12,8 +14,6 @@ use super::release::{CLIENT_PORT, PEER_PORT};
 use super::secrets::{CERT, Secret};
 use super::wait::{self, Poll};
 use super::workloads::{self, Workloads};
-use crate::common::failure::Failure;
-use crate::common::output;
 
 /// Refusals that end by themselves while nodes start, stop or reshare the root key.
 const TRANSIENT: [&str; 8] = [

@@ -20,8 +20,7 @@ mod wait;
 mod workloads;
 
 use clap::{Args, Subcommand};
-
-use crate::common::failure::Failure;
+use eunoe_cli_common::failure::Failure;
 
 /// The commands.
 #[derive(Subcommand)]

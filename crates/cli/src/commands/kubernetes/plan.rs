@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::output::list;
+
 use super::record::Record;
 use super::release::Release;
-use crate::common::failure::Failure;
-use crate::common::output::list;
 
 /// The fewest voters that tolerate a failure.
 const VOTERS_WITH_SPARE: usize = 3;

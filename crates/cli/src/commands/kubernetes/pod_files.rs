@@ -9,14 +9,14 @@ use std::path::Path;
 use std::time::Duration;
 
 use clap::Args;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files::{self, Access};
 use toml::{Table, Value};
 
 use super::api::{Api, MACHINES};
 use super::record::{self, Record};
 use super::secrets::{CA, CERT, KEY};
 use super::wait::{self, Poll};
-use crate::common::failure::Failure;
-use crate::common::files::{self, Access};
 
 const INPUT: &str = "/etc/eunoe-chart";
 const OUTPUT: &str = "/etc/eunoe";

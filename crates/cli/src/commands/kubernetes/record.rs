@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use eunoe_cli_common::failure::Failure;
 use serde::{Deserialize, Serialize};
-
-use crate::common::failure::Failure;
 
 /// The ConfigMap's key, and the file's name in a pod.
 pub(super) const FILE: &str = "cluster.json";

@@ -1,12 +1,13 @@
 //! Replaces outdated pods one at a time.
 
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::output;
+
 use super::api::PODS;
 use super::health;
 use super::manager::Manager;
 use super::wait::{self, Poll};
 use super::workloads::{self, Workloads};
-use crate::common::failure::Failure;
-use crate::common::output;
 
 /// Immediately replaces the pods that an upgrade may repair, and whose restart costs the cluster nothing.
 pub(super) async fn repair(manager: &Manager) -> Result<(), Failure> {

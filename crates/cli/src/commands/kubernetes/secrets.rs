@@ -2,14 +2,14 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use eunoe_cli_common::certificates::public_key_in;
+use eunoe_cli_common::failure::Failure;
 use eunoe_types::text_file;
 use rcgen::SubjectPublicKeyInfo;
 use serde_json::{Map, Value, json};
 
 use super::api::{Api, SECRETS};
 use super::release::Release;
-use crate::common::certificates::public_key_in;
-use crate::common::failure::Failure;
 
 pub(super) const CA: &str = "ca.crt";
 pub(super) const CERT: &str = "tls.crt";

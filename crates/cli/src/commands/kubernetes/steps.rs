@@ -3,14 +3,15 @@
 
 use std::collections::BTreeSet;
 
+use eunoe_cli_common::encoding::{hex, random};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::output::{self, list};
+
 use super::api::{CLAIMS, JOBS};
 use super::manager::Manager;
 use super::wait::{self, Poll};
 use super::workloads::{self, Workloads};
 use super::{credentials, health, key_change, membership, plan, rollout, volumes};
-use crate::common::encoding::{hex, random};
-use crate::common::failure::Failure;
-use crate::common::output::{self, list};
 
 /// Changes no running node, except that it renews certificates that are due.
 pub(super) async fn prepare(mut manager: Manager) -> Result<(), Failure> {

@@ -1,13 +1,13 @@
 //! Grows the nodes' volumes.
 
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::output;
 use serde_json::json;
 
 use super::api::{CLAIMS, STATEFUL_SETS};
 use super::manager::Manager;
 use super::wait::{self, Poll};
 use super::workloads::Workloads;
-use crate::common::failure::Failure;
-use crate::common::output;
 
 fn request(manager: &Manager) -> serde_json::Value {
     json!({"spec": {"resources": {"requests": {"storage": manager.release.storage_size}}}})

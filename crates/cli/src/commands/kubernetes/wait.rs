@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use crate::common::failure::Failure;
-use crate::common::output;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::output;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 

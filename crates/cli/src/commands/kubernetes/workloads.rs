@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use eunoe_cli_common::failure::Failure;
 use serde_json::Value;
 
 use super::api::{JOBS, Kind, PODS, SERVICES, STATEFUL_SETS, items};
 use super::manager::Manager;
 use super::wait::{self, Poll};
-use crate::common::failure::Failure;
 
 /// A node's StatefulSet, and its pod or null.
 pub(super) struct Workload {

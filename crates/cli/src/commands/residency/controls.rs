@@ -4,18 +4,17 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files::digest_of;
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::output;
 use eunoe_client::Cluster;
 use eunoe_client::cluster_types::{
     DeclareNodeRequest, DocumentKind, RecordSiteRequest, RecordTransferRequest, SuspensionReason,
     TransferInstrument,
 };
+use eunoe_views::cluster::status::print_node;
 use serde_json::json;
-
-use crate::commands::cluster::show::print_node;
-use crate::common::failure::Failure;
-use crate::common::files::digest_of;
-use crate::common::options::Global;
-use crate::common::output;
 
 /// `eunoe cluster suspend`
 #[derive(Args)]

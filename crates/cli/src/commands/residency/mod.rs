@@ -6,14 +6,13 @@ pub(crate) mod controls;
 use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
+use eunoe_cli_common::context::auditor_client;
+use eunoe_cli_common::evidence::read_policy;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files::{self, Access};
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::output;
 use eunoe_verifier::residency::VerifiedResidency;
-
-use crate::common::context::auditor_client;
-use crate::common::evidence::read_policy;
-use crate::common::failure::Failure;
-use crate::common::files::{self, Access};
-use crate::common::options::Global;
-use crate::common::output;
 
 /// The commands.
 #[derive(Subcommand)]

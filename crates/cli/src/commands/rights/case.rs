@@ -1,6 +1,11 @@
 //! `eunoe case …`: tracks the requests of data subjects and their deadlines.
 
 use clap::{Args, Subcommand, ValueEnum};
+use eunoe_cli_common::context::{tenant_client, tenant_client_as};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::options::date_or_time;
+use eunoe_cli_common::output;
 use eunoe_client::types::{
     Case, CaseKind, CaseOutcome, CloseCaseRequest, ExtendCaseRequest, OpenCaseRequest, Timestamp,
 };
@@ -8,11 +13,6 @@ use eunoe_types::Role;
 
 use super::client_for;
 use super::show::{case_json, case_text};
-use crate::common::context::{tenant_client, tenant_client_as};
-use crate::common::failure::Failure;
-use crate::common::options::Global;
-use crate::common::options::date_or_time;
-use crate::common::output;
 
 /// `eunoe case …`
 #[derive(Subcommand)]

@@ -3,6 +3,10 @@
 use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::json::short;
+use eunoe_cli_common::options::{Global, seconds};
+use eunoe_cli_common::output::{self, Output};
 use eunoe_client::Client;
 use eunoe_client::types::{
     Cleanup, ConsentMethod, PurposeDecision, RecordConsentRequest, WithdrawConsentRequest,
@@ -13,10 +17,6 @@ use super::client_for;
 use super::show::{decision_json, decision_text, ending_json, ending_text};
 use crate::commands::erasure;
 use crate::commands::erasure::args::Wait;
-use crate::common::failure::Failure;
-use crate::common::json::short;
-use crate::common::options::{Global, seconds};
-use crate::common::output::{self, Output};
 
 /// `eunoe consent …`
 #[derive(Subcommand)]

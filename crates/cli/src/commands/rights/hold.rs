@@ -1,6 +1,13 @@
 //! `eunoe hold …`: manages legal holds, which outlast retention and defer erasures.
 
 use clap::{Args, Subcommand, ValueEnum};
+use eunoe_cli_common::context::tenant_client_as;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::json::{insert_text, insert_time, object, short, spelling, time_text};
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::options::date_or_time;
+use eunoe_cli_common::output::{self, printable};
+use eunoe_cli_common::reference;
 use eunoe_client::input;
 use eunoe_client::types::place_hold_request::Target;
 use eunoe_client::types::{
@@ -8,14 +15,6 @@ use eunoe_client::types::{
 };
 use eunoe_types::Role;
 use serde_json::{Map, Value, json};
-
-use crate::common::context::tenant_client_as;
-use crate::common::failure::Failure;
-use crate::common::json::{insert_text, insert_time, object, short, spelling, time_text};
-use crate::common::options::Global;
-use crate::common::options::date_or_time;
-use crate::common::output::{self, printable};
-use crate::common::reference;
 
 /// `eunoe hold …`
 #[derive(Subcommand)]

@@ -8,12 +8,11 @@ pub(crate) mod policy;
 mod show;
 pub(crate) mod subject;
 
+use eunoe_cli_common::context::tenant_client;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::reference;
 use eunoe_client::Client;
-
-use crate::common::context::tenant_client;
-use crate::common::failure::Failure;
-use crate::common::options::Global;
-use crate::common::reference;
 
 /// Warns if `subject` is easy to confuse with another reference, and connects on behalf of the tenant.
 async fn client_for(global: &Global, subject: &String) -> Result<Client, Failure> {

@@ -1,17 +1,17 @@
 //! `eunoe notice …`: prints privacy notices and records that they were shown.
 
 use clap::Subcommand;
+use eunoe_cli_common::context::tenant_client;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::json::{insert_time, object, spelling, time_text};
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::output::{self, printable};
 use eunoe_client::types::{GetNoticeRequest, Notice, NoticeShown, ProcessingFacts, RecordNoticeShownRequest};
 use serde_json::{Map, Value};
 
 use super::client_for;
 use super::policy::show::{basis, controller_fields, purpose_json, recipient_fields};
 use crate::commands::retention;
-use crate::common::context::tenant_client;
-use crate::common::failure::Failure;
-use crate::common::json::{insert_time, object, spelling, time_text};
-use crate::common::options::Global;
-use crate::common::output::{self, printable};
 
 /// `eunoe notice …`
 #[derive(Subcommand)]

@@ -1,11 +1,10 @@
 //! Formats decisions, cleanups and cases as JSON and as text. The JSON is a stable interface: fields may be
 //! added, but never changed.
 
+use eunoe_cli_common::json::{insert_text, insert_time, object, short, spelling, time_text};
+use eunoe_cli_common::output::printable;
 use eunoe_client::types::{Case, CaseOutcome, Cleanup, ConsentMethod, PurposeDecision};
 use serde_json::{Map, Value};
-
-use crate::common::json::{insert_text, insert_time, object, short, spelling, time_text};
-use crate::common::output::printable;
 
 fn state(decision: &PurposeDecision) -> &'static str {
     short(decision.state().as_str_name(), "PURPOSE_STATE_")

@@ -2,18 +2,18 @@
 
 use std::path::Path;
 
+use eunoe_cli_common::certificates::{CA_CERT, Signer, Validity, client_identity, create_key, pin};
+use eunoe_cli_common::context::{ContextFile, NodeEndpoint};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files::{self, Access};
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::output;
 use eunoe_types::Role;
 use serde_json::json;
 
 use super::args::ClientArgs;
 use super::directory;
 use super::inventory::{Client, Inventory, client_dir};
-use crate::common::certificates::{CA_CERT, Signer, Validity, client_identity, create_key, pin};
-use crate::common::context::{ContextFile, NodeEndpoint};
-use crate::common::failure::Failure;
-use crate::common::files::{self, Access};
-use crate::common::options::Global;
-use crate::common::output;
 
 pub(super) const CERT: &str = "client.pem";
 pub(super) const KEY: &str = "client.key";

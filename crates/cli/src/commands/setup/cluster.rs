@@ -3,6 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use eunoe_cli_common::certificates::{AUTHORITY_VALIDITY, CA_KEY, NODE_VALIDITY, Signer};
+use eunoe_cli_common::encoding::{hex, random};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::output::{self, Output};
 use eunoe_types::Role;
 use serde_json::{Value, json};
 
@@ -10,10 +14,6 @@ use super::args::ClusterArgs;
 use super::inventory::{Inventory, client_dir, node_dir};
 use super::location::Location;
 use super::{clients, directory, nodes};
-use crate::common::certificates::{AUTHORITY_VALIDITY, CA_KEY, NODE_VALIDITY, Signer};
-use crate::common::encoding::{hex, random};
-use crate::common::failure::Failure;
-use crate::common::output::{self, Output};
 
 /// The most nodes that can bootstrap a cluster.
 const INITIAL_NODES_MAX: usize = 7;

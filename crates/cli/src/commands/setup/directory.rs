@@ -4,7 +4,7 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use crate::common::failure::Failure;
+use eunoe_cli_common::failure::Failure;
 
 /// Lets `fill` write into a temporary directory that only the owner can enter, then renames it to `path`,
 /// which must not exist.

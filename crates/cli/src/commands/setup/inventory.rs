@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
+use eunoe_cli_common::certificates::Signer;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files::{self, Access};
 use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
-
-use crate::common::certificates::Signer;
-use crate::common::failure::Failure;
-use crate::common::files::{self, Access};
 
 const FILE: &str = "setup.toml";
 

@@ -2,8 +2,8 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use crate::commands::accountability::page::country::is_in_eea;
-use crate::common::failure::Failure;
+use eunoe_cli_common::failure::Failure;
+use eunoe_views::page::country::is_in_eea;
 
 const PORT_DEFAULT: u16 = 7400;
 /// Maximum length of a place or facility name, in bytes.

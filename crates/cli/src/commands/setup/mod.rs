@@ -12,8 +12,8 @@ mod renewal;
 
 pub(crate) use args::SetupCommand;
 
-use crate::common::failure::Failure;
-use crate::common::options::Global;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::options::Global;
 
 /// Runs the command.
 pub(crate) fn run(global: &Global, command: SetupCommand) -> Result<(), Failure> {

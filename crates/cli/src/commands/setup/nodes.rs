@@ -2,6 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use eunoe_cli_common::certificates::{CA_CERT, NODE_VALIDITY, SERVER_NAME, Signer, create_key, pin};
+use eunoe_cli_common::config_tables::{Listen, Member, Placement, Tls};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files::{self, Access};
+use eunoe_cli_common::output::{self, Output};
 use rcgen::PublicKeyData;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -9,11 +14,6 @@ use serde_json::{Value, json};
 use super::directory;
 use super::inventory::{Inventory, Node, node_dir};
 use super::location::Location;
-use crate::common::certificates::{CA_CERT, NODE_VALIDITY, SERVER_NAME, Signer, create_key, pin};
-use crate::common::config_tables::{Listen, Member, Placement, Tls};
-use crate::common::failure::Failure;
-use crate::common::files::{self, Access};
-use crate::common::output::{self, Output};
 
 pub(super) const CERT: &str = "node.pem";
 pub(super) const KEY: &str = "node.key";

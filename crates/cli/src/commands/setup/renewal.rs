@@ -2,16 +2,16 @@
 
 use std::path::{Path, PathBuf};
 
+use eunoe_cli_common::certificates::{NODE_VALIDITY, Signer, create_key, pin, public_key};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files::{self, Access};
+use eunoe_cli_common::output::{self, Output};
 use eunoe_types::Role;
 use rcgen::SubjectPublicKeyInfo;
 use serde_json::json;
 
 use super::inventory::{Inventory, client_dir, node_dir};
 use super::{clients, nodes};
-use crate::common::certificates::{NODE_VALIDITY, Signer, create_key, pin, public_key};
-use crate::common::failure::Failure;
-use crate::common::files::{self, Access};
-use crate::common::output::{self, Output};
 
 /// A certificate's file and its new content.
 type Renewed = (PathBuf, String);

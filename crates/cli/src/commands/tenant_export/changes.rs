@@ -5,11 +5,10 @@ use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, BufWriter, Seek as _, Write as _};
 use std::time::Duration;
 
+use eunoe_cli_common::failure::Failure;
 use eunoe_client::desk_types::{InboxFilter, ListInboxRequest, WatchInboxResponse};
 use eunoe_client::{Client, InboxWatch};
 use tokio::time::{Instant, timeout_at};
-
-use crate::common::failure::Failure;
 
 /// The inbox of a busy tenant is never idle.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(30);

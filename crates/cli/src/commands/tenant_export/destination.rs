@@ -7,11 +7,10 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files::{self, Access};
+use eunoe_cli_common::output;
 use tempfile::{Builder, NamedTempFile, TempDir};
-
-use crate::common::failure::Failure;
-use crate::common::files::{self, Access};
-use crate::common::output;
 
 const TEMPORARY_PREFIX: &str = ".eunoe-export-";
 

@@ -4,16 +4,16 @@ use std::collections::HashMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use eunoe_cli_common::json::{insert_text, object, short, time_text};
+use eunoe_cli_common::output::json_line;
 use eunoe_client::types::part::Content;
 use eunoe_client::types::{
     ContentState, Conversation, ConversationState, Message, Part, Participant, ParticipantKind, Profile,
 };
+use eunoe_import::RECORD_BYTES_MAX;
 use serde_json::{Value, json};
 
 use super::summary::Counts;
-use crate::commands::import::RECORD_BYTES_MAX;
-use crate::common::json::{insert_text, object, short, time_text};
-use crate::common::output::json_line;
 
 /// What closes the list of turns and the object.
 const END: &str = "]}\n";

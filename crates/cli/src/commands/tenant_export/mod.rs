@@ -9,14 +9,14 @@ mod summary;
 use std::path::PathBuf;
 
 use clap::Args;
+use eunoe_cli_common::context::tenant_client;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::options::{Global, desk_page_size};
+use eunoe_cli_common::output::{self, Output};
+use eunoe_cli_common::signals::StopSignals;
 use eunoe_client::Client;
 use eunoe_client::desk_types::{InboxFilter, ListInboxRequest};
 
-use crate::common::context::tenant_client;
-use crate::common::failure::Failure;
-use crate::common::options::{Global, desk_page_size};
-use crate::common::output::{self, Output};
-use crate::common::signals::StopSignals;
 use changes::{Changes, Visited};
 use destination::Destination;
 use reader::Outcome;

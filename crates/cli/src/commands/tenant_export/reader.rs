@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use eunoe_cli_common::failure::Failure;
 use eunoe_client::types::Message;
 use eunoe_client::types::part::Content;
 use eunoe_client::{Client, ClientError, ErrorCode, MessageQuery, input};
@@ -11,7 +12,6 @@ use serde_json::{Value, json};
 use super::destination::Destination;
 use super::line::{Line, has_content};
 use super::summary::Counts;
-use crate::common::failure::Failure;
 
 /// How often a download continues after an erasure elsewhere in its conversation has aborted it.
 const RESUMPTIONS_MAX: usize = 3;

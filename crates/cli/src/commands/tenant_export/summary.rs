@@ -1,10 +1,9 @@
 //! Counts and reports what an export wrote and what it left out.
 
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::output::{self, Output, counted};
 use eunoe_client::types::ContentState;
 use serde_json::{Value, json};
-
-use crate::common::failure::Failure;
-use crate::common::output::{self, Output, counted};
 
 /// Maximum number of changed conversations that the result names.
 const CHANGED_IDS_MAX: usize = 1_000;

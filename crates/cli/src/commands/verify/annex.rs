@@ -3,9 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-
-use crate::common::failure::Failure;
-use crate::common::{annex, files};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::{annex, files};
 
 /// The options for the annex.
 #[derive(Args)]

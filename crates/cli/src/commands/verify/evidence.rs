@@ -6,21 +6,21 @@ use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use eunoe_cli_common::cosignatures::time;
+use eunoe_cli_common::encoding::hex;
+use eunoe_cli_common::evidence::{read_policy, unproved};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::json::spelling;
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::output::{self, printable};
 use eunoe_client::accountability_types::{Document, DocumentKind};
 use eunoe_evidence::{DocumentRecord, Logged, Policy};
 use eunoe_types::text_file;
 use eunoe_verifier::residency::VerifiedResidency;
+use eunoe_views::document::document_json;
+use eunoe_views::evidence::FORMAT;
+use eunoe_views::page::wording::timestamp;
 use serde_json::{Map, Value, json};
-
-use crate::commands::accountability::document::document_json;
-use crate::commands::accountability::evidence::{FORMAT, timestamp};
-use crate::common::cosignatures::time;
-use crate::common::encoding::hex;
-use crate::common::evidence::{read_policy, unproved};
-use crate::common::failure::Failure;
-use crate::common::json::spelling;
-use crate::common::options::Global;
-use crate::common::output::{self, printable};
 
 const PACK_BYTES_MAX: u64 = 48 * 1024 * 1024;
 

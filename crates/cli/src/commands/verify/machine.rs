@@ -8,16 +8,15 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
+use eunoe_cli_common::evidence::unproved;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files;
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::output::{self, printable};
 use jsonwebtoken::jwk::JwkSet;
 use jsonwebtoken::{Algorithm, DecodingKey, Validation, decode, decode_header};
 use serde::Deserialize;
 use serde_json::json;
-
-use crate::common::evidence::unproved;
-use crate::common::failure::Failure;
-use crate::common::files;
-use crate::common::options::Global;
-use crate::common::output::{self, printable};
 
 /// The issuer of Google Cloud's instance identity tokens.
 const ISSUER: &str = "https://accounts.google.com";

@@ -8,16 +8,16 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
+use eunoe_cli_common::cosignatures::{self, MaxAge};
+use eunoe_cli_common::evidence::{read_checkpoint, read_log, read_policy, read_ticket, unproved};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::{files, output};
 use eunoe_evidence::{Grade, TileKind, tiles_between};
 use eunoe_verifier::receipt::{ReceiptChecks, VerifiedReceipt};
 use serde_json::json;
 
 use super::residency;
-use crate::common::cosignatures::{self, MaxAge};
-use crate::common::evidence::{read_checkpoint, read_log, read_policy, read_ticket, unproved};
-use crate::common::failure::Failure;
-use crate::common::options::Global;
-use crate::common::{files, output};
 use annex::AnnexArgs;
 use evidence::VerifyEvidenceArgs;
 use machine::MachineArgs;

@@ -4,12 +4,11 @@ use std::path::PathBuf;
 
 use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand, ValueEnum};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::options::date_or_time;
 use eunoe_client::accountability_types::{BreachRisk, BreachScope, OpenBreachRequest, UpdateBreachRequest};
 use eunoe_client::types::Timestamp;
 use eunoe_types::Role;
-
-use crate::common::failure::Failure;
-use crate::common::options::date_or_time;
 
 /// `eunoe breach …`
 #[derive(Subcommand)]

@@ -1,24 +1,24 @@
 //! `eunoe breach …`: documents personal data breaches and computes their extent (GDPR Art. 33 and 34).
 
 mod args;
-mod report;
-pub(crate) mod show;
 
 use std::time::SystemTime;
 
+use eunoe_cli_common::context::tenant_client_as;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::json::millis;
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::{output, reference};
 use eunoe_client::Client;
 use eunoe_client::accountability_types::{
     Breach, BreachReport, ListAffectedRequest, ListBreachesRequest, ListUnusualReadersRequest,
 };
 use eunoe_types::Role;
+use eunoe_views::breach as show;
+use eunoe_views::page::destination;
+use eunoe_views::queries::list_breaches;
 use indicatif::ProgressBar;
 
-use super::page::destination;
-use crate::common::context::tenant_client_as;
-use crate::common::failure::Failure;
-use crate::common::json::millis;
-use crate::common::options::Global;
-use crate::common::{output, reference};
 pub(crate) use args::BreachCommand;
 use args::OpenArgs;
 
@@ -65,27 +65,8 @@ async fn open(global: &Global, arguments: OpenArgs) -> Result<(), Failure> {
 }
 
 async fn list(global: &Global) -> Result<(), Failure> {
-    let breaches = all(&connect(global).await?).await?;
+    let breaches = list_breaches(&connect(global).await?).await?;
     breaches.iter().try_for_each(|breach| print(global, breach))
-}
-
-/// Returns the tenant's breaches, earliest deadline first.
-pub(crate) async fn all(client: &Client) -> Result<Vec<Breach>, Failure> {
-    let (mut breaches, mut page_token) = (Vec::<Breach>::new(), String::new());
-    loop {
-        let request = ListBreachesRequest {
-            page_token,
-            ..Default::default()
-        };
-        let page = client.list_breaches(request).await?;
-        breaches.extend(page.breaches);
-        page_token = page.next_page_token;
-        if page_token.is_empty() {
-            break;
-        }
-    }
-    breaches.sort_by_key(|breach| breach.due_time.as_ref().map(millis));
-    Ok(breaches)
 }
 
 async fn scan(global: &Global, breach: &str) -> Result<BreachReport, Failure> {

@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
+use eunoe_cli_common::options::seconds;
 use eunoe_client::accountability_types::WaiverGround;
-
-use crate::common::options::seconds;
+use eunoe_relay::RelayArgs;
 
 /// `eunoe recipient …`
 #[derive(Subcommand)]
@@ -49,30 +49,6 @@ pub(crate) struct PullArgs {
     /// Maximum number of notifications to print
     #[arg(long, value_name = "N")]
     pub(super) limit: Option<usize>,
-}
-
-/// `eunoe recipient relay`
-#[derive(Args)]
-pub(crate) struct RelayArgs {
-    /// The recipient's name in the policy
-    #[arg(long, value_name = "NAME")]
-    pub(super) recipient: String,
-    /// Where to POST each notification. It must use https unless its host is a loopback address or localhost
-    #[arg(long)]
-    pub(super) url: String,
-    /// File with the Standard Webhooks signing secret of at least 24 bytes: whsec_ followed by base64, or the
-    /// secret itself
-    #[arg(long, value_name = "FILE")]
-    pub(super) secret_file: PathBuf,
-    /// CA certificates with which to verify the endpoint, instead of the system's
-    #[arg(long, value_name = "PEM")]
-    pub(super) ca_file: Option<PathBuf>,
-    /// Seconds between two polls while there is nothing to deliver
-    #[arg(long, value_name = "SECONDS", default_value = "1", value_parser = seconds)]
-    pub(super) interval: Duration,
-    /// Exit once there is nothing left to pull
-    #[arg(long)]
-    pub(super) drain: bool,
 }
 
 /// `eunoe recipient set`

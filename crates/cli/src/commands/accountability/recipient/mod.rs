@@ -1,29 +1,24 @@
 //! `eunoe recipient …`: delivers the notifications that a controller owes its recipients (GDPR Art. 19).
 
 mod args;
-mod outbox;
-mod relay;
-mod schedule;
-mod secret;
-mod show;
-mod webhook;
 
 use std::collections::BTreeMap;
 
+use eunoe_cli_common::context::{tenant_client, tenant_client_as};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::json::short;
+use eunoe_cli_common::options::{Global, attribute_pairs};
+use eunoe_cli_common::output::{self, counted, printable};
+use eunoe_cli_common::reference;
 use eunoe_client::accountability_types::{
     GetHandlesRequest, ListRecipientsRequest, WaiveNotificationRequest, WaiverGround, WriteBackRequest,
 };
+use eunoe_relay::Outbox;
 use eunoe_types::Role;
+use eunoe_views::recipient as show;
 use serde_json::json;
 
-use crate::common::context::{tenant_client, tenant_client_as};
-use crate::common::failure::Failure;
-use crate::common::json::short;
-use crate::common::options::{Global, attribute_pairs};
-use crate::common::output::{self, counted, printable};
-use crate::common::reference;
 use args::{PullArgs, WaiveArgs, WriteBackArgs};
-use outbox::Outbox;
 
 pub(crate) use args::RecipientCommand;
 
@@ -32,7 +27,7 @@ pub(crate) async fn run(global: &Global, command: RecipientCommand) -> Result<()
     match command {
         RecipientCommand::Pull(arguments) => Box::pin(pull(global, arguments)).await,
         RecipientCommand::Ack { recipient, ids } => Box::pin(ack(global, &recipient, &ids)).await,
-        RecipientCommand::Relay(arguments) => Box::pin(relay::run(global, arguments)).await,
+        RecipientCommand::Relay(arguments) => Box::pin(eunoe_relay::run(global, arguments)).await,
         RecipientCommand::List => Box::pin(list(global)).await,
         RecipientCommand::Handles { subject } => Box::pin(handles(global, subject)).await,
         RecipientCommand::Set(arguments) => Box::pin(write_back(global, arguments)).await,

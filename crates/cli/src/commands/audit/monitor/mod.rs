@@ -7,14 +7,14 @@ mod state;
 use std::path::PathBuf;
 
 use clap::Args;
+use eunoe_cli_common::cosignatures::{self, MaxAge};
+use eunoe_cli_common::evidence::{read_checkpoint, read_log, read_policy, unproved};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::output;
 use eunoe_evidence::{Agreement, Checkpoint, Monitor, MonitorSummary, SignedCheckpoint};
 use serde_json::json;
 
-use crate::common::cosignatures::{self, MaxAge};
-use crate::common::evidence::{read_checkpoint, read_log, read_policy, unproved};
-use crate::common::failure::Failure;
-use crate::common::options::Global;
-use crate::common::output;
 use state::{MonitorState, NewAlarms};
 
 /// `eunoe audit monitor`

@@ -4,11 +4,10 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io, slice};
 
+use eunoe_cli_common::encoding::hex;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files::{self, Access};
 use eunoe_evidence::SignedCheckpoint;
-
-use crate::common::encoding::hex;
-use crate::common::failure::Failure;
-use crate::common::files::{self, Access};
 
 /// Subdirectory of a log copy for checkpoints from the cluster that do not match the copy's entries.
 const REJECTED_DIR: &str = "refused";

@@ -8,15 +8,15 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::slice;
 
+use eunoe_cli_common::encoding::hex;
+use eunoe_cli_common::evidence::read_checkpoint;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files::{self, Access};
+use eunoe_cli_common::output::printable;
 use eunoe_evidence::merkle::Hash;
 use eunoe_evidence::{Alarm, Checkpoint, MONITOR_TREES_MAX, Problem, SignedCheckpoint};
 
 use super::saved_checkpoints;
-use crate::common::encoding::hex;
-use crate::common::evidence::read_checkpoint;
-use crate::common::failure::Failure;
-use crate::common::files::{self, Access};
-use crate::common::output::printable;
 
 /// Maximum number of stored alarms, plus one for each tree, which a fork can raise. One error in a log often
 /// causes a thousand alarms.

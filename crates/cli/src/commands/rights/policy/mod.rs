@@ -1,7 +1,8 @@
 //! `eunoe policy …`: manages the processing policy.
 
 pub(crate) mod file;
-pub(crate) mod show;
+#[cfg(test)]
+mod round_trip_test;
 mod table;
 
 use std::fs::File;
@@ -9,19 +10,19 @@ use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use clap::{Subcommand, ValueEnum};
+use eunoe_cli_common::context::{tenant_client, tenant_client_as};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::json::spelling;
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::output;
 use eunoe_client::types::{
     ConfirmRestoreRequest, GetProcessingPolicyRequest, GetProcessingPolicyResponse,
     PutProcessingPolicyRequest, PutReferenceRuleRequest, ReferenceRule,
 };
 use eunoe_client::{Client, ClientError};
 use eunoe_types::{Role, text_file};
+use eunoe_views::policy as show;
 use serde_json::json;
-
-use crate::common::context::{tenant_client, tenant_client_as};
-use crate::common::failure::Failure;
-use crate::common::json::spelling;
-use crate::common::options::Global;
-use crate::common::output;
 
 /// A policy has at most 256 KiB. Comments, escapes and UTF-16 make its file larger.
 const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;

@@ -1,9 +1,9 @@
 //! The clap definitions for the subcommands of `eunoe subject` that serve a person's rights and attributes.
 
 use clap::{Args, Subcommand, ValueEnum};
+use eunoe_cli_common::options::ConversationSelector;
 
 use crate::commands::chat::args::MessageSelector;
-use crate::common::options::ConversationSelector;
 
 /// `eunoe subject …`
 #[derive(Subcommand)]

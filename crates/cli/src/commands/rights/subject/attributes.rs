@@ -1,14 +1,14 @@
 //! `eunoe subject set` and `eunoe subject get`
 
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::json::object;
+use eunoe_cli_common::options::{Global, attribute_pairs};
+use eunoe_cli_common::output::{self, printable};
 use eunoe_client::types::{Attribute, GetAttributesRequest, SetAttributesRequest};
 use serde_json::{Value, json};
 
 use super::args::SetArgs;
 use crate::commands::rights::client_for;
-use crate::common::failure::Failure;
-use crate::common::json::object;
-use crate::common::options::{Global, attribute_pairs};
-use crate::common::output::{self, printable};
 
 /// Stores attributes, and prints their minimised values.
 pub(super) async fn set(global: &Global, arguments: SetArgs) -> Result<(), Failure> {

@@ -1,5 +1,9 @@
 //! `eunoe subject object|complete|decision|review`
 
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::json::{insert_time, object, time_text};
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::output::{self, printable};
 use eunoe_client::types::{
     AutomatedDecision, Cleanup, CompletePurposeRequest, ObjectToPurposeRequest, PurposeDecision,
     RecordDecisionRequest, RequestReviewRequest,
@@ -8,10 +12,6 @@ use eunoe_client::types::{
 use super::args::{DecisionArgs, NoteArgs};
 use crate::commands::rights::show::{ending_json, ending_text};
 use crate::commands::rights::{case, client_for};
-use crate::common::failure::Failure;
-use crate::common::json::{insert_time, object, time_text};
-use crate::common::options::Global;
-use crate::common::output::{self, printable};
 
 /// Records an objection.
 pub(super) async fn object_to(global: &Global, arguments: NoteArgs) -> Result<(), Failure> {

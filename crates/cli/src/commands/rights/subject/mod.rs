@@ -6,8 +6,9 @@ mod decisions;
 mod rectify;
 mod status;
 
-use crate::common::failure::Failure;
-use crate::common::options::Global;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::options::Global;
+
 use args::RightsCommand;
 
 /// Runs the subcommand.

@@ -1,16 +1,16 @@
 //! `eunoe subject rectify`
 
+use eunoe_cli_common::context::tenant_client;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::json::{insert_time, object, short};
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::output;
 use eunoe_client::input;
 use eunoe_client::types::RectifyMessageRequest;
 use eunoe_client::types::rectify_message_request::Message;
 
 use super::args::RectifyArgs;
 use crate::commands::chat::name_of;
-use crate::common::context::tenant_client;
-use crate::common::failure::Failure;
-use crate::common::json::{insert_time, object, short};
-use crate::common::options::Global;
-use crate::common::output;
 
 /// Replaces the content of a message on behalf of the controller. The output is the same as for `eunoe edit`.
 pub(super) async fn run(global: &Global, arguments: RectifyArgs) -> Result<(), Failure> {

@@ -1,5 +1,10 @@
 //! `eunoe subject show|restrict|lift|link`, which all print the person's status.
 
+use eunoe_cli_common::context::tenant_client;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::json::{insert_text, insert_time, object, short, spelling, time_text};
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::{output, reference};
 use eunoe_client::types::{
     GetSubjectRequest, LiftRestrictionRequest, LinkSubjectRequest, RestrictSubjectRequest, Restriction,
     RestrictionGround, SubjectStatus,
@@ -9,11 +14,6 @@ use serde_json::{Map, Value};
 use super::args::{Ground, RestrictArgs};
 use crate::commands::rights::client_for;
 use crate::commands::rights::show::{decision_json, decision_text};
-use crate::common::context::tenant_client;
-use crate::common::failure::Failure;
-use crate::common::json::{insert_text, insert_time, object, short, spelling, time_text};
-use crate::common::options::Global;
-use crate::common::{output, reference};
 
 /// Prints the status.
 pub(super) async fn show(global: &Global, subject: String) -> Result<(), Failure> {

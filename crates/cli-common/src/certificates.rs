@@ -1,0 +1,204 @@
+//! A certificate authority that signs the certificates of nodes and clients (EC P-256).
+
+use std::path::Path;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use eunoe_types::{Role, TenantId};
+use rcgen::{
+    BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
+    KeyUsagePurpose, PublicKeyData, SanType, SerialNumber, SubjectPublicKeyInfo, date_time_ymd,
+};
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::server::ParsedCertificate;
+use sha2::{Digest as _, Sha256};
+
+use crate::encoding::{hex, random};
+use crate::failure::Failure;
+use crate::files::{self, Access};
+
+pub const CA_CERT: &str = "ca.pem";
+pub const CA_KEY: &str = "ca.key";
+/// The name in the certificate of every production node, so that an address can change without a new one.
+pub const SERVER_NAME: &str = "eunoe.internal";
+pub const AUTHORITY_VALIDITY: Validity = Validity {
+    hours_before: 1,
+    days_after: 3_650,
+};
+/// Less than the 31 days that a node accepts. The hour allows for a clock that is behind.
+pub const NODE_VALIDITY: Validity = Validity {
+    hours_before: 1,
+    days_after: 30,
+};
+
+/// A validity period around the time of signing.
+#[derive(Clone, Copy)]
+pub struct Validity {
+    pub hours_before: u64,
+    pub days_after: u64,
+}
+
+/// Signs the certificates of one realm.
+pub struct Signer {
+    realm: String,
+    issuer: Issuer<'static, KeyPair>,
+}
+
+impl Signer {
+    /// Returns the certificate and the key of a new authority, as PEM.
+    pub fn generate(name: &str, validity: Validity) -> Result<(String, String), Failure> {
+        let mut params = params(name, validity)?;
+        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+        params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+        let key = generate_key()?;
+        let cert = params.self_signed(&key).map_err(certificate_error)?;
+        Ok((cert.pem(), key.serialize_pem()))
+    }
+
+    /// Opens an authority, or returns why it is unusable.
+    pub fn from_pem(realm: &str, cert: &str, key: &str) -> Result<Self, &'static str> {
+        let key = KeyPair::from_pem(key).map_err(|_| "its key is not a private key in PEM")?;
+        let unusable = "its certificate is not usable";
+        if pin(&public_key_in(cert).ok_or(unusable)?) != pin(&key) {
+            return Err("its key is not the key of its certificate");
+        }
+        Ok(Self {
+            realm: realm.to_owned(),
+            issuer: Issuer::from_ca_cert_pem(cert, key).map_err(|_| unusable)?,
+        })
+    }
+
+    /// Creates an authority, and writes its certificate and key to `dir`.
+    pub fn create(dir: &Path, realm: &str, name: &str, validity: Validity) -> Result<Self, Failure> {
+        let (cert, key) = Self::generate(name, validity)?;
+        files::write(&dir.join(CA_KEY), &key, Access::Private)?;
+        files::write(&dir.join(CA_CERT), &cert, Access::Public)?;
+        Self::open(dir, realm)
+    }
+
+    /// Opens the authority that was created in `dir`.
+    pub fn open(dir: &Path, realm: &str) -> Result<Self, Failure> {
+        let (key, cert) = (files::read(&dir.join(CA_KEY))?, files::read(&dir.join(CA_CERT))?);
+        Self::from_pem(realm, &cert, &key).map_err(|problem| {
+            Failure::file(
+                &format!("use the authority ({CA_CERT}, {CA_KEY}) in"),
+                dir,
+                &problem,
+            )
+        })
+    }
+
+    /// Returns a node's certificate as PEM. `hosts` are the DNS names and IP addresses that callers verify.
+    pub fn sign_node(
+        &self,
+        key: &impl PublicKeyData,
+        (id, site): (u64, &str),
+        hosts: &[&str],
+        validity: Validity,
+    ) -> Result<String, Failure> {
+        let mut params = params(&format!("node {id}"), validity)?;
+        for host in hosts {
+            params.subject_alt_names.push(match host.parse() {
+                Ok(address) => SanType::IpAddress(address),
+                Err(_) => SanType::DnsName((*host).try_into().map_err(certificate_error)?),
+            });
+        }
+        params.extended_key_usages = vec![
+            ExtendedKeyUsagePurpose::ServerAuth,
+            ExtendedKeyUsagePurpose::ClientAuth,
+        ];
+        self.sign(params, &node_identity(id, site), key)
+    }
+
+    /// Returns a client's certificate as PEM. `identity` is the path of its SPIFFE id.
+    pub fn sign_client(
+        &self,
+        key: &impl PublicKeyData,
+        role: Role,
+        identity: &str,
+        validity: Validity,
+    ) -> Result<String, Failure> {
+        let mut params = params(role.name(), validity)?;
+        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+        self.sign(params, identity, key)
+    }
+
+    fn sign(
+        &self,
+        mut params: CertificateParams,
+        identity: &str,
+        key: &impl PublicKeyData,
+    ) -> Result<String, Failure> {
+        let uri = format!("spiffe://{}/{identity}", self.realm);
+        let uri = SanType::URI(uri.try_into().map_err(certificate_error)?);
+        params.subject_alt_names.push(uri);
+        let cert = params.signed_by(key, &self.issuer).map_err(certificate_error)?;
+        Ok(cert.pem())
+    }
+}
+
+/// Returns the path of a node's SPIFFE id.
+pub fn node_identity(id: u64, site: &str) -> String {
+    format!("site/{site}/node/{id}")
+}
+
+/// Returns the path of a client's SPIFFE id. Without a tenant, it covers all tenants.
+pub fn client_identity(role: Role, tenant: Option<&str>, recipient: Option<&str>) -> Result<String, Failure> {
+    if let Some(tenant) = tenant {
+        TenantId::new(tenant).map_err(|error| Failure::usage(format!("--tenant: {error}")))?;
+    }
+    if (role == Role::Recipient) != recipient.is_some() {
+        return Err(Failure::usage(
+            "--role recipient and --recipient must be given together",
+        ));
+    }
+    let suffix = recipient.map(|name| format!("/name/{name}")).unwrap_or_default();
+    Ok(format!("tenant/{}/role/{role}{suffix}", tenant.unwrap_or("*")))
+}
+
+pub fn generate_key() -> Result<KeyPair, Failure> {
+    KeyPair::generate().map_err(certificate_error)
+}
+
+/// Generates a private key, and writes it to a file that only its owner can read.
+pub fn create_key(path: &Path) -> Result<KeyPair, Failure> {
+    let key = generate_key()?;
+    files::write(path, &key.serialize_pem(), Access::Private)?;
+    Ok(key)
+}
+
+/// Reads the public key of the first certificate in a file, whether or not it has expired.
+pub fn public_key(path: &Path) -> Result<SubjectPublicKeyInfo, Failure> {
+    public_key_in(&files::read(path)?)
+        .ok_or_else(|| Failure::file("read", path, &"it contains no usable certificate"))
+}
+
+pub fn public_key_in(pem: &str) -> Option<SubjectPublicKeyInfo> {
+    let der = CertificateDer::from_pem_slice(pem.as_bytes()).ok()?;
+    let key = ParsedCertificate::try_from(&der).ok()?.subject_public_key_info();
+    SubjectPublicKeyInfo::from_der(key.as_ref()).ok()
+}
+
+/// Returns the SHA-256 of a public key (SPKI) in hex.
+pub fn pin(key: &impl PublicKeyData) -> String {
+    hex(&Sha256::digest(key.subject_public_key_info()))
+}
+
+fn params(common_name: &str, validity: Validity) -> Result<CertificateParams, Failure> {
+    let mut params = CertificateParams::default();
+    params.distinguished_name.push(DnType::CommonName, common_name);
+    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+    params.use_authority_key_identifier_extension = true;
+    // The default is derived from the key, so a renewal would repeat it.
+    params.serial_number = Some(SerialNumber::from_slice(&random::<16>()?));
+    let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let now = date_time_ymd(1970, 1, 1) + Duration::from_secs(since_epoch.as_secs());
+    params.not_before = now - Duration::from_secs(validity.hours_before * 3_600);
+    params.not_after = now + Duration::from_secs(validity.days_after * 86_400);
+    Ok(params)
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "map_err passes the error by value")]
+fn certificate_error(error: rcgen::Error) -> Failure {
+    Failure::io("create certificates", &error)
+}

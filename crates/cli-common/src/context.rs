@@ -1,0 +1,313 @@
+//! The context file, which lists a cluster's endpoints and either a certificate per role or a token. Paths
+//! are relative to the file.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use eunoe_client::{Client, ClientCertificate, Context, Pem, Token};
+use eunoe_types::{Role, TenantId, text_file};
+use serde::{Deserialize, Serialize};
+
+use crate::certificates::SERVER_NAME;
+use crate::failure::Failure;
+use crate::files;
+use crate::options::Global;
+
+/// The contents of a context file.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ContextFile {
+    /// `host:port` of the nodes' client services.
+    pub endpoints: Vec<String>,
+    /// The CA certificates used to verify the nodes.
+    pub ca: PathBuf,
+    /// The name in the nodes' certificates.
+    #[serde(default = "localhost")]
+    pub server_name: String,
+    /// A token from the cluster's issuer. If it is set, a certificate is presented only when `--role` is
+    /// given.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub token_file: Option<PathBuf>,
+    /// Client certificates by role name.
+    #[serde(default)]
+    pub roles: BTreeMap<String, Identity>,
+    /// The endpoint of each node, for `--node`.
+    #[serde(default)]
+    pub nodes: Vec<NodeEndpoint>,
+}
+
+/// A client certificate and its key.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Identity {
+    pub cert: PathBuf,
+    pub key: PathBuf,
+}
+
+/// A node's id and endpoint.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct NodeEndpoint {
+    pub id: u64,
+    pub endpoint: String,
+}
+
+fn localhost() -> String {
+    "localhost".to_owned()
+}
+
+impl ContextFile {
+    /// Returns the context of one role in a production cluster. The paths are relative to the file.
+    pub fn for_role(role: Role, [ca, cert, key]: [&str; 3], nodes: Vec<NodeEndpoint>) -> Self {
+        let identity = Identity {
+            cert: cert.into(),
+            key: key.into(),
+        };
+        Self {
+            endpoints: nodes.iter().map(|node| node.endpoint.clone()).collect(),
+            ca: ca.into(),
+            server_name: SERVER_NAME.to_owned(),
+            token_file: None,
+            roles: BTreeMap::from([(role.name().to_owned(), identity)]),
+            nodes,
+        }
+    }
+
+    fn read(path: &Path) -> Result<Self, Failure> {
+        let text = std::fs::read(path).and_then(|bytes| text_file::decode(&bytes));
+        let text = text.map_err(|error| {
+            let hint = "set EUNOE_CONTEXT or --context to a context file; `eunoe dev` writes one";
+            Failure::usage(format!("cannot read {}: {error}; {hint}", path.display()))
+        })?;
+        toml::from_str(&text).map_err(|error| {
+            // The error's own display would quote the line. A missing key has an empty span at the start.
+            let span = error.span().filter(|span| span.end > 0);
+            let line = span.map(|span| {
+                text.bytes()
+                    .take(span.start)
+                    .filter(|byte| *byte == b'\n')
+                    .count()
+                    + 1
+            });
+            let line = line.map(|line| format!("line {line}: ")).unwrap_or_default();
+            Failure::usage(format!("{}: {line}{}", path.display(), error.message()))
+        })
+    }
+
+    /// Writes the file atomically.
+    pub fn write(&self, path: &Path) -> Result<(), Failure> {
+        let text = toml::to_string(self).map_err(|error| Failure::io("write the context", &error))?;
+        files::write(path, &text, files::Access::Public)
+    }
+
+    /// Builds the SDK context for the caller that the arguments select.
+    fn for_caller(&self, global: &Global, default_role: Role) -> Result<Context, Failure> {
+        let dir = global.context.parent().unwrap_or_else(|| Path::new(""));
+        let (endpoints, ca) = (self.endpoints(global)?, Pem::Path(dir.join(&self.ca)));
+        let in_context = || self.token_file.as_ref().map(|path| dir.join(path));
+        let token = global.token_file.clone().or_else(in_context).map(Token::Path);
+        let mut context = match token {
+            None => {
+                let own = self.certificate(dir, global.role.unwrap_or(default_role))?;
+                Context::new(endpoints, ca, own.cert, own.key, "")
+            }
+            Some(token) => Context::with_token(endpoints, ca, token, ""),
+        };
+        if let (Some(_), Some(role)) = (&context.token, global.role) {
+            context.certificate = Some(self.certificate(dir, role)?);
+        }
+        context.server_name.clone_from(&self.server_name);
+        Ok(context)
+    }
+
+    fn certificate(&self, dir: &Path, role: Role) -> Result<ClientCertificate, Failure> {
+        let identity = self.roles.get(role.name()).ok_or_else(|| {
+            Failure::usage(format!("the context has no certificate for role {}", role.name()))
+        })?;
+        let pem = |path: &Path| Pem::Path(dir.join(path));
+        let (cert, key) = (pem(&identity.cert), pem(&identity.key));
+        Ok(ClientCertificate { cert, key })
+    }
+
+    fn endpoints(&self, global: &Global) -> Result<Vec<String>, Failure> {
+        let Some(node_id) = global.node else {
+            let endpoints = if global.endpoint.is_empty() {
+                &self.endpoints
+            } else {
+                &global.endpoint
+            };
+            return Ok(endpoints.clone());
+        };
+        let entry = self.nodes.iter().find(|node| node.id == node_id);
+        let entry = entry.ok_or_else(|| Failure::usage(format!("the context has no node {node_id}")))?;
+        Ok(vec![entry.endpoint.clone()])
+    }
+}
+
+/// Builds the SDK context for the tenant. `--tenant` is required.
+pub fn for_tenant(global: &Global) -> Result<Context, Failure> {
+    for_tenant_as(global, Role::Platform)
+}
+
+fn for_tenant_as(global: &Global, default_role: Role) -> Result<Context, Failure> {
+    let tenant = global
+        .tenant
+        .as_deref()
+        .ok_or_else(|| Failure::usage("--tenant is missing"))?;
+    let tenant = TenantId::new(tenant).map_err(|error| Failure::usage(format!("--tenant: {error}")))?;
+    let mut context = load(global, default_role)?;
+    context.tenant = tenant.to_string();
+    Ok(context)
+}
+
+/// Returns whether the tenant's client presents a token.
+pub fn has_token(global: &Global) -> Result<bool, Failure> {
+    Ok(for_tenant(global)?.token.is_some())
+}
+
+/// Connects on behalf of the tenant.
+pub async fn tenant_client(global: &Global) -> Result<Client, Failure> {
+    Ok(Client::connect(for_tenant(global)?).await?)
+}
+
+/// Connects on behalf of the tenant, as `default_role` unless `--role` overrides it.
+pub async fn tenant_client_as(global: &Global, default_role: Role) -> Result<Client, Failure> {
+    Ok(Client::connect(for_tenant_as(global, default_role)?).await?)
+}
+
+/// Connects on behalf of the tenant if one is given, and otherwise with whatever access the certificate
+/// grants.
+pub async fn any_tenant_client(global: &Global) -> Result<Client, Failure> {
+    match &global.tenant {
+        Some(_) => tenant_client(global).await,
+        None => Ok(Client::connect(load(global, Role::Platform)?).await?),
+    }
+}
+
+/// Connects as an operator. `timeout` overrides the default for long-running calls.
+pub async fn operator_client(global: &Global, timeout: Option<Duration>) -> Result<Client, Failure> {
+    let mut context = load(global, Role::Operator)?;
+    if let Some(timeout) = timeout {
+        context.timeouts.attempt = timeout;
+        context.timeouts.call = timeout;
+    }
+    Ok(Client::connect(context).await?)
+}
+
+/// Connects as an auditor.
+pub async fn auditor_client(global: &Global) -> Result<Client, Failure> {
+    Ok(Client::connect(load(global, Role::Auditor)?).await?)
+}
+
+fn load(global: &Global, default_role: Role) -> Result<Context, Failure> {
+    ContextFile::read(&global.context)?.for_caller(global, default_role)
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser as _;
+
+    use super::*;
+
+    const FILE: &str = r#"
+        endpoints = ["127.0.0.1:1", "127.0.0.1:2"]
+        ca = "tls/ca.pem"
+        [roles.platform]
+        cert = "tls/platform.pem"
+        key = "tls/platform.key"
+        [[nodes]]
+        id = 7
+        endpoint = "127.0.0.1:2"
+    "#;
+
+    #[derive(clap::Parser)]
+    struct Arguments {
+        #[command(flatten)]
+        global: Global,
+    }
+
+    fn global(extra: &[&str]) -> Global {
+        Arguments::try_parse_from(["eunoe"].iter().chain(extra))
+            .unwrap()
+            .global
+    }
+
+    #[test]
+    fn a_context_survives_being_written_and_read() {
+        let file: ContextFile = toml::from_str(FILE).unwrap();
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("context.toml");
+        file.write(&path).unwrap();
+        assert_eq!(ContextFile::read(&path).unwrap(), file);
+    }
+
+    #[test]
+    fn a_context_in_utf16_is_read() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("context.toml");
+        let saved: Vec<u8> = FILE.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        std::fs::write(&path, saved).unwrap();
+        let clean: ContextFile = toml::from_str(FILE).unwrap();
+        assert_eq!(ContextFile::read(&path).unwrap(), clean);
+    }
+
+    #[test]
+    fn arguments_choose_the_endpoints() {
+        let file: ContextFile = toml::from_str(FILE).unwrap();
+        let chosen = |extra: &[&str]| file.endpoints(&global(extra));
+        assert_eq!(chosen(&[]).unwrap(), ["127.0.0.1:1", "127.0.0.1:2"]);
+        assert_eq!(chosen(&["--endpoint", "h:9"]).unwrap(), ["h:9"]);
+        assert_eq!(chosen(&["--node", "7"]).unwrap(), ["127.0.0.1:2"]);
+        assert_eq!(chosen(&["--node", "8"]).unwrap_err().exit_code(), 2);
+    }
+
+    #[test]
+    fn a_role_without_certificate_is_named() {
+        let file: ContextFile = toml::from_str(FILE).unwrap();
+        let error = file.for_caller(&global(&[]), Role::Dpo).unwrap_err();
+        assert_eq!(error.to_string(), "the context has no certificate for role dpo");
+    }
+
+    #[test]
+    fn a_token_replaces_the_certificate_unless_a_role_is_given() {
+        let mut file: ContextFile = toml::from_str(FILE).unwrap();
+        let path = |context: &Context| match &context.token {
+            Some(Token::Path(path)) => path.clone(),
+            other => panic!("{other:?}"),
+        };
+        let caller = |file: &ContextFile, extra: &[&str]| {
+            let extra = [&["--context", "d/context.toml"], extra].concat();
+            file.for_caller(&global(&extra), Role::Dpo).unwrap()
+        };
+        let token_only = caller(&file, &["--token-file", "t"]);
+        assert_eq!(
+            (path(&token_only), token_only.certificate.is_none()),
+            ("t".into(), true)
+        );
+        let both = caller(&file, &["--token-file", "t", "--role", "platform"]);
+        assert_eq!((path(&both), both.certificate.is_some()), ("t".into(), true));
+        file.token_file = Some("t".into());
+        assert_eq!(path(&caller(&file, &[])), Path::new("d/t"));
+        assert_eq!(path(&caller(&file, &["--token-file", "u"])), Path::new("u"));
+    }
+
+    #[test]
+    fn a_syntax_error_names_its_line() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("context.toml");
+        std::fs::write(
+            &path,
+            "endpoints = []\nca = \"ca.pem\"\nserver_name = localhost\n",
+        )
+        .unwrap();
+        let error = ContextFile::read(&path).unwrap_err().to_string();
+        assert!(error.contains("context.toml: line 3: "), "{error}");
+    }
+
+    #[test]
+    fn a_missing_context_is_a_usage_error() {
+        let error = ContextFile::read(Path::new("/nonexistent/context.toml")).unwrap_err();
+        assert_eq!(error.exit_code(), 2);
+    }
+}

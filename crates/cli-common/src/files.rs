@@ -1,0 +1,208 @@
+//! File helpers. Writes are atomic: a file has either its old or its new content.
+
+use std::fs::{self, File, OpenOptions};
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::Path;
+
+use eunoe_types::text_file;
+use eunoe_verifier::saved;
+use sha2::{Digest as _, Sha256};
+
+use crate::failure::Failure;
+
+/// Who may read a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Access {
+    /// Any user with access to the directory.
+    Public,
+    /// Only the owner, as for a private key.
+    Private,
+}
+
+/// Atomically replaces a text file.
+pub fn write(path: &Path, content: &str, access: Access) -> Result<(), Failure> {
+    write_bytes(path, content.as_bytes(), access)
+}
+
+/// Atomically replaces a file. A pipe or a device is written to instead.
+pub fn write_bytes(path: &Path, content: &[u8], access: Access) -> Result<(), Failure> {
+    if !is_replaceable(path) {
+        let opened = OpenOptions::new().append(true).open(path);
+        let written = opened.and_then(|mut file| file.write_all(content));
+        return written.map_err(|error| Failure::file("write", path, &error));
+    }
+    let temporary = path.with_extension(format!("{}.tmp", std::process::id()));
+    let mode = match access {
+        Access::Public => 0o644,
+        Access::Private => 0o600,
+    };
+    let written = OpenOptions::new()
+        .write(true)
+        .create(true)
+        .truncate(true)
+        .mode(mode)
+        .open(&temporary)
+        .and_then(|mut file: File| {
+            file.write_all(content)?;
+            file.sync_all()
+        })
+        .and_then(|()| fs::rename(&temporary, path));
+    if written.is_err() {
+        // The content may be private. The first error is the one to report.
+        let _ = fs::remove_file(&temporary);
+    }
+    written.map_err(|error| Failure::file("write", path, &error))
+}
+
+/// Returns whether `path` is missing or a regular file, and not a name for an open descriptor.
+pub fn is_replaceable(path: &Path) -> bool {
+    let descriptors = ["/dev/stdout", "/dev/stderr", "/dev/fd", "/proc/self/fd"];
+    let is_special = fs::metadata(path).is_ok_and(|metadata| !metadata.is_file());
+    !is_special && !descriptors.iter().any(|name| path.starts_with(name))
+}
+
+/// Reads a file.
+pub fn read_bytes(path: &Path) -> Result<Vec<u8>, Failure> {
+    fs::read(path).map_err(|error| Failure::file("read", path, &error))
+}
+
+/// Reads a file, and fails if it is longer than `bytes_max`.
+pub fn read_at_most(path: &Path, bytes_max: u64) -> Result<Vec<u8>, Failure> {
+    let mut bytes = Vec::new();
+    let read = File::open(path).and_then(|file| file.take(bytes_max + 1).read_to_end(&mut bytes));
+    if read.map_err(|error| Failure::file("read", path, &error))? as u64 > bytes_max {
+        let path = path.display();
+        return Err(Failure::usage(format!("{path} is longer than {bytes_max} bytes")));
+    }
+    Ok(bytes)
+}
+
+/// Reads a 32-byte secret that is stored raw, as hex or as base64.
+pub fn read_secret(path: &Path) -> Result<[u8; 32], Failure> {
+    let secret = saved::secret(&read_bytes(path)?);
+    secret.ok_or_else(|| Failure::usage(format!("{} {}", path.display(), saved::NOT_A_SECRET)))
+}
+
+/// Reads a text file, whichever encoding and line endings it was saved with.
+pub fn read(path: &Path) -> Result<String, Failure> {
+    text_file::decode(&read_bytes(path)?).map_err(|error| Failure::file("read", path, &error))
+}
+
+/// Reads a receipt, ticket, report or policy as it was before an editor or a shell saved it, without final
+/// line endings. Invalid text is left for the parser to reject.
+pub fn read_document(path: &Path) -> Result<Vec<u8>, Failure> {
+    Ok(saved::document(&read_bytes(path)?))
+}
+
+/// Reads a certificate that will be sent to other machines. Fails if the file contains a private key.
+pub fn read_certificate(path: &Path) -> Result<String, Failure> {
+    let text = read(path)?;
+    if text.contains("PRIVATE KEY") {
+        let path = path.display();
+        return Err(Failure::usage(format!(
+            "{path} contains a private key, which must never leave its node: give a file with only the \
+             certificate"
+        )));
+    }
+    Ok(text)
+}
+
+/// Removes a file if it exists.
+pub fn remove(path: &Path) -> Result<(), Failure> {
+    match fs::remove_file(path) {
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+            Err(Failure::file("remove", path, &error))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Removes a directory and its contents if it exists.
+pub fn remove_dir(path: &Path) -> Result<(), Failure> {
+    match fs::remove_dir_all(path) {
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+            Err(Failure::file("remove", path, &error))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Creates a directory and any missing parents.
+pub fn create_dir(path: &Path) -> Result<(), Failure> {
+    fs::create_dir_all(path).map_err(|error| Failure::file("create", path, &error))
+}
+
+/// Returns the SHA-256 of a file of any size.
+pub fn digest_of(path: &Path) -> Result<[u8; 32], Failure> {
+    let unreadable = |error: std::io::Error| Failure::local(format!("{}: {error}", path.display()));
+    let mut reader = BufReader::new(File::open(path).map_err(unreadable)?);
+    let mut hasher = Sha256::new();
+    loop {
+        let chunk = reader.fill_buf().map_err(unreadable)?;
+        let length = chunk.len();
+        if length == 0 {
+            return Ok(hasher.finalize().into());
+        }
+        hasher.update(chunk);
+        reader.consume(length);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::fd::AsRawFd as _;
+
+    use super::*;
+
+    #[test]
+    fn a_certificate_file_with_a_private_key_is_rejected() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("node.pem");
+        let certificate = "-----BEGIN CERTIFICATE-----\n";
+        write(&path, certificate, Access::Public).unwrap();
+        assert_eq!(read_certificate(&path).unwrap(), certificate);
+        for key in ["PRIVATE KEY", "EC PRIVATE KEY", "ENCRYPTED PRIVATE KEY"] {
+            let both = format!("{certificate}-----BEGIN {key}-----\n");
+            write(&path, &both, Access::Public).unwrap();
+            assert_eq!(read_certificate(&path).unwrap_err().exit_code(), 2, "{key}");
+        }
+    }
+
+    #[test]
+    fn a_pipe_is_written_to() {
+        let (mut reader, writer) = std::io::pipe().unwrap();
+        let path = format!("/dev/fd/{}", writer.as_raw_fd());
+        write(Path::new(&path), "invoice", Access::Private).unwrap();
+        let mut received = [0; 7];
+        reader.read_exact(&mut received).unwrap();
+        assert_eq!(&received, b"invoice");
+    }
+
+    #[test]
+    fn writing_to_a_directory_leaves_no_copy() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("out");
+        create_dir(&path).unwrap();
+        let error = write(&path, "invoice", Access::Private).unwrap_err();
+        assert!(error.to_string().contains("Is a directory"), "{error}");
+        assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
+    }
+
+    #[test]
+    fn files_that_a_windows_shell_saved_are_read() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("saved");
+        let hex = "0a".repeat(32);
+        let text = format!("\u{feff}{hex}\r\n\r\n");
+        let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for saved in [text.into_bytes(), utf16] {
+            fs::write(&path, saved).unwrap();
+            assert_eq!(read(&path).unwrap(), format!("{hex}\n\n"));
+            assert_eq!(read_document(&path).unwrap(), hex.as_bytes());
+            assert_eq!(read_secret(&path).unwrap(), [10; 32]);
+        }
+        fs::write(&path, [b'\r'; 32]).unwrap();
+        assert_eq!(read_secret(&path).unwrap(), [b'\r'; 32]);
+    }
+}

@@ -1,0 +1,37 @@
+//! `eunoe evidence`: the evidence pack for an impact assessment or an audit.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use eunoe_cli_common::context::tenant_client_as;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::output::Output;
+use eunoe_client::accountability_types::{EvidencePack, GetEvidencePackRequest, ProvenDocument, Totals};
+use eunoe_types::Role;
+use eunoe_views::page::destination::{self, Format, Report};
+use eunoe_views::policy::notice_json;
+use serde_json::{Value, json};
+
+/// `eunoe evidence`
+#[derive(Args)]
+pub(crate) struct EvidenceArgs {
+    /// File to write or replace: .html for a printable page, and otherwise JSON, which `eunoe verify
+    /// evidence` verifies. Defaults to standard output
+    #[arg(short, value_name = "FILE")]
+    o: Option<PathBuf>,
+}
+
+/// Runs the command.
+pub(crate) async fn run(global: &Global, arguments: EvidenceArgs) -> Result<(), Failure> {
+    let client = tenant_client_as(global, Role::Dpo).await?;
+    let response = client
+        .get_evidence_pack(GetEvidencePackRequest::default())
+        .await?;
+    // Only JSON can be verified, so a page must be asked for by its extension.
+    let file = arguments.o.map(|path| match Format::of(&path, Output::Json) {
+        Format::Html => (Format::Html, path),
+        Format::Json | Format::Svg => (Format::Json, path),
+    });
+    destination::deliver(global.output, file, &response.pack.unwrap_or_default())
+}

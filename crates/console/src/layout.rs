@@ -1,0 +1,141 @@
+//! The frame around every page: its title, the menu and the credential in use.
+
+use std::time::SystemTime;
+
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use eunoe_cli_common::options::Global;
+use maud::{DOCTYPE, Markup, html};
+
+use crate::widgets::{text, time};
+
+/// An entry of the menu.
+#[derive(PartialEq, Eq)]
+pub(super) struct Page {
+    /// The address, relative to that of the first page.
+    pub(super) path: &'static str,
+    title: &'static str,
+    about: &'static str,
+}
+
+pub(super) const OVERVIEW: Page = Page {
+    path: "./",
+    title: "Overview",
+    about: "What needs attention in the cluster and in the tenant's data protection duties.",
+};
+pub(super) const CLUSTER: Page = Page {
+    path: "cluster",
+    title: "Cluster",
+    about: "Where the nodes are, and which failures the data survives.",
+};
+pub(super) const CASES: Page = Page {
+    path: "cases",
+    title: "Cases",
+    about: "Requests of data subjects, and the deadlines for answering them (Art. 12(3)).",
+};
+pub(super) const ERASURES: Page = Page {
+    path: "erasures",
+    title: "Erasures",
+    about: "How far each erasure has come, and which recipients know of it (Art. 17 and 19).",
+};
+pub(super) const HOLDS: Page = Page {
+    path: "holds",
+    title: "Legal holds",
+    about: "Data that is kept despite retention rules and erasure requests (Art. 17(3)).",
+};
+pub(super) const BREACHES: Page = Page {
+    path: "breaches",
+    title: "Breaches",
+    about: "Personal data breaches, and the 72 hours for notifying the authority (Art. 33 and 34).",
+};
+pub(super) const RECORD: Page = Page {
+    path: "record",
+    title: "Record of processing",
+    about: "The record of processing activities (Art. 30), generated from the tenant's current policy.",
+};
+pub(super) const VERIFY: Page = Page {
+    path: "verify",
+    title: "Verify evidence",
+    about: "Check an erasure receipt or a residency report in this browser. No file leaves this page.",
+};
+
+/// Stands in for an address that names no page.
+pub(super) const UNKNOWN: Page = Page {
+    path: "",
+    title: "Unknown address",
+    about: "The console cannot show this address.",
+};
+
+const ICON: &[u8] = include_bytes!("../assets/icon.svg");
+
+const MENU: [(&str, &[Page]); 3] = [
+    ("Operations", &[OVERVIEW, CLUSTER]),
+    ("Data protection", &[CASES, ERASURES, HOLDS, BREACHES, RECORD]),
+    ("Audit", &[VERIFY]),
+];
+
+/// Returns a whole page.
+pub(super) fn render(global: &Global, page: &Page, content: Markup) -> String {
+    // A browser fetches an icon whenever it likes, which would be a request during a verification.
+    let icon = format!("data:image/svg+xml;base64,{}", BASE64_STANDARD.encode(ICON));
+    let now = time(Some(SystemTime::now().into()));
+    let whole = html! {
+        (DOCTYPE)
+        html lang="en" {
+            head {
+                meta charset="utf-8";
+                meta name="viewport" content="width=device-width, initial-scale=1";
+                title { (page.title) " · Eunoe console" }
+                link rel="icon" href=(icon);
+                link rel="stylesheet" href="console.css";
+            }
+            body {
+                a.skip href="#content" { "Skip to the content" }
+                header.side {
+                    p.brand { img src=(icon) alt="" width="26" height="26"; "Eunoe " span { "console" } }
+                    (menu(page))
+                    (caller(global))
+                }
+                main #content {
+                    h1 { (page.title) }
+                    p.about { (page.about) }
+                    (content)
+                    @if *page != VERIFY {
+                        p.loaded { "Loaded " (now) ". Reload the page to update it." }
+                    }
+                }
+            }
+        }
+    };
+    whole.into_string()
+}
+
+fn menu(current: &Page) -> Markup {
+    html! {
+        nav aria-label="Console" {
+            @for (group, pages) in MENU {
+                p aria-hidden="true" { (group) }
+                ul aria-label=(group) {
+                    @for page in pages {
+                        @let state = (page == current).then_some("page");
+                        li { a href=(page.path) aria-current=[state] { (page.title) } }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn caller(global: &Global) -> Markup {
+    let credential = match (&global.token_file, global.role) {
+        (Some(_), _) => "token".to_owned(),
+        (None, Some(role)) => format!("role {role}"),
+        (None, None) => "from the context".to_owned(),
+    };
+    html! {
+        dl.caller {
+            div { dt { "Tenant" } dd { (text(global.tenant.as_deref().unwrap_or("not chosen"))) } }
+            div { dt { "Credential" } dd { (credential) } }
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! Personal data breaches with their deadlines, and the unusual readers that may indicate one.
+
+use eunoe_cli_common::context::tenant_client_as;
+use eunoe_cli_common::options::Global;
+use eunoe_client::accountability_types::{Breach, BreachRisk, ListUnusualReadersRequest, UnusualReader};
+use eunoe_types::Role;
+use eunoe_views::accesses::accessor_text;
+use eunoe_views::breach::scope_text;
+use eunoe_views::page::wording::capitalized;
+use eunoe_views::queries::list_breaches;
+use maud::{Markup, html};
+
+use crate::layout::BREACHES;
+use crate::problem::{Problem, ask};
+use crate::query::{Query, ROWS};
+use crate::widgets::{Tone, aside, badge, card, code, sentence, table, text, time};
+
+pub(crate) async fn page(global: &Global, query: &Query) -> Result<Markup, Problem> {
+    let client = ask(tenant_client_as(global, Role::Dpo)).await?;
+    let (all, unusual) = tokio::join!(
+        ask(list_breaches(&client)),
+        ask(client.list_unusual_readers(ListUnusualReadersRequest::default())),
+    );
+    let mut all = all?;
+    all.sort_by_key(|breach| !breach.awaits_notification);
+    let (breaches, next) = query.rows(&all)?;
+    Ok(html! {
+        (card("Breaches, open notifications first", html! {
+            (table(
+                &["Deadline", "Authority", "Risk", "Compromised", "Breach"],
+                breaches.iter().map(row),
+                "No breach is recorded. `eunoe breach open` records one.",
+            ))
+            (query.pager(BREACHES.path, &next))
+        }))
+        (card("Unusual readers in the last seven days", match unusual {
+            Err(problem) => problem.notice(),
+            Ok(unusual) => readers(&unusual.readers),
+        }))
+    })
+}
+
+fn row(breach: &Breach) -> [Markup; 5] {
+    let authority = match breach.authority_time {
+        Some(_) => html! { (badge(Tone::Good, "Notified")) small { (time(breach.authority_time)) } },
+        None if breach.overdue => badge(Tone::Bad, "Overdue"),
+        None if breach.awaits_notification => badge(Tone::Warn, "To be notified"),
+        None => badge(Tone::Plain, "Not required"),
+    };
+    let risk = match breach.risk() {
+        BreachRisk::Unspecified => "Not assessed",
+        BreachRisk::Unlikely => "Unlikely",
+        BreachRisk::Likely => "Likely",
+        BreachRisk::High => "High",
+    };
+    [
+        html! { strong { (time(breach.due_time)) } small { "Aware since " (time(breach.aware_time)) } },
+        authority,
+        html! {
+            (risk)
+            @if breach.people_time.is_some() {
+                small { "People notified " (time(breach.people_time)) }
+            } @else if breach.risk() == BreachRisk::High {
+                (aside("People not notified yet"))
+            }
+        },
+        html! { (text(&capitalized(&scope_text(breach)))) (aside(&breach.description)) },
+        code(&breach.id),
+    ]
+}
+
+fn readers(readers: &[UnusualReader]) -> Markup {
+    let rows = readers.iter().take(ROWS.into()).map(|one| {
+        [
+            time(one.hour_time),
+            text(&one.reader.as_ref().map(accessor_text).unwrap_or_default()),
+            html! { (one.people) ", usually " (one.usual_people) },
+            html! { (one.node_id) },
+        ]
+    });
+    html! {
+        (table(&["Hour", "Reader", "People read", "Node"], rows, "No unusual reader was detected."))
+        @if readers.len() > ROWS.into() {
+            p.soft { (sentence(&format!("`eunoe breach readers` lists all {}", readers.len()))) }
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! The requests of data subjects, earliest deadline first.
+
+use eunoe_cli_common::context::tenant_client_as;
+use eunoe_cli_common::json::short;
+use eunoe_cli_common::options::Global;
+use eunoe_client::types::{Case, CaseKind, CaseOutcome, ListCasesRequest};
+use eunoe_types::Role;
+use maud::{Markup, html};
+
+use crate::layout::CASES;
+use crate::problem::{Problem, ask};
+use crate::query::{Query, ROWS};
+use crate::widgets::{Tone, aside, badge, card, code, table, text, time, words};
+
+pub(crate) async fn page(global: &Global, query: &Query) -> Result<Markup, Problem> {
+    let client = ask(tenant_client_as(global, Role::Dpo)).await?;
+    let request = ListCasesRequest {
+        closed: query.closed,
+        page_size: ROWS.into(),
+        page_token: query.after.clone(),
+        ..Default::default()
+    };
+    let listed = ask(client.list_cases(request)).await?;
+    let (title, if_empty) = match query.closed {
+        true => ("Closed cases", "No case has been closed."),
+        false => (
+            "Open cases, earliest deadline first",
+            "No case is open. `eunoe case open` records a request.",
+        ),
+    };
+    let columns = ["Deadline", "Status", "Right", "Person", "Case"];
+    Ok(html! {
+        nav.tabs aria-label="Cases" {
+            a href="cases" aria-current=[(!query.closed).then_some("true")] { "Open" }
+            a href="cases?closed" aria-current=[query.closed.then_some("true")] { "Closed" }
+        }
+        (card(title, html! {
+            (table(&columns, listed.cases.iter().map(row), if_empty))
+            (query.pager(CASES.path, &listed.next_page_token))
+        }))
+    })
+}
+
+fn row(case: &Case) -> [Markup; 5] {
+    let (right, article) = right(case.kind());
+    let outcome = words(short(case.outcome().as_str_name(), "CASE_OUTCOME_"));
+    let status = match (case.outcome() == CaseOutcome::Unspecified, case.overdue) {
+        (true, true) => badge(Tone::Bad, "Overdue"),
+        (true, false) => badge(Tone::Plain, "Open"),
+        (false, true) => badge(Tone::Warn, &format!("{outcome} late")),
+        (false, false) => badge(Tone::Good, &outcome),
+    };
+    [
+        html! {
+            strong { (time(case.due_time)) }
+            small { "Received " (time(case.receive_time)) }
+            @if case.extend_time.is_some() { small { "Extended. " (text(&case.extension_reason)) } }
+        },
+        html! { (status) (aside(&case.ground)) },
+        html! { (right) (aside(article)) (aside(&case.purpose)) },
+        html! {
+            @if case.subject.is_empty() { span.soft { "Erased" } } @else { (text(&case.subject)) }
+            (aside(&case.note))
+        },
+        code(&case.id),
+    ]
+}
+
+/// Returns the right's name and its article.
+fn right(kind: CaseKind) -> (&'static str, &'static str) {
+    match kind {
+        CaseKind::Access => ("Access", "Art. 15"),
+        CaseKind::Rectification => ("Rectification", "Art. 16"),
+        CaseKind::Erasure => ("Erasure", "Art. 17"),
+        CaseKind::Restriction => ("Restriction", "Art. 18"),
+        CaseKind::Portability => ("Portability", "Art. 20"),
+        CaseKind::Objection => ("Objection", "Art. 21"),
+        CaseKind::Review => ("Human review", "Art. 22"),
+        CaseKind::Unspecified => ("Unknown", ""),
+    }
+}

@@ -1,0 +1,264 @@
+//! Nodes by country, key shares, Raft groups and backups.
+
+use std::collections::BTreeMap;
+
+use eunoe_cli_common::context::operator_client;
+use eunoe_cli_common::options::Global;
+use eunoe_client::cluster_types::{
+    BackupSet, GetStatusResponse, Group, ListBackupsResponse, Node, NodeState,
+};
+use eunoe_views::cluster::status::{joint_text, reason_name, root_text, state_name};
+use eunoe_views::cluster::{backup, clock, key_export};
+use eunoe_views::page::country;
+use eunoe_views::page::wording::{capitalized, or_else, timestamp};
+use eunoe_views::ropa::terms::placement;
+use indicatif::BinaryBytes;
+use maud::{Markup, html};
+
+use crate::problem::{Problem, ask};
+use crate::widgets::{Tone, aside, badge, card, code, facts, ids, sentence, table, text, time, words};
+
+/// The number of backup sets of each kind that the page lists.
+const SETS_MAX: usize = 5;
+
+pub(crate) async fn page(global: &Global) -> Result<Markup, Problem> {
+    let client = ask(operator_client(global, None)).await?;
+    let cluster = client.cluster();
+    let (status, listed) = tokio::join!(ask(cluster.status()), ask(cluster.backups()));
+    let status = status?;
+    let nodes = Vec::from_iter(
+        status
+            .nodes
+            .iter()
+            .filter(|node| node.state() != NodeState::Removed),
+    );
+    let mut countries: BTreeMap<String, Vec<&Node>> = BTreeMap::new();
+    for node in &nodes {
+        countries
+            .entry(country::of_site(&node.site))
+            .or_default()
+            .push(node);
+    }
+    let columns = [
+        "Group",
+        "Leader",
+        "Voters",
+        "Term",
+        "Applied entries",
+        "Log",
+        "State",
+    ];
+    let groups = status.groups.iter().map(|group| group_row(group, &nodes));
+    Ok(html! {
+        (figures(&status, &nodes))
+        (card("Nodes by country", html! {
+            @for (country, nodes) in &countries {
+                h3 { (text(country)) }
+                div.even {
+                    (table(
+                        &["Node", "Site", "Status", "Key share", "Leads groups"],
+                        nodes.iter().map(|node| node_row(node)),
+                        "",
+                    ))
+                }
+            }
+        }))
+        (card("Key shares", shares(&status)))
+        (card("Raft groups", table(&columns, groups, "No group has started.")))
+        (card("Backups", backups(&status, listed)))
+        (card("About this cluster", about(&status)))
+    })
+}
+
+fn figures(status: &GetStatusResponse, nodes: &[&Node]) -> Markup {
+    let reachable = nodes.iter().filter(|node| node.reachable).count();
+    let is_serving = |group: &&Group| group.leader.is_some() && has_quorum(group, nodes);
+    let serving = status.groups.iter().filter(is_serving).count();
+    let mut figures = vec![
+        ("Nodes reachable", reachable, nodes.len()),
+        ("Groups available", serving, status.groups.len()),
+    ];
+    let root = status.root.iter();
+    figures.extend(root.map(|root| ("Key shares available", root.present.len(), root.holders.len())));
+    html! {
+        dl.figures {
+            @for (label, count, all) in figures {
+                div.card.short[count < all] { dt { (label) } dd { (count) " " span { "of " (all) } } }
+            }
+        }
+    }
+}
+
+/// A node that has lost its majority may still report itself as the leader.
+fn has_quorum(group: &Group, nodes: &[&Node]) -> bool {
+    let has_majority = |voters: &[u64]| {
+        let reachable = nodes
+            .iter()
+            .filter(|node| node.reachable && voters.contains(&node.id));
+        reachable.count() > voters.len() / 2
+    };
+    match group.joint.as_slice() {
+        [] => has_majority(&group.voters),
+        sides => sides.iter().all(|side| has_majority(&side.node_ids)),
+    }
+}
+
+fn node_row(node: &Node) -> [Markup; 5] {
+    let status = match &node.suspension {
+        Some(suspension) => badge(
+            Tone::Bad,
+            &format!("Suspended: {}", words(reason_name(suspension))),
+        ),
+        None if !node.reachable => badge(Tone::Bad, "Unreachable"),
+        // A recovery holder never has the root key, so it is not sealed.
+        None if node.recovery => badge(Tone::Good, "Reachable"),
+        None if node.unsealed == Some(false) => badge(Tone::Warn, "Sealed"),
+        None if node.lease_left_ms == Some(0) => badge(Tone::Warn, "Key lease expired"),
+        None => badge(Tone::Good, "Reachable"),
+    };
+    let share = match node.share_kept {
+        Some(true) => badge(Tone::Good, "Held"),
+        Some(false) => badge(Tone::Warn, "Not held"),
+        None => badge(Tone::Plain, "Unknown"),
+    };
+    let role = if node.recovery {
+        "recovery holder"
+    } else {
+        state_name(node)
+    };
+    [
+        html! { strong { "Node " (node.id) } (aside(&words(role))) },
+        html! { (text(&node.site)) (aside(&node.client_address)) },
+        status,
+        html! { (share) (aside(&format!("Vault: {}", or_else(&node.vault_class, "unknown")))) },
+        text(&if node.reachable {
+            ids(&node.leader_of)
+        } else {
+            "unknown".to_owned()
+        }),
+    ]
+}
+
+fn shares(status: &GetStatusResponse) -> Markup {
+    let Some(root) = &status.root else {
+        return html! { p.empty { "The cluster has no root key yet." } };
+    };
+    html! {
+        p { (sentence(&root_text(root, &status.nodes))) }
+        (facts([
+            ("Nodes that were given a share", text(&ids(&root.holders))),
+            ("Nodes that confirm their share", text(&ids(&root.present))),
+        ]))
+    }
+}
+
+fn group_row(group: &Group, nodes: &[&Node]) -> [Markup; 7] {
+    let leader = match group.leader {
+        _ if !has_quorum(group, nodes) => badge(Tone::Bad, "No quorum"),
+        Some(id) => text(&format!("Node {id}")),
+        None => badge(Tone::Bad, "None reachable"),
+    };
+    [
+        html! { strong { (group.id) } " " span.soft { (text(&group.kind)) } },
+        leader,
+        html! {
+            (ids(&group.voters)) (joint_text(&group.joint))
+            @if !group.learners.is_empty() { (aside(&format!("Learners: {}", ids(&group.learners)))) }
+        },
+        html! { (group.term) },
+        html! { (group.applied) " of " (group.last_log) },
+        html! { (BinaryBytes(group.log_bytes)) },
+        html! { (BinaryBytes(group.state_bytes)) },
+    ]
+}
+
+fn backups(status: &GetStatusResponse, listed: Result<ListBackupsResponse, Problem>) -> Markup {
+    let Some(export) = &status.backups else {
+        let line = "This cluster does not use backups. Add a `[backup]` section to the nodes' configuration";
+        return html! { p.empty { (sentence(line)) } };
+    };
+    let export = key_export::to_text(export, &status.nodes);
+    html! {
+        p { (sentence(export.trim_start_matches("backups: "))) }
+        @match listed {
+            Err(problem) => (problem.notice()),
+            Ok(listed) => (sets(&listed)),
+        }
+    }
+}
+
+fn sets(listed: &ListBackupsResponse) -> Markup {
+    let kinds = listed.sets.chunk_by(|one, next| one.kind == next.kind);
+    let newest = Vec::from_iter(kinds.flat_map(|sets| sets.iter().take(SETS_MAX)).map(set_row));
+    let more = (newest.len() < listed.sets.len()).then_some(listed.sets.len());
+    let survival = listed.survival.iter().flat_map(backup::survival_text);
+    html! {
+        ul { @for line in survival { li { (sentence(&line)) } } }
+        (table(
+            &["Backup set", "Contains", "Saved", "Size"],
+            newest,
+            "There is no backup set yet. `eunoe cluster backup` creates one.",
+        ))
+        @if let Some(all) = more {
+            p.soft { (sentence(&format!("`eunoe cluster backups` lists all {all} sets"))) }
+        }
+    }
+}
+
+fn set_row(set: &BackupSet) -> [Markup; 4] {
+    let (saved, size) = match set.complete {
+        true => (
+            time(Some(timestamp(set.created_ms))),
+            BinaryBytes(set.bytes).to_string(),
+        ),
+        false => (badge(Tone::Bad, "Unfinished or damaged"), "unknown".to_owned()),
+    };
+    [
+        text(&set.name),
+        text(&capitalized(backup::kind(set))),
+        saved,
+        text(&size),
+    ]
+}
+
+fn about(status: &GetStatusResponse) -> Markup {
+    let version = format!(
+        "{} (cluster version {})",
+        status.program_version, status.cluster_version
+    );
+    let clocks = status.clock.as_ref().map(clock::clock_text);
+    facts([
+        ("Permitted area", text(&placement(&status.placement_policy))),
+        ("Clocks", sentence(clocks.as_deref().unwrap_or("not read yet"))),
+        ("Version", text(&version)),
+        ("Realm", code(&status.realm)),
+        ("Reported by", text(&format!("Node {}", status.node_id))),
+    ])
+}
+
+#[cfg(test)]
+mod tests {
+    use eunoe_client::cluster_types::Voters;
+
+    use super::*;
+
+    #[test]
+    fn a_group_needs_a_reachable_majority_on_both_sides_of_a_change() {
+        let [one, two, three] = [(1, true), (2, true), (3, false)].map(|(id, reachable)| Node {
+            id,
+            reachable,
+            ..Default::default()
+        });
+        let mut group = Group {
+            leader: Some(1),
+            voters: vec![1, 2, 3],
+            ..Default::default()
+        };
+        assert!(has_quorum(&group, &[&one, &two, &three]));
+        assert!(group_row(&group, &[&one, &three])[1].0.contains("No quorum"));
+        group.joint = [vec![1, 2, 3], vec![1, 3]]
+            .map(|node_ids| Voters { node_ids })
+            .into();
+        assert!(!has_quorum(&group, &[&one, &two, &three]));
+    }
+}

@@ -1,0 +1,77 @@
+//! The tenant's erasures with their stages, and the notifications that recipients have yet to acknowledge.
+
+use eunoe_cli_common::context::tenant_client_as;
+use eunoe_cli_common::options::Global;
+use eunoe_client::accountability_types::{ListRecipientsRequest, RecipientStatus};
+use eunoe_client::erasure_types::Erasure;
+use eunoe_types::Role;
+use eunoe_views::erasure::{Stage, stages};
+use eunoe_views::page::country;
+use maud::{Markup, html};
+
+use super::erasure::{STAGES, reason, stage_result, status, target};
+use crate::layout::ERASURES;
+use crate::problem::{Problem, ask};
+use crate::query::{Query, ROWS};
+use crate::widgets::{Tone, aside, badge, card, code, table, text, time};
+
+pub(crate) async fn page(global: &Global, query: &Query) -> Result<Markup, Problem> {
+    let client = ask(tenant_client_as(global, Role::Dpo)).await?;
+    let erasures = client.erasures();
+    let (listed, recipients) = tokio::join!(
+        ask(erasures.page(ROWS.into(), &query.after)),
+        ask(client.list_recipients(ListRecipientsRequest::default())),
+    );
+    let listed = listed?;
+    Ok(html! {
+        (card("Erasures, newest first", html! {
+            (table(
+                &["Erasure", "Target", "Status", "Stages"],
+                listed.erasures.iter().map(row),
+                "Nothing has been erased yet.",
+            ))
+            (query.pager(ERASURES.path, &listed.next_page_token))
+        }))
+        (card("Recipients", match recipients {
+            Err(problem) => problem.notice(),
+            Ok(listed) => table(
+                &["Recipient", "Country", "Notifications"],
+                listed.recipients.iter().map(recipient_row),
+                "The processing policy names no recipient.",
+            ),
+        }))
+    })
+}
+
+fn row(erasure: &Erasure) -> [Markup; 4] {
+    [
+        html! {
+            a href={ "erasure?id=" (erasure.id) } { (code(&erasure.id)) }
+            small { "Requested " (time(erasure.request_time)) }
+        },
+        html! { (target(erasure)) (aside(&reason(erasure))) },
+        status(erasure),
+        html! {
+            ol.stages {
+                @for ((name, _), stage) in STAGES.iter().zip(stages(erasure)) {
+                    li.done[stage == Stage::Done] { (name) span.unseen { ": " (stage_result(stage).1) } }
+                }
+            }
+        },
+    ]
+}
+
+fn recipient_row(recipient: &RecipientStatus) -> [Markup; 3] {
+    let backlog = match recipient.pending {
+        0 => badge(Tone::Good, "None pending"),
+        count => badge(Tone::Warn, &format!("{count} pending")),
+    };
+    [
+        text(&recipient.name),
+        text(&country::name(&recipient.country)),
+        html! {
+            (backlog)
+            @if recipient.oldest_time.is_some() { small { "Oldest from " (time(recipient.oldest_time)) } }
+        },
+    ]
+}

@@ -1,0 +1,67 @@
+//! What needs attention: the findings of `eunoe doctor`.
+
+use eunoe_cli_common::options::Global;
+use eunoe_client::accountability_types::{Finding, Severity};
+use eunoe_views::findings::{Tally, check_title};
+use eunoe_views::page::wording::counted;
+use eunoe_views::queries::{check_cluster, check_tenant};
+use maud::{Markup, html};
+
+use crate::problem::{Problem, ask};
+use crate::widgets::{Tone, badge, card, prose, text};
+
+pub(crate) async fn page(global: &Global) -> Markup {
+    let (cluster, tenant) = tokio::join!(ask(check_cluster(global)), ask(check_tenant(global)));
+    html! {
+        (card("Cluster health", checks(cluster)))
+        (card("Data protection duties", checks(tenant)))
+    }
+}
+
+fn checks(findings: Result<Vec<Finding>, Problem>) -> Markup {
+    let mut findings = match findings {
+        Ok(findings) => findings,
+        Err(problem) => return problem.notice(),
+    };
+    findings.sort_by_key(|finding| result(finding).0);
+    let (open, passed) = findings.split_at(findings.partition_point(|one| result(one).0 < Tone::Good));
+    html! {
+        p.soft { (Tally::of(&findings).text()) }
+        @if open.is_empty() { p.empty { "Nothing needs attention." } } @else { (list(open)) }
+        @if !passed.is_empty() {
+            details {
+                summary { (counted(passed.len() as u64, "passed check", "passed checks")) }
+                (list(passed))
+            }
+        }
+    }
+}
+
+fn result(finding: &Finding) -> (Tone, &'static str) {
+    match finding.severity() {
+        Severity::Failure => (Tone::Bad, "Failed"),
+        Severity::Warning | Severity::Unspecified => (Tone::Warn, "Warning"),
+        Severity::Ok => (Tone::Good, "Passed"),
+    }
+}
+
+fn list(findings: &[Finding]) -> Markup {
+    html! {
+        ul.findings {
+            @for finding in findings {
+                @let (tone, label) = result(finding);
+                li {
+                    (badge(tone, label))
+                    div {
+                        p {
+                            strong { (text(&check_title(finding))) } " "
+                            span.soft { (text(&finding.article)) }
+                        }
+                        p { (prose(&finding.message)) }
+                        @if !finding.fix.is_empty() { p.soft { "Fix: " (prose(&finding.fix)) } }
+                    }
+                }
+            }
+        }
+    }
+}

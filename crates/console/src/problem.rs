@@ -1,0 +1,160 @@
+//! Why a page or a part of it cannot be shown, in plain words.
+
+use std::time::Duration;
+
+use axum::http::StatusCode;
+use eunoe_cli_common::failure::Failure;
+use eunoe_client::{ClientError, ErrorCode};
+use eunoe_views::findings::FIX_CONNECTION;
+use maud::{Markup, html};
+
+use crate::widgets::{prose, sentence};
+
+/// How long a page waits for the cluster. It is well below the lifetime of a connection.
+const WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// A failure with advice for the reader.
+pub(crate) struct Problem {
+    pub(super) status: StatusCode,
+    title: &'static str,
+    advice: &'static str,
+    detail: String,
+}
+
+impl Problem {
+    pub(super) fn not_found(detail: &str) -> Self {
+        Self {
+            status: StatusCode::NOT_FOUND,
+            title: "Not found",
+            advice: "Check the address, or choose a page from the menu.",
+            detail: detail.to_owned(),
+        }
+    }
+
+    pub(super) fn bad_address(detail: &str) -> Self {
+        Self {
+            status: StatusCode::BAD_REQUEST,
+            title: "This address is not valid",
+            ..Self::not_found(detail)
+        }
+    }
+
+    fn unanswered(detail: String) -> Self {
+        Self {
+            status: StatusCode::SERVICE_UNAVAILABLE,
+            title: "The cluster does not answer",
+            advice: FIX_CONNECTION,
+            detail,
+        }
+    }
+
+    /// Explains the problem. The detail of a refusal names the roles that may read what is missing.
+    pub(super) fn notice(&self) -> Markup {
+        let has_detail = !self.detail.is_empty() && !self.detail.eq_ignore_ascii_case(self.title);
+        html! {
+            div.notice.bad[self.status.is_server_error()] {
+                p { strong { (self.title) } }
+                @if has_detail { p { (sentence(&self.detail)) } }
+                p.soft { (prose(self.advice)) }
+            }
+        }
+    }
+}
+
+impl From<ClientError> for Problem {
+    fn from(error: ClientError) -> Self {
+        Failure::from(error).into()
+    }
+}
+
+impl From<Failure> for Problem {
+    fn from(failure: Failure) -> Self {
+        let Failure::Client { error, .. } = &failure else {
+            return Self {
+                status: StatusCode::FORBIDDEN,
+                title: "The console is not set up for this",
+                advice: "Start `eunoe console` with a context file, and with `--tenant` for a tenant's \
+                         pages. Verifying evidence needs neither.",
+                detail: failure.to_string(),
+            };
+        };
+        let detail = error.message().to_owned();
+        let (status, title, advice) = match error.code {
+            ErrorCode::PermissionDenied => (
+                StatusCode::FORBIDDEN,
+                "This credential may not read this",
+                "The console has only the rights of the credential that it was started with.",
+            ),
+            ErrorCode::Unauthenticated => (
+                StatusCode::FORBIDDEN,
+                "The cluster does not accept this credential",
+                "Check that the certificate or token belongs to this cluster and has not expired.",
+            ),
+            ErrorCode::NotFound => return Self::not_found(&detail),
+            ErrorCode::InvalidArgument => (
+                StatusCode::BAD_REQUEST,
+                "The request is not valid",
+                "Check the address and the console's context file.",
+            ),
+            ErrorCode::FailedPrecondition if error.reason == "NO_POLICY" => (
+                StatusCode::CONFLICT,
+                "The tenant has no processing policy",
+                "Declare its purposes and notices with `eunoe policy apply`.",
+            ),
+            ErrorCode::FailedPrecondition => (
+                StatusCode::CONFLICT,
+                "Not available",
+                "Run `eunoe doctor` to check the cluster.",
+            ),
+            ErrorCode::Unavailable | ErrorCode::DeadlineExceeded => return Self::unanswered(detail),
+            ErrorCode::AlreadyExists
+            | ErrorCode::Aborted
+            | ErrorCode::ResourceExhausted
+            | ErrorCode::DataLoss
+            | ErrorCode::Internal => (
+                StatusCode::BAD_GATEWAY,
+                "The cluster could not answer",
+                "Reload the page. If this continues, run `eunoe doctor` and read the nodes' logs.",
+            ),
+        };
+        Self {
+            status,
+            title,
+            advice,
+            detail,
+        }
+    }
+}
+
+/// Waits a limited time for an answer of the cluster.
+pub(super) fn ask<T, E: Into<Problem>>(
+    call: impl Future<Output = Result<T, E>>,
+) -> impl Future<Output = Result<T, Problem>> {
+    // The SDK's futures are large, and a page holds several.
+    let call = Box::pin(call);
+    async {
+        match tokio::time::timeout(WAIT_MAX, call).await {
+            Ok(answer) => answer.map_err(Into::into),
+            Err(_) => Err(Problem::unanswered(format!(
+                "no answer within {} seconds",
+                WAIT_MAX.as_secs()
+            ))),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refusal_and_an_outage_are_distinguished() {
+        let problem = |status: tonic::Status| Problem::from(ClientError::from(status));
+        let refused = problem(tonic::Status::permission_denied("no"));
+        assert_eq!(refused.status, StatusCode::FORBIDDEN);
+        assert!(refused.notice().0.contains("may not read"));
+        let down = problem(tonic::Status::unavailable("down"));
+        assert_eq!(down.status, StatusCode::SERVICE_UNAVAILABLE);
+        assert!(down.notice().0.contains("does not answer"));
+    }
+}

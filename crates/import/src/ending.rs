@@ -1,0 +1,113 @@
+//! The calls that follow a conversation's messages: labels, fields, assignment, removals and closing.
+
+use eunoe_client::desk_types::{
+    AssignConversationRequest, RemoveParticipantRequest, UpdateConversationRequest,
+};
+use eunoe_client::types::{Conversation, Timestamp};
+use eunoe_client::{Client, ClientError, input};
+
+use crate::chat::{Chat, Desk};
+
+/// What is left to do once all turns are stored.
+pub(super) struct Ending {
+    pub(super) conversation_id: String,
+    pub(super) purpose: String,
+    pub(super) desk: Desk,
+    pub(super) is_closing: bool,
+    pub(super) close_time: Option<Timestamp>,
+}
+
+impl Ending {
+    /// Makes the calls, and returns whether it closed the conversation.
+    pub(super) async fn send(self, client: &Client) -> Result<bool, ClientError> {
+        let (name, desk) = (input::by_id(self.conversation_id), self.desk);
+        if !desk.labels.is_empty() || !desk.fields.is_empty() {
+            let request = UpdateConversationRequest {
+                conversation: Some(name.clone()),
+                purpose: self.purpose.clone(),
+                add_labels: desk.labels,
+                fields: desk.fields,
+                ..Default::default()
+            };
+            client.update_conversation(request).await?;
+        }
+        if let Some(assignee) = desk.assignee {
+            let request = AssignConversationRequest {
+                conversation: Some(name.clone()),
+                purpose: self.purpose.clone(),
+                assignee,
+                ..Default::default()
+            };
+            client.assign_conversation(request).await?;
+        }
+        for subject in desk.former {
+            let request = RemoveParticipantRequest {
+                conversation: Some(name.clone()),
+                purpose: self.purpose.clone(),
+                subject,
+                ..Default::default()
+            };
+            client.remove_participant(request).await?;
+        }
+        if self.is_closing {
+            client
+                .close_conversation_at(name, &self.purpose, self.close_time)
+                .await?;
+        }
+        Ok(self.is_closing)
+    }
+}
+
+/// Takes what the file sets, without people who were left out as erased or expired. A repeated import keeps
+/// the assignee, labels and fields that the stored conversation has, and restores no removed agent.
+pub(super) fn take_desk(chat: &mut Chat, stored: &Conversation) -> Desk {
+    let mut desk = std::mem::take(&mut chat.desk);
+    let people = chat.people();
+    let is_kept = |subject: &String| {
+        people.iter().any(|who| who.subject == *subject)
+            && !stored
+                .former_participants
+                .iter()
+                .any(|who| who.subject == *subject)
+    };
+    let assignee = stored.assignee.as_ref().map(|who| &who.subject);
+    desk.former
+        .retain(|subject| is_kept(subject) && assignee != Some(subject));
+    desk.assignee = desk
+        .assignee
+        .filter(|subject| is_kept(subject) && assignee.is_none());
+    if !stored.labels.is_empty() || !stored.fields.is_empty() {
+        desk.labels.clear();
+        desk.fields.clear();
+    }
+    desk
+}
+
+#[cfg(test)]
+mod tests {
+    use eunoe_client::types::ParticipantKind;
+
+    use super::*;
+    use crate::place::Place;
+
+    #[test]
+    fn a_person_who_was_left_out_is_not_assigned_and_later_changes_are_kept() {
+        let agent = |subject: &str| input::participant(ParticipantKind::Agent, subject);
+        let take = |assignee: &str, stored: &Conversation| {
+            let mut chat = Chat::new(Place { line: 1, index: None }, "t".to_owned());
+            chat.participants.push(agent("a"));
+            chat.desk.assignee = Some(assignee.to_owned());
+            chat.desk.labels.push("vip".to_owned());
+            let desk = take_desk(&mut chat, stored);
+            (desk.assignee.is_some(), desk.labels.len())
+        };
+        assert_eq!(take("a", &Conversation::default()), (true, 1));
+        assert_eq!(take("erased", &Conversation::default()), (false, 1));
+        let changed = Conversation {
+            assignee: Some(agent("b")),
+            labels: vec!["done".to_owned()],
+            ..Default::default()
+        };
+        assert_eq!(take("a", &changed), (false, 0));
+    }
+}

@@ -1,0 +1,158 @@
+//! Splits a JSON export into its objects, one at a time. They may follow each other, or be in an array or in
+//! the list of an API's response, such as `{"chats": […], "count": 2}`.
+
+use std::io::{self, BufReader, Bytes, Read};
+
+use crate::place::{Place, malformed};
+use crate::records::{Nesting, RECORD_BYTES_MAX, Record};
+
+/// How far into a response its list may start.
+const ENVELOPE_BYTES_MAX: usize = 64 * 1024;
+
+/// The objects of a stream whose lines end with LF.
+pub(super) struct Elements {
+    bytes: Bytes<BufReader<Box<dyn Read>>>,
+    nesting: Nesting,
+    line: u64,
+    /// The index of the next element of the array or list.
+    index: u64,
+    /// The depth inside a response's list, while that list is open.
+    list_depth: Option<u64>,
+    /// The depth around a response, while the rest of it is skipped.
+    response_depth: Option<u64>,
+}
+
+impl Elements {
+    pub(super) fn new(reader: Box<dyn Read>) -> Self {
+        Self {
+            bytes: BufReader::new(reader).bytes(),
+            nesting: Nesting::default(),
+            line: 1,
+            index: 0,
+            list_depth: None,
+            response_depth: None,
+        }
+    }
+
+    /// Returns the next object.
+    pub(super) fn next(&mut self) -> io::Result<Option<Record>> {
+        while let Some(byte) = self.read()? {
+            let depth = self.nesting.depth;
+            self.list_depth = self.list_depth.filter(|list| depth >= *list);
+            if self.list_depth.is_none() && self.response_depth.is_some() {
+                self.response_depth = self.response_depth.filter(|around| depth > *around);
+                continue;
+            }
+            // Concatenated files have a byte order mark at the start of each part.
+            if byte.is_ascii_whitespace() || b"[],\xef\xbb\xbf".contains(&byte) {
+                continue;
+            }
+            let place = Place {
+                line: self.line,
+                index: (depth > u64::from(byte == b'{')).then_some(self.index),
+            };
+            if byte != b'{' {
+                while self.read()?.is_some_and(|byte| byte != b'\n') {}
+                return Ok(Some((place, Err(malformed("line", "is not a JSON object")))));
+            }
+            if let Some(record) = self.read_object(place)? {
+                self.index += 1;
+                return Ok(Some(record));
+            }
+        }
+        if std::mem::take(&mut self.nesting.depth) == 0 {
+            return Ok(None);
+        }
+        let place = Place {
+            line: self.line,
+            index: None,
+        };
+        Ok(Some((
+            place,
+            Err(malformed("line", "the file ends inside an array or an object")),
+        )))
+    }
+
+    /// Reads the object whose brace was just read. Returns `None` at the start of a response's list, and at
+    /// the end of the file.
+    fn read_object(&mut self, place: Place) -> io::Result<Option<Record>> {
+        let (mut bytes, around) = (vec![b'{'], self.nesting.depth.saturating_sub(1));
+        while self.nesting.depth > around {
+            let Some(byte) = self.read()? else {
+                return Ok(None);
+            };
+            let opens_list = byte == b'[' && !self.nesting.in_string && self.response_depth.is_none();
+            if opens_list && precedes_list(&bytes, self.nesting.depth - around - 1) {
+                (self.list_depth, self.response_depth) = (Some(self.nesting.depth), Some(around));
+                self.index = 0;
+                return Ok(None);
+            }
+            if bytes.len() <= RECORD_BYTES_MAX {
+                bytes.push(byte);
+            }
+        }
+        if bytes.len() > RECORD_BYTES_MAX {
+            let problem = format!("is longer than {RECORD_BYTES_MAX} bytes");
+            return Ok(Some((place, Err(malformed("line", problem)))));
+        }
+        Ok(Some((place, Ok(bytes))))
+    }
+
+    fn read(&mut self) -> io::Result<Option<u8>> {
+        let byte = self.bytes.next().transpose()?;
+        if let Some(byte) = byte {
+            self.nesting.add(byte);
+            self.line += u64::from(byte == b'\n');
+        }
+        Ok(byte)
+    }
+}
+
+/// Returns whether the start of an object ends with the key of a response's list. The key is inside `depth`
+/// objects.
+fn precedes_list(start: &[u8], depth: u64) -> bool {
+    let Some(key) = start.trim_ascii_end().strip_suffix(b":") else {
+        return false;
+    };
+    let ends_with = |name: &str| key.trim_ascii_end().ends_with(name.as_bytes());
+    let has = |name: &str| start.windows(name.len()).any(|window| window == name.as_bytes());
+    match depth {
+        _ if start.len() > ENVELOPE_BYTES_MAX => false,
+        1 if ends_with("\"chats\"") || ends_with("\"conversations\"") => true,
+        // A Chatwoot page of messages stays whole, because its `meta` names the contact.
+        1 => ends_with("\"payload\"") && !has("\"contact\""),
+        2 => ends_with("\"payload\"") && has("\"data\"") && !has("\"id\""),
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn split(text: &'static str) -> String {
+        let (mut elements, mut found) = (Elements::new(Box::new(text.as_bytes())), Vec::new());
+        while let Some((_, record)) = elements.next().unwrap() {
+            found.push(record.map_or_else(|_| "bad".to_owned(), |bytes| String::from_utf8(bytes).unwrap()));
+        }
+        found.join(" ")
+    }
+
+    #[test]
+    fn objects_are_found_in_lines_arrays_and_responses() {
+        for text in [
+            "{\"a\":\"]\"}\n{\"b\":[{}]}",
+            r#"[{"a":"]"}, {"b":[{}]}]"#,
+            r#"{"count":2,"chats": [{"a":"]"},{"b":[{}]}],"next":{"x":[1]}}"#,
+            r#"[{"data":{"meta":{},"payload":[{"a":"]"}]}},{"conversations":[{"b":[{}]}]}]"#,
+        ] {
+            assert_eq!(split(text), r#"{"a":"]"} {"b":[{}]}"#, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_truncated_file_and_other_text_are_reported() {
+        assert_eq!(split(r#"{"chats":[{},{"a""#), "{} bad");
+        assert_eq!(split("HTTP 429\n{}"), "bad {}");
+    }
+}

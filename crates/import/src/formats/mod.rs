@@ -1,0 +1,154 @@
+//! The formats that an import reads, one per file, and how each is recognised.
+
+mod chatwoot;
+mod columns;
+mod csv;
+mod desk;
+mod elements;
+mod fields;
+mod html;
+mod intercom;
+mod lines;
+mod native;
+mod parts;
+mod roles;
+#[cfg(test)]
+mod tests;
+mod whatsapp;
+mod zendesk;
+
+use std::io::{self, Cursor, Read};
+
+use eunoe_cli_common::failure::Failure;
+use serde_json::Value;
+
+use crate::chat::Chat;
+use crate::decode::{self, Decoded, Encoding};
+use crate::fragment::{Fragment, Fragments};
+use crate::input::Passes;
+use crate::place::{Malformed, Place};
+use crate::settings::{Format, Settings};
+use elements::Elements;
+
+/// How much of a file's start is searched for a header or a first message.
+const HEAD_BYTES: u64 = 64 * 1024;
+
+/// The start of a file, and a reader of the whole file.
+struct Opened {
+    head: Vec<u8>,
+    reader: Box<dyn Read>,
+    encoding: Encoding,
+}
+
+impl Opened {
+    fn new(passes: &Passes<'_>) -> Result<Self, Failure> {
+        let unreadable = |error: io::Error| passes.failure(&error);
+        let (reader, encoding) = decode::open(passes.open()?).map_err(unreadable)?;
+        let (mut reader, mut head) = (lines::normalized(reader), Vec::new());
+        reader
+            .by_ref()
+            .take(HEAD_BYTES)
+            .read_to_end(&mut head)
+            .map_err(unreadable)?;
+        Ok(Self {
+            reader: Box::new(Cursor::new(head.clone()).chain(reader)),
+            head,
+            encoding,
+        })
+    }
+}
+
+/// Recognises a file by its first record. Anything unknown counts as native, whose errors name the cause.
+pub(super) fn detect(passes: &Passes<'_>, settings: &Settings) -> Result<Format, Failure> {
+    let file = Opened::new(passes)?;
+    if whatsapp::recognises(&file.head, file.encoding) {
+        return Ok(Format::Whatsapp);
+    }
+    if !matches!(file.head.trim_ascii_start().first(), Some(b'{' | b'[')) {
+        let is_csv = !settings.options.columns.is_empty() || csv::recognises(&file.head, file.encoding);
+        return Ok(if is_csv { Format::Csv } else { Format::Native });
+    }
+    let first = Elements::new(file.reader).next();
+    let first = first.map_err(|error| passes.failure(&error))?;
+    let first =
+        first.and_then(|(_, bytes)| fields::parse(&decode::record(&bytes.ok()?, file.encoding).text).ok());
+    Ok(match first {
+        Some(record) if record.get("turns").is_some() => Format::Native,
+        Some(record) if intercom::recognises(&record) => Format::Intercom,
+        Some(record) if zendesk::recognises(&record) => Format::Zendesk,
+        Some(record) if chatwoot::recognises(&record) => Format::Chatwoot,
+        Some(_) | None => Format::Native,
+    })
+}
+
+/// Parses one record of the native format.
+pub(super) fn parse_native(place: Place, text: &str, settings: &Settings) -> Result<Chat, Malformed> {
+    native::parse(place, text, settings)
+}
+
+/// Starts a pass over a file in any format but the native one.
+pub(super) fn open(
+    passes: &Passes<'_>,
+    format: Format,
+    settings: &Settings,
+) -> Result<Box<dyn Fragments>, Failure> {
+    let Opened {
+        head,
+        reader,
+        encoding,
+    } = Opened::new(passes)?;
+    let objects = |reader: Box<dyn Read>, reference: Reference, fill: Fill| -> Box<dyn Fragments> {
+        Box::new(Objects {
+            elements: Elements::new(reader),
+            encoding,
+            reference,
+            fill,
+        })
+    };
+    match format {
+        Format::Csv => Ok(Box::new(csv::Rows::new(&head, reader, encoding, settings)?)),
+        Format::Whatsapp => Ok(Box::new(whatsapp::Messages::new(reader, encoding))),
+        Format::Chatwoot => {
+            let mut account = None;
+            let reference = move |record: &Value| chatwoot::reference(record, &mut account);
+            Ok(objects(reader, Box::new(reference), chatwoot::fill))
+        }
+        Format::Intercom => Ok(objects(reader, Box::new(intercom::reference), intercom::fill)),
+        Format::Zendesk => Ok(objects(reader, Box::new(zendesk::reference), zendesk::fill)),
+        Format::Native => Err(Failure::local("the native format has no fragments")),
+    }
+}
+
+/// Reads the conversation's reference from a JSON record.
+type Reference = Box<dyn FnMut(&Value) -> Result<String, Malformed>>;
+/// Reads the rest of a JSON record.
+type Fill = fn(&Value, &mut Chat, &Settings) -> Result<(), Malformed>;
+
+/// The records of a JSON export.
+struct Objects {
+    elements: Elements,
+    encoding: Encoding,
+    reference: Reference,
+    fill: Fill,
+}
+
+impl Fragments for Objects {
+    fn next(&mut self, settings: &Settings) -> io::Result<Option<Fragment>> {
+        let Some((place, record)) = self.elements.next()? else {
+            return Ok(None);
+        };
+        let source = match record {
+            Ok(bytes) => decode::record(&bytes, self.encoding),
+            Err(reason) => return Ok(Some(Fragment::rejected(place, Decoded::default(), reason))),
+        };
+        Ok(Some(match fields::parse(&source.text) {
+            Ok(record) => {
+                let reference = (self.reference)(&record);
+                Fragment::new(place, source, reference, |chat| {
+                    (self.fill)(&record, chat, settings)
+                })
+            }
+            Err(reason) => Fragment::rejected(place, source, reason),
+        }))
+    }
+}

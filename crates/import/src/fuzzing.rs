@@ -1,0 +1,65 @@
+//! Fuzzing entry points for import files.
+
+use std::io::{self, Cursor, Read};
+use std::path::Path;
+
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::output::Output;
+use eunoe_types::fuzzing::{Bytes, text};
+use indicatif::ProgressBar;
+
+use crate::chat::Chat;
+use crate::input::Passes;
+use crate::place::Place;
+use crate::settings::{Format, ReadOptions, Settings};
+use crate::source;
+use crate::tally::Tally;
+use crate::times::{self, DateOrder};
+
+/// Reads the whole file like an import that skips malformed lines. `format` is a value of `--format`, or
+/// empty. Returns whether every line was valid.
+pub fn is_good(file: &Bytes, format: &str) -> bool {
+    let start = || -> io::Result<Box<dyn Read>> { Ok(Box::new(Cursor::new(file.clone()))) };
+    let passes = Passes {
+        path: Path::new("input"),
+        start: &start,
+    };
+    let settings = Settings::new(ReadOptions {
+        format: <Format as clap::ValueEnum>::from_str(format, false).ok(),
+        ..ReadOptions::default()
+    });
+    let tally = Tally::new(true, Output::Text, ProgressBar::hidden());
+    let mut good = true;
+    let read = source::read(&passes, &settings, &tally, &mut |next| {
+        match next {
+            Ok(chat) => check(&chat),
+            Err(failure) => {
+                let has_field = matches!(failure, Failure::Line { field, .. } if !field.is_empty());
+                assert!(has_field, "the error names no field");
+                good = false;
+            }
+        }
+        Ok(true)
+    });
+    read.is_ok() && good
+}
+
+fn check(chat: &Chat) {
+    assert!(!chat.external_ref.is_empty() && !chat.participants.is_empty());
+    for turn in &chat.turns {
+        assert!(!turn.author.subject.is_empty() && !turn.pieces.is_empty());
+        assert_eq!(turn.time.is_some(), chat.has_times());
+        assert!(chat.closed_at.is_none() || turn.time <= chat.closed_at);
+    }
+}
+
+/// Reads a time in a zone that changes its clocks.
+pub fn is_time(bytes: &Bytes) -> bool {
+    let settings = Settings::new(ReadOptions {
+        timezone: times::zone("Europe/Berlin").ok(),
+        date_order: Some(DateOrder::Dmy),
+        ..ReadOptions::default()
+    });
+    let mut chat = Chat::new(Place { line: 1, index: None }, String::new());
+    text(bytes).is_ok_and(|text| settings.calendar.read(text, "time", &mut chat).is_ok())
+}

@@ -1,0 +1,219 @@
+//! Joins the fragments of each conversation, which may be anywhere in the file.
+//!
+//! A first pass notes where each conversation starts and ends. The next holds conversations in memory until
+//! their last fragment, and leaves those that exceed its budget to a further pass.
+
+use std::collections::{HashMap, HashSet};
+
+use eunoe_cli_common::failure::Failure;
+
+use crate::chat::{Chat, too_long};
+use crate::formats;
+use crate::fragment::Fragment;
+use crate::input::{self, Passes};
+use crate::origin::{self, FileDigest};
+use crate::place::{Malformed, Place};
+use crate::settings::{Format, Settings};
+use crate::times::{DateOrder, Hint};
+use crate::warnings::fingerprint;
+
+/// The budget for incomplete conversations. A single conversation may exceed it.
+pub(super) const HELD_BYTES_MAX: usize = 128 * 1024 * 1024;
+const CHAT_BYTES_MAX: usize = 256 * 1024 * 1024;
+/// Approximate memory for a fragment besides its text.
+const FRAGMENT_OVERHEAD_BYTES: usize = 400;
+
+/// Receives a conversation or the reason why a record is rejected, and returns whether to go on.
+pub(super) type Visitor<'a> = dyn FnMut(Result<Chat, Failure>) -> Result<bool, Failure> + 'a;
+
+/// The fragments of one conversation.
+struct Extent {
+    /// The ordinals of the first and the last.
+    first: u64,
+    last: u64,
+    bytes: usize,
+    /// Whether the conversation has been passed on, or has a malformed fragment.
+    is_done: bool,
+}
+
+/// The result of the first pass.
+#[derive(Default)]
+struct Index {
+    extents: HashMap<[u8; 16], Extent>,
+    digest: FileDigest,
+    /// The first place of each kind of hint.
+    hints: Vec<(Hint, Place)>,
+}
+
+/// The incomplete conversations of one pass.
+#[derive(Default)]
+struct Held {
+    chats: HashMap<[u8; 16], Chat>,
+    bytes: usize,
+    bytes_max: usize,
+    has_deferred: bool,
+}
+
+/// Passes each conversation to `visit` when its last fragment has been read.
+pub(super) fn read(
+    passes: &Passes<'_>,
+    (format, settings): (Format, &Settings),
+    held_bytes_max: usize,
+    visit: &mut Visitor<'_>,
+) -> Result<(), Failure> {
+    let mut settings = settings.clone();
+    let mut index = Index::of(passes, format, &settings)?;
+    if settings.calendar.order.is_none() && !index.hints.is_empty() {
+        settings.calendar.order = Some(index.date_order()?);
+        index = Index::of(passes, format, &settings)?;
+    }
+    let (digest, mut is_first_pass) = (index.digest.finish(), true);
+    loop {
+        let mut fragments = formats::open(passes, format, &settings)?;
+        let mut held = Held {
+            bytes_max: held_bytes_max,
+            ..Held::default()
+        };
+        let mut ordinal = 0;
+        while let Some(fragment) = fragments
+            .next(&settings)
+            .map_err(|error| passes.failure(&error))?
+        {
+            ordinal += 1;
+            let next = match fragment.chat {
+                Ok(chat) => {
+                    let extent = index.extents.get_mut(&fingerprint(&chat.external_ref));
+                    let extent = extent.ok_or_else(|| passes.failure(&input::changed()))?;
+                    let origin = origin::of(&digest, extent.first);
+                    let joined = held.add(chat, ordinal, extent);
+                    joined.map(|joined| joined.and_then(|chat| completed(chat, format, origin)))
+                }
+                Err(reason) => is_first_pass.then(|| Err(reason.at(fragment.place))),
+            };
+            if let Some(next) = next
+                && !visit(next)?
+            {
+                return Ok(());
+            }
+        }
+        if !held.chats.is_empty() {
+            return Err(passes.failure(&input::changed()));
+        }
+        if !held.has_deferred {
+            return Ok(());
+        }
+        is_first_pass = false;
+    }
+}
+
+impl Index {
+    fn of(passes: &Passes<'_>, format: Format, settings: &Settings) -> Result<Self, Failure> {
+        let mut fragments = formats::open(passes, format, settings)?;
+        let (mut index, mut ordinal) = (Self::default(), 0);
+        while let Some(fragment) = fragments.next(settings).map_err(|error| passes.failure(&error))? {
+            ordinal += 1;
+            index.add(&fragment, ordinal);
+        }
+        Ok(index)
+    }
+
+    fn add(&mut self, fragment: &Fragment, ordinal: u64) {
+        self.digest.add(&fragment.source.text);
+        if let Some(hint) = fragment.hint
+            && self.place_of(hint).is_none()
+        {
+            self.hints.push((hint, fragment.place));
+        }
+        if let Some(external_ref) = &fragment.external_ref {
+            let extent = self.extents.entry(fingerprint(external_ref)).or_insert(Extent {
+                first: ordinal,
+                last: ordinal,
+                bytes: 0,
+                is_done: false,
+            });
+            extent.last = ordinal;
+            extent.bytes += fragment.source.text.len() + FRAGMENT_OVERHEAD_BYTES;
+            extent.is_done |= fragment.chat.is_err();
+        }
+    }
+
+    fn place_of(&self, hint: Hint) -> Option<Place> {
+        let found = self.hints.iter().find(|(other, _)| *other == hint);
+        found.map(|(_, place)| *place)
+    }
+
+    fn date_order(&self) -> Result<DateOrder, Failure> {
+        let places = [Hint::DayFirst, Hint::MonthFirst, Hint::Ambiguous].map(|hint| self.place_of(hint));
+        let problem = match places {
+            [Some(_), None, _] | [None, None, None] => return Ok(DateOrder::Dmy),
+            [None, Some(_), _] => return Ok(DateOrder::Mdy),
+            [Some(day), Some(month), _] => {
+                format!("the date in {day} starts with the day, but that in {month} with the month")
+            }
+            [None, None, Some(place)] => format!("the date in {place} may start with the day or the month"),
+        };
+        Err(Failure::usage(format!(
+            "{problem}: set --date-order to dmy, mdy or ymd"
+        )))
+    }
+}
+
+impl Held {
+    /// Adds a fragment, and returns its conversation if it was the last.
+    fn add(&mut self, fragment: Chat, ordinal: u64, extent: &mut Extent) -> Option<Result<Chat, Failure>> {
+        if extent.is_done {
+            return None;
+        }
+        if extent.bytes > CHAT_BYTES_MAX {
+            extent.is_done = true;
+            return Some(Err(too_long("conversation", CHAT_BYTES_MAX).at(fragment.place)));
+        }
+        let key = fingerprint(&fragment.external_ref);
+        if ordinal != extent.first {
+            merge(self.chats.get_mut(&key)?, fragment);
+        } else if self.chats.is_empty() || self.bytes + extent.bytes <= self.bytes_max {
+            self.bytes += extent.bytes;
+            self.chats.insert(key, fragment);
+        } else {
+            self.has_deferred = true;
+            return None;
+        }
+        if ordinal != extent.last {
+            return None;
+        }
+        extent.is_done = true;
+        self.bytes -= extent.bytes;
+        self.chats.remove(&key).map(Ok)
+    }
+}
+
+/// Adds a later fragment. Only one that describes the conversation itself has a creation time.
+fn merge(chat: &mut Chat, later: Chat) {
+    if later.created_at.is_some() {
+        (chat.created_at, chat.title) = (later.created_at, later.title);
+        (chat.is_closed, chat.closed_at) = (later.is_closed, later.closed_at);
+    }
+    if !later.participants.is_empty() {
+        chat.participants = later.participants;
+    }
+    chat.turns.extend(later.turns);
+    chat.warnings.extend(later.warnings);
+    chat.unknown_keys.merge(&later.unknown_keys);
+}
+
+/// Keeps the last copy of each message, and puts the turns in order.
+fn completed(mut chat: Chat, format: Format, origin: [u8; 32]) -> Result<Chat, Failure> {
+    let mut seen = HashSet::new();
+    chat.turns.reverse();
+    chat.turns
+        .retain(|turn| turn.key.is_empty() || seen.insert(turn.key.clone()));
+    chat.turns.reverse();
+    // A WhatsApp chat is in order even where the phone's clock was set back.
+    if format != Format::Whatsapp {
+        chat.turns.sort_by_key(|turn| turn.time);
+    }
+    chat.origin = origin;
+    let place = chat.place;
+    chat.complete().map_err(|reason: Malformed| reason.at(place))?;
+    Ok(chat)
+}

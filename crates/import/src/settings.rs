@@ -1,0 +1,98 @@
+//! The options that determine how a file is read.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use eunoe_types::limits;
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+
+use crate::times::{self, Calendar, DateOrder};
+
+/// The format of a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub(super) enum Format {
+    Native,
+    Chatwoot,
+    Intercom,
+    Zendesk,
+    Whatsapp,
+    Csv,
+}
+
+/// The meaning of a CSV column.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub(super) enum Column {
+    Conversation,
+    Time,
+    Date,
+    From,
+    Author,
+    Text,
+    Private,
+}
+
+/// The options of `eunoe import` that describe the file.
+#[derive(Args, Clone, Default)]
+pub(super) struct ReadOptions {
+    /// The file's format [default: recognised by its content]
+    #[arg(long, value_enum)]
+    pub(super) format: Option<Format>,
+    /// Other names for the CSV columns conversation, time, date, from, author, text and private, such as
+    /// conversation=Ticket,text=Comment
+    #[arg(long, value_name = "COLUMN=NAME", value_delimiter = ',', value_parser = column)]
+    pub(super) columns: Vec<(Column, String)>,
+    /// The time zone of times that have no offset, such as Europe/Berlin [default: UTC, with a warning]
+    #[arg(long, value_name = "ZONE", value_parser = times::zone)]
+    pub(super) timezone: Option<TimeZone>,
+    /// The order of day, month and year in dates such as 03/04/25 [default: what the file's dates allow]
+    #[arg(long, value_enum, value_name = "ORDER")]
+    pub(super) date_order: Option<DateOrder>,
+    /// An author who is an agent, in a WhatsApp chat or a CSV file without roles; may be repeated
+    #[arg(long = "agent", value_name = "NAME")]
+    pub(super) agents: Vec<String>,
+    /// The reference of the conversation in a WhatsApp chat or a CSV file without a conversation column
+    /// [default: derived from the first message]
+    #[arg(long = "ref", value_name = "REF", value_parser = reference)]
+    pub(super) external_ref: Option<String>,
+}
+
+/// Everything that a format needs besides the file's content.
+#[derive(Clone)]
+pub(super) struct Settings {
+    pub(super) options: ReadOptions,
+    pub(super) calendar: Calendar,
+    /// The canonical directory that attachments must be in. A stream has none.
+    pub(super) directory: Option<PathBuf>,
+}
+
+impl Settings {
+    pub(super) fn new(options: ReadOptions) -> Self {
+        Self {
+            calendar: Calendar {
+                zone: options.timezone.clone(),
+                order: options.date_order,
+                now: Timestamp::now().as_millisecond(),
+            },
+            options,
+            directory: None,
+        }
+    }
+}
+
+fn column(text: &str) -> Result<(Column, String), String> {
+    let pair = text.split_once('=').and_then(|(column, name)| {
+        let column = <Column as clap::ValueEnum>::from_str(column.trim(), true).ok()?;
+        Some((column, name.trim().to_owned()))
+    });
+    pair.ok_or_else(|| {
+        "expected conversation, time, date, from, author, text or private, then = and a name".to_owned()
+    })
+}
+
+fn reference(text: &str) -> Result<String, String> {
+    if text.is_empty() || text.len() > limits::REFERENCE_BYTES_MAX {
+        return Err(format!("expected 1 to {} bytes", limits::REFERENCE_BYTES_MAX));
+    }
+    Ok(text.to_owned())
+}

@@ -1,0 +1,367 @@
+//! Reads the conversations of an import file or of standard input. Each is validated before it is passed on.
+
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
+use eunoe_cli_common::failure::Failure;
+use indicatif::ProgressBar;
+use tokio::sync::mpsc::Sender;
+
+use crate::chat::{Chat, is_visitor};
+use crate::decode::{self, Decoded, Encoding};
+use crate::erased::Erased;
+use crate::formats;
+use crate::groups::{self, HELD_BYTES_MAX, Visitor};
+use crate::input::{self, Input, Passes, SPOOL_BYTES_MAX};
+use crate::origin::FileDigest;
+use crate::place::{Malformed, Place, malformed};
+use crate::records::Records;
+use crate::settings::{Format, Settings};
+use crate::tally::Tally;
+use crate::warnings::fingerprint;
+
+/// A file to import.
+pub(super) struct Source {
+    path: PathBuf,
+    /// `None` for standard input.
+    file: Option<File>,
+    settings: Settings,
+}
+
+impl Source {
+    /// Opens a file, or standard input if `path` is `-`.
+    pub(super) fn open(path: &Path, settings: Settings) -> Result<Self, Failure> {
+        if path == Path::new("-") {
+            return Ok(Self {
+                path: "standard input".into(),
+                file: None,
+                settings,
+            });
+        }
+        Ok(Self {
+            path: path.to_owned(),
+            file: Some(File::open(path).map_err(|error| Failure::file("open", path, &error))?),
+            settings,
+        })
+    }
+
+    /// Reads the whole input for its digest, and then sends the first `limit` conversations to `sender`, in
+    /// order and without the erased ones. Stops at the first malformed line unless those are skipped. If the
+    /// receiver closes, returns `Ok`, because the receiver has the cause.
+    pub(super) fn feed(
+        self,
+        sender: &Sender<Chat>,
+        limit: u64,
+        erased: &Erased,
+        tally: &Tally,
+        bar: &ProgressBar,
+    ) -> Result<(), Failure> {
+        let Self {
+            path,
+            file,
+            mut settings,
+        } = self;
+        let unreadable = |error: io::Error| Failure::file("read", &path, &error);
+        let input = match file {
+            Some(file) if file.metadata().map_err(unreadable)?.is_file() => {
+                // Resolving the file first keeps /dev/stdin from making /dev the directory.
+                let resolved = path.canonicalize().ok();
+                settings.directory = resolved.and_then(|path| path.parent().map(Path::to_owned));
+                Input::in_place(file).map_err(unreadable)?
+            }
+            Some(file) => Input::spool(file, &path, SPOOL_BYTES_MAX)?,
+            None => Input::spool(io::stdin(), &path, SPOOL_BYTES_MAX)?,
+        };
+        bar.set_length(input.size_bytes());
+        let pass = || -> io::Result<Box<dyn Read>> {
+            bar.reset();
+            Ok(Box::new(bar.wrap_read(input.read()?)))
+        };
+        let passes = Passes {
+            path: &path,
+            start: &pass,
+        };
+        let mut taken = 0;
+        read(&passes, &settings, tally, &mut |next| {
+            if taken == limit {
+                return Ok(false);
+            }
+            let mut chat = match next {
+                Ok(chat) => chat,
+                Err(failure) => return tally.skip_or_fail(failure).map(|()| true),
+            };
+            taken += 1;
+            let is_left = erased.filter(&mut chat);
+            tally.warnings().inspect(&chat);
+            if !is_left {
+                tally.line_erased();
+            } else if sender.blocking_send(chat).is_err() {
+                return Ok(false);
+            }
+            Ok(taken < limit)
+        })
+    }
+}
+
+/// Recognises the format of a file, and passes its conversations to `visit`.
+pub(super) fn read(
+    passes: &Passes<'_>,
+    settings: &Settings,
+    tally: &Tally,
+    visit: &mut Visitor<'_>,
+) -> Result<(), Failure> {
+    let format = match settings.options.format {
+        Some(format) => format,
+        None => formats::detect(passes, settings)?,
+    };
+    tally.set_format(format);
+    if format != Format::Native {
+        let mut checked = |next: Result<Chat, Failure>| match next {
+            Ok(chat) if chat.turns.is_empty() => {
+                let mut warnings = tally.warnings();
+                warnings.inspect(&chat);
+                // The system lines at the start of a WhatsApp chat are no conversation of their own.
+                if format != Format::Whatsapp {
+                    warnings.add(chat.place, "line", "has no messages and was left out");
+                }
+                Ok(true)
+            }
+            Ok(mut chat) if lacks_the_agents(&chat, settings) => {
+                chat.warn("--agent", "names no author of the conversation");
+                visit(Ok(chat))
+            }
+            next => visit(next),
+        };
+        return groups::read(passes, (format, settings), HELD_BYTES_MAX, &mut checked);
+    }
+    let unreadable = |error: io::Error| passes.failure(&error);
+    let digest = FileDigest::of(passes.open()?).map_err(unreadable)?;
+    let mut chats = Chats::new(passes.open()?, digest).map_err(unreadable)?;
+    while let Some(next) = chats.next(settings).map_err(unreadable)? {
+        if !visit(next)? {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Detects a misspelt `--agent`, which would make the agent a visitor.
+fn lacks_the_agents(chat: &Chat, settings: &Settings) -> bool {
+    !settings.options.agents.is_empty() && chat.turns.iter().all(|turn| is_visitor(&turn.author))
+}
+
+/// The conversations of a file in the native format.
+struct Chats {
+    records: Records,
+    encoding: Encoding,
+    /// Maps the digest of each reference to its place. Two conversations with the same reference would be
+    /// merged.
+    first_places: HashMap<[u8; 16], Place>,
+    /// The digest of the whole file, from the first pass.
+    file_digest: [u8; 32],
+    /// The digest of the records that this pass has read.
+    read: FileDigest,
+}
+
+impl Chats {
+    /// Detects the compression and the encoding.
+    fn new(raw: Box<dyn Read>, file_digest: [u8; 32]) -> io::Result<Self> {
+        let (reader, encoding) = decode::open(raw)?;
+        Ok(Self {
+            records: Records::new(reader),
+            encoding,
+            first_places: HashMap::new(),
+            file_digest,
+            read: FileDigest::default(),
+        })
+    }
+
+    /// Returns the next conversation, or the reason why its line is rejected.
+    fn next(&mut self, settings: &Settings) -> io::Result<Option<Result<Chat, Failure>>> {
+        let Some((place, record)) = self.records.next()? else {
+            if self.read.finish() != self.file_digest {
+                return Err(input::changed());
+            }
+            return Ok(None);
+        };
+        let decoded = record.map(|bytes| decode::record(&bytes, self.encoding));
+        self.read
+            .add(decoded.as_ref().map_or("", |decoded| decoded.text.as_str()));
+        let chat = decoded.and_then(|decoded| {
+            let mut chat = self.parse(place, &decoded, settings)?;
+            chat.origin = self.read.origin(&self.file_digest);
+            Ok(chat)
+        });
+        Ok(Some(chat.map_err(|malformed| malformed.at(place))))
+    }
+
+    fn parse(&mut self, place: Place, decoded: &Decoded, settings: &Settings) -> Result<Chat, Malformed> {
+        let mut chat = formats::parse_native(place, &decoded.text, settings)?;
+        decoded.verify_for(&mut chat)?;
+        match self.first_places.entry(fingerprint(&chat.external_ref)) {
+            Entry::Vacant(entry) => {
+                entry.insert(place);
+                Ok(chat)
+            }
+            Entry::Occupied(entry) => Err(malformed("id", format!("duplicates the id in {}", entry.get()))),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write as _;
+
+    use flate2::Compression;
+    use flate2::write::GzEncoder;
+
+    use super::*;
+    use crate::settings::ReadOptions;
+    use eunoe_cli_common::output::Output;
+
+    fn line(id: &str) -> String {
+        format!("{{\"id\":\"{id}\",\"turns\":[{{\"from\":\"agent\",\"text\":\"x\"}}]}}\n")
+    }
+
+    /// Returns the references that were sent, the result of reading, and the number of skipped lines.
+    fn feed(content: &[u8], skip_bad: bool, limit: u64) -> (Vec<String>, Result<(), String>, u64) {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("chats");
+        std::fs::write(&path, content).unwrap();
+        let (sender, mut receiver) = tokio::sync::mpsc::channel(100);
+        let tally = Tally::new(skip_bad, Output::Text, ProgressBar::hidden());
+        let source = Source::open(&path, Settings::new(ReadOptions::default())).unwrap();
+        let fed = source.feed(&sender, limit, &Erased::default(), &tally, &ProgressBar::hidden());
+        let mut references = Vec::new();
+        while let Ok(chat) = receiver.try_recv() {
+            references.push(format!("{}:{}", chat.place.line, chat.external_ref));
+        }
+        (
+            references,
+            fed.map_err(|failure| failure.to_string()),
+            tally.counts().skipped,
+        )
+    }
+
+    #[test]
+    fn gzip_is_recognised_and_the_last_line_needs_no_end() {
+        let text = format!("{}\n{}", line("a"), line("b").trim_end());
+        let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+        encoder.write_all(text.as_bytes()).unwrap();
+        let expected = (vec!["1:a".to_owned(), "3:b".to_owned()], Ok(()), 0);
+        assert_eq!(feed(text.as_bytes(), false, 9), expected);
+        assert_eq!(feed(&encoder.finish().unwrap(), false, 9), expected);
+    }
+
+    fn ids(content: &[u8]) -> String {
+        let (references, fed, _) = feed(content, false, 9);
+        fed.unwrap();
+        references.join(" ")
+    }
+
+    #[test]
+    fn encodings_are_detected() {
+        let text = format!("{}{}", line("ü€"), line("b"));
+        for text in [format!("\u{feff}{text}"), text] {
+            let little: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+            let big: Vec<u8> = text.encode_utf16().flat_map(u16::to_be_bytes).collect();
+            for content in [text.into_bytes(), little, big] {
+                assert_eq!(ids(&content), "1:ü€ 2:b");
+            }
+        }
+        assert_eq!(ids(b"{\"id\":\"\xfc\x80\",\"turns\":[]}"), "1:ü€");
+        let joined = format!("\u{feff}{}\u{feff}{}", line("a"), line("b"));
+        assert_eq!(ids(joined.as_bytes()), "1:a 2:b");
+    }
+
+    #[test]
+    fn every_line_ending_is_accepted() {
+        let text = format!("{} \n{}", line("a"), line("b"));
+        for ending in ["\n", "\r\n", "\r"] {
+            assert_eq!(ids(text.replace('\n', ending).as_bytes()), "1:a 3:b");
+        }
+        assert_eq!(ids(b"{\"id\":\"a\",\r\"turns\":[]}\n"), "1:a");
+    }
+
+    #[test]
+    fn arrays_and_indented_objects_are_read() {
+        let array = format!("[\n{},{}]\n", line(r#"a\"],"#), line("b"));
+        assert_eq!(ids(array.as_bytes()), "2:a\"], 3:b");
+        assert_eq!(ids(b" [ ] "), "");
+        let indented = "{\n \"id\": 1,\n \"turns\": []\n}\n{\n \"id\": 2,\n \"turns\": []\n}\n";
+        assert_eq!(ids(indented.as_bytes()), "1:1 5:2");
+    }
+
+    #[test]
+    fn an_error_in_an_array_names_the_element() {
+        let (_, fed, _) = feed(br#"[{"id":1,"turns":[]},{"id":2}]"#, false, 9);
+        assert_eq!(fed.unwrap_err(), "line 1: [1].turns: is missing");
+        let (references, fed, _) = feed(br#"[{"id":1,"turns":[]},"#, false, 9);
+        assert_eq!(references, ["1:1"]);
+        assert_eq!(fed.unwrap_err(), "line 1: line: the file ends inside the array");
+    }
+
+    #[test]
+    fn a_lone_surrogate_in_a_reference_is_refused() {
+        let (_, fed, _) = feed(line(r"a\ud83d").as_bytes(), false, 9);
+        assert_eq!(
+            fed.unwrap_err(),
+            "line 1: id: contains a lone surrogate or an invalid byte"
+        );
+    }
+
+    #[test]
+    fn reading_stops_at_the_first_malformed_line() {
+        let text = format!("{}{{\"id\":\"b\"}}\n{}", line("a"), line("c"));
+        let (references, fed, skipped) = feed(text.as_bytes(), false, 9);
+        assert_eq!(references, ["1:a"]);
+        assert_eq!(fed.unwrap_err(), "line 2: turns: is missing");
+        assert_eq!(skipped, 0);
+    }
+
+    #[test]
+    fn malformed_lines_can_be_left_out() {
+        let text = format!("{}{{\"id\":\"b\"}}\n\u{fffd}\n{}", line("a"), line("c"));
+        let (references, fed, skipped) = feed(text.as_bytes(), true, 9);
+        assert_eq!(
+            (references, fed, skipped),
+            (vec!["1:a".to_owned(), "4:c".to_owned()], Ok(()), 2)
+        );
+    }
+
+    #[test]
+    fn a_reference_may_not_come_twice() {
+        let text = format!("{}{}{}", line("a"), line("b"), line("a"));
+        let (_, fed, _) = feed(text.as_bytes(), false, 9);
+        assert_eq!(fed.unwrap_err(), "line 3: id: duplicates the id in line 1");
+    }
+
+    #[test]
+    fn the_first_conversations_only() {
+        let text = format!("{}{}not json", line("a"), line("b"));
+        let (references, fed, _) = feed(text.as_bytes(), false, 2);
+        assert_eq!((references.len(), fed), (2, Ok(())));
+    }
+
+    #[test]
+    fn a_second_pass_with_other_records_is_an_error() {
+        let digest = FileDigest::of(Box::new(io::Cursor::new(line("a")))).unwrap();
+        let mut chats = Chats::new(Box::new(io::Cursor::new(line("b"))), digest).unwrap();
+        let settings = Settings::new(ReadOptions::default());
+        assert!(chats.next(&settings).unwrap().is_some());
+        let error = chats.next(&settings).err().unwrap();
+        assert_eq!(error.to_string(), "the file changed during the import");
+    }
+
+    #[test]
+    fn a_truncated_archive_is_an_error() {
+        let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+        encoder.write_all(line("a").as_bytes()).unwrap();
+        let archive = encoder.finish().unwrap();
+        let (_, fed, _) = feed(&archive[..archive.len() - 6], false, 9);
+        assert!(fed.unwrap_err().starts_with("cannot read "));
+    }
+}

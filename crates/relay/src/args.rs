@@ -1,0 +1,31 @@
+//! The options of `eunoe recipient relay`.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use eunoe_cli_common::options::seconds;
+
+/// `eunoe recipient relay`
+#[derive(Args)]
+pub struct RelayArgs {
+    /// The recipient's name in the policy
+    #[arg(long, value_name = "NAME")]
+    pub(crate) recipient: String,
+    /// Where to POST each notification. It must use https unless its host is a loopback address or localhost
+    #[arg(long)]
+    pub(crate) url: String,
+    /// File with the Standard Webhooks signing secret of at least 24 bytes: whsec_ followed by base64, or the
+    /// secret itself
+    #[arg(long, value_name = "FILE")]
+    pub(crate) secret_file: PathBuf,
+    /// CA certificates with which to verify the endpoint, instead of the system's
+    #[arg(long, value_name = "PEM")]
+    pub(crate) ca_file: Option<PathBuf>,
+    /// Seconds between two polls while there is nothing to deliver
+    #[arg(long, value_name = "SECONDS", default_value = "1", value_parser = seconds)]
+    pub(crate) interval: Duration,
+    /// Exit once there is nothing left to pull
+    #[arg(long)]
+    pub(crate) drain: bool,
+}

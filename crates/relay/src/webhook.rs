@@ -1,0 +1,210 @@
+//! One signed HTTP request to a recipient: bounded in time and size, and never redirected. No error quotes
+//! the URL, which may contain credentials.
+
+use std::io::{self, Read as _};
+use std::path::Path;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::https;
+use ureq::http::Uri;
+use ureq::{Agent, Error, Proxy};
+use url::{Host, Url};
+
+use crate::secret::Secret;
+
+/// Timeout for a whole exchange, from name resolution to the last byte.
+const TIMEOUT: Duration = Duration::from_secs(15);
+/// Shorter than the keep-alive timeout of common servers, so that a request is rarely sent on a connection
+/// that the server is closing.
+const IDLE_MAX: Duration = Duration::from_secs(1);
+const RESPONSE_BYTES_MAX: u64 = 64 * 1024;
+
+/// The result of one request.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Answer {
+    /// The endpoint responded.
+    Status {
+        code: u16,
+        retry_after: Option<Duration>,
+    },
+    /// Why there is no response. The endpoint may still have received the request.
+    Failed(String),
+}
+
+/// A recipient's endpoint.
+pub(crate) struct Webhook {
+    agent: Agent,
+    uri: Uri,
+    secret: Secret,
+}
+
+impl Webhook {
+    /// Checks the URL and loads the CA certificates. It sends nothing.
+    pub(crate) fn new(url: &str, secret: Secret, ca_file: Option<&Path>) -> Result<Self, Failure> {
+        let (uri, is_loopback) =
+            parse_url(url).map_err(|problem| Failure::usage(format!("--url {problem}")))?;
+        let roots = match ca_file {
+            Some(path) => https::file_roots(path)?,
+            None if uri.scheme_str() == Some("https") => https::system_roots()?,
+            None => Vec::new(),
+        };
+        let agent = https::agent(roots, TIMEOUT)
+            .proxy(Proxy::try_from_env().filter(|_| !is_loopback))
+            .max_idle_age(IDLE_MAX)
+            .build()
+            .into();
+        Ok(Self { agent, uri, secret })
+    }
+
+    /// Sends a JSON body, and blocks until the response or the timeout.
+    pub(crate) fn post(&self, id: &str, body: &str) -> Answer {
+        let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let time_s = since_epoch.as_secs();
+        let sent = self
+            .agent
+            .post(self.uri.clone())
+            .content_type("application/json")
+            .header("webhook-id", id)
+            .header("webhook-timestamp", time_s.to_string())
+            .header("webhook-signature", self.secret.sign(id, time_s, body))
+            .send(body);
+        let response = match sent {
+            Ok(response) => response,
+            Err(error) => return Answer::Failed(describe(&error)),
+        };
+        let code = response.status().as_u16();
+        let header = response.headers().get("retry-after");
+        let retry_after = header.and_then(|value| retry_after(value.to_str().ok()?, SystemTime::now()));
+        // Only the status counts. The body is read so that the connection can be used again.
+        let mut rest = response.into_body().into_reader().take(RESPONSE_BYTES_MAX);
+        let _ = io::copy(&mut rest, &mut io::sink());
+        Answer::Status { code, retry_after }
+    }
+}
+
+/// Returns the address, and whether its host is this machine.
+fn parse_url(text: &str) -> Result<(Uri, bool), &'static str> {
+    let invalid = "is not a valid URL";
+    let url = Url::parse(text).map_err(|_| invalid)?;
+    let is_loopback = match url.host() {
+        Some(Host::Domain(name)) => name == "localhost",
+        Some(Host::Ipv4(address)) => address.is_loopback(),
+        Some(Host::Ipv6(address)) => address.is_loopback(),
+        None => false,
+    };
+    match (url.scheme(), is_loopback) {
+        ("https", _) | ("http", true) => Ok((url.as_str().parse().map_err(|_| invalid)?, is_loopback)),
+        _ => Err("must start with https://, or with http:// for a loopback host"),
+    }
+}
+
+/// Parses the header Retry-After, which is a number of seconds or a date.
+fn retry_after(value: &str, now: SystemTime) -> Option<Duration> {
+    match value.trim().parse() {
+        Ok(seconds) => Some(Duration::from_secs(seconds)),
+        Err(_) => httpdate::parse_http_date(value).ok()?.duration_since(now).ok(),
+    }
+}
+
+/// Describes an error. Only those that never contain the URL or a part of the response are quoted.
+fn describe(error: &Error) -> String {
+    let is_quotable = matches!(
+        error,
+        Error::Io(_)
+            | Error::Timeout(_)
+            | Error::HostNotFound
+            | Error::ConnectionFailed
+            | Error::ConnectProxyFailed(_)
+            | Error::Tls(_)
+            | Error::Rustls(_)
+    );
+    match is_quotable {
+        true => error.to_string(),
+        false => "no valid HTTP response".to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write as _;
+    use std::net::TcpListener;
+    use std::thread;
+
+    use super::*;
+
+    fn secret() -> Secret {
+        Secret::parse(&[b'a'; 24]).unwrap()
+    }
+
+    /// Posts `{}` to a server that gives this response, and returns the answer and the request.
+    fn exchange(response: &'static str) -> (Answer, String) {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}/hook?key=hidden", listener.local_addr().unwrap());
+        let server = thread::spawn(move || {
+            let (mut stream, _) = listener.accept().unwrap();
+            let (mut request, mut byte) = (Vec::new(), [0]);
+            while !request.ends_with(b"\r\n\r\n{}") {
+                stream.read_exact(&mut byte).unwrap();
+                request.extend(byte);
+            }
+            stream.write_all(response.as_bytes()).unwrap();
+            String::from_utf8(request).unwrap()
+        });
+        let answer = Webhook::new(&url, secret(), None).unwrap().post("A1", "{}");
+        (answer, server.join().unwrap())
+    }
+
+    #[test]
+    fn a_request_is_signed_and_not_redirected() {
+        let (answer, request) =
+            exchange("HTTP/1.1 307 Moved\r\nlocation: /other\r\nretry-after: 7\r\ncontent-length: 0\r\n\r\n");
+        let retry_after = Some(Duration::from_secs(7));
+        assert_eq!(
+            answer,
+            Answer::Status {
+                code: 307,
+                retry_after
+            }
+        );
+        let header = |name: &str| request.lines().find_map(|line| line.strip_prefix(name)).unwrap();
+        let time_s = header("webhook-timestamp: ").parse().unwrap();
+        assert_eq!(header("webhook-id: "), "A1");
+        assert_eq!(header("webhook-signature: "), secret().sign("A1", time_s, "{}"));
+    }
+
+    #[test]
+    fn a_failure_does_not_quote_the_url() {
+        let (answer, _) = exchange("/hook?key=hidden is unknown\r\n\r\n");
+        assert!(
+            matches!(&answer, Answer::Failed(cause) if !cause.contains("hidden")),
+            "{answer:?}"
+        );
+    }
+
+    #[test]
+    fn plain_http_is_only_for_loopback_hosts() {
+        for (url, expected) in [
+            ("https://user:word@crm.example/hook?a=b", Some(false)),
+            ("http://127.0.0.1:8080/hook", Some(true)),
+            ("http://[::1]/", Some(true)),
+            ("http://LOCALHOST", Some(true)),
+            ("http://crm.example/", None),
+            ("http://localhost.crm.example/", None),
+            ("http://127.0.0.1@crm.example/", None),
+            ("ftp://localhost/", None),
+            ("crm.example", None),
+        ] {
+            let parsed = parse_url(url).ok();
+            assert_eq!(parsed.map(|(_, is_loopback)| is_loopback), expected, "{url}");
+        }
+    }
+
+    #[test]
+    fn retry_after_is_seconds_or_a_date() {
+        let seconds = |value: &str| retry_after(value, UNIX_EPOCH).map(|delay| delay.as_secs());
+        assert_eq!(seconds("120"), Some(120));
+        assert_eq!(seconds("Thu, 01 Jan 1970 00:01:00 GMT"), Some(60));
+        assert_eq!(seconds("-1"), None);
+    }
+}

@@ -1,0 +1,195 @@
+//! Formats backup sets, drills and the fault tolerance that they provide.
+
+use std::time::Duration;
+
+use eunoe_cli_common::encoding::hex;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::output::{self, list, printable};
+use eunoe_client::Cluster;
+use eunoe_client::cluster_types::{BackupKind, BackupSet, DrillResult, Survival};
+use eunoe_client::types::Timestamp;
+use indicatif::{ProgressBar, ProgressStyle};
+use serde_json::{Value, json};
+
+use super::status::root_json;
+
+pub fn sets_text(sets: &[BackupSet], survival: Option<&Survival>) -> String {
+    let mut lines: Vec<String> = sets.iter().map(set_text).collect();
+    lines.extend(survival.iter().flat_map(|survival| survival_text(survival)));
+    lines.join("\n")
+}
+
+pub fn kind(set: &BackupSet) -> &'static str {
+    match set.kind() {
+        BackupKind::Data => "data",
+        BackupKind::Keys => "keys",
+        BackupKind::Unspecified => "unknown",
+    }
+}
+
+pub fn set_json(set: &BackupSet) -> Value {
+    if !set.complete {
+        return json!({"name": set.name, "kind": kind(set), "complete": false});
+    }
+    json!({
+        "name": set.name,
+        "kind": kind(set),
+        "complete": true,
+        "manifest_sha256": hex(&set.manifest_sha256),
+        "epoch": set.epoch,
+        "incarnation": set.incarnation,
+        "created_ms": set.created_ms,
+        "node": set.node_id,
+        "bytes": set.bytes,
+    })
+}
+
+fn set_text(set: &BackupSet) -> String {
+    let (kind, name) = (kind(set), printable(&set.name));
+    if !set.complete {
+        return format!("{kind} {name}  UNFINISHED OR DAMAGED: it will never be restored");
+    }
+    let seconds = i64::try_from(set.created_ms / 1_000).unwrap_or_default();
+    let saved = Timestamp { seconds, nanos: 0 };
+    format!(
+        "{kind} {name}  saved {saved}, {} bytes, epoch {}, by node {}",
+        set.bytes, set.epoch, set.node_id
+    )
+}
+
+pub fn survival_json(survival: &Survival) -> Value {
+    json!({
+        "root": survival.root.as_ref().map(root_json),
+        "exported_epoch": survival.exported_epoch,
+        "fatal_sites": survival.fatal_sites,
+    })
+}
+
+/// Describes the cluster's fault tolerance, and which failures would lose all data.
+pub fn survival_text(survival: &Survival) -> Vec<String> {
+    let Some(root) = &survival.root else {
+        return vec!["the state of the root key is unknown".to_owned()];
+    };
+    let exported = match survival.exported_epoch {
+        Some(epoch) if epoch == root.epoch => {
+            format!(
+                "the key trees of the current epoch ({epoch}) are in the backup destination: the data \
+                 survives the loss of all disks if enough vaults remain"
+            )
+        }
+        Some(epoch) => format!(
+            "THE KEY TREES OF THE CURRENT EPOCH ({}) ARE NOT IN THE BACKUP DESTINATION, only those of \
+             epoch {epoch}: until they are, a restore recovers the state before the current epoch",
+            root.epoch
+        ),
+        None => "NO KEY TREES ARE IN THE BACKUP DESTINATION: there is nothing to restore from".to_owned(),
+    };
+    let (present, needed) = (root.present.len(), root.threshold);
+    let vaults = match root.losses_left {
+        None => format!(
+            "ONLY {present} VAULTS RESPOND, BUT {needed} ARE NEEDED: if the others are lost, all data is \
+             lost, regardless of backups"
+        ),
+        Some(left) => format!(
+            "{left} of the {present} responding vaults can be lost; losing {} loses all data, regardless \
+             of backups, because the root key needs {needed} shares",
+            left + 1
+        ),
+    };
+    let sites = match survival.fatal_sites.as_slice() {
+        [] => "no single site holds so many vaults that losing it would lose all data".to_owned(),
+        sites => {
+            let sites: Vec<String> = sites.iter().map(|site| printable(site)).collect();
+            format!("LOSING ANY ONE OF THESE SITES LOSES ALL DATA: {}", list(&sites))
+        }
+    };
+    vec![exported, vaults, sites]
+}
+
+pub fn drill_text(result: &DrillResult) -> String {
+    let mut lines: Vec<String> = result.sets.iter().map(set_text).collect();
+    lines.push(format!(
+        "verified in {} s: every byte is intact, {} rows satisfy all invariants, and the current root key \
+         unwraps the keys of {} of {} conversations with {} messages; {} were erased after the backup",
+        result.took_ms.div_ceil(1_000),
+        result.rows,
+        result.keys_opened,
+        result.conversations,
+        result.messages,
+        result.erased_conversations
+    ));
+    lines.push(
+        "not verified: that the old cluster's nodes can hand over their shares, that new machines are \
+         available, and the content of any message"
+            .to_owned(),
+    );
+    lines.extend(result.survival.iter().flat_map(survival_text));
+    lines.join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use eunoe_client::cluster_types::Root;
+
+    use super::*;
+
+    fn survival(exported: Option<u64>, losses_left: Option<u32>, sites: &[&str]) -> String {
+        let root = Root {
+            epoch: 4,
+            holders: vec![1, 2, 3],
+            threshold: 2,
+            present: vec![1, 2, 3],
+            losses_left,
+            sealed: false,
+        };
+        let survival = Survival {
+            root: Some(root),
+            exported_epoch: exported,
+            fatal_sites: sites.iter().map(|site| (*site).to_owned()).collect(),
+        };
+        survival_text(&survival).join("\n")
+    }
+
+    #[test]
+    fn text_output_describes_what_would_lose_all_data() {
+        let good = survival(Some(4), Some(1), &[]);
+        assert!(
+            good.contains("1 of the 3 responding vaults can be lost; losing 2 loses all data"),
+            "{good}"
+        );
+        assert!(good.contains("survives the loss of all disks") && good.contains("no single site"));
+        assert!(survival(Some(3), Some(1), &[]).contains("only those of epoch 3"));
+        assert!(survival(None, Some(1), &[]).contains("nothing to restore from"));
+        assert!(survival(Some(4), None, &[]).contains("BUT 2 ARE NEEDED"));
+        assert!(survival(Some(4), Some(0), &["de/fra/fra1"]).ends_with("LOSES ALL DATA: de/fra/fra1"));
+    }
+
+    #[test]
+    fn backup_sets_are_formatted_as_json_and_text() {
+        let set = BackupSet {
+            name: "001-1".to_owned(),
+            kind: BackupKind::Keys.into(),
+            complete: true,
+            manifest_sha256: vec![0xab; 2].into(),
+            epoch: 4,
+            incarnation: 1,
+            created_ms: 1_700_000_000_000,
+            node_id: 1,
+            bytes: 7,
+        };
+        assert_eq!(
+            set_json(&set).to_string(),
+            r#"{"bytes":7,"complete":true,"created_ms":1700000000000,"epoch":4,"incarnation":1,"kind":"keys","manifest_sha256":"abab","name":"001-1","node":1}"#
+        );
+        assert_eq!(
+            set_text(&set),
+            "keys 001-1  saved 2023-11-14T22:13:20Z, 7 bytes, epoch 4, by node 1"
+        );
+        let unfinished = BackupSet {
+            complete: false,
+            ..set
+        };
+        assert!(set_text(&unfinished).contains("UNFINISHED"));
+    }
+}

@@ -1,0 +1,59 @@
+//! The part of `eunoe cluster status` that describes the export of the key trees.
+
+use eunoe_cli_common::output::list;
+use eunoe_client::cluster_types::{BackupStatus, Node};
+use serde_json::{Value, json};
+
+pub fn to_json(backups: &BackupStatus) -> Value {
+    json!({
+        "awaits_export": backups.awaits_export,
+        "with_destination": backups.with_destination,
+        "without_destination": backups.without_destination,
+    })
+}
+
+/// Describes in one line whether erasures wait for an export, and whether a node can make one.
+pub fn to_text(backups: &BackupStatus, nodes: &[Node]) -> String {
+    let exported = match backups.awaits_export {
+        true => "backups: the current key trees are NOT EXPORTED yet, so erasures stay REKEYED",
+        false => "backups: the current key trees are exported",
+    };
+    if backups.without_destination.is_empty() {
+        return exported.to_owned();
+    }
+    let can_export = |node: &Node| {
+        node.reachable && node.suspension.is_none() && backups.with_destination.contains(&node.id)
+    };
+    let remedy = match nodes.iter().any(can_export) {
+        true => "",
+        false => "; NO AVAILABLE NODE CAN EXPORT: configure [backup], or run `eunoe cluster backups disable`",
+    };
+    format!(
+        "{exported}; nodes without [backup]: {}{remedy}",
+        list(&backups.without_destination)
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn text_warns_if_no_reachable_node_has_a_destination() {
+        let backups = BackupStatus {
+            awaits_export: true,
+            with_destination: vec![2],
+            without_destination: vec![1, 3],
+        };
+        let text = |reachable| {
+            let node = Node {
+                id: 2,
+                reachable,
+                ..Default::default()
+            };
+            to_text(&backups, &[node])
+        };
+        assert!(text(true).ends_with("erasures stay REKEYED; nodes without [backup]: 1 3"));
+        assert!(text(false).contains("1 3; NO AVAILABLE NODE CAN EXPORT"));
+    }
+}

@@ -1,0 +1,6 @@
+//! Formats the state of a cluster.
+
+pub mod backup;
+pub mod clock;
+pub mod key_export;
+pub mod status;

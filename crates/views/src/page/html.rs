@@ -1,0 +1,103 @@
+//! Formats a report as a printable page without scripts or external assets.
+
+use maud::{DOCTYPE, Markup, PreEscaped, html};
+
+use super::outline::{Block, Outline};
+use super::wording::or_else;
+
+const STYLE: &str = include_str!("page.css");
+const CONTENT_SECURITY_POLICY: &str =
+    "default-src 'none'; style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'";
+
+/// Replaces the characters that could reverse the text around them, and those that XML forbids. It does not
+/// escape markup, which `maud` does.
+pub fn inert(text: &str) -> String {
+    let is_unsafe = |c: char| {
+        (c.is_control() && !matches!(c, '\n' | '\t'))
+            || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{fffe}' | '\u{ffff}')
+    };
+    text.replace("\r\n", "\n").replace(is_unsafe, "\u{fffd}")
+}
+
+/// Returns the whole page.
+pub fn render(outline: &Outline) -> String {
+    let subtitle = inert(&outline.subtitle);
+    let page = html! {
+        (DOCTYPE)
+        html lang="en" {
+            head {
+                meta charset="utf-8";
+                meta http-equiv="Content-Security-Policy" content=(CONTENT_SECURITY_POLICY);
+                meta name="referrer" content="no-referrer";
+                meta name="viewport" content="width=device-width, initial-scale=1";
+                title { (outline.title) ": " (subtitle) }
+                style { (PreEscaped(STYLE)) }
+            }
+            body {
+                header {
+                    h1 { (outline.title) }
+                    p { (subtitle) }
+                }
+                main {
+                    @for one in &outline.blocks { (block(one)) "\n" }
+                }
+            }
+        }
+    };
+    page.into_string() + "\n"
+}
+
+/// Returns one part of a page.
+pub fn block(block: &Block) -> Markup {
+    match block {
+        Block::Heading(text) => html! { h2 { (inert(text)) } },
+        Block::Subheading(text) => html! { h3 { (inert(text)) } },
+        Block::Paragraph(text) => html! { p { (inert(text)) } },
+        Block::Facts(facts) => html! {
+            table class="facts" {
+                @for fact in facts {
+                    tr { th scope="row" { (fact.0) } (cell(&fact.1)) }
+                }
+            }
+        },
+        Block::Table(columns, rows) => html! {
+            table {
+                thead { tr { @for column in columns.iter() { th scope="col" { (column) } } } }
+                tbody {
+                    @for row in rows {
+                        tr { @for value in row { (cell(value)) } }
+                    }
+                }
+            }
+        },
+        Block::List(items) => html! { ul { @for item in items { li { (inert(item)) } } } },
+        Block::Verbatim(text) => html! { div class="verbatim" { (inert(text)) } },
+        Block::Figure(picture) => html! { figure { (picture) } },
+        Block::PageBreak => html! { div class="break" {} },
+    }
+}
+
+fn cell(value: &str) -> Markup {
+    html! { td { (inert(&or_else(value, "none"))) } }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_cell_is_empty_and_an_empty_table_is_a_sentence() {
+        let mut outline = Outline::new("Title", "");
+        outline.facts([("Label", " ".to_owned())]);
+        outline.table(&["Column"], [], "None recorded.");
+        let page = render(&outline);
+        assert!(page.contains("<td>none</td>"), "{page}");
+        assert!(page.contains("<p>None recorded.</p>") && !page.contains("Column"));
+    }
+
+    #[test]
+    fn line_breaks_and_joiners_are_kept_and_controls_are_replaced() {
+        assert_eq!(inert("a\r\nb\u{200d}\t"), "a\nb\u{200d}\t");
+        assert_eq!(inert("\0\u{1b}\u{202e}\u{2067}\u{ffff}"), "\u{fffd}".repeat(5));
+    }
+}

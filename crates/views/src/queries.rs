@@ -1,0 +1,52 @@
+//! Fetches what both a command and a page of the console show.
+
+use eunoe_cli_common::context::{operator_client, tenant_client_as};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::json::millis;
+use eunoe_cli_common::options::Global;
+use eunoe_client::Client;
+use eunoe_client::accountability_types::{
+    Breach, CheckTenantRequest, Finding, GetRecordOfProcessingRequest, ListBreachesRequest,
+    RecordOfProcessing,
+};
+use eunoe_types::Role;
+
+/// Checks the tenant's documents, recipients and deadlines.
+pub async fn check_tenant(global: &Global) -> Result<Vec<Finding>, Failure> {
+    let client = tenant_client_as(global, Role::Dpo).await?;
+    Ok(client.check_tenant(CheckTenantRequest::default()).await?.findings)
+}
+
+/// Checks the cluster's health.
+pub async fn check_cluster(global: &Global) -> Result<Vec<Finding>, Failure> {
+    let client = operator_client(global, None).await?;
+    let findings = client.cluster().check().await?;
+    Ok(findings)
+}
+
+/// Fetches the tenant's record.
+pub async fn fetch_record(global: &Global) -> Result<RecordOfProcessing, Failure> {
+    let client = tenant_client_as(global, Role::Dpo).await?;
+    let request = GetRecordOfProcessingRequest::default();
+    let response = client.get_record_of_processing(request).await?;
+    Ok(response.record.unwrap_or_default())
+}
+
+/// Returns the tenant's breaches, earliest deadline first.
+pub async fn list_breaches(client: &Client) -> Result<Vec<Breach>, Failure> {
+    let (mut breaches, mut page_token) = (Vec::<Breach>::new(), String::new());
+    loop {
+        let request = ListBreachesRequest {
+            page_token,
+            ..Default::default()
+        };
+        let page = client.list_breaches(request).await?;
+        breaches.extend(page.breaches);
+        page_token = page.next_page_token;
+        if page_token.is_empty() {
+            break;
+        }
+    }
+    breaches.sort_by_key(|breach| breach.due_time.as_ref().map(millis));
+    Ok(breaches)
+}
