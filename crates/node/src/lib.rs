@@ -5,13 +5,14 @@
 //! crate does no network or engine I/O of its own, but it reads the configuration, opens the vault and
 //! manages a few local files.
 //!
-//! Each capability has a directory. Capabilities share state through [`context`], and no import cycle between
-//! files crosses their directories.
+//! Each capability has a directory. Its calls are in one of the [`services`], and its background tasks share
+//! state through [`context`]. No import cycle between files crosses these directories.
 
 pub mod accountability;
 pub mod api_error;
 mod backoff;
 pub mod backup;
+mod call;
 pub mod chat;
 pub mod clock;
 pub mod config;
@@ -23,6 +24,7 @@ pub mod env;
 pub mod erasure;
 pub mod error;
 pub mod failpoint;
+mod gate;
 pub mod groups;
 pub mod health;
 pub mod hex;
@@ -39,6 +41,7 @@ pub mod residency;
 pub mod retention;
 pub mod rights;
 mod scrub;
+pub mod services;
 pub mod telemetry;
 pub mod transparency;
 pub mod wire;

@@ -14,7 +14,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::accountability::ledger::flush;
 use crate::backup::report;
-use crate::chat::{Edge, screen};
+use crate::call::CallContext;
 use crate::clock::keeper;
 use crate::config::Config;
 use crate::context::NodeContext;
@@ -35,6 +35,7 @@ use crate::residency::{latency, placement};
 use crate::retention::{compaction, expiry, purge, upload_gc};
 use crate::rights::jobs;
 use crate::scrub;
+use crate::services::Services;
 
 /// A Raft log write that takes longer means that the disk is hung. The node then shuts down so that other
 /// nodes can lead.
@@ -237,30 +238,23 @@ impl Node {
         Ok(())
     }
 
-    /// Creates this node's edge, once its groups are running. Long-running calls end when `stopping` is
+    /// Creates this node's services, once its groups are running. Long-running calls end when `stopping` is
     /// cancelled.
-    pub fn edge(&self, stopping: CancellationToken) -> Result<Edge, NodeError> {
+    pub fn services(&self, stopping: CancellationToken) -> Result<Services, NodeError> {
         let (shared, groups) = (&self.shared, self.shared.groups()?);
         let keys = Keys::new(Arc::clone(&shared.keyring), Arc::clone(&groups), &self.tasks);
-        let state = (
-            Arc::clone(&shared.hub),
-            Arc::clone(&shared.rules),
-            Arc::clone(&shared.ledger),
-        );
-        let edge = Edge::new(
+        let context = CallContext::new(
             groups,
             keys,
             shared.peers.clone(),
-            state,
             &shared.config.limits,
             stopping,
         );
+        let services = Services::new(shared, context);
         if !shared.config.recovery {
-            shared.spawn(jobs::run(&edge));
-            shared.spawn(flush::run(&edge));
-            shared.spawn(screen::run(&edge));
+            services.start_tasks(shared);
         }
-        Ok(edge)
+        Ok(services)
     }
 
     /// Waits for a fault that requires the node to shut down.

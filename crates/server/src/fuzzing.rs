@@ -9,7 +9,7 @@ pub const TOKENS: &[Form] = eunoe_node::chat::fuzzing::TOKENS;
 /// Plaintext encodings inside envelopes.
 pub const CONTENTS: &[Form] = eunoe_node::chat::fuzzing::CONTENTS;
 
-/// Client requests, from raw bytes to the edge's input.
+/// Client requests, from raw bytes to the node's input.
 pub const REQUESTS: &[Reader] = crate::grpc::fuzzing::REQUESTS;
 
 /// Peer messages.

@@ -12,9 +12,9 @@ use eunoe_proto::policy::ProcessingPolicy;
 use eunoe_proto::record::StoredDocument;
 use eunoe_types::{ErrorCode, Kid, TenantId, TimeMs};
 
+use super::AccountabilityService;
 use super::recipients::transfer::is_instrument;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Edge;
 use crate::chat::idempotency::random_id;
 use crate::hex;
 use crate::records::{self, retry_conflicts, unchanged};
@@ -106,13 +106,15 @@ fn validated(given: &Document, policy: Option<&ProcessingPolicy>) -> ApiResult<D
     Ok(document)
 }
 
-impl Edge {
+impl AccountabilityService {
     /// Returns a tenant's documents with their salts from this node's state, oldest first.
     pub(super) fn salted_documents(&self, tenant: Kid) -> ApiResult<Vec<(Document, Vec<u8>)>> {
-        let stored =
-            self.records()
-                .all::<StoredDocument>(&RecordName::new(Collection::Document, tenant, []))?;
-        let now = stored_time(self.now());
+        let stored = self.context.records().all::<StoredDocument>(&RecordName::new(
+            Collection::Document,
+            tenant,
+            [],
+        ))?;
+        let now = stored_time(self.context.now());
         let split = |it: StoredDocument| {
             (
                 with_validity(it.document.unwrap_or_default(), now),
@@ -139,7 +141,7 @@ impl Edge {
         tenant: &TenantId,
         _request: ListDocumentsRequest,
     ) -> ApiResult<ListDocumentsResponse> {
-        let documents = self.documents(self.start_call(tenant).await?)?;
+        let documents = self.documents(self.context.start_call(tenant).await?)?;
         Ok(ListDocumentsResponse { documents })
     }
 
@@ -153,11 +155,12 @@ impl Edge {
             .document
             .ok_or_else(|| ApiError::invalid("document", "must be set"))?;
         let id = self
+            .gate
             .id_for(tenant, Collection::Document, &request.request_id)
             .await?;
         let document = retry_conflicts(|| self.try_add_document(tenant, id, &given)).await?;
         Ok(AddDocumentResponse {
-            document: Some(with_validity(document, stored_time(self.now()))),
+            document: Some(with_validity(document, stored_time(self.context.now()))),
         })
     }
 
@@ -167,8 +170,8 @@ impl Edge {
         id: [u8; 16],
         given: &Document,
     ) -> ApiResult<Document> {
-        let tenant = self.start_call(tenant_id).await?;
-        let rules = self.rules(tenant)?;
+        let tenant = self.context.start_call(tenant_id).await?;
+        let rules = self.gate.rules(tenant)?;
         let policy = rules.settings.policy.as_ref();
         let new = validated(given, policy).map_err(|error| error.within("document"))?;
         let (name, existing) = (
@@ -189,7 +192,7 @@ impl Edge {
                 message,
             ));
         }
-        let now = self.now();
+        let now = self.context.now();
         let document = Document {
             id: hex::text(&id),
             issue_time: new.issue_time.or(now),
@@ -216,13 +219,17 @@ impl Edge {
     }
 
     async fn try_revoke_document(&self, tenant_id: &TenantId, id: [u8; 16]) -> ApiResult<Document> {
-        let name = RecordName::new(Collection::Document, self.start_call(tenant_id).await?, id);
-        let read = self.records().get::<StoredDocument>(&name)?;
+        let name = RecordName::new(
+            Collection::Document,
+            self.context.start_call(tenant_id).await?,
+            id,
+        );
+        let read = self.context.records().get::<StoredDocument>(&name)?;
         let expected = unchanged(read.as_ref());
         let document = read.and_then(|read| read.value.document);
         let mut document = document.ok_or_else(|| ApiError::not_found("document_id", "no such document"))?;
         if document.revoke_time.is_none() {
-            document.revoke_time = self.now();
+            document.revoke_time = self.context.now();
             self.store_document(tenant_id, (name, expected), &document)
                 .await?;
         }
@@ -241,11 +248,11 @@ impl Edge {
             salt: salt.to_vec().into(),
         };
         let batch = WriteRecords {
-            writes: vec![self.records().put(name, &[], expected, &stored)?],
+            writes: vec![self.context.records().put(name, &[], expected, &stored)?],
             adoptions: Vec::new(),
             is_binding: true,
             logged: vec![statement(tenant_id, document, &salt).digest()],
         };
-        records::propose(&self.inner.groups, tenant, RightsAction::Write(batch)).await
+        records::propose(&self.context.groups, tenant, RightsAction::Write(batch)).await
     }
 }

@@ -1,11 +1,31 @@
 //! The controller's own duties: notifying recipients, the access ledger, breaches, documents and reports
 //! (docs/design/accountability.md). Everything is stored as encrypted records.
 
+mod accesses;
 pub mod breach;
 mod documents;
 mod keyed;
 pub mod ledger;
-mod recipients;
+pub(crate) mod recipients;
 pub mod reports;
 mod rows;
 mod wording;
+
+use std::sync::Arc;
+
+use crate::accountability::ledger::AccessLedger;
+use crate::accountability::recipients::Notifier;
+use crate::call::CallContext;
+use crate::gate::PolicyGate;
+use crate::retention::rules::RetentionService;
+use crate::rights::RightsService;
+
+/// The calls on recipients, the access ledger, breaches, documents and reports.
+pub struct AccountabilityService {
+    pub(crate) context: Arc<CallContext>,
+    pub(crate) gate: Arc<PolicyGate>,
+    pub(crate) ledger: Arc<AccessLedger>,
+    pub(crate) retention: Arc<RetentionService>,
+    pub(crate) notifier: Arc<Notifier>,
+    pub(crate) rights: Arc<RightsService>,
+}

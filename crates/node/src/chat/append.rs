@@ -15,11 +15,11 @@ use super::content::PartInput;
 use super::conversations::reply_error;
 use super::encrypt::EncryptedSection;
 use super::idempotency::request_id;
-use super::ownership::Writer;
 use super::rejection::rejection_error;
-use super::{Edge, Person, Position};
+use super::{ChatService, Person, Position};
 use crate::api_error::{ApiError, ApiResult};
 use crate::failpoint::{self, Failpoint};
+use crate::gate::ownership::Writer;
 use crate::groups::{SubmitError, Submitted};
 use crate::telemetry::metrics;
 
@@ -83,11 +83,11 @@ struct Author {
     encrypted: Option<Vec<u8>>,
 }
 
-impl Edge {
+impl ChatService {
     /// Appends one message.
     pub async fn append(&self, tenant: &TenantId, mut message: MessageInput) -> ApiResult<Ack> {
-        self.inner.quota.take(tenant, 1)?;
-        let tenant = self.known_tenant(tenant).await?;
+        self.context.quota.take(tenant, 1)?;
+        let tenant = self.context.known_tenant(tenant).await?;
         let encrypted = match self.encrypt_message(&tenant, &mut message).await {
             Ok(encrypted) => encrypted,
             Err(error) => return self.ack_if_already_stored(&message, error).await,
@@ -95,7 +95,7 @@ impl Edge {
         // Release the tenant first: waiting for a majority may take a long time.
         drop(tenant);
         let submitted = self
-            .inner
+            .context
             .groups
             .try_submit(&encrypted.cached.id, encrypted.operation(None))?;
         self.acknowledge(&message, &encrypted, submitted)
@@ -110,18 +110,20 @@ impl Edge {
         message: &mut MessageInput,
     ) -> ApiResult<EncryptedMessage> {
         let cached = self
+            .conversations
             .conversation(tenant, &message.conversation, "conversation_id")
             .await?;
         let purpose = cached.purpose(&message.purpose)?;
-        let keys = self.keys_of_conversation(&cached.id).await?;
+        let keys = self.cipher.keys_of_conversation(&cached.id).await?;
         if let Profile::Support = cached.profile {
             // Check this before creating any key: once its principal is erased, the conversation permanently
             // rejects messages (docs/design/erasure.md, rule R6).
-            self.newest_of_principal(cached.principal).await?;
+            self.cipher.newest_of_principal(cached.principal).await?;
         }
-        let rules = self.rules(cached.tenant())?;
-        self.respell(tenant, &rules, "author.subject", &mut message.author.subject)?;
-        self.respell_about(tenant, &rules, &mut message.parts)?;
+        let rules = self.gate.rules(cached.tenant())?;
+        self.gate
+            .respell(tenant, &rules, "author.subject", &mut message.author.subject)?;
+        self.gate.respell_about(tenant, &rules, &mut message.parts)?;
         let id = request_id(&keys, message.request_id.as_deref())?;
         let (time, annotation) = (
             self.content_date(&cached, message.time)?,
@@ -132,6 +134,7 @@ impl Edge {
             PartInput::all_about(&message.parts),
         );
         let ownership = self
+            .gate
             .authorise(tenant, &cached, &message.purpose, writer, &about)
             .await?;
         let author_kid = ownership.author.ok_or_else(ApiError::erased)?;
@@ -139,12 +142,12 @@ impl Edge {
             class: cached.retention,
             day: time.day(),
         };
-        let bucket = self.inner.keys.bucket(tenant, bucket).await?;
+        let bucket = self.context.keys.bucket(tenant, bucket).await?;
         let attachments = self
             .claim_attachments(tenant, &cached, &ownership, None, &mut message.parts)
             .await?;
-        let sections = self.sections(tenant, &ownership, &message.parts).await?;
-        let realm = self.inner.keys.unsealed()?.realm();
+        let sections = self.cipher.sections(tenant, &ownership, &message.parts).await?;
+        let realm = self.context.keys.unsealed()?.realm();
         let aad = |envelope| MessageAad {
             realm,
             conversation: cached.id,
@@ -152,10 +155,17 @@ impl Edge {
             envelope,
             day: time.day(),
         };
-        let common = [keys.key.newest(), self.newest(bucket)?, tenant.key().newest()];
+        let common = [
+            keys.key.newest(),
+            self.cipher.newest(bucket)?,
+            tenant.key().newest(),
+        ];
         let sections = (0u8..)
             .zip(sections)
-            .map(|(number, section)| self.encrypt_section(&common, &section, time.day(), &aad(number)))
+            .map(|(number, section)| {
+                self.cipher
+                    .encrypt_section(&common, &section, time.day(), &aad(number))
+            })
             .collect::<ApiResult<_>>()?;
         let author = self.author(tenant, &cached, &keys, author_kid, &message.author)?;
         failpoint::reached(Failpoint::AppendEncrypted);
@@ -184,7 +194,7 @@ impl Edge {
             is_backdated: message.time.is_some(),
         };
         if annotation != Annotation::default() {
-            Box::pin(self.records().require_support()).await?;
+            Box::pin(self.context.records().require_support()).await?;
         }
         Ok(annotation)
     }
@@ -198,11 +208,11 @@ impl Edge {
     ) -> ApiResult<Result<Ack, data::Rejection>> {
         // Run the fence barrier concurrently, so that an ack that needs one waits for one round instead of
         // two.
-        let reply = self.inner.keys.with_fence_barrier(submitted).await;
+        let reply = self.context.keys.with_fence_barrier(submitted).await;
         let reply = reply.unwrap_or(Err(SubmitError::Unknown))?;
         if let data::Reply::Rejected(rejection) = reply {
             if rejection == data::Rejection::UnknownNumber {
-                self.inner.cache.evict(&encrypted.cached.id);
+                self.conversations.evict(&encrypted.cached.id);
             }
             return Ok(Err(rejection));
         }
@@ -234,15 +244,15 @@ impl Edge {
             .cache_numbers(encrypted.author.kid, sets, appended);
         Ok(Ack {
             conversation: encrypted.cached.id,
-            erased: self.is_erased_meanwhile(&encrypted.sections).await?,
-            withheld: self.is_withheld_meanwhile(
+            erased: self.cipher.is_erased_meanwhile(&encrypted.sections).await?,
+            withheld: self.gate.is_withheld_meanwhile(
                 &encrypted.cached,
                 (
                     encrypted.author.kid,
                     encrypted.author.kind == ParticipantKind::Visitor,
                     encrypted.purpose,
                 ),
-                &encrypted.sections,
+                encrypted.sections.iter().map(|section| &section.refs),
             )?,
             redacted: false,
             id: encrypted.id,
@@ -263,7 +273,12 @@ impl Edge {
     ) -> ApiResult<Author> {
         let encrypted = match cached.numbers().participant(&kid) {
             Some(_) => None,
-            None => Some(self.encrypt_participant(tenant, &cached.id, keys.key.newest(), kid, person)?),
+            None => {
+                Some(
+                    self.cipher
+                        .encrypt_participant(tenant, &cached.id, keys.key.newest(), kid, person)?,
+                )
+            }
         };
         Ok(Author {
             kid,

@@ -11,8 +11,9 @@ use eunoe_crypto::KeyRefs;
 use eunoe_custody::Tenant;
 use eunoe_types::{ConversationId, Fault, Kid, RetentionClass};
 
-use super::Edge;
+use super::ConversationName;
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::CallContext;
 
 /// Number of most recent key sets cached per conversation.
 const KEY_SETS: usize = 8;
@@ -103,31 +104,24 @@ impl CachedConversation {
     }
 }
 
-/// The conversation cache.
-pub(super) struct Cache {
-    entries: quick_cache::sync::Cache<ConversationId, Arc<CachedConversation>>,
-}
-
-impl Cache {
-    pub(crate) fn new(conversations: usize) -> Self {
-        Self {
-            entries: quick_cache::sync::Cache::new(conversations),
-        }
-    }
-
-    /// Evicts a conversation whose cached numbers proved wrong.
-    pub(crate) fn evict(&self, id: &ConversationId) {
-        self.entries.remove(id);
-    }
-}
-
 /// The error for a conversation that does not exist or that the caller may not access. The two cases must be
 /// indistinguishable.
 pub(crate) fn conversation_not_found(field: &'static str) -> ApiError {
     ApiError::not_found(field, "no such conversation")
 }
 
-impl Edge {
+/// Finds conversations, and caches what does not change about them.
+pub(crate) struct ConversationCache {
+    pub(crate) context: Arc<CallContext>,
+    pub(crate) entries: quick_cache::sync::Cache<ConversationId, Arc<CachedConversation>>,
+}
+
+impl ConversationCache {
+    /// Evicts a conversation whose cached numbers proved wrong.
+    pub(crate) fn evict(&self, id: &ConversationId) {
+        self.entries.remove(id);
+    }
+
     /// Returns a conversation of `tenant`.
     pub(crate) async fn conversation(
         &self,
@@ -144,20 +138,38 @@ impl Edge {
 
     /// Returns a conversation of any tenant.
     pub(crate) async fn cached(&self, id: &ConversationId) -> ApiResult<Option<Arc<CachedConversation>>> {
-        if let Some(cached) = self.inner.cache.entries.get(id) {
+        if let Some(cached) = self.entries.get(id) {
             return Ok(Some(cached));
         }
-        let group = self.inner.groups.of(id);
+        let group = self.context.groups.of(id);
         let mut row = group.with_view(|view| load(view, id))??;
         if row.is_none() {
-            self.barrier_of(group).await?;
+            self.context.barrier_of(group).await?;
             row = group.with_view(|view| load(view, id))??;
         }
         let cached = row.map(Arc::new);
         if let Some(cached) = &cached {
-            self.inner.cache.entries.insert(*id, Arc::clone(cached));
+            self.entries.insert(*id, Arc::clone(cached));
         }
         Ok(cached)
+    }
+
+    /// Resolves a conversation's name to its id.
+    pub(crate) async fn resolve(
+        &self,
+        tenant: &Tenant,
+        name: &ConversationName,
+    ) -> ApiResult<ConversationId> {
+        let reference = match name {
+            ConversationName::Id(id) => return Ok(*id),
+            ConversationName::ExternalRef(reference) => super::conversations::by_external_ref(reference),
+        };
+        if let Some(id) = self.context.keys.known_conversation(tenant, &reference)? {
+            return Ok(id);
+        }
+        self.context.keys.barrier().await?;
+        let id = self.context.keys.known_conversation(tenant, &reference)?;
+        id.ok_or_else(|| conversation_not_found("conversation.external_ref"))
     }
 }
 

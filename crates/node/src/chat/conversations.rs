@@ -11,7 +11,7 @@ use super::content::{Naming, ROW_CONVERSATION};
 use super::rejection::rejection_error;
 use super::scan::served_person;
 use super::tokens::{decode_conversation, encode_conversation};
-use super::{Caller, ConversationName, Edge, MaybeErased, ParticipantView, Reader, page_size};
+use super::{Caller, ChatService, ConversationName, MaybeErased, ParticipantView, Reader, page_size};
 use crate::accountability::ledger::buffer::Object;
 use crate::api_error::{ApiError, ApiResult};
 use crate::groups::SubmitError;
@@ -67,7 +67,7 @@ pub(crate) fn by_external_ref(reference: &str) -> Vec<u8> {
 /// The rows of a conversation, still encrypted.
 pub(crate) type Rows = (ConversationRow, HeadRow, Vec<ParticipantRow>);
 
-impl Edge {
+impl ChatService {
     /// Submits an operation and waits for its reply.
     pub(crate) async fn execute(&self, id: &ConversationId, operation: Vec<u8>) -> ApiResult<Reply> {
         let submitted = self.submit_operation(id, operation).await?;
@@ -85,10 +85,11 @@ impl Edge {
         let reader = &caller.reader()?;
         let cached = self.readable(tenant, reader, name, purpose).await?;
         let visit = self
+            .ledger
             .visit(tenant, caller, Object::Conversation(cached.id), purpose)
             .await?;
         let rows = self.rows(&cached.id)?;
-        self.note_participants(visit.as_ref(), &rows.0, &rows.2)?;
+        self.ledger.note_participants(visit.as_ref(), &rows.0, &rows.2)?;
         let mut view = self.permitted_view(&cached.id, rows, (reader, Some(purpose)))?;
         self.add_read_markers(&mut view, reader)?;
         Ok(view)
@@ -102,10 +103,10 @@ impl Edge {
         purpose: &str,
         time: Option<TimeMs>,
     ) -> ApiResult<ConversationView> {
-        self.inner.quota.take(tenant, 1)?;
+        self.context.quota.take(tenant, 1)?;
         let cached = self.accessible(tenant, &Reader::Tenant, name, purpose).await?;
-        let now = self.inner.groups.clock().date()?;
-        let newest_time = self.inner.groups.control().with_view(control::newest_time)??;
+        let now = self.context.groups.clock().date()?;
+        let newest_time = self.context.groups.control().with_view(control::newest_time)??;
         if now.after_days(1) < newest_time {
             // Retention periods counted from this time would expire days too early.
             return Err(ApiError::clock_behind());
@@ -136,14 +137,17 @@ impl Edge {
     ) -> ApiResult<(Vec<ConversationView>, Option<String>)> {
         let reader = &caller.reader()?;
         let after = token.map(decode_conversation).transpose()?;
-        let tenant = self.known_tenant(tenant).await?;
-        self.barrier_of_all().await?;
-        let rules = self.rules(tenant.key().kid())?;
+        let tenant = self.context.known_tenant(tenant).await?;
+        self.context.barrier_of_all().await?;
+        let rules = self.gate.rules(tenant.key().kid())?;
         rules.permit_tenant(purpose)?;
-        let Some(kid) = self.find_subject(&tenant, subject)? else {
+        let Some(kid) = self.gate.find_subject(&tenant, subject)? else {
             return Err(ApiError::not_found("subject", "no such subject"));
         };
-        if !is_permitted(self.permit(&rules, Some(kid), purpose, Involvement::Mentioned))? {
+        if !is_permitted(
+            self.gate
+                .permit(&rules, Some(kid), purpose, Involvement::Mentioned),
+        )? {
             return Ok((Vec::new(), None));
         }
         let (mut page, mut bytes) = (Vec::new(), 0);
@@ -158,12 +162,17 @@ impl Edge {
             let rows = self.rows(&id)?;
             if rows.0.purposes.iter().any(|allowed| allowed == purpose)
                 && self.may_read(&tenant, reader, &id)?
-                && is_permitted(self.permit_served(&rules, self.served_by(&rules, &id, &rows.0)?, purpose))?
+                && is_permitted(self.gate.permit_served(
+                    &rules,
+                    self.served_by(&rules, &id, &rows.0)?,
+                    purpose,
+                ))?
             {
                 let visit = self
+                    .ledger
                     .visit(tenant.id(), caller, Object::Conversation(id), purpose)
                     .await?;
-                self.note_participants(visit.as_ref(), &rows.0, &rows.2)?;
+                self.ledger.note_participants(visit.as_ref(), &rows.0, &rows.2)?;
                 let view = self.permitted_view(&id, rows, (reader, Some(purpose)))?;
                 bytes += view.response_bytes();
                 // The next page starts with this conversation: the cursor is still at the previous one.
@@ -184,23 +193,16 @@ impl Edge {
         after: Option<&ConversationId>,
     ) -> ApiResult<Option<ConversationId>> {
         let mut next: Option<ConversationId> = None;
-        for group in self.inner.groups.data() {
+        for group in self.context.groups.data() {
             let found = group.with_view(|view| data::conversations_of(view, kid, after, 1))??;
             next = next.into_iter().chain(found).min();
         }
         Ok(next)
     }
 
-    /// Passes the barriers of all groups.
-    pub(crate) async fn barrier_of_all(&self) -> ApiResult<()> {
-        let groups = self.inner.groups.all().map(|group| self.barrier_of(group));
-        futures::future::try_join_all(groups).await?;
-        Ok(())
-    }
-
     /// Returns a conversation's current state, for the response to the caller that changed it.
     pub(crate) async fn view(&self, id: &ConversationId) -> ApiResult<ConversationView> {
-        self.barriers(id).await?;
+        self.context.barriers(id).await?;
         self.permitted_view(id, self.rows(id)?, (&Reader::Tenant, None))
     }
 
@@ -208,7 +210,7 @@ impl Edge {
     fn served_by(&self, rules: &Rules, id: &ConversationId, row: &ConversationRow) -> ApiResult<Option<Kid>> {
         let is_needed = rules.is_active && row.profile == Profile::Support;
         Ok(is_needed
-            .then(|| served_person(&self.inner.groups, id, row.principal))
+            .then(|| served_person(&self.context.groups, id, row.principal))
             .transpose()?)
     }
 
@@ -219,14 +221,14 @@ impl Edge {
         rows: Rows,
         (reader, purpose): (&Reader, Option<&str>),
     ) -> ApiResult<ConversationView> {
-        let rules = self.rules(rows.0.tenant)?;
+        let rules = self.gate.rules(rows.0.tenant)?;
         let people = rows
             .2
             .iter()
-            .map(|row| self.is_concealed(&rules, row.kid, purpose));
+            .map(|row| self.gate.is_concealed(&rules, row.kid, purpose));
         let concealed = people.collect::<ApiResult<Vec<bool>>>()?;
         let served = self.served_by(&rules, id, &rows.0)?.unwrap_or(id.kid());
-        let is_served_concealed = self.is_concealed(&rules, served, purpose)?;
+        let is_served_concealed = self.gate.is_concealed(&rules, served, purpose)?;
         let mut view = self.decrypt_conversation(id, rows)?;
         let people = view.participants.iter_mut().zip(concealed);
         people
@@ -240,7 +242,7 @@ impl Edge {
     }
 
     pub(crate) fn rows(&self, id: &ConversationId) -> ApiResult<Rows> {
-        let rows = self.inner.groups.of(id).with_view(|view| {
+        let rows = self.context.groups.of(id).with_view(|view| {
             let (row, head) = (data::conversation(view, id)?, data::head(view, id)?);
             Ok::<_, Fault>((row.zip(head), data::participants(view, id)?))
         })??;
@@ -256,13 +258,13 @@ impl Edge {
         rows: Rows,
     ) -> ApiResult<ConversationView> {
         let (row, head, participants) = rows;
-        let naming = match self.decrypt_row(id, ROW_CONVERSATION, &row.sealed)? {
+        let naming = match self.cipher.decrypt_row(id, ROW_CONVERSATION, &row.sealed)? {
             MaybeErased::Ok(content) => MaybeErased::Ok(Naming::decode(&content).map_err(Fault::from)?),
             MaybeErased::Erased => MaybeErased::Erased,
         };
         let participants = participants
             .iter()
-            .map(|row| self.decrypt_participant(id, row))
+            .map(|row| self.cipher.decrypt_participant(id, row))
             .collect::<ApiResult<_>>()?;
         Ok(ConversationView {
             id: *id,
@@ -270,7 +272,7 @@ impl Edge {
             naming,
             participants,
             state: head.state,
-            retention_class: self.retention_name(&row.tenant, row.retention)?,
+            retention_class: self.retention.retention_name(&row.tenant, row.retention)?,
             purposes: row.purposes,
             created: row.created,
             head: head.last_seq,

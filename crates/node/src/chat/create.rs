@@ -9,7 +9,7 @@ use eunoe_types::{ConversationId, Kid, RetentionClass, Seq, TenantId, TimeMs};
 use super::content::{Naming, ROW_CONVERSATION};
 use super::conversations::{ConversationView, by_external_ref, reply_error};
 use super::rejection::rejection_error;
-use super::{Edge, ParticipantView, Person};
+use super::{ChatService, ParticipantView, Person};
 use crate::api_error::{ApiError, ApiResult};
 use crate::rights::permit::{Involvement, Refusal};
 
@@ -58,20 +58,23 @@ struct Found {
     all_have_keys: bool,
 }
 
-impl Edge {
+impl ChatService {
     /// Creates a conversation or finds the existing one. Also returns whether it was created.
     pub async fn create_conversation(
         &self,
         tenant: &TenantId,
         mut new: NewConversation,
     ) -> ApiResult<(ConversationView, bool)> {
-        self.inner.quota.take(tenant, 1)?;
+        self.context.quota.take(tenant, 1)?;
         new.time = new
             .time
             .map(|time| self.date("create_time", Some(time)))
             .transpose()?;
-        let tenant = self.inner.keys.tenant(tenant).await?;
-        let retention = self.retention_class(&tenant, &new.retention_class).await?;
+        let tenant = self.context.keys.tenant(tenant).await?;
+        let retention = self
+            .retention
+            .retention_class(&tenant, &new.retention_class)
+            .await?;
         let origin = Box::pin(self.new_origin(&tenant, &new.origin)).await?;
         let name = match new.external_ref.as_str() {
             "" => by_request_id(&new.request_id),
@@ -82,29 +85,29 @@ impl Edge {
             Err(error) if !Refusal::caused(&error) => return Err(error),
             // Another node may have just recorded a consent, or created the conversation.
             Ok(_) | Err(_) => {
-                self.inner.keys.barrier().await?;
+                self.context.keys.barrier().await?;
                 self.find(&tenant, &mut new, &name)?
             }
         };
         let tenant_kid = tenant.key().kid();
         if let Some(id) = found.id
-            && self.cached(&id).await?.is_some()
+            && self.conversations.cached(&id).await?.is_some()
         {
             drop(tenant);
             self.store_origin(tenant_kid, origin, &id).await?;
             return Ok((self.view(&id).await.map_err(ApiError::after_the_effect)?, false));
         }
         // During an upgrade, a retry may reach a node that expects the first participant to be the principal.
-        if found.first > 0 && (found.id.is_some() || self.records().are_supported().await?) {
+        if found.first > 0 && (found.id.is_some() || self.context.records().are_supported().await?) {
             new.participants[..=found.first].rotate_right(1);
         }
         let subjects = new
             .participants
             .iter()
-            .map(|person| self.inner.keys.subject(&tenant, &person.subject));
+            .map(|person| self.context.keys.subject(&tenant, &person.subject));
         let kids = futures::future::try_join_all(subjects).await?;
         let principal = kids.first().copied().filter(|_| new.profile == Profile::Support);
-        let id = self.inner.keys.conversation(&tenant, principal, &name).await?;
+        let id = self.context.keys.conversation(&tenant, principal, &name).await?;
         if principal.is_some_and(|kid| kid.shard() != id.shard()) {
             return Err(rejection_error(&data::Rejection::ConversationDiffers));
         }
@@ -114,7 +117,7 @@ impl Edge {
         // Release the keys first: waiting for a quorum may take a long time.
         drop(tenant);
         // Run the fence barrier in parallel, as for a message's ack.
-        let execution = self.inner.keys.with_fence_barrier(self.execute(&id, operation));
+        let execution = self.context.keys.with_fence_barrier(self.execute(&id, operation));
         let (reply, origin_stored) =
             tokio::join!(execution, Box::pin(self.store_origin(tenant_kid, origin, &id)));
         let reply = reply?;
@@ -131,12 +134,13 @@ impl Edge {
 
     /// Checks a creation against the policy and against a conversation with the same name.
     fn find(&self, tenant: &Tenant, new: &mut NewConversation, name: &[u8]) -> ApiResult<Found> {
-        let (keys, rules) = (&self.inner.keys, self.rules(tenant.key().kid())?);
+        let (keys, rules) = (&self.context.keys, self.gate.rules(tenant.key().kid())?);
         let mut kids = Vec::with_capacity(new.participants.len());
         for at in 0..new.participants.len() {
             let (earlier, rest) = new.participants.split_at_mut(at);
             let subject = &mut rest[0].subject;
-            self.respell(tenant, &rules, "participants.subject", subject)?;
+            self.gate
+                .respell(tenant, &rules, "participants.subject", subject)?;
             if earlier.iter().any(|other| other.subject == *subject) {
                 return Err(ApiError::invalid(
                     format!("participants[{at}].subject"),
@@ -154,7 +158,7 @@ impl Edge {
         let id = keys
             .known_conversation(tenant, name)?
             .filter(|id| !keys.is_fenced(&id.kid()));
-        let key = id.map_or(Ok(None), |id| self.inner.groups.key_state(&id.kid()))?;
+        let key = id.map_or(Ok(None), |id| self.context.groups.key_state(&id.kid()))?;
         let parent = key.and_then(|key| key.parent);
         match parent {
             None => {}
@@ -174,7 +178,7 @@ impl Edge {
                 .permit_tenant(purpose)
                 .map_err(|refusal| field(refusal.into()))?;
             if is_support {
-                permitted.push(self.permit(&rules, kids[first], purpose, Involvement::Owner));
+                permitted.push(self.gate.permit(&rules, kids[first], purpose, Involvement::Owner));
             }
         }
         // One permitted purpose is enough: the person may consent to another during the chat.
@@ -197,11 +201,11 @@ impl Edge {
         (new, retention): (&NewConversation, RetentionClass),
         kids: &[Kid],
     ) -> ApiResult<(Vec<u8>, EncryptedConversation)> {
-        let key = self.keys_of_conversation(id).await?.key.newest();
+        let key = self.cipher.keys_of_conversation(id).await?.key.newest();
         let mut refs = vec![key, tenant.key().newest()];
         let principal = match (new.profile, kids.first()) {
             (Profile::Support, Some(principal)) => {
-                refs.push(self.newest(*principal)?);
+                refs.push(self.cipher.newest(*principal)?);
                 *principal
             }
             (Profile::Support | Profile::Peer, _) => id.kid(),
@@ -211,10 +215,13 @@ impl Edge {
             external_ref: new.external_ref.clone(),
         };
         let people = new.participants.iter().zip(kids);
-        let references = people.map(|(person, kid)| self.encrypt_participant(tenant, id, key, *kid, person));
+        let references =
+            people.map(|(person, kid)| self.cipher.encrypt_participant(tenant, id, key, *kid, person));
         let encrypted = EncryptedConversation {
             time: self.date("create_time", new.time)?,
-            naming: self.encrypt_row(refs, id, ROW_CONVERSATION, &naming.encode())?,
+            naming: self
+                .cipher
+                .encrypt_row(refs, id, ROW_CONVERSATION, &naming.encode())?,
             references: references.collect::<ApiResult<_>>()?,
         };
         let people = new.participants.iter().zip(kids).zip(&encrypted.references);
@@ -247,7 +254,7 @@ impl Edge {
         new: NewConversation,
         encrypted: &EncryptedConversation,
     ) -> ApiResult<ConversationView> {
-        self.inner.keys.sync_acknowledged_fences().await?;
+        self.context.keys.sync_acknowledged_fences().await?;
         let naming = Naming {
             title: new.title,
             external_ref: new.external_ref,
@@ -255,7 +262,7 @@ impl Edge {
         let people = new.participants.into_iter().zip(&encrypted.references);
         let participants = people.map(|(person, reference)| {
             Ok(ParticipantView {
-                subject: self.unless_erased(reference, person.subject)?,
+                subject: self.cipher.unless_erased(reference, person.subject)?,
                 kind: person.kind,
                 withheld: false,
             })
@@ -263,7 +270,7 @@ impl Edge {
         Ok(ConversationView {
             id,
             profile: new.profile,
-            naming: self.unless_erased(&encrypted.naming, naming)?,
+            naming: self.cipher.unless_erased(&encrypted.naming, naming)?,
             participants: participants.collect::<ApiResult<_>>()?,
             state: ConversationState::Open,
             purposes: new.purposes,

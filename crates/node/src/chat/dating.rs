@@ -3,7 +3,7 @@
 use eunoe_core::control;
 use eunoe_types::TimeMs;
 
-use super::Edge;
+use super::ChatService;
 use super::cache::CachedConversation;
 use crate::api_error::{ApiError, ApiResult};
 
@@ -14,10 +14,10 @@ pub(crate) fn already_expired(message: &'static str) -> ApiError {
     ApiError::precondition("ALREADY_EXPIRED", message)
 }
 
-impl Edge {
+impl ChatService {
     /// Returns a stated time, which must not be in the future, or else the present.
     pub(crate) fn date(&self, field: &str, stated: Option<TimeMs>) -> ApiResult<TimeMs> {
-        let now = self.inner.groups.clock().date()?;
+        let now = self.context.groups.clock().date()?;
         match stated {
             Some(time) if time.0 > now.0 + SKEW_MS => {
                 Err(ApiError::invalid(field, "must not be in the future"))
@@ -34,7 +34,7 @@ impl Edge {
     ) -> ApiResult<TimeMs> {
         let time = self.date("time", stated)?;
         if stated.is_some() {
-            let (now, control) = (self.inner.groups.clock().date()?, self.inner.groups.control());
+            let (now, control) = (self.context.groups.clock().date()?, self.context.groups.control());
             let periods = control.with_view(|view| {
                 control::retention_periods(view, &cached.tenant(), cached.retention, now)
             })??;

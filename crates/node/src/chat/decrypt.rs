@@ -10,7 +10,7 @@ use eunoe_core::data::{
 use eunoe_crypto::{ContentKey, EditAad, MessageAad, SecretBytes, open};
 use eunoe_types::{ConversationId, Day, Fault, MessageId, Realm, Seq, TimeMs};
 
-use super::Edge;
+use super::Cipher;
 use super::content::{self, PartContent, ROW_PARTICIPANT};
 use crate::api_error::ApiResult;
 
@@ -134,7 +134,7 @@ struct SectionDecryptor {
     key: Option<Arc<ContentKey>>,
 }
 
-impl Edge {
+impl Cipher {
     /// Decrypts a page.
     pub(crate) fn decrypt_page(
         &self,
@@ -149,9 +149,9 @@ impl Edge {
             }
             authors.insert(*number, author);
         }
-        let realm = self.inner.keys.unsealed()?.realm();
+        let realm = self.context.keys.unsealed()?.realm();
         let decryptor = |(number, set): (&u32, &KeySetRow)| {
-            let key = self.inner.keys.content_key(&set.refs)?;
+            let key = self.context.keys.content_key(&set.refs)?;
             Ok((*number, SectionDecryptor { day: set.day, key }))
         };
         let decryptors = page.key_sets.iter().map(decryptor);
@@ -214,7 +214,7 @@ impl Edge {
             return Ok(MaybeErased::Erased);
         }
         let (refs, envelope) = content::split_row(encrypted).map_err(Fault::from)?;
-        let Some(key) = self.inner.keys.content_key(&refs)? else {
+        let Some(key) = self.context.keys.content_key(&refs)? else {
             return Ok(MaybeErased::Erased);
         };
         Ok(MaybeErased::Ok(

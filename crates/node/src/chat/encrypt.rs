@@ -10,9 +10,9 @@ use eunoe_types::{ConversationId, Day, Fault, Kid};
 
 use super::cache::Numbers;
 use super::content::{self, PartInput, ROW_PARTICIPANT};
-use super::ownership::Ownership;
-use super::{Edge, MaybeErased, Person, with_nonces};
+use super::{Cipher, MaybeErased, Person, with_nonces};
 use crate::api_error::{ApiError, ApiResult};
+use crate::gate::ownership::Ownership;
 
 /// Parts that are encrypted together.
 pub(crate) struct EncryptedSection {
@@ -27,18 +27,18 @@ pub(crate) struct PlaintextSection<'a> {
     parts: Vec<(u8, &'a PartInput)>,
 }
 
-impl Edge {
+impl Cipher {
     /// Returns whether a fence has made stored sections unreadable. If not, no such fence was acknowledged
     /// before this call. An error means that the sections are stored and this node cannot determine the
     /// answer (ADR 0007).
     pub(crate) async fn is_erased_meanwhile(&self, sections: &[EncryptedSection]) -> ApiResult<bool> {
-        self.inner
+        self.context
             .keys
             .sync_acknowledged_fences()
             .await
             .map_err(ApiError::after_the_effect)?;
         for section in sections {
-            let key = self.inner.keys.content_key(&section.refs);
+            let key = self.context.keys.content_key(&section.refs);
             if key.map_err(ApiError::after_the_effect)?.is_none() {
                 return Ok(true);
             }
@@ -50,7 +50,7 @@ impl Edge {
     /// unreadable.
     pub(crate) fn unless_erased<T>(&self, encrypted: &[u8], plain: T) -> ApiResult<MaybeErased<T>> {
         let (refs, _envelope) = content::split_row(encrypted).map_err(Fault::from)?;
-        Ok(match self.inner.keys.content_key(&refs)? {
+        Ok(match self.context.keys.content_key(&refs)? {
             Some(_) => MaybeErased::Ok(plain),
             None => MaybeErased::Erased,
         })
@@ -58,16 +58,19 @@ impl Edge {
 
     /// Returns a conversation's keys. They may have just been created on another node.
     pub(crate) async fn keys_of_conversation(&self, id: &ConversationId) -> ApiResult<Arc<Conversation>> {
-        if let Some(keys) = self.inner.keys.of_conversation(id)? {
+        if let Some(keys) = self.context.keys.of_conversation(id)? {
             return Ok(keys);
         }
-        self.inner.keys.barrier().await?;
-        self.inner.keys.of_conversation(id)?.ok_or_else(ApiError::erased)
+        self.context.keys.barrier().await?;
+        self.context
+            .keys
+            .of_conversation(id)?
+            .ok_or_else(ApiError::erased)
     }
 
     /// Returns the reference to a key's newest generation.
     pub(crate) fn newest(&self, kid: Kid) -> ApiResult<KeyRef> {
-        Ok(self.inner.keys.key(kid)?.ok_or_else(ApiError::erased)?.newest())
+        Ok(self.context.keys.key(kid)?.ok_or_else(ApiError::erased)?.newest())
     }
 
     /// Like `newest`, for a principal's key, which may have just been created on another node.
@@ -75,7 +78,7 @@ impl Edge {
         if let Ok(newest) = self.newest(kid) {
             return Ok(newest);
         }
-        self.inner.keys.barrier().await?;
+        self.context.keys.barrier().await?;
         self.newest(kid)
     }
 
@@ -99,7 +102,7 @@ impl Edge {
     ) -> ApiResult<Vec<PlaintextSection<'a>>> {
         let mut sections: Vec<PlaintextSection<'a>> = Vec::with_capacity(1);
         for (index, part) in (0u8..).zip(parts) {
-            let owners = self.owners(tenant, ownership, &part.about).await?.keys;
+            let owners = self.gate.owners(tenant, ownership, &part.about).await?.keys;
             match sections.iter_mut().find(|section| section.owners == owners) {
                 Some(section) => section.parts.push((index, part)),
                 None => sections.push(PlaintextSection {
@@ -119,7 +122,11 @@ impl Edge {
         aad: &impl Context,
     ) -> ApiResult<EncryptedSection> {
         let refs = self.refs(common, &section.owners)?;
-        let key = self.inner.keys.content_key(&refs)?.ok_or_else(ApiError::erased)?;
+        let key = self
+            .context
+            .keys
+            .content_key(&refs)?
+            .ok_or_else(ApiError::erased)?;
         let content = content::encode_section(&section.parts);
         let envelope = with_nonces(|nonces| seal(&key, aad, content.expose(), nonces))
             .map_err(|_| encryption_error())?;
@@ -153,14 +160,18 @@ impl Edge {
         plain: &[u8],
     ) -> ApiResult<Vec<u8>> {
         let refs = KeyRefs::new(refs).map_err(|_| ApiError::internal("invalid list of key references"))?;
-        let key = self.inner.keys.content_key(&refs)?.ok_or_else(ApiError::erased)?;
+        let key = self
+            .context
+            .keys
+            .content_key(&refs)?
+            .ok_or_else(ApiError::erased)?;
         let aad = self.row_aad(conversation, row)?;
         with_nonces(|nonces| content::encrypt_row(&key, &aad, plain, nonces)).map_err(|_| encryption_error())
     }
 
     /// Returns a row's AAD. Participant rows share it and differ only in the keys that encrypt them.
     pub(crate) fn row_aad(&self, conversation: &ConversationId, row: u8) -> ApiResult<ConversationRowAad> {
-        let realm = self.inner.keys.unsealed()?.realm();
+        let realm = self.context.keys.unsealed()?.realm();
         Ok(ConversationRowAad {
             realm,
             conversation: *conversation,

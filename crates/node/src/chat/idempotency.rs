@@ -12,7 +12,7 @@ use super::content::PartInput;
 use super::decrypt::{EncryptedPage, MessageView, PartView};
 use super::rejection::rejection_error;
 use super::sight::Sight;
-use super::{Ack, Edge, MaybeErased, MessageInput, Person, Reader};
+use super::{Ack, ChatService, MaybeErased, MessageInput, Person, Reader};
 use crate::api_error::{ApiError, ApiResult};
 use crate::env::SystemEntropy;
 use crate::rights::permit::Refusal;
@@ -34,7 +34,7 @@ pub(crate) fn random_id() -> ApiResult<[u8; 16]> {
     Ok(id)
 }
 
-impl Edge {
+impl ChatService {
     /// Handles a message that cannot be encrypted because one of its keys is erased, or that the policy
     /// refuses. Returns its ack if an earlier call with the same request id stored it. Otherwise returns
     /// `error`, because only then did the request have no effect.
@@ -48,7 +48,7 @@ impl Edge {
             return Err(error);
         };
         // Without the conversation's key, a request id cannot be mapped to its message.
-        let Some(keys) = self.inner.keys.of_conversation(&message.conversation)? else {
+        let Some(keys) = self.context.keys.of_conversation(&message.conversation)? else {
             return Err(error);
         };
         let id = request_id(&keys, Some(given))?;
@@ -66,8 +66,8 @@ impl Edge {
 
     async fn find_replayed_ack(&self, message: &MessageInput, id: &MessageId) -> ApiResult<Option<Ack>> {
         let conversation = message.conversation;
-        self.barriers(&conversation).await?;
-        let found = self.inner.groups.of(&conversation).with_view(|view| {
+        self.context.barriers(&conversation).await?;
+        let found = self.context.groups.of(&conversation).with_view(|view| {
             let Some(seq) = data::message_seq(view, &conversation, id)? else {
                 return Ok(None);
             };
@@ -87,8 +87,12 @@ impl Edge {
             return Ok(None);
         };
         // Withheld content is not compared either, because the result would reveal it.
-        let cached = self.cached(&conversation).await?.ok_or_else(missing)?;
-        self.withhold(&cached, &message.purpose, &mut page)?;
+        let cached = self
+            .conversations
+            .cached(&conversation)
+            .await?
+            .ok_or_else(missing)?;
+        self.gate.withhold(&cached, &message.purpose, &mut page)?;
         let first = self.original_result(&conversation, page)?;
         let is_same = purpose.as_ref() == Some(&message.purpose)
             && first.is_by(&message.author)
@@ -120,7 +124,11 @@ impl Edge {
         page: EncryptedPage,
     ) -> ApiResult<OriginalResult> {
         let is_empty = page.messages.iter().all(|(_, row)| row.sections.is_empty());
-        let view = self.decrypt_page(conversation, page)?.pop().ok_or_else(missing)?;
+        let view = self
+            .cipher
+            .decrypt_page(conversation, page)?
+            .pop()
+            .ok_or_else(missing)?;
         let is_erased = |part: &PartView| matches!(part.content, MaybeErased::Erased);
         let erased = !is_empty && (view.parts.is_empty() || view.parts.iter().any(is_erased));
         Ok(OriginalResult { view, erased })

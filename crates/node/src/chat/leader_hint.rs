@@ -4,13 +4,13 @@
 use eunoe_core::control;
 use eunoe_types::ConversationId;
 
-use super::Edge;
+use super::ChatService;
 
-impl Edge {
+impl ChatService {
     /// Returns the client address of the leader of a conversation's group. `None` if this node is the leader
     /// or no leader is known.
     pub fn leader_hint(&self, conversation: &ConversationId) -> Option<String> {
-        let groups = &self.inner.groups;
+        let groups = &self.context.groups;
         let leader = groups.of(conversation).remote_leader()?;
         let row = groups.control().with_view(|view| control::node(view, leader));
         Some(row.ok()?.ok()??.client_address)

@@ -6,19 +6,19 @@ use eunoe_custody::Tenant;
 use eunoe_proto::record::ImportedLine;
 use eunoe_types::{ConversationId, Fault, Kid};
 
-use super::Edge;
+use super::ChatService;
 use crate::api_error::{ApiError, ApiResult};
 
-impl Edge {
+impl ChatService {
     /// Returns whether the cluster stores the origins of conversations. It does not during an upgrade.
     pub async fn stores_origins(&self) -> ApiResult<bool> {
-        self.records().are_supported().await
+        self.context.records().are_supported().await
     }
 
     /// Returns the name of the record for an origin that must be stored. Fails if the origin's conversation
     /// is erased.
     pub(super) async fn new_origin(&self, tenant: &Tenant, origin: &[u8]) -> ApiResult<Option<RecordName>> {
-        let records = self.records();
+        let records = self.context.records();
         if origin.is_empty() || !records.are_supported().await? {
             return Ok(None);
         }
@@ -31,12 +31,12 @@ impl Edge {
         };
         let kid = Kid::try_from(&line.value.conversation[..]);
         let kid = kid.map_err(|_| Fault::broken("an imported line names no conversation"))?;
-        if self.inner.groups.is_in_use(kid)? {
+        if self.context.groups.is_in_use(kid)? {
             return Ok(None);
         }
         // The two barriers ran in parallel, so the record may be newer than this node's keys.
-        self.inner.keys.barrier().await?;
-        if self.inner.groups.is_in_use(kid)? {
+        self.context.keys.barrier().await?;
+        if self.context.groups.is_in_use(kid)? {
             return Ok(None);
         }
         let message = "a conversation was imported from this origin and has since been erased";
@@ -57,7 +57,10 @@ impl Edge {
         let line = ImportedLine {
             conversation: id.0.to_vec().into(),
         };
-        let write = self.records().put(name, &[tenant], Expected::Any, &line)?;
-        self.records().write_data(vec![write]).await
+        let write = self
+            .context
+            .records()
+            .put(name, &[tenant], Expected::Any, &line)?;
+        self.context.records().write_data(vec![write]).await
     }
 }

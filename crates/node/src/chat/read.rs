@@ -14,7 +14,7 @@ use super::decrypt::EncryptedPage;
 use super::rejection::no_such_message;
 use super::sight::Sight;
 use super::tokens::MessagesPage;
-use super::{Caller, ConversationName, Edge, MessageView, Position, Reader, page_size};
+use super::{Caller, ChatService, ConversationName, MessageView, Position, Reader, page_size};
 use crate::accountability::ledger::buffer::Object;
 use crate::api_error::{ApiError, ApiResult};
 
@@ -60,7 +60,7 @@ pub struct MessagePage {
     pub position: Position,
 }
 
-impl Edge {
+impl ChatService {
     /// Returns one message.
     pub async fn message(
         &self,
@@ -73,10 +73,11 @@ impl Edge {
         let reader = &caller.reader()?;
         let cached = self.readable(tenant, reader, name, purpose).await?;
         let visit = self
+            .ledger
             .visit(tenant, caller, Object::Conversation(cached.id), purpose)
             .await?;
         let id = cached.id;
-        let mut page = self.inner.groups.of(&id).with_view(|view| {
+        let mut page = self.context.groups.of(&id).with_view(|view| {
             let sight = Sight::read(view, &id, reader)?;
             let seq = match message {
                 MessageRef::Seq(seq) => Some(sight.stored(*seq)),
@@ -88,9 +89,9 @@ impl Edge {
         if page.messages.is_empty() {
             return Err(no_such_message());
         }
-        self.withhold(&cached, purpose, &mut page)?;
-        self.note_page(visit.as_ref(), &cached, &page)?;
-        let message = self.decrypt_page(&id, page)?.pop();
+        self.gate.withhold(&cached, purpose, &mut page)?;
+        self.ledger.note_page(visit.as_ref(), &cached, &page)?;
+        let message = self.cipher.decrypt_page(&id, page)?.pop();
         message.ok_or_else(no_such_message)
     }
 
@@ -110,11 +111,12 @@ impl Edge {
         };
         let cached = self.readable(tenant, reader, name, purpose).await?;
         let visit = self
+            .ledger
             .visit(tenant, caller, Object::Conversation(cached.id), purpose)
             .await?;
         let id = cached.id;
         if let Some(token) = token {
-            self.check_incarnation(token.incarnation)?;
+            self.context.check_incarnation(token.incarnation)?;
         }
         if token.is_some_and(|token| (token.conversation, token.backward) != (id, request.backward)) {
             return Err(ApiError::invalid(
@@ -123,8 +125,8 @@ impl Edge {
             ));
         }
         let control_index = token.and_then(|token| token.control_index);
-        let control_index = control_index.unwrap_or_else(|| self.control_index());
-        let (end, mut encrypted) = self.inner.groups.of(&id).with_view(|view| {
+        let control_index = control_index.unwrap_or_else(|| self.context.control_index());
+        let (end, mut encrypted) = self.context.groups.of(&id).with_view(|view| {
             let head = data::head(view, &id)?;
             let revisions = head.as_ref().map_or(0, |head| head.revisions);
             let (sight, last) = (
@@ -154,8 +156,8 @@ impl Edge {
             };
             Ok::<_, Fault>((end, page))
         })??;
-        self.withhold(&cached, purpose, &mut encrypted)?;
-        self.note_page(visit.as_ref(), &cached, &encrypted)?;
+        self.gate.withhold(&cached, purpose, &mut encrypted)?;
+        self.ledger.note_page(visit.as_ref(), &cached, &encrypted)?;
         let mut page = self.page(&id, end, encrypted, request.backward)?;
         page.position.seq = self.position_seq(reader, page.position.seq)?;
         Ok(page)
@@ -173,7 +175,7 @@ impl Edge {
             revision,
             control_index,
         } = end;
-        let mut messages = self.decrypt_page(id, encrypted)?;
+        let mut messages = self.cipher.decrypt_page(id, encrypted)?;
         page_size::truncate(&mut messages);
         let seqs = || messages.iter().map(|message| message.seq);
         // An empty forward page means that the caller has read everything up to the head.
@@ -183,7 +185,7 @@ impl Edge {
             Some(last) if !backward && last < head => Some(Seq(last.0 + 1)),
             Some(_) | None => None,
         };
-        let incarnation = self.incarnation()?;
+        let incarnation = self.context.incarnation()?;
         let next = match next {
             Some(from) => Some(MessagesPage {
                 incarnation,
@@ -212,10 +214,10 @@ impl Edge {
     /// Returns whether page tokens may include the control index. The cluster version only increases, so a
     /// true result is cached.
     fn tokens_have_control_index(&self) -> ApiResult<bool> {
-        let cached = &self.inner.tokens_have_control_index;
+        let cached = &self.tokens_have_control_index;
         if !cached.load(Ordering::Relaxed) {
             let version = self
-                .inner
+                .context
                 .groups
                 .control()
                 .with_view(control::cluster_version)??;
@@ -234,7 +236,7 @@ impl Edge {
         purpose: &str,
     ) -> ApiResult<Arc<CachedConversation>> {
         let cached = self.accessible(tenant, reader, name, purpose).await?;
-        self.permit_read(&cached, purpose)?;
+        self.gate.permit_read(&cached, purpose)?;
         Ok(cached)
     }
 
@@ -247,18 +249,25 @@ impl Edge {
         name: &ConversationName,
         purpose: &str,
     ) -> ApiResult<Arc<CachedConversation>> {
-        let tenant = self.known_tenant(tenant).await?;
-        let id = self.resolve(&tenant, name).await.map_err(|error| match reader {
-            Reader::Tenant => error,
-            // The error's field must not distinguish an unused reference from one that this person may not
-            // read.
-            Reader::Participant(_) | Reader::Visitor(_) => ApiError {
-                field: error.field.as_ref().map(|_| "conversation".into()),
-                ..error
-            },
-        })?;
-        self.barriers(&id).await?;
-        let cached = self.conversation(&tenant, &id, "conversation").await?;
+        let tenant = self.context.known_tenant(tenant).await?;
+        let id = self
+            .conversations
+            .resolve(&tenant, name)
+            .await
+            .map_err(|error| match reader {
+                Reader::Tenant => error,
+                // The error's field must not distinguish an unused reference from one that this person may not
+                // read.
+                Reader::Participant(_) | Reader::Visitor(_) => ApiError {
+                    field: error.field.as_ref().map(|_| "conversation".into()),
+                    ..error
+                },
+            })?;
+        self.context.barriers(&id).await?;
+        let cached = self
+            .conversations
+            .conversation(&tenant, &id, "conversation")
+            .await?;
         if !self.may_read(&tenant, reader, &id)? {
             return Err(conversation_not_found("conversation"));
         }
@@ -284,10 +293,10 @@ impl Edge {
             Reader::Participant(subject) => (subject, false),
             Reader::Visitor(subject) => (subject, true),
         };
-        let Some(kid) = self.find_subject(tenant, subject)? else {
+        let Some(kid) = self.gate.find_subject(tenant, subject)? else {
             return Ok(None);
         };
-        Ok(self.inner.groups.of(id).with_view(|view| {
+        Ok(self.context.groups.of(id).with_view(|view| {
             let Some(number) = data::participant_number(view, id, &kid)? else {
                 return Ok(None);
             };
@@ -305,28 +314,10 @@ impl Edge {
         reader: &Reader,
         id: &ConversationId,
     ) -> ApiResult<Option<u32>> {
-        match self.member(&*self.known_tenant(tenant).await?, reader, id)? {
+        match self.member(&*self.context.known_tenant(tenant).await?, reader, id)? {
             None if *reader != Reader::Tenant => Err(conversation_not_found("conversation")),
             member => Ok(member),
         }
-    }
-
-    /// Resolves a conversation's name to its id.
-    pub(crate) async fn resolve(
-        &self,
-        tenant: &Tenant,
-        name: &ConversationName,
-    ) -> ApiResult<ConversationId> {
-        let reference = match name {
-            ConversationName::Id(id) => return Ok(*id),
-            ConversationName::ExternalRef(reference) => super::conversations::by_external_ref(reference),
-        };
-        if let Some(id) = self.inner.keys.known_conversation(tenant, &reference)? {
-            return Ok(id);
-        }
-        self.inner.keys.barrier().await?;
-        let id = self.inner.keys.known_conversation(tenant, &reference)?;
-        id.ok_or_else(|| conversation_not_found("conversation.external_ref"))
     }
 }
 

@@ -6,7 +6,7 @@ use eunoe_types::{ErrorCode, Outcome, Retry};
 use crate::api_error::ApiError;
 
 /// Converts a rejection into an API error.
-pub(super) fn rejection_error(rejection: &data::Rejection) -> ApiError {
+pub(crate) fn rejection_error(rejection: &data::Rejection) -> ApiError {
     match rejection {
         data::Rejection::NoSuchConversation => ApiError::not_found("conversation_id", "no such conversation"),
         data::Rejection::ConversationDiffers => ApiError {

@@ -11,7 +11,7 @@ use tokio::sync::SetOnce;
 
 use super::append::EncryptedMessage;
 use super::rejection::{predecessor_refused, rejection_error};
-use super::{Ack, Edge, MessageInput};
+use super::{Ack, ChatService, MessageInput};
 use crate::api_error::{ApiError, ApiResult};
 use crate::groups::Submitted;
 
@@ -65,17 +65,17 @@ enum Submission {
 /// Orders the messages of one call. It exists for the whole call and therefore holds no keys: an erased
 /// tenant's keys must leave memory while the call continues.
 pub struct Sequencer {
-    edge: Edge,
+    chat: Arc<ChatService>,
     tenant: TenantId,
     last: HashMap<ConversationId, Predecessor>,
 }
 
-impl Edge {
+impl ChatService {
     /// Creates a sequencer for one call on behalf of `tenant`.
-    pub async fn sequencer(&self, tenant: &TenantId) -> ApiResult<Sequencer> {
-        self.known_tenant(tenant).await?;
+    pub async fn sequencer(self: &Arc<Self>, tenant: &TenantId) -> ApiResult<Sequencer> {
+        self.context.known_tenant(tenant).await?;
         Ok(Sequencer {
-            edge: self.clone(),
+            chat: Arc::clone(self),
             tenant: tenant.clone(),
             last: HashMap::new(),
         })
@@ -102,11 +102,11 @@ impl Sequencer {
         let outcome = Arc::new(SetOnce::new_with(stored));
         let sender = OutcomeSender(Arc::clone(&outcome));
         self.remember(conversation, Predecessor { id, outcome });
-        let edge = self.edge.clone();
+        let chat = Arc::clone(&self.chat);
         async move {
             let result = match submission {
                 Ok(Submission::InFlight(message, encrypted, submitted, before)) => {
-                    edge.store(&message, &encrypted, submitted, before).await
+                    chat.store(&message, &encrypted, submitted, before).await
                 }
                 Ok(Submission::AlreadyStored(ack)) => Ok(ack),
                 Err(error) => Err(error),
@@ -130,12 +130,12 @@ impl Sequencer {
         {
             return Err(predecessor_refused());
         }
-        self.edge.inner.quota.take(&self.tenant, 1)?;
-        let tenant = self.edge.known_tenant(&self.tenant).await?;
-        let encrypted = match self.edge.encrypt_message(&tenant, &mut message).await {
+        self.chat.context.quota.take(&self.tenant, 1)?;
+        let tenant = self.chat.context.known_tenant(&self.tenant).await?;
+        let encrypted = match self.chat.encrypt_message(&tenant, &mut message).await {
             Ok(encrypted) => encrypted,
             Err(error) => {
-                let stored = self.edge.ack_if_already_stored(&message, error).await?;
+                let stored = self.chat.ack_if_already_stored(&message, error).await?;
                 return Ok(Submission::AlreadyStored(stored));
             }
         };
@@ -144,7 +144,7 @@ impl Sequencer {
         // A predecessor that is already stored imposes no ordering constraint.
         let before = before.filter(|before| before.state() != Some(true));
         let after = before.as_ref().and_then(|before| before.id);
-        let submitted = self.edge.submit(&encrypted, after).await?;
+        let submitted = self.chat.submit(&encrypted, after).await?;
         Ok(Submission::InFlight(message, encrypted, submitted, before))
     }
 
@@ -162,7 +162,7 @@ impl Sequencer {
     }
 }
 
-impl Edge {
+impl ChatService {
     /// Waits until a message is stored, resubmitting it if it overtook its predecessor.
     async fn store(
         &self,

@@ -8,7 +8,7 @@ use eunoe_types::{ConversationId, Fault, Seq};
 use super::cache::conversation_not_found;
 use super::decrypt::EncryptedPage;
 use super::read::{ReadLimit, page_of};
-use super::{Edge, Reader};
+use super::{ChatService, Reader};
 use crate::api_error::ApiResult;
 use crate::groups::ask;
 
@@ -127,16 +127,16 @@ impl Sight {
     }
 }
 
-impl Edge {
+impl ChatService {
     /// Returns what a reader sees of a conversation, according to this node's state.
     pub(crate) fn sight(&self, id: &ConversationId, reader: &Reader) -> ApiResult<Sight> {
-        Ok(Sight::new(ask(self.inner.groups.of(id), &DeskOf(*id))?, reader))
+        Ok(Sight::new(ask(self.context.groups.of(id), &DeskOf(*id))?, reader))
     }
 
     /// Returns the sequence number for a reader's position. Before version 7 there is no note, and older nodes
     /// would not understand the mark.
     pub(crate) fn position_seq(&self, reader: &Reader, shown: Seq) -> ApiResult<Seq> {
-        let control = self.inner.groups.control();
+        let control = self.context.groups.control();
         let is_marked = matches!(reader, Reader::Visitor(_))
             && control.with_view(control::cluster_version)?? >= Some(VERSION_7);
         Ok(Seq(shown.0 | if is_marked { PUBLIC } else { 0 }))

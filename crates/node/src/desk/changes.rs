@@ -8,11 +8,12 @@ use eunoe_core::data::{
 };
 use eunoe_types::{ConversationId, Kid, TenantId, TimeMs, limits};
 
+use super::DeskService;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::cache::CachedConversation;
 use crate::chat::conversations::reply_error;
 use crate::chat::dating::already_expired;
-use crate::chat::{ConversationName, ConversationView, Edge, Person, Reader};
+use crate::chat::{ConversationName, ConversationView, Person, Reader};
 use crate::groups::ask;
 use crate::records::retry_conflicts;
 use crate::rights::permit::Involvement;
@@ -23,7 +24,7 @@ const REOPEN_MARGIN_MS: u64 = 60_000;
 /// A tenant's conversation, and the purpose for which it is changed.
 pub type Target<'a> = (&'a TenantId, &'a ConversationName, &'a str);
 
-impl Edge {
+impl DeskService {
     /// Starts a change of a conversation that is not erased, and whose purpose is permitted unless the change
     /// only limits access.
     pub(super) async fn changeable(
@@ -32,18 +33,19 @@ impl Edge {
         reader: &Reader,
         only_limits: bool,
     ) -> ApiResult<Arc<CachedConversation>> {
-        self.inner.quota.take(tenant, 1)?;
-        let cached = self.accessible(tenant, reader, name, purpose).await?;
-        self.records().require_support().await?;
-        self.newest(cached.id.kid())?;
+        self.context.quota.take(tenant, 1)?;
+        let cached = self.chat.accessible(tenant, reader, name, purpose).await?;
+        self.context.records().require_support().await?;
+        self.cipher.newest(cached.id.kid())?;
         if !only_limits {
-            self.permit_read(&cached, purpose)?;
+            self.gate.permit_read(&cached, purpose)?;
         }
         Ok(cached)
     }
 
     pub(super) async fn apply_action(&self, id: &ConversationId, action: DeskAction<'_>) -> ApiResult<()> {
         let reply = self
+            .chat
             .execute(id, data::encode_operation(&Operation::Desk(*id, action)))
             .await?;
         (reply == Reply::Done)
@@ -53,14 +55,14 @@ impl Edge {
 
     async fn changed(&self, id: &ConversationId, action: DeskAction<'_>) -> ApiResult<ConversationView> {
         let attempt = || async {
-            let group = self.inner.groups.of(id);
-            self.barrier_of(group).await?;
+            let group = self.context.groups.of(id);
+            self.context.barrier_of(group).await?;
             let version = ask(group, &data::DeskOf(*id))?.version;
             self.apply_action(id, DeskAction::AtVersion(version, Box::new(action.clone())))
                 .await
         };
         retry_conflicts(attempt).await?;
-        self.view(id).await.map_err(ApiError::after_the_effect)
+        self.chat.view(id).await.map_err(ApiError::after_the_effect)
     }
 
     /// Makes a closed conversation accept messages again.
@@ -70,10 +72,10 @@ impl Edge {
 
     async fn try_reopen(&self, target: Target<'_>) -> ApiResult<ConversationView> {
         let cached = self.changeable(target, &Reader::Tenant, false).await?;
-        let ConversationState::Closed(closed) = self.rows(&cached.id)?.1.state else {
-            return self.view(&cached.id).await;
+        let ConversationState::Closed(closed) = self.chat.rows(&cached.id)?.1.state else {
+            return self.chat.view(&cached.id).await;
         };
-        let (now, control) = (self.inner.groups.clock().date()?, self.inner.groups.control());
+        let (now, control) = (self.context.groups.clock().date()?, self.context.groups.control());
         // A shorter rule may take effect within the margin.
         let soon = TimeMs(now.0 + REOPEN_MARGIN_MS);
         let periods = control
@@ -142,10 +144,13 @@ impl Edge {
         cached: &CachedConversation,
         (field, mut person): (&str, Person),
     ) -> ApiResult<(Kid, Vec<u8>)> {
-        let (tenant, rules) = (self.known_tenant(tenant).await?, self.rules(cached.tenant())?);
-        self.respell(&tenant, &rules, field, &mut person.subject)?;
-        let known = self.inner.keys.present_subject(&tenant, &person.subject)?;
-        let participants = self.rows(&cached.id)?.2;
+        let (tenant, rules) = (
+            self.context.known_tenant(tenant).await?,
+            self.gate.rules(cached.tenant())?,
+        );
+        self.gate.respell(&tenant, &rules, field, &mut person.subject)?;
+        let known = self.context.keys.present_subject(&tenant, &person.subject)?;
+        let participants = self.chat.rows(&cached.id)?.2;
         match participants.iter().find(|row| Some(row.kid) == known) {
             Some(row) if row.kind != person.kind => {
                 return Err(ApiError::invalid(
@@ -161,12 +166,18 @@ impl Edge {
             Some(_) | None => {}
         }
         if person.kind == ParticipantKind::Visitor {
-            self.permit(&rules, known, purpose, Involvement::Owner)?;
+            self.gate.permit(&rules, known, purpose, Involvement::Owner)?;
         }
-        let kid = self.inner.keys.subject(&tenant, &person.subject).await?;
+        let kid = self.context.keys.subject(&tenant, &person.subject).await?;
         Ok((
             kid,
-            self.encrypt_participant(&tenant, &cached.id, self.newest(cached.id.kid())?, kid, &person)?,
+            self.cipher.encrypt_participant(
+                &tenant,
+                &cached.id,
+                self.cipher.newest(cached.id.kid())?,
+                kid,
+                &person,
+            )?,
         ))
     }
 
@@ -175,11 +186,12 @@ impl Edge {
         let cached = self.changeable(target, &Reader::Tenant, true).await?;
         let (_, kid) = self.participant_named(target.0, &cached.id, subject).await?;
         let is_visitor = self
+            .chat
             .rows(&cached.id)?
             .2
             .iter()
             .any(|row| row.kid == kid && row.kind == ParticipantKind::Visitor);
-        if is_visitor && self.served(&cached)? == Some(kid) {
+        if is_visitor && self.gate.served(&cached)? == Some(kid) {
             return Err(ApiError::invalid(
                 "subject",
                 "must not be the person whom the conversation is about",
@@ -195,8 +207,12 @@ impl Edge {
         id: &ConversationId,
         subject: &str,
     ) -> ApiResult<(u32, Kid)> {
-        let kid = self.find_subject(&*self.known_tenant(tenant).await?, subject)?;
-        let mut participants = (0..).zip(self.rows(id)?.2).map(|(number, row)| (number, row.kid));
+        let kid = self
+            .gate
+            .find_subject(&*self.context.known_tenant(tenant).await?, subject)?;
+        let mut participants = (0..)
+            .zip(self.chat.rows(id)?.2)
+            .map(|(number, row)| (number, row.kid));
         let found = participants.find(|(_, own)| Some(*own) == kid);
         found.ok_or_else(|| ApiError::not_found("subject", "no such participant"))
     }

@@ -7,9 +7,11 @@ use eunoe_proto::desk::UpdateConversationRequest;
 use eunoe_proto::record::{Details, ReadMarker};
 use eunoe_types::{ConversationId, Seq};
 
+use super::DeskService;
 use super::changes::Target;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::{Caller, ConversationView, Edge, MaybeErased, Reader};
+use crate::chat::desk_state::{details_name, marker_name};
+use crate::chat::{Caller, ConversationView, MaybeErased, Reader};
 use crate::records::{retry_conflicts, unchanged};
 use crate::rights::permit::Involvement;
 use crate::wire::{bounded, required};
@@ -20,14 +22,6 @@ const ITEMS_MAX: usize = 32;
 pub(super) const NAME_BYTES_MAX: usize = 64;
 /// Maximum bytes of a field's value.
 const VALUE_BYTES_MAX: usize = 1_024;
-
-fn details_name(id: &ConversationId) -> RecordName {
-    RecordName::new(Collection::Details, id.kid(), [])
-}
-
-pub(super) fn marker_name(id: &ConversationId, participant: u32) -> RecordName {
-    RecordName::new(Collection::ReadMarker, id.kid(), participant.to_be_bytes())
-}
 
 fn updated(mut details: Details, change: &UpdateConversationRequest) -> ApiResult<Details> {
     let too_many = |field| ApiError::invalid(field, format!("must not be more than {ITEMS_MAX} in total"));
@@ -54,48 +48,7 @@ fn updated(mut details: Details, change: &UpdateConversationRequest) -> ApiResul
         .ok_or_else(|| too_many("fields"))
 }
 
-impl Edge {
-    /// Adds what a desk has stored to a view, as far as the reader may see it. Labels and fields are served only
-    /// with the title.
-    pub(crate) fn add_desk(&self, view: &mut ConversationView, reader: &Reader) -> ApiResult<()> {
-        let sight = self.sight(&view.id, reader)?;
-        view.head = sight.shown(view.head);
-        view.desk.removed = sight.desk.removed.iter().map(|number| *number as usize).collect();
-        if matches!(reader, Reader::Visitor(_)) {
-            return Ok(());
-        }
-        let is_present = |at: &usize| {
-            view.participants
-                .get(*at)
-                .is_some_and(|it| it.withheld || it.subject != MaybeErased::Erased)
-        };
-        view.desk.assignee = sight
-            .desk
-            .assignee
-            .map(|number| number as usize)
-            .filter(is_present);
-        if sight.desk.has_records && matches!(view.naming, MaybeErased::Ok(_)) {
-            let stored = self.records().get::<Details>(&details_name(&view.id))?;
-            view.desk.details = stored.map(|it| it.value).unwrap_or_default();
-        }
-        Ok(())
-    }
-
-    /// Adds the read markers of the participants whose references the view has.
-    pub(crate) fn add_read_markers(&self, view: &mut ConversationView, reader: &Reader) -> ApiResult<()> {
-        let sight = self.sight(&view.id, reader)?;
-        for (number, person) in (0..).zip(&view.participants).filter(|_| sight.desk.has_records) {
-            if let Some(marker) = self.records().get::<ReadMarker>(&marker_name(&view.id, number))?
-                && person.subject != MaybeErased::Erased
-            {
-                view.desk
-                    .read_markers
-                    .push((number as usize, sight.shown(Seq(marker.value.seq))));
-            }
-        }
-        Ok(())
-    }
-
+impl DeskService {
     /// Changes a conversation's labels and custom fields.
     pub async fn update_conversation(
         &self,
@@ -103,7 +56,7 @@ impl Edge {
         change: &UpdateConversationRequest,
     ) -> ApiResult<ConversationView> {
         let id = retry_conflicts(|| self.try_update(target, change)).await?;
-        self.view(&id).await.map_err(ApiError::after_the_effect)
+        self.chat.view(&id).await.map_err(ApiError::after_the_effect)
     }
 
     async fn try_update(
@@ -112,11 +65,12 @@ impl Edge {
         change: &UpdateConversationRequest,
     ) -> ApiResult<ConversationId> {
         let cached = self.changeable(target, &Reader::Tenant, false).await?;
-        let read = self.records().get::<Details>(&details_name(&cached.id))?;
+        let read = self.context.records().get::<Details>(&details_name(&cached.id))?;
         let expected = unchanged(read.as_ref());
         let details = updated(read.map(|it| it.value).unwrap_or_default(), change)?;
         let keys = [cached.tenant(), cached.principal];
         let write = self
+            .context
             .records()
             .put(details_name(&cached.id), &keys, expected, &details)?;
         self.apply_action(&cached.id, DeskAction::Write(vec![write]))
@@ -134,7 +88,10 @@ impl Edge {
     ) -> ApiResult<ConversationView> {
         let reader = caller.reader()?;
         retry_conflicts(|| self.try_mark_read(target, &reader, subject, seq)).await?;
-        let view = self.get_conversation(target.0, caller, target.1, target.2).await;
+        let view = self
+            .chat
+            .get_conversation(target.0, caller, target.1, target.2)
+            .await;
         view.map_err(ApiError::after_the_effect)
     }
 
@@ -147,14 +104,14 @@ impl Edge {
     ) -> ApiResult<()> {
         let cached = self.changeable(target, reader, false).await?;
         let (number, kid) = self.participant_named(target.0, &cached.id, subject).await?;
-        self.permit(
-            &*self.rules(cached.tenant())?,
+        self.gate.permit(
+            &*self.gate.rules(cached.tenant())?,
             Some(kid),
             target.2,
             Involvement::Mentioned,
         )?;
-        let last = self.rows(&cached.id)?.1.last_seq;
-        let sight = self.sight(&cached.id, reader)?;
+        let last = self.chat.rows(&cached.id)?.1.last_seq;
+        let sight = self.chat.sight(&cached.id, reader)?;
         if seq > sight.shown(last) {
             return Err(ApiError::invalid("seq", "must not be beyond the last message"));
         }
@@ -162,11 +119,11 @@ impl Edge {
             .stored(if seq == Seq(0) { sight.shown(last) } else { seq })
             .0;
         let name = marker_name(&cached.id, number);
-        let read = self.records().get::<ReadMarker>(&name)?;
+        let read = self.context.records().get::<ReadMarker>(&name)?;
         if read.as_ref().map_or(0, |it| it.value.seq) >= seq {
             return Ok(());
         }
-        let write = self.records().put(
+        let write = self.context.records().put(
             name,
             &[cached.tenant(), kid],
             unchanged(read.as_ref()),

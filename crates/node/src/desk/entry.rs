@@ -9,16 +9,16 @@ use eunoe_proto::desk::InboxFilter;
 use eunoe_proto::record::ReadMarker;
 use eunoe_types::{ConversationId, Kid, Seq, TenantId, TimeMs, content_type, limits};
 
-use super::details::{NAME_BYTES_MAX, marker_name};
+use super::DeskService;
+use super::details::NAME_BYTES_MAX;
 use crate::accountability::ledger::buffer::{Object, Visit};
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::cache::CachedConversation;
 use crate::chat::conversations::is_permitted;
+use crate::chat::desk_state::marker_name;
 use crate::chat::read::ReadLimit;
 use crate::chat::sight::Sight;
-use crate::chat::{
-    Caller, ConversationView, Edge, MaybeErased, MessageView, PartContent, ParticipantView, Reader,
-};
+use crate::chat::{Caller, ConversationView, MaybeErased, MessageView, PartContent, ParticipantView, Reader};
 use crate::rights::permit::Involvement;
 use crate::wire::bounded;
 
@@ -115,7 +115,7 @@ fn is_substantial(message: &MessageView) -> bool {
         })
 }
 
-impl Edge {
+impl DeskService {
     /// Returns a conversation of a tenant and the purpose for which a reader may read it, which is `purpose`
     /// unless that is empty. `None` if there is none, or the conversation is erased.
     pub(super) async fn admitted(
@@ -125,12 +125,13 @@ impl Edge {
         purpose: &str,
     ) -> ApiResult<Option<(Arc<CachedConversation>, String)>> {
         let cached = self
+            .conversations
             .cached(id)
             .await?
             .filter(|cached| cached.tenant() == tenant.key().kid());
         let Some(cached) = cached else { return Ok(None) };
-        for kid in self.served(&cached)?.into_iter().chain([id.kid()]) {
-            if self.inner.keys.key(kid)?.is_none() {
+        for kid in self.gate.served(&cached)?.into_iter().chain([id.kid()]) {
+            if self.context.keys.key(kid)?.is_none() {
                 return Ok(None);
             }
         }
@@ -139,9 +140,9 @@ impl Edge {
             .iter()
             .filter(|name| purpose.is_empty() || *name == purpose)
         {
-            if is_permitted(self.permit_read(&cached, name))? {
+            if is_permitted(self.gate.permit_read(&cached, name))? {
                 let admitted = (Arc::clone(&cached), name.clone());
-                return Ok(self.may_read(tenant, reader, id)?.then_some(admitted));
+                return Ok(self.chat.may_read(tenant, reader, id)?.then_some(admitted));
             }
         }
         Ok(None)
@@ -153,13 +154,18 @@ impl Edge {
         inbox: &Inbox,
         id: &ConversationId,
     ) -> ApiResult<Option<InboxEntry>> {
-        let (filter, rows, sight) = (&inbox.filter, self.rows(id)?, self.sight(id, &inbox.reader)?);
-        let tenant = self.known_tenant(&inbox.tenant_id).await?;
+        let (filter, rows, sight) = (
+            &inbox.filter,
+            self.chat.rows(id)?,
+            self.chat.sight(id, &inbox.reader)?,
+        );
+        let tenant = self.context.known_tenant(&inbox.tenant_id).await?;
         let mut assignee = sight
             .desk
             .assignee
             .and_then(|number| Some((number, rows.2.get(number as usize)?.kid)));
-        assignee = assignee.filter(|(_, kid): &(u32, Kid)| self.inner.groups.is_in_use(*kid).unwrap_or(true));
+        assignee =
+            assignee.filter(|(_, kid): &(u32, Kid)| self.context.groups.is_in_use(*kid).unwrap_or(true));
         let state = if rows.1.state == ConversationState::Open {
             State::Open
         } else {
@@ -168,6 +174,7 @@ impl Edge {
         let has_assignee = match filter.assignee.as_str() {
             "" => !filter.unassigned || assignee.is_none(),
             name => self
+                .gate
                 .find_subject(&tenant, name)?
                 .is_some_and(|kid| assignee.is_some_and(|it| it.1 == kid)),
         };
@@ -189,14 +196,18 @@ impl Edge {
             return Ok(None);
         }
         let viewer = self
+            .chat
             .member(&tenant, &inbox.reader, id)?
             .or(assignee.map(|(number, _)| number));
         drop(tenant);
-        let conversation = self.permitted_view(id, rows.clone(), (&inbox.reader, Some(&purpose)))?;
+        let conversation = self
+            .chat
+            .permitted_view(id, rows.clone(), (&inbox.reader, Some(&purpose)))?;
         if !filter.label.is_empty() && !conversation.desk.details.labels.contains(&filter.label) {
             return Ok(None);
         }
         let visit = self
+            .ledger
             .visit(
                 &inbox.tenant_id,
                 &inbox.caller,
@@ -204,7 +215,7 @@ impl Edge {
                 &purpose,
             )
             .await?;
-        self.note_participants(visit.as_ref(), &rows.0, &rows.2)?;
+        self.ledger.note_participants(visit.as_ref(), &rows.0, &rows.2)?;
         let mut entry = InboxEntry {
             conversation,
             activity: rows.1.last_time,
@@ -217,8 +228,8 @@ impl Edge {
 
     /// Whether a query may name a person. Its result would reveal the conversations of one who is restricted.
     pub(super) fn may_look_up(&self, tenant: Kid, person: Kid, purpose: &str) -> ApiResult<bool> {
-        is_permitted(self.permit(
-            &*self.rules(tenant)?,
+        is_permitted(self.gate.permit(
+            &*self.gate.rules(tenant)?,
             Some(person),
             purpose,
             Involvement::Mentioned,
@@ -236,19 +247,19 @@ impl Edge {
         let id = &cached.id;
         let marker = viewer
             .filter(|_| sight.desk.has_records)
-            .map(|number| self.records().get::<ReadMarker>(&marker_name(id, number)));
+            .map(|number| self.context.records().get::<ReadMarker>(&marker_name(id, number)));
         let marker = Seq(marker.transpose()?.flatten().map_or(0, |it| it.value.seq));
         let (mut next, mut is_counting) = (entry.conversation.head, true);
         for rows in BATCHES {
-            let group = self.inner.groups.of(id);
+            let group = self.context.groups.of(id);
             let mut page = group
                 .with_view(|view| sight.page(view, id, (Seq(1), next), true, ReadLimit::page(rows)))??;
-            self.withhold(cached, purpose, &mut page)?;
+            self.gate.withhold(cached, purpose, &mut page)?;
             if entry.preview.is_none() && !page.messages.is_empty() {
-                self.note_page(visit, cached, &page)?;
+                self.ledger.note_page(visit, cached, &page)?;
             }
             let authors: Vec<u32> = page.messages.iter().map(|(_, row)| row.participant).collect();
-            for (message, author) in self.decrypt_page(id, page)?.into_iter().zip(authors) {
+            for (message, author) in self.cipher.decrypt_page(id, page)?.into_iter().zip(authors) {
                 next = Seq(message.seq.0 - 1);
                 if !is_substantial(&message) {
                     continue;

@@ -3,11 +3,12 @@
 use eunoe_proto::desk::ListInboxRequest;
 use eunoe_types::{ConversationId, Kid, TenantId, TimeMs};
 
+use super::DeskService;
 use super::entry::{Inbox, InboxEntry};
 use super::index::Activities;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::page_size::RESPONSE_BYTES_MAX;
-use crate::chat::{Caller, Edge, Reader};
+use crate::chat::{Caller, Reader};
 use crate::page_token::{decode_cursor, encode_cursor, invalid_token};
 use crate::wire::page_size;
 
@@ -53,13 +54,13 @@ pub(super) fn decode_place(token: &str) -> ApiResult<Option<Place>> {
     }
 }
 
-impl Edge {
+impl DeskService {
     /// Returns the tenant's key, if the tenant is not erased and may process data for a purpose. An empty purpose
     /// stands for any.
     pub(super) async fn desk_tenant(&self, tenant: &TenantId, purpose: &str) -> ApiResult<Kid> {
-        let kid = self.known_tenant(tenant).await?.key().kid();
-        let rules = self.rules(kid)?;
-        if self.inner.keys.is_fenced(&kid) {
+        let kid = self.context.known_tenant(tenant).await?.key().kid();
+        let rules = self.gate.rules(kid)?;
+        if self.context.keys.is_fenced(&kid) {
             return Err(ApiError::erased());
         }
         if !purpose.is_empty() || rules.unconfirmed_since.is_some() {
@@ -80,8 +81,8 @@ impl Edge {
             decode_place(&request.page_token)?,
         );
         let inbox = Inbox::new(tenant_id, caller, request.filter)?;
-        self.inner.quota.take(tenant_id, 1)?;
-        self.known_tenant(tenant_id).await?;
+        self.context.quota.take(tenant_id, 1)?;
+        self.context.known_tenant(tenant_id).await?;
         let changes = self.indexed().await?;
         let tenant = self.desk_tenant(tenant_id, &inbox.filter.purpose).await?;
         let mut page = InboxPage {
@@ -90,12 +91,14 @@ impl Edge {
         };
         let owner = match (&inbox.reader, inbox.filter.assignee.as_str()) {
             (Reader::Tenant, "") => Some(tenant),
-            (Reader::Participant(name) | Reader::Visitor(name), _) => {
-                self.find_subject(&*self.known_tenant(tenant_id).await?, name)?
-            }
-            (Reader::Tenant, name) => self.find_subject(&*self.known_tenant(tenant_id).await?, name)?,
+            (Reader::Participant(name) | Reader::Visitor(name), _) => self
+                .gate
+                .find_subject(&*self.context.known_tenant(tenant_id).await?, name)?,
+            (Reader::Tenant, name) => self
+                .gate
+                .find_subject(&*self.context.known_tenant(tenant_id).await?, name)?,
         };
-        let (Some(owner), groups) = (owner, &*self.inner.groups) else {
+        let (Some(owner), groups) = (owner, &*self.context.groups) else {
             return Ok(page);
         };
         let (mut activities, mut bytes) = (

@@ -8,8 +8,8 @@ use eunoe_types::{ConversationId, Fault, Kid, TimeMs};
 use futures::future::try_join_all;
 use tokio::time::Instant;
 
+use super::DeskService;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Edge;
 use crate::groups::{Groups, ask};
 
 /// How long a call, or a round of the control group's leader, builds the index.
@@ -17,17 +17,17 @@ const BUILD_TIME: Duration = Duration::from_secs(2);
 /// Rows that are read from a group at first, and at most. Most scans end early.
 const BATCH: (usize, usize) = (32, 512);
 
-impl Edge {
+impl DeskService {
     /// Passes all barriers, and returns the number of each data group's last change. The index is then
     /// complete.
     pub(super) async fn indexed(&self) -> ApiResult<Vec<u64>> {
-        self.barrier_of_all().await?;
+        self.context.barrier_of_all().await?;
         if let Some(changes) = self.last_changes()? {
             return Ok(changes);
         }
-        self.records().require_support().await?;
+        self.context.records().require_support().await?;
         try_join_all(
-            self.inner
+            self.context
                 .groups
                 .data()
                 .iter()
@@ -45,12 +45,12 @@ impl Edge {
                 .filter(|it| it.is_complete)
                 .map(|it| it.changes))
         };
-        self.inner.groups.data().iter().map(last).collect()
+        self.context.groups.data().iter().map(last).collect()
     }
 
     /// Continues an index that a call has started.
     pub(crate) async fn continue_index(&self) -> ApiResult<()> {
-        for group in self.inner.groups.data() {
+        for group in self.context.groups.data() {
             if ask(group, &IndexStatus)?.is_some_and(|index| !index.is_complete) {
                 self.build_index(group).await?;
             }
@@ -61,13 +61,14 @@ impl Edge {
     async fn build_index(&self, group: &GroupHandle) -> ApiResult<()> {
         // Operations are routed by conversation, of which only the first byte counts.
         let mut routes = (0..=u8::MAX).map(|shard| ConversationId([shard; 16]));
-        let route = routes.find(|id| self.inner.groups.of(id).id() == group.id());
+        let route = routes.find(|id| self.context.groups.of(id).id() == group.id());
         let route = route.ok_or_else(|| ApiError::internal("a data group has no shard"))?;
         let end = Instant::now() + BUILD_TIME;
         while Instant::now() < end && ask(group, &IndexStatus)?.is_none_or(|index| !index.is_complete) {
-            self.execute(&route, data::encode_operation(&Operation::BuildIndex))
+            self.chat
+                .execute(&route, data::encode_operation(&Operation::BuildIndex))
                 .await?;
-            self.barrier_of(group).await?;
+            self.context.barrier_of(group).await?;
         }
         Ok(())
     }

@@ -7,3 +7,23 @@ pub mod inbox;
 mod index;
 pub mod search;
 pub mod watch;
+
+use std::sync::Arc;
+
+use crate::accountability::ledger::AccessLedger;
+use crate::call::CallContext;
+use crate::chat::cache::ConversationCache;
+use crate::chat::{ChatService, Cipher};
+use crate::gate::PolicyGate;
+use crate::rights::RightsService;
+
+/// The calls of a support desk: inbox, assignment, labels, read markers and search.
+pub struct DeskService {
+    pub(crate) context: Arc<CallContext>,
+    pub(crate) gate: Arc<PolicyGate>,
+    pub(crate) cipher: Arc<Cipher>,
+    pub(crate) conversations: Arc<ConversationCache>,
+    pub(crate) ledger: Arc<AccessLedger>,
+    pub(crate) chat: Arc<ChatService>,
+    pub(crate) rights: Arc<RightsService>,
+}

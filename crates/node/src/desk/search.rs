@@ -13,6 +13,7 @@ use eunoe_types::words::Words;
 use eunoe_types::{ConversationId, ErrorCode, Fault, Kid, Seq, TenantId, TimeMs, limits};
 use zeroize::Zeroizing;
 
+use super::DeskService;
 use super::entry::texts;
 use super::inbox::{PAGE_MAX, Place, decode_place, encode_place};
 use super::index::Activities;
@@ -23,7 +24,7 @@ use crate::chat::page_size::RESPONSE_BYTES_MAX;
 use crate::chat::read::ReadLimit;
 use crate::chat::scan::Conversations;
 use crate::chat::sight::Sight;
-use crate::chat::{Caller, ConversationName, Edge, MessageView, Reader};
+use crate::chat::{Caller, ConversationName, MessageView, Reader};
 use crate::groups::ask;
 use crate::wire::{bounded, optional_time, page_size};
 
@@ -59,7 +60,7 @@ pub struct Hit {
 
 /// One call. Places have the sequence numbers that the reader sees.
 struct Search<'a> {
-    edge: &'a Edge,
+    desk: &'a DeskService,
     tenant_id: &'a TenantId,
     reader: Reader,
     purpose: &'a str,
@@ -77,7 +78,7 @@ struct Search<'a> {
     buffer: Zeroizing<String>,
 }
 
-impl Edge {
+impl DeskService {
     /// Returns a page of the messages that contain all words, and the token of the next page.
     pub async fn search(
         &self,
@@ -101,7 +102,7 @@ impl Edge {
         let before = optional_time("before_time", request.before_time)?.unwrap_or(TimeMs(u64::MAX));
         let end = (before, ConversationId([0; 16]), 0);
         let mut search = Search {
-            edge: self,
+            desk: self,
             tenant_id,
             reader: caller.reader()?,
             purpose: &request.purpose,
@@ -120,7 +121,7 @@ impl Edge {
             // Growing would leave a copy of its text behind.
             buffer: Zeroizing::new(String::with_capacity(BUFFER_BYTES)),
         };
-        self.inner.quota.take(tenant_id, 1)?;
+        self.context.quota.take(tenant_id, 1)?;
         let mut changes = search.start(conversation, &request.subject).await?;
         let mut frontier = search.scan(BUDGET).await?;
         // A conversation that got a message meanwhile has moved to a part of the index that the scan had passed.
@@ -139,10 +140,11 @@ impl Search<'_> {
         conversation: Option<ConversationName>,
         subject: &str,
     ) -> ApiResult<Option<(Kid, Vec<u64>)>> {
-        let (edge, reader) = (self.edge, self.reader.clone());
+        let (desk, reader) = (self.desk, self.reader.clone());
         if let Some(name) = conversation {
             self.open(
-                edge.readable(self.tenant_id, &reader, &name, self.purpose)
+                desk.chat
+                    .readable(self.tenant_id, &reader, &name, self.purpose)
                     .await?
                     .id,
             )?;
@@ -153,30 +155,32 @@ impl Search<'_> {
             (Reader::Participant(own), "") => (own.as_str(), true),
             (Reader::Tenant | Reader::Participant(_), _) => (subject, subject.is_empty()),
         };
-        edge.known_tenant(self.tenant_id).await?;
+        desk.context.known_tenant(self.tenant_id).await?;
         let changes = match is_indexed {
-            true => edge.indexed().await?,
-            false => edge.barrier_of_all().await.map(|()| Vec::new())?,
+            true => desk.indexed().await?,
+            false => desk.context.barrier_of_all().await.map(|()| Vec::new())?,
         };
-        let tenant = edge.desk_tenant(self.tenant_id, self.purpose).await?;
+        let tenant = desk.desk_tenant(self.tenant_id, self.purpose).await?;
         let owner = match name {
             "" => Some(tenant),
-            name => edge.find_subject(&*edge.known_tenant(self.tenant_id).await?, name)?,
+            name => desk
+                .gate
+                .find_subject(&*desk.context.known_tenant(self.tenant_id).await?, name)?,
         };
         let Some(owner) = owner else { return Ok(None) };
-        if !subject.is_empty() && !edge.may_look_up(tenant, owner, self.purpose)? {
+        if !subject.is_empty() && !desk.may_look_up(tenant, owner, self.purpose)? {
             return Ok(None);
         }
         if is_indexed {
-            self.unopened = Some(Activities::new(&edge.inner.groups, owner, None));
+            self.unopened = Some(Activities::new(&desk.context.groups, owner, None));
             return Ok(Some((tenant, changes)));
         }
         let keys = match reader {
             Reader::Visitor(_) => vec![owner],
-            Reader::Tenant | Reader::Participant(_) => edge.own_keys(tenant, &[owner])?,
+            Reader::Tenant | Reader::Participant(_) => desk.rights.own_keys(tenant, &[owner])?,
         };
         for kid in keys {
-            let mut conversations = Conversations::of(edge.inner.groups.data(), kid);
+            let mut conversations = Conversations::of(desk.context.groups.data(), kid);
             while let Some((id, _)) = conversations.next().await? {
                 self.open(id)?;
             }
@@ -198,7 +202,7 @@ impl Search<'_> {
             return Ok(());
         }
         let (time, bound, seq) = self.range.1;
-        let first = self.edge.inner.groups.of(&id).with_view(|view| {
+        let first = self.desk.context.groups.of(&id).with_view(|view| {
             let Some(head) = data::head(view, &id)? else {
                 return Ok(None);
             };
@@ -228,7 +232,7 @@ impl Search<'_> {
             return Ok(false);
         };
         let newest = self.cursors.peek().copied();
-        for (group, after) in self.edge.inner.groups.data().iter().zip(changes) {
+        for (group, after) in self.desk.context.groups.data().iter().zip(changes) {
             loop {
                 let batch = ask(
                     group,
@@ -253,13 +257,13 @@ impl Search<'_> {
 
     /// Scans until the page is certain or the budget is spent. Returns the newest place that is not scanned.
     async fn scan(&mut self, budget: usize) -> ApiResult<Option<Place>> {
-        let (edge, start) = (self.edge, self.range.1);
+        let (desk, start) = (self.desk, self.range.1);
         loop {
             let cursor = self.cursors.peek().copied();
             let last = self.matches.first().filter(|_| self.matches.len() == self.size);
             let ends_at = |place| self.spent >= budget || last.is_some_and(|last| *last > place);
             if let Some(index) = &mut self.unopened
-                && let Some(Activity { time, id, created }) = index.peek(&edge.inner.groups)?
+                && let Some(Activity { time, id, created }) = index.peek(&desk.context.groups)?
                 && time >= cursor.map_or(self.range.0, |place| place.0)
             {
                 // Conversations that were active after the start are free, so that every page advances.
@@ -270,7 +274,7 @@ impl Search<'_> {
                     }
                     self.spent += OPEN_COST;
                 }
-                index.next(&edge.inner.groups)?;
+                index.next(&desk.context.groups)?;
                 if created <= start.0 {
                     self.open(id)?;
                 }
@@ -290,21 +294,21 @@ impl Search<'_> {
 
     /// Returns a conversation if the reader may read it.
     async fn admit(&self, id: &ConversationId) -> ApiResult<Option<Arc<CachedConversation>>> {
-        let tenant = self.edge.known_tenant(self.tenant_id).await?;
+        let tenant = self.desk.context.known_tenant(self.tenant_id).await?;
         let admitted = self
-            .edge
+            .desk
             .admitted((&tenant, &self.reader), id, self.purpose)
             .await?;
         Ok(admitted.map(|(cached, _)| cached))
     }
 
     async fn scan_batch(&mut self, (_, id, seq): Place) -> ApiResult<()> {
-        let edge = self.edge;
+        let desk = self.desk;
         self.spent += BATCH_COST;
         let Some(cached) = self.admit(&id).await? else {
             return Ok(());
         };
-        let (mut page, next) = edge.inner.groups.of(&id).with_view(|view| {
+        let (mut page, next) = desk.context.groups.of(&id).with_view(|view| {
             let sight = Sight::read(view, &id, &self.reader)?;
             let page = sight.page(view, &id, (Seq(1), Seq(seq)), true, BATCH)?;
             let next = Seq(page.messages.last().map_or(0, |(oldest, _)| oldest.0 - 1));
@@ -316,8 +320,8 @@ impl Search<'_> {
         self.cursors.extend(next.filter(|place| place.0 >= self.range.0));
         self.spent += page.messages.len();
         page.messages.retain(|(_, row)| row.time >= self.range.0);
-        edge.withhold(&cached, self.purpose, &mut page)?;
-        for message in edge.decrypt_page(&id, page)? {
+        desk.gate.withhold(&cached, self.purpose, &mut page)?;
+        for message in desk.cipher.decrypt_page(&id, page)? {
             if self.words.match_all(texts(&message), &mut self.buffer) {
                 self.matches.insert((message.time, id, message.seq.0));
                 if self.matches.len() > self.size {
@@ -331,7 +335,7 @@ impl Search<'_> {
     /// Reads the matches that no unscanned message precedes again, because the scan took time in which they may
     /// have been erased, edited or withheld.
     async fn finish(mut self, caller: &Caller, frontier: Option<Place>) -> ApiResult<(Vec<Hit>, String)> {
-        let (edge, mut hits, mut bytes) = (self.edge, Vec::new(), 0);
+        let (desk, mut hits, mut bytes) = (self.desk, Vec::new(), 0);
         let places: Vec<Place> = self
             .matches
             .iter()
@@ -343,25 +347,28 @@ impl Search<'_> {
             true => places.last().copied(),
             false => frontier.map(|(time, id, seq)| (time, id, seq + 1)),
         };
-        edge.inner.keys.barrier().await?;
+        desk.context.keys.barrier().await?;
         for place @ (_, id, seq) in places {
             let Some(cached) = self.admit(&id).await? else {
                 continue;
             };
-            let visit = edge
+            let visit = desk
+                .ledger
                 .visit(self.tenant_id, caller, Object::Conversation(id), self.purpose)
                 .await?;
-            let (range, group) = ((Seq(seq), Seq(seq)), edge.inner.groups.of(&id));
+            let (range, group) = ((Seq(seq), Seq(seq)), desk.context.groups.of(&id));
             let mut page = group.with_view(|view| {
                 Sight::read(view, &id, &self.reader)?.page(view, &id, range, false, BATCH)
             })??;
-            edge.withhold(&cached, self.purpose, &mut page)?;
-            edge.note_page(visit.as_ref(), &cached, &page)?;
-            let message = edge.decrypt_page(&id, page)?.pop();
+            desk.gate.withhold(&cached, self.purpose, &mut page)?;
+            desk.ledger.note_page(visit.as_ref(), &cached, &page)?;
+            let message = desk.cipher.decrypt_page(&id, page)?.pop();
             let Some(message) = message.filter(|it| self.words.match_all(texts(it), &mut self.buffer)) else {
                 continue;
             };
-            let view = edge.permitted_view(&id, edge.rows(&id)?, (&self.reader, Some(self.purpose)))?;
+            let view =
+                desk.chat
+                    .permitted_view(&id, desk.chat.rows(&id)?, (&self.reader, Some(self.purpose)))?;
             bytes += message.response_bytes();
             hits.push(Hit {
                 conversation: id,

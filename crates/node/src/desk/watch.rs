@@ -2,6 +2,7 @@
 //! waits in a buffer while an erasure overtakes it.
 
 use std::collections::{BTreeSet, HashSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -14,9 +15,10 @@ use eunoe_types::{ConversationId, DecodeError, Decoder, Encoder, Fault, Incarnat
 use futures::stream::{self, BoxStream, StreamExt as _};
 use tokio::time::Instant;
 
+use super::DeskService;
 use super::entry::{Inbox, InboxEntry};
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::{Caller, Edge, Reader};
+use crate::chat::{Caller, Reader};
 use crate::groups::ask;
 
 /// Interval at which a stream looks for changes in this node's state.
@@ -90,7 +92,7 @@ impl Position {
 }
 
 struct Watch {
-    edge: Edge,
+    desk: Arc<DeskService>,
     inbox: Inbox,
     tenant: Kid,
     position: Position,
@@ -100,16 +102,16 @@ struct Watch {
     dropped: HashSet<ConversationId>,
 }
 
-impl Edge {
+impl DeskService {
     pub(super) fn watch_position(&self, tenant: Kid, changes: Vec<u64>) -> ApiResult<Position> {
-        let (newest, rule_change) = self.inner.groups.control().with_view(|view| {
+        let (newest, rule_change) = self.context.groups.control().with_view(|view| {
             Ok::<_, Fault>((
                 control::erasures_of(view, &tenant, None, 1)?,
                 control::last_rule_change(view)?,
             ))
         })??;
         Ok(Position {
-            incarnation: self.incarnation()?,
+            incarnation: self.context.incarnation()?,
             erasures: newest.first().map_or(0, |(_, row)| row.number + 1),
             rule_change,
             changes,
@@ -118,14 +120,14 @@ impl Edge {
 
     /// Follows an inbox.
     pub async fn watch_inbox(
-        &self,
+        self: &Arc<Self>,
         tenant_id: &TenantId,
         caller: &Caller,
         request: WatchInboxRequest,
     ) -> ApiResult<BoxStream<'static, ApiResult<InboxChanges>>> {
         let inbox = Inbox::new(tenant_id, caller, request.filter)?;
-        let permit = self.inner.tails.acquire(tenant_id, &inbox.reader)?;
-        self.known_tenant(tenant_id).await?;
+        let permit = self.context.tails.acquire(tenant_id, &inbox.reader)?;
+        self.context.known_tenant(tenant_id).await?;
         let changes = self.indexed().await?;
         let tenant = self.desk_tenant(tenant_id, &inbox.filter.purpose).await?;
         let mut position = self.watch_position(tenant, changes)?;
@@ -136,13 +138,13 @@ impl Edge {
                 .ok()
                 .and_then(|bytes| Position::decode(&bytes).ok());
             let given = given.ok_or_else(invalid)?;
-            self.check_incarnation(given.incarnation)?;
+            self.context.check_incarnation(given.incarnation)?;
             position = Some(given)
                 .filter(|given| given.precedes(&position))
                 .ok_or_else(invalid)?;
         }
         let watch = Watch {
-            edge: self.clone(),
+            desk: Arc::clone(self),
             inbox,
             tenant,
             position,
@@ -150,7 +152,7 @@ impl Edge {
             dropped: HashSet::new(),
         };
         let responses = stream::try_unfold((watch, permit), |(mut watch, permit)| async move {
-            let stopping = watch.edge.inner.stopping.clone();
+            let stopping = watch.desk.context.stopping.clone();
             let next = stopping.run_until_cancelled(Box::pin(watch.next())).await;
             Ok(Some((next.ok_or_else(ApiError::stopping)??, (watch, permit))))
         });
@@ -165,7 +167,7 @@ impl Watch {
             let mut changes = InboxChanges::default();
             if is_due {
                 // A node that is cut off fails here, so that the caller resumes elsewhere.
-                self.edge.barrier_of_all().await?;
+                self.desk.context.barrier_of_all().await?;
             }
             let mut ids = self.changed()?;
             ids.extend(self.affected(&mut changes)?);
@@ -173,8 +175,8 @@ impl Watch {
                 tokio::time::sleep(INTERVAL).await;
                 continue;
             }
-            self.edge.inner.keys.barrier().await?;
-            self.edge
+            self.desk.context.keys.barrier().await?;
+            self.desk
                 .desk_tenant(&self.inbox.tenant_id, &self.inbox.filter.purpose)
                 .await?;
             for id in ids {
@@ -191,7 +193,7 @@ impl Watch {
 
     /// Advances through the data groups' changes, and returns their conversations.
     fn changed(&mut self) -> ApiResult<BTreeSet<ConversationId>> {
-        let (mut ids, groups) = (BTreeSet::new(), self.edge.inner.groups.data());
+        let (mut ids, groups) = (BTreeSet::new(), self.desk.context.groups.data());
         for (group, after) in groups.iter().zip(&mut self.position.changes) {
             let query = ChangesAfter {
                 tenant: self.tenant,
@@ -209,8 +211,8 @@ impl Watch {
     /// Advances through the erasures and changes of status, and returns the conversations that they affect. If
     /// those are not all known, it asks for a reload.
     fn affected(&mut self, changes: &mut InboxChanges) -> ApiResult<Vec<ConversationId>> {
-        let (groups, tenant) = (&self.edge.inner.groups, self.tenant);
-        let now = self.edge.watch_position(tenant, self.position.changes.clone())?;
+        let (groups, tenant) = (&self.desk.context.groups, self.tenant);
+        let now = self.desk.watch_position(tenant, self.position.changes.clone())?;
         let old = std::mem::replace(&mut self.position, now.clone());
         if now == old {
             return Ok(Vec::new());
@@ -250,25 +252,27 @@ impl Watch {
     }
 
     async fn classify(&mut self, id: ConversationId, changes: &mut InboxChanges) -> ApiResult<()> {
-        let edge = &self.edge;
-        if edge.cached(&id).await?.is_none() {
+        let desk = &self.desk;
+        if desk.conversations.cached(&id).await?.is_none() {
             // It is already purged, so its participants are no longer known.
             changes.reload = true;
             return Ok(());
         }
         // An agent learns only of conversations in which they took part.
         if let Reader::Participant(name) | Reader::Visitor(name) = &self.inbox.reader {
-            let own = edge.find_subject(&*edge.known_tenant(&self.inbox.tenant_id).await?, name)?;
-            if edge.rows(&id)?.2.iter().all(|row| Some(row.kid) != own) {
+            let own = desk
+                .gate
+                .find_subject(&*desk.context.known_tenant(&self.inbox.tenant_id).await?, name)?;
+            if desk.chat.rows(&id)?.2.iter().all(|row| Some(row.kid) != own) {
                 return Ok(());
             }
         }
-        match edge.inbox_entry(&self.inbox, &id).await? {
+        match desk.inbox_entry(&self.inbox, &id).await? {
             Some(entry) => {
                 self.dropped.remove(&id);
                 changes.entries.push(entry);
             }
-            None if edge.inner.keys.key(id.kid())?.is_none() => changes.erased.push(id),
+            None if desk.context.keys.key(id.kid())?.is_none() => changes.erased.push(id),
             None if self.dropped.contains(&id) => {}
             None => {
                 if self.inbox.reader != Reader::Tenant && self.dropped.len() < DROPPED_MAX {

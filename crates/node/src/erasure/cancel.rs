@@ -5,9 +5,9 @@ use eunoe_core::{StateView, VERSION_2};
 use eunoe_crypto::KeyKind;
 use eunoe_types::{ErasureId, ErrorCode, Fault, TenantId};
 
+use super::ErasureService;
 use super::request::{ErasureView, erasure_not_found, erasure_rejection};
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Edge;
 use crate::identity::requester::RequesterIdentity;
 
 /// Maximum attempts of a cancellation that races with the creation of tenants.
@@ -28,7 +28,7 @@ fn newest_tenant_if_supported(view: &dyn StateView) -> Result<Option<u64>, Fault
     is_supported.then(|| control::newest_tenant(view)).transpose()
 }
 
-impl Edge {
+impl ErasureService {
     /// Cancels one of the tenant's erasures. When this returns with state CANCELLED, the fenced data is
     /// readable on every node. If the erasure covers very many keys, some are reinstated later.
     ///
@@ -42,11 +42,12 @@ impl Edge {
         id: &ErasureId,
         by: &ErasureCanceller,
     ) -> ApiResult<ErasureView> {
-        self.inner.quota.take(tenant, 1)?;
+        self.context.quota.take(tenant, 1)?;
         for _ in 0..ATTEMPTS {
             match self.propose_cancellation(tenant, id, by).await? {
                 Reply::Done => {
-                    self.propagate_fences()
+                    self.context
+                        .propagate_fences()
                         .await
                         .map_err(ApiError::after_the_effect)?;
                     return self
@@ -74,16 +75,16 @@ impl Edge {
         id: &ErasureId,
         by: &ErasureCanceller,
     ) -> ApiResult<Reply> {
-        self.inner.keys.barrier().await?;
+        self.context.keys.barrier().await?;
         let newest_tenant = self
-            .inner
+            .context
             .groups
             .control()
             .with_view(newest_tenant_if_supported)??;
         // Resolve the name after reading the newest tenant: the command is rejected if a tenant is created
         // later.
-        let tenant = self.known_tenant(tenant).await?;
-        let erasure = self.erasure_row(id)?.ok_or_else(erasure_not_found)?;
+        let tenant = self.context.known_tenant(tenant).await?;
+        let erasure = self.context.erasure_row(id)?.ok_or_else(erasure_not_found)?;
         if erasure.tenant != tenant.key().kid() {
             return Err(erasure_not_found());
         }
@@ -92,7 +93,7 @@ impl Edge {
             return Err(erasure_rejection(Rejection::TooLate));
         }
         let parent = |kid| {
-            let key = self.inner.groups.key_state(&kid)?;
+            let key = self.context.groups.key_state(&kid)?;
             ApiResult::Ok(key.and_then(|key| key.parent))
         };
         if erasure.kind == KeyKind::Subject.tag()
@@ -110,11 +111,15 @@ impl Edge {
         let command = Command::CancelErasure(CancelErasure {
             id: *id,
             newest_tenant,
-            time: self.inner.groups.clock().date_or_own(),
+            time: self.context.groups.clock().date_or_own(),
         });
         // Release the keys first: waiting for a quorum may take a long time.
         drop(tenant);
-        let reply = self.inner.groups.propose_control(command.encode().into()).await?;
+        let reply = self
+            .context
+            .groups
+            .propose_control(command.encode().into())
+            .await?;
         Ok(Reply::decode(&reply).map_err(Fault::from)?)
     }
 }

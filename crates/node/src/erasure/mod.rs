@@ -16,3 +16,22 @@ pub(crate) mod scope;
 mod tickets;
 mod unsaved;
 pub(crate) mod verify;
+
+use std::sync::Arc;
+
+use crate::accountability::recipients::Notifier;
+use crate::call::CallContext;
+use crate::chat::cache::ConversationCache;
+use crate::erasure::scope::Eraser;
+use crate::gate::PolicyGate;
+use crate::rights::RightsService;
+
+/// The calls that request, follow and cancel erasures.
+pub struct ErasureService {
+    pub(crate) context: Arc<CallContext>,
+    pub(crate) gate: Arc<PolicyGate>,
+    pub(crate) conversations: Arc<ConversationCache>,
+    pub(crate) notifier: Arc<Notifier>,
+    pub(crate) eraser: Arc<Eraser>,
+    pub(crate) rights: Arc<RightsService>,
+}

@@ -1,18 +1,20 @@
 //! Returns erasures and follows their progress.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_core::StateView;
 use eunoe_core::control::{self, ErasureRow, ErasureState, KeyState};
 use eunoe_core::record::{Collection, RecordName};
+use eunoe_evidence::Annex;
 use eunoe_proto::record::ErasureNote;
 use eunoe_types::{ErasureId, Fault, Kid, NodeId, TenantId};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
+use super::ErasureService;
 use super::request::{ErasureView, ErasureViewer, erasure_not_found};
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Edge;
 use crate::chat::tokens::{decode_number, encode_number};
 use crate::groups::wait_changed;
 
@@ -21,7 +23,12 @@ const WATCH_BUFFER: usize = 4;
 /// How often an erasure is polled when there is no change notification.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 
-impl Edge {
+impl ErasureService {
+    /// Returns the annex of an erasure from this node's state, if recipients are notified of it.
+    pub fn annex(&self, tenant: Kid, erasure: &ErasureId) -> ApiResult<Option<Annex>> {
+        self.notifier.erasure_annex(tenant, erasure)
+    }
+
     /// Returns one erasure. Without a tenant, it may belong to any tenant.
     pub async fn erasure(
         &self,
@@ -29,7 +36,7 @@ impl Edge {
         id: &ErasureId,
         viewer: &ErasureViewer,
     ) -> ApiResult<ErasureView> {
-        self.inner.keys.barrier().await?;
+        self.context.keys.barrier().await?;
         self.readable_erasure(tenant, id, viewer)
     }
 
@@ -48,7 +55,7 @@ impl Edge {
         }
         let name = tenant;
         let tenant = tenant
-            .map(|tenant| self.inner.keys.known_tenant(tenant))
+            .map(|tenant| self.context.keys.known_tenant(tenant))
             .transpose()?;
         let named = tenant.flatten();
         let own = named
@@ -76,7 +83,7 @@ impl Edge {
     }
 
     fn is_erased(&self, kid: &Kid) -> ApiResult<bool> {
-        let row = self.inner.groups.key_state(kid)?;
+        let row = self.context.groups.key_state(kid)?;
         Ok(row.is_some_and(|row| matches!(row.state, KeyState::Erased { .. })))
     }
 
@@ -88,10 +95,10 @@ impl Edge {
         token: Option<&str>,
     ) -> ApiResult<(Vec<ErasureView>, Option<String>)> {
         let before = token.map(decode_number).transpose()?;
-        let tenant = self.known_tenant(tenant).await?;
-        self.inner.keys.barrier().await?;
+        let tenant = self.context.known_tenant(tenant).await?;
+        self.context.keys.barrier().await?;
         let kid = tenant.key().kid();
-        let control = self.inner.groups.control();
+        let control = self.context.groups.control();
         let page = control.with_view(|view| {
             let rows = control::erasures_of(view, &kid, before, size + 1)?;
             rows.into_iter()
@@ -114,7 +121,7 @@ impl Edge {
     /// Streams an erasure's current state and every later change. The stream ends after the first state that
     /// satisfies `is_final`.
     pub async fn watch_erasure(
-        &self,
+        self: &Arc<Self>,
         tenant: Option<TenantId>,
         id: ErasureId,
         viewer: ErasureViewer,
@@ -122,9 +129,9 @@ impl Edge {
     ) -> ApiResult<ReceiverStream<ApiResult<ErasureView>>> {
         let first = self.erasure(tenant.as_ref(), &id, &viewer).await?;
         let (out, steps) = mpsc::channel(WATCH_BUFFER);
-        let edge = self.clone();
+        let erasure = Arc::clone(self);
         tokio::spawn(async move {
-            let mut applied = edge.inner.groups.control().watch_applied();
+            let mut applied = erasure.context.groups.control().watch_applied();
             let mut next = Ok(first);
             let mut last: Option<(ErasureRow, Vec<NodeId>, bool)> = None;
             loop {
@@ -147,7 +154,7 @@ impl Edge {
                 }
                 tokio::select! {
                     biased;
-                    () = edge.inner.stopping.cancelled() => {
+                    () = erasure.context.stopping.cancelled() => {
                         next = Err(ApiError::stopping());
                         continue;
                     }
@@ -156,22 +163,14 @@ impl Edge {
                 }
                 // Access was checked at the start, so the watcher sees the end even once the requester can no
                 // longer be identified.
-                next = edge.existing_erasure(&id);
+                next = erasure.existing_erasure(&id);
             }
         });
         Ok(ReceiverStream::new(steps))
     }
 
-    pub(crate) fn erasure_row(&self, id: &ErasureId) -> ApiResult<Option<ErasureRow>> {
-        Ok(self
-            .inner
-            .groups
-            .control()
-            .with_view(|view| control::erasure(view, id))??)
-    }
-
     pub(crate) fn erasure_view(&self, id: &ErasureId) -> ApiResult<Option<ErasureView>> {
-        let control = self.inner.groups.control();
+        let control = self.context.groups.control();
         let view = control.with_view(|view| match control::erasure(view, id)? {
             Some(row) => load_erasure_view(view, *id, row).map(Some),
             None => Ok(None),
@@ -182,7 +181,7 @@ impl Edge {
     /// Adds what an erasure's record reports.
     fn with_note(&self, mut view: ErasureView) -> ApiResult<ErasureView> {
         let name = RecordName::new(Collection::ErasureNote, view.row.tenant, view.id.0);
-        let note = self.records().get::<ErasureNote>(&name)?;
+        let note = self.context.records().get::<ErasureNote>(&name)?;
         view.redacted_messages = note.map_or(0, |note| note.value.redacted_messages);
         Ok(view)
     }

@@ -8,8 +8,9 @@ use eunoe_types::{ErasureId, ErrorCode, Fault, Kid, NodeId, Outcome, TenantId};
 use futures::future::join_all;
 use tokio::time::Instant;
 
+use super::ErasureService;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::{ConversationName, Edge};
+use crate::chat::ConversationName;
 use crate::custody::keys::FENCE_SPREAD;
 use crate::identity::requester::RequesterIdentity;
 use crate::rights::holds::held::legal_hold;
@@ -88,18 +89,18 @@ pub struct ErasureResponse {
     pub ticket: Option<Ticket>,
 }
 
-impl Edge {
+impl ErasureService {
     /// Requests an erasure and reports whether this call started it. `FENCED` is in effect on every node when
     /// this returns.
     pub async fn erase(&self, tenant: &TenantId, mut request: ErasureRequest) -> ApiResult<ErasureResponse> {
         let started = Instant::now();
-        self.inner.quota.take(tenant, 1)?;
-        let tenant = self.known_tenant(tenant).await?;
+        self.context.quota.take(tenant, 1)?;
+        let tenant = self.context.known_tenant(tenant).await?;
         // Resolve the name against current state: another node may have assigned it a new key.
-        self.inner.keys.barrier().await?;
+        self.context.keys.barrier().await?;
         let other_spellings = self.respell_target(&tenant, &mut request.target)?;
         let id = self.erasure_id(&tenant, &request)?;
-        let target = match self.erasure_row(&id)? {
+        let target = match self.context.erasure_row(&id)? {
             Some(existing) if !self.has_target(&tenant, &existing, &request.target)? => {
                 return Err(erasure_rejection(Rejection::RequestIdReused));
             }
@@ -126,17 +127,18 @@ impl Edge {
             hold_s: request.hold_s,
             same_name_keys,
             nonce: request.nonce.map(|nonce| nonce_commitment(&id.0, &nonce)),
-            time: self.inner.groups.clock().start_of_wait(),
+            time: self.context.groups.clock().start_of_wait(),
         };
         let opening = self.commitment_opening(&tenant, &request.target, target)?;
         // Release the keys first: waiting for a quorum may take a long time.
         drop(tenant);
-        match Box::pin(self.start_erasure(command.clone(), &other_spellings)).await? {
+        match Box::pin(self.eraser.start_erasure(command.clone(), &other_spellings)).await? {
             Reply::Rejected(Rejection::Held) if !command.two_people => {
                 Err(Box::pin(self.defer(&command)).await)
             }
             Reply::Erasure { id, created } => {
-                self.propagate_fences()
+                self.context
+                    .propagate_fences()
                     .await
                     .map_err(ApiError::after_the_effect)?;
                 metrics::record_duration(&metrics::FENCE, started.elapsed(), &[]);
@@ -168,7 +170,7 @@ impl Edge {
             outcome: Outcome::Partial,
             ..legal_hold(message)
         };
-        self.defer_erasure(request).await.err().unwrap_or(deferred)
+        self.rights.defer_erasure(request).await.err().unwrap_or(deferred)
     }
 
     /// Returns all keys with the name of an erasure's target.
@@ -176,8 +178,8 @@ impl Edge {
         match target {
             // Include fenced keys, so that the erasure that fenced one cannot be cancelled while this one is
             // in effect.
-            ErasureTarget::Subject(subject) => self.inner.keys.subjects(tenant, subject),
-            ErasureTarget::Tenant => self.inner.keys.tenants_in_use(tenant.id()),
+            ErasureTarget::Subject(subject) => self.context.keys.subjects(tenant, subject),
+            ErasureTarget::Tenant => self.context.keys.tenants_in_use(tenant.id()),
             ErasureTarget::Conversation(_) => Ok(Vec::new()),
         }
     }
@@ -187,10 +189,11 @@ impl Edge {
         let ErasureTarget::Subject(subject) = target else {
             return Ok(Vec::new());
         };
-        let in_use = self.all_keys_of(tenant, subject)?;
+        let in_use = self.gate.all_keys_of(tenant, subject)?;
         // A repeated request must find the fenced key of a spelling from before the reference rule.
-        if !in_use.is_empty() || self.inner.keys.known_subject(tenant, subject)?.is_none() {
-            self.respell(tenant, &*self.rules(tenant.key().kid())?, "subject", subject)?;
+        if !in_use.is_empty() || self.context.keys.known_subject(tenant, subject)?.is_none() {
+            self.gate
+                .respell(tenant, &*self.gate.rules(tenant.key().kid())?, "subject", subject)?;
         }
         Ok(in_use)
     }
@@ -199,7 +202,7 @@ impl Edge {
     async fn target(&self, tenant: &Tenant, target: &ErasureTarget) -> ApiResult<Kid> {
         match target {
             ErasureTarget::Subject(subject) => {
-                let kid = self.inner.keys.known_subject(tenant, subject)?;
+                let kid = self.context.keys.known_subject(tenant, subject)?;
                 kid.ok_or_else(|| ApiError::not_found("subject", "no such subject"))
             }
             ErasureTarget::Conversation(name) => {
@@ -208,8 +211,8 @@ impl Edge {
                     ConversationName::ExternalRef(_) => "conversation_external_ref",
                 };
                 let found = async {
-                    let id = self.resolve(tenant, name).await?;
-                    self.conversation(tenant, &id, field).await
+                    let id = self.conversations.resolve(tenant, name).await?;
+                    self.conversations.conversation(tenant, &id, field).await
                 };
                 // An erasure request uses other field names for the conversation than a read does.
                 let cached = found.await.map_err(|error| ApiError {
@@ -220,37 +223,6 @@ impl Edge {
             }
             ErasureTarget::Tenant => Ok(tenant.key().kid()),
         }
-    }
-
-    /// Applies the committed control state on this node and waits for the other nodes to apply it, so that
-    /// they reject appends and end streams before the response is sent. A node that does not confirm is
-    /// waited for only until the deadline: it applies the fence before it decrypts anything again, and before
-    /// it reports a message as readable.
-    pub(crate) async fn propagate_fences(&self) -> ApiResult<()> {
-        let control_index = self.inner.keys.barrier().await?;
-        let control = self.inner.groups.control();
-        // Recovery holders accept no messages.
-        let (nodes, recovery_holders) = control.with_view(|view| {
-            Ok::<_, Fault>((control::admitted(view)?, control::recovery_holders(view)?))
-        })??;
-        let here = control.node_id();
-        let others = nodes
-            .into_iter()
-            .filter(|node| *node != here && !recovery_holders.contains(node));
-        let deadline = Instant::now() + FENCE_SPREAD;
-        let confirmed = others.map(async |node| {
-            let confirmed = self
-                .inner
-                .peers
-                .await_applied(node, control_index, FENCE_SPREAD)
-                .await;
-            if let Err(error) = confirmed {
-                tracing::debug!(%node, %error, "a node did not confirm that it applied a fence");
-                tokio::time::sleep_until(deadline).await;
-            }
-        });
-        join_all(confirmed).await;
-        Ok(())
     }
 }
 

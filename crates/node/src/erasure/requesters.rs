@@ -8,13 +8,14 @@ use eunoe_custody::Tenant;
 use eunoe_evidence::Ticket;
 use eunoe_types::{ErasureId, Kid, RequesterMac, TenantId};
 
+use super::ErasureService;
 use super::request::{ErasureRequest, ErasureTarget};
 use crate::api_error::{ApiError, ApiResult};
+use crate::chat::ConversationName;
 use crate::chat::idempotency::random_id;
-use crate::chat::{ConversationName, Edge};
 use crate::identity::requester::RequesterIdentity;
 
-impl Edge {
+impl ErasureService {
     /// Returns the id of the requested erasure. The same request id yields the same erasure id.
     pub(crate) fn erasure_id(&self, tenant: &Tenant, request: &ErasureRequest) -> ApiResult<ErasureId> {
         match (request.request_id.as_str(), &request.target) {
@@ -33,20 +34,20 @@ impl Edge {
             let key = self.requester_key(kid)?;
             Ok::<_, ApiError>(key.map(|key| key.own_erasure(request_id.as_bytes())))
         };
-        for kid in self.inner.keys.subjects(tenant, subject)? {
+        for kid in self.context.keys.subjects(tenant, subject)? {
             if let Some(id) = id_for(kid)?
-                && self.erasure_row(&id)?.is_some()
+                && self.context.erasure_row(&id)?.is_some()
             {
                 return Ok(id);
             }
         }
-        let kid = self.inner.keys.known_subject(tenant, subject)?;
+        let kid = self.context.keys.known_subject(tenant, subject)?;
         let id = kid.map(id_for).transpose()?.flatten();
         id.ok_or_else(|| ApiError::not_found("subject", "no such subject"))
     }
 
     fn requester_key(&self, target: Kid) -> ApiResult<Option<RequesterKey>> {
-        let blind = self.inner.keys.blind(target)?;
+        let blind = self.context.keys.blind(target)?;
         Ok(blind.map(|blind| RequesterKey::derive(&blind)))
     }
 
@@ -91,7 +92,7 @@ impl Edge {
         let Some(ticket) = ticket else {
             return Ok(false);
         };
-        let realm = self.inner.keys.unsealed()?.realm();
+        let realm = self.context.keys.unsealed()?.realm();
         Ok(*ticket.request() == id.0
             && tenant.is_some_and(|tenant| tenant.as_str() == ticket.tenant())
             && ticket.opens(&realm.0) == row.commit)

@@ -5,6 +5,7 @@
 //! * Their messages as a second visitor that an earlier release stored without their key. Reads return none
 //!   of these once the key is fenced, and the purge redacts them.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_core::control::{self, Command, Rejection, Reply, RequestErasure, RightsAction, WriteRecords};
@@ -15,8 +16,9 @@ use eunoe_proto::record::ErasureNote;
 use eunoe_raft::GroupHandle;
 use eunoe_types::{ConversationId, ErasureId, Fault, Kid, RequesterMac, limits};
 
+use crate::accountability::recipients::Notifier;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Edge;
+use crate::call::CallContext;
 use crate::chat::idempotency::random_id;
 use crate::chat::scan::{self, Conversations, SealedMessage};
 use crate::groups::Groups;
@@ -132,17 +134,23 @@ fn people_of(groups: &Groups, request: &RequestErasure, others: &[Kid]) -> Resul
     })?
 }
 
-impl Edge {
+/// Starts an erasure with everything that it covers.
+pub(crate) struct Eraser {
+    pub(crate) context: Arc<CallContext>,
+    pub(crate) notifier: Arc<Notifier>,
+}
+
+impl Eraser {
     /// Proposes an erasure with its whole scope. `others` are keys of the same person under other spellings.
     /// If the reply names an erasure, everything that it covers is unreadable once the fences have
     /// propagated.
     pub(crate) async fn start_erasure(&self, request: RequestErasure, others: &[Kid]) -> ApiResult<Reply> {
-        let groups = &self.inner.groups;
+        let groups = &self.context.groups;
         pins::extend(groups, request.tenant).await?;
         let (people, had_dependents) = people_of(groups, &request, others)?;
         let has_dependents = self.widen(&request, people.clone(), others).await? || had_dependents;
         Box::pin(retry_conflicts(|| {
-            self.prepare_erasure_notifications(&request, &people)
+            self.notifier.prepare_erasure_notifications(&request, &people)
         }))
         .await?;
         let reply = groups
@@ -158,7 +166,7 @@ impl Edge {
     /// Makes the target adopt what its erasure must cover, and records the messages that it will redact.
     /// Returns whether the target has adopted anything.
     async fn widen(&self, request: &RequestErasure, people: Vec<Kid>, others: &[Kid]) -> ApiResult<bool> {
-        let (groups, target) = (&*self.inner.groups, request.target);
+        let (groups, target) = (&*self.context.groups, request.target);
         if !people.contains(&target) {
             return Ok(false);
         }
@@ -185,7 +193,9 @@ impl Edge {
             }
         }
         // During an upgrade, the visitor's own messages still become unreadable on upgraded nodes.
-        if (adoptions.is_empty() && note.redacted_messages == 0) || !self.records().are_supported().await? {
+        if (adoptions.is_empty() && note.redacted_messages == 0)
+            || !self.context.records().are_supported().await?
+        {
             return Ok(false);
         }
         for adoptions in adoptions.chunks(limits::PIN_KEYS_MAX) {
@@ -198,9 +208,13 @@ impl Edge {
         if note.redacted_messages > 0 {
             let name = RecordName::new(Collection::ErasureNote, request.tenant, request.id.0);
             let write = self
+                .context
                 .records()
                 .put(name, &[request.tenant], Expected::Any, &note)?;
-            self.records().write_control(request.tenant, vec![write]).await?;
+            self.context
+                .records()
+                .write_control(request.tenant, vec![write])
+                .await?;
         }
         Ok(!adoptions.is_empty())
     }
@@ -209,14 +223,15 @@ impl Edge {
     /// then.
     async fn fence_all(&self, id: &ErasureId) -> ApiResult<()> {
         loop {
-            self.inner.keys.barrier().await?;
+            self.context.keys.barrier().await?;
             if self
+                .context
                 .erasure_row(id)?
                 .is_none_or(|row| row.expanding == 0 || row.state.cancelled().is_some())
             {
                 return Ok(());
             }
-            self.inner
+            self.context
                 .groups
                 .propose_control(Command::ExpandErasure(*id).encode().into())
                 .await?;

@@ -6,10 +6,11 @@ use eunoe_custody::Tenant;
 use eunoe_evidence::{Ticket, subject_commitment};
 use eunoe_types::{ErasureId, Kid, Realm};
 
+use super::ErasureService;
 use super::request::ErasureTarget;
 use crate::api_error::ApiResult;
+use crate::chat::ConversationName;
 use crate::chat::conversations::by_external_ref;
-use crate::chat::{ConversationName, Edge};
 
 /// The data for a ticket, before the erasure has an id.
 pub(crate) struct CommitmentOpening {
@@ -21,7 +22,7 @@ pub(crate) struct CommitmentOpening {
     blind: SecretKey,
 }
 
-impl Edge {
+impl ErasureService {
     /// Returns the data that opens a key's commitment, if the key exists and the target is given by name.
     pub(crate) fn commitment_opening(
         &self,
@@ -38,11 +39,11 @@ impl Edge {
             // The server's id does not reveal the name that the key was created for.
             ErasureTarget::Conversation(ConversationName::Id(_)) => return Ok(None),
         };
-        let realm = self.inner.keys.unsealed()?.realm();
-        let Some(blind) = self.inner.keys.blind(kid)? else {
+        let realm = self.context.keys.unsealed()?.realm();
+        let Some(blind) = self.context.keys.blind(kid)? else {
             return Ok(None);
         };
-        let row = self.inner.groups.key_state(&kid)?;
+        let row = self.context.groups.key_state(&kid)?;
         Ok(row.map(|row| CommitmentOpening {
             realm,
             commit: row.commit,

@@ -1,4 +1,4 @@
-//! The node's Raft groups as the edge uses them. Commands are forwarded to the leader, and data group
+//! The node's Raft groups as the services use them. Commands are forwarded to the leader, and data group
 //! operations are batched into shared log entries.
 
 mod batcher;

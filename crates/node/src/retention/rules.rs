@@ -1,5 +1,7 @@
 //! Retention rules: how long a tenant's conversation content is kept.
 
+use std::sync::Arc;
+
 use eunoe_core::VERSION_7;
 use eunoe_core::control::{self, Command, PutRetention, Rejection, Reply, RetentionRow};
 use eunoe_custody::Tenant;
@@ -7,7 +9,7 @@ use eunoe_proto::policy::Retention;
 use eunoe_types::{ErrorCode, Fault, Kid, RetentionClass, RetentionPeriods, TenantId};
 
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Edge;
+use crate::call::CallContext;
 use crate::clock::readings::Clocks;
 use crate::wire::timestamp;
 
@@ -43,14 +45,19 @@ impl From<RetentionView> for Retention {
     }
 }
 
-impl Edge {
+/// The calls that set and list retention rules.
+pub struct RetentionService {
+    pub(crate) context: Arc<CallContext>,
+}
+
+impl RetentionService {
     /// Sets the rule of a class, creating the class if it does not exist.
     pub async fn put_retention(&self, tenant: &TenantId, new: NewRetention) -> ApiResult<RetentionView> {
-        self.inner.quota.take(tenant, 1)?;
+        self.context.quota.take(tenant, 1)?;
         // Create the tenant if needed: a controller may set a rule before the first write.
-        let tenant = self.inner.keys.tenant(tenant).await?.key().kid();
-        let (control, clock) = (self.inner.groups.control(), self.inner.groups.clock());
-        let clocks = Clocks::query(&self.inner.peers, control).await?;
+        let tenant = self.context.keys.tenant(tenant).await?.key().kid();
+        let (control, clock) = (self.context.groups.control(), self.context.groups.clock());
+        let clocks = Clocks::query(&self.context.peers, control).await?;
         let mut now = clock.date()?;
         if control.with_view(control::cluster_version)?? < Some(VERSION_7) {
             // In these versions, a rule's date advances the time by which data expires.
@@ -63,7 +70,11 @@ impl Edge {
             after: new.after,
             clocks: clocks.for_command(|_| now),
         });
-        let reply = self.inner.groups.propose_control(command.encode().into()).await?;
+        let reply = self
+            .context
+            .groups
+            .propose_control(command.encode().into())
+            .await?;
         match Reply::decode(&reply).map_err(Fault::from)? {
             Reply::Done => {}
             Reply::Rejected(rejection) => return Err(retention_rejection(rejection)),
@@ -81,18 +92,18 @@ impl Edge {
 
     /// Returns the rules of all of a tenant's classes, the default class first.
     pub async fn retentions(&self, tenant: &TenantId) -> ApiResult<Vec<RetentionView>> {
-        let tenant = self.known_tenant(tenant).await?.key().kid();
+        let tenant = self.context.known_tenant(tenant).await?.key().kid();
         self.retention_rules(&tenant).await
     }
 
     async fn retention_rules(&self, tenant: &Kid) -> ApiResult<Vec<RetentionView>> {
-        self.inner.keys.barrier().await?;
+        self.context.keys.barrier().await?;
         self.applied_retentions(*tenant)
     }
 
     /// Like [`retentions`](Self::retentions), from this node's state.
     pub(crate) fn applied_retentions<T: From<RetentionView>>(&self, tenant: Kid) -> ApiResult<Vec<T>> {
-        let control = self.inner.groups.control();
+        let control = self.context.groups.control();
         let rules = control.with_view(|view| control::retentions(view, &tenant))??;
         let views = rules
             .into_iter()
@@ -102,12 +113,12 @@ impl Edge {
 
     /// Returns the number of a class. The class may have just been created on another node.
     pub(crate) async fn retention_class(&self, tenant: &Tenant, name: &str) -> ApiResult<RetentionClass> {
-        let (control, tenant) = (self.inner.groups.control(), tenant.key().kid());
+        let (control, tenant) = (self.context.groups.control(), tenant.key().kid());
         let find = || control.with_view(|view| control::retention_class(view, &tenant, name));
         if let Some(class) = find()?? {
             return Ok(class);
         }
-        self.inner.keys.barrier().await?;
+        self.context.keys.barrier().await?;
         find()??.ok_or_else(|| ApiError {
             reason: "NO_SUCH_RETENTION_CLASS",
             ..ApiError::invalid(
@@ -122,7 +133,7 @@ impl Edge {
         if class == RetentionClass::default() {
             return Ok(control::DEFAULT_CLASS.to_owned());
         }
-        let control = self.inner.groups.control();
+        let control = self.context.groups.control();
         let rule = control.with_view(|view| control::retention(view, tenant, class))??;
         // A class is created before its conversations, but a lagging node may apply the conversations first.
         Ok(rule.map(|(_, rule)| rule.name).unwrap_or_default())

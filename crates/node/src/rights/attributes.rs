@@ -9,12 +9,12 @@ use eunoe_proto::rights::{
 };
 use eunoe_types::{Bucket, Kid, TenantId, limits};
 
+use super::RightsService;
 use super::minimise::{is_form_text, minimise};
 use super::permit::{self, Involvement};
-use super::subject::{Subject, TEXT_BYTES_MAX};
 use crate::accountability::ledger::buffer::Object;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Edge;
+use crate::gate::subject::{Subject, TEXT_BYTES_MAX};
 use crate::identity::caller::Caller;
 use crate::wire::bounded;
 
@@ -67,7 +67,7 @@ fn minimised(purpose: &Purpose, given: &Attribute) -> ApiResult<Attribute> {
     Ok(attribute)
 }
 
-impl Edge {
+impl RightsService {
     /// Stores attributes, all or none.
     pub async fn set_attributes(
         &self,
@@ -75,8 +75,8 @@ impl Edge {
         request: SetAttributesRequest,
     ) -> ApiResult<SetAttributesResponse> {
         check_count(request.attributes.len())?;
-        let subject = self.subject(tenant, "subject", &request.subject).await?;
-        let purpose = self.declared(subject.tenant, &request.purpose)?;
+        let subject = self.gate.subject(tenant, "subject", &request.subject).await?;
+        let purpose = self.gate.declared(subject.tenant, &request.purpose)?;
         let attributes = self
             .store_attributes(subject, &purpose, &request.attributes, None)
             .await?;
@@ -92,8 +92,8 @@ impl Edge {
         given: &[Attribute],
         source: Option<&str>,
     ) -> ApiResult<Vec<Attribute>> {
-        let rules = self.rules(subject.tenant)?;
-        self.permit(
+        let rules = self.gate.rules(subject.tenant)?;
+        self.gate.permit(
             &rules,
             subject.kids.first().copied(),
             &purpose.name,
@@ -108,43 +108,52 @@ impl Edge {
             attributes.push(attribute.map_err(|error| error.within(&format!("attributes[{at}]")))?);
         }
         if attributes.iter().any(|attribute| !attribute.value.is_empty()) {
-            self.ensure_key(&mut subject).await?;
+            self.gate.ensure_key(&mut subject).await?;
         }
         let keys = self.attribute_keys(&subject, purpose).await?;
         let mut writes = Vec::new();
         for attribute in &mut attributes {
-            attribute.time = self.now();
+            attribute.time = self.context.now();
             let name = subject.record(
                 Collection::Attribute,
                 attribute_id(&purpose.name, &attribute.name),
             )?;
             writes.push(match attribute.value.is_empty() {
                 true => RecordWrite::delete(name, Expected::Any),
-                false => self.records().put(name, &keys, Expected::Any, attribute)?,
+                false => self
+                    .context
+                    .records()
+                    .put(name, &keys, Expected::Any, attribute)?,
             });
         }
-        writes.extend(self.reference_write(&subject, &purpose.name, &keys)?);
+        writes.extend(self.ledger.reference_write(&subject, &purpose.name, &keys)?);
         writes.extend(
-            self.update_notifications(&subject, purpose, &keys, source)
+            self.notifier
+                .update_notifications(&subject, purpose, &keys, source)
                 .await?,
         );
-        self.records().write_data(writes).await?;
+        self.context.records().write_data(writes).await?;
         attributes.retain(|attribute| !attribute.value.is_empty());
         Ok(attributes)
     }
 
     /// Returns the keys of a new attribute, other than the person's own.
     async fn attribute_keys(&self, subject: &Subject, purpose: &Purpose) -> ApiResult<Vec<Kid>> {
-        let tenant = self.known_tenant(&subject.tenant_id).await?;
+        let tenant = self.context.known_tenant(&subject.tenant_id).await?;
         let class = Some(purpose.retention_class.as_str()).filter(|name| !name.is_empty());
         let bucket = Bucket {
             class: self
+                .retention
                 .retention_class(&tenant, class.unwrap_or(control::DEFAULT_CLASS))
                 .await?,
-            day: self.inner.groups.clock().date()?.day(),
+            day: self.context.groups.clock().date()?.day(),
         };
-        let mut keys = vec![subject.tenant, self.inner.keys.bucket(&tenant, bucket).await?];
-        keys.extend(self.purpose_key(&*self.rules(subject.tenant)?, subject.kid()?, &purpose.name)?);
+        let mut keys = vec![subject.tenant, self.context.keys.bucket(&tenant, bucket).await?];
+        keys.extend(self.gate.purpose_key(
+            &*self.gate.rules(subject.tenant)?,
+            subject.kid()?,
+            &purpose.name,
+        )?);
         Ok(keys)
     }
 
@@ -155,17 +164,19 @@ impl Edge {
         request: GetAttributesRequest,
         caller: &Caller,
     ) -> ApiResult<GetAttributesResponse> {
-        let subject = self.known_subject(tenant, &request.subject).await?;
-        let purpose = self.declared(subject.tenant, &request.purpose)?;
+        let subject = self.gate.known_subject(tenant, &request.subject).await?;
+        let purpose = self.gate.declared(subject.tenant, &request.purpose)?;
         let visit = self
+            .ledger
             .visit(tenant, caller, Object::Attributes, &purpose.name)
             .await?;
-        self.records()
+        self.context
+            .records()
             .barriers(&subject.record(Collection::Attribute, [])?)
             .await?;
         let attributes = self.permitted_attributes(subject.tenant, subject.kid()?, &purpose)?;
         if let Some(visit) = visit.filter(|_| !attributes.is_empty()) {
-            self.note_reads(&visit, [subject.kid()?], &[purpose.name]);
+            self.ledger.note_reads(&visit, [subject.kid()?], &[purpose.name]);
         }
         Ok(GetAttributesResponse { attributes })
     }
@@ -177,12 +188,14 @@ impl Edge {
         kid: Kid,
         purpose: &Purpose,
     ) -> ApiResult<Vec<Attribute>> {
-        let rules = self.rules(tenant)?;
-        self.permit(&rules, Some(kid), &purpose.name, Involvement::Owner)?;
-        let cached = self.status(&rules, kid)?;
+        let rules = self.gate.rules(tenant)?;
+        self.gate
+            .permit(&rules, Some(kid), &purpose.name, Involvement::Owner)?;
+        let cached = self.gate.status(&rules, kid)?;
         let status = cached.as_ref().map(|cached| &cached.status);
         let prefix = RecordName::new(Collection::Attribute, kid, attribute_id(&purpose.name, ""));
         let (mut page, _) = self
+            .context
             .records()
             .page::<Attribute>(&prefix, None, limits::PAGE_MAX)?;
         page.retain(|it| {

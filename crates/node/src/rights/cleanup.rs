@@ -11,12 +11,12 @@ use eunoe_proto::record::{Job, PurposeStatus, Status};
 use eunoe_proto::rights::Cleanup;
 use eunoe_types::{ConversationId, ErasureId, Fault, KeyRefs, Kid, limits};
 
+use super::RightsService;
 use super::attributes::attribute_id;
 use super::family::{Family, job_name, stored_kid};
 use super::holds::{held, pins};
 use super::permit;
 use crate::api_error::ApiResult;
-use crate::chat::Edge;
 use crate::chat::idempotency::random_id;
 use crate::chat::scan::{self, Conversations, SealedMessage};
 use crate::erasure::scope::erase_unasked;
@@ -34,7 +34,7 @@ struct Target<'a> {
     job: &'a Job,
 }
 
-impl Edge {
+impl RightsService {
     /// Runs the jobs of a person's keys for a caller. The decision is in effect whatever happens here, so a
     /// failure is only reported as pending work.
     pub(super) async fn clean_now(&self, family: &Family) -> ApiResult<Cleanup> {
@@ -65,10 +65,10 @@ impl Edge {
     /// Runs the job of a key, if it has one, and deletes it unless a legal hold leaves work pending.
     pub(super) async fn run_job(&self, tenant: Kid, kid: Kid, cleanup: &mut Cleanup) -> ApiResult<()> {
         let name = job_name(tenant, kid);
-        let Some(job) = self.records().get::<Job>(&name)? else {
+        let Some(job) = self.context.records().get::<Job>(&name)? else {
             return Ok(());
         };
-        self.barrier_of_all().await?;
+        self.context.barrier_of_all().await?;
         let target = Target {
             tenant,
             kid,
@@ -76,7 +76,7 @@ impl Edge {
         };
         let is_done = match self.key_state(kid)? {
             Some(KeyState::Active) => {
-                pins::extend(&self.inner.groups, tenant).await?;
+                pins::extend(&self.context.groups, tenant).await?;
                 match job.value.erasure.is_empty() {
                     true => Box::pin(self.clean_person(target, cleanup)).await?,
                     // The erasure includes everything else that the job would remove.
@@ -95,10 +95,10 @@ impl Edge {
         let write = match (is_done, std::mem::take(&mut rest.remove_unheld)) {
             (true, _) => RecordWrite::delete(name, expected),
             // What a later release frees belongs to the deferred erasure and its receipt.
-            (false, true) => self.records().put(name, &[tenant], expected, &rest)?,
+            (false, true) => self.context.records().put(name, &[tenant], expected, &rest)?,
             (false, false) => return Ok(()),
         };
-        match self.records().write_control(tenant, vec![write]).await {
+        match self.context.records().write_control(tenant, vec![write]).await {
             // Another node has deleted the job, or it has new work and stays.
             Err(error) if error.reason == conflict().reason => Ok(()),
             written => written,
@@ -110,12 +110,12 @@ impl Edge {
         let Ok(Command::RequestErasure(mut request)) = Command::decode(&job.erasure) else {
             return Err(Fault::broken("a deferred erasure does not decode").into());
         };
-        request.time = self.inner.groups.clock().start_of_wait();
-        let mut reply = self.start_erasure(request.clone(), &[]).await?;
+        request.time = self.context.groups.clock().start_of_wait();
+        let mut reply = self.eraser.start_erasure(request.clone(), &[]).await?;
         if reply == Reply::Rejected(Rejection::RequestIdReused) {
             // Another erasure took the id meanwhile. The commitment to the nonce is bound to that id.
             (request.id, request.nonce) = (ErasureId(random_id()?), None);
-            reply = self.start_erasure(request, &[]).await?;
+            reply = self.eraser.start_erasure(request, &[]).await?;
         }
         Ok(reply != Reply::Rejected(Rejection::Held))
     }
@@ -123,12 +123,13 @@ impl Edge {
     /// Removes what must go of a person's data, and returns whether a hold kept none of it.
     async fn clean_person(&self, target: Target<'_>, cleanup: &mut Cleanup) -> ApiResult<bool> {
         let Some(status) =
-            self.records()
+            self.context
+                .records()
                 .get::<Status>(&RecordName::new(Collection::Status, target.kid, []))?
         else {
             return Ok(true);
         };
-        let (status, groups) = (status.value, &self.inner.groups);
+        let (status, groups) = (status.value, &self.context.groups);
         let mut is_clean = self.erase_retired_keys(target, &status, cleanup).await?;
         cleanup.deleted_attributes += self.delete_attributes(target, &status).await?;
         let mut conversations = Conversations::of(groups.data(), target.kid);
@@ -183,7 +184,7 @@ impl Edge {
 
     /// Removes fenced purpose keys from a status. Their erasures cannot be cancelled.
     async fn forget_keys(&self, target: Target<'_>, fenced: &[Kid]) -> ApiResult<()> {
-        self.inner.keys.barrier().await?;
+        self.context.keys.barrier().await?;
         let mut family = self.family(target.tenant, &[target.kid])?;
         for entry in &mut family.members[0].status.purposes {
             entry
@@ -197,7 +198,14 @@ impl Edge {
     /// Fences a key whose purposes have ended, and returns the erasure. `None` if a hold pins the key.
     async fn erase_key(&self, target: Target<'_>, kid: Kid) -> ApiResult<Option<ErasureId>> {
         let reason = ErasureReason::PurposeEnded;
-        erase_unasked(&self.inner.groups, target.tenant, kid, reason, target.job.urgent).await
+        erase_unasked(
+            &self.context.groups,
+            target.tenant,
+            kid,
+            reason,
+            target.job.urgent,
+        )
+        .await
     }
 
     /// Redacts a person's messages of ended purposes that no purpose key encrypts.
@@ -208,7 +216,7 @@ impl Edge {
         is_principal: bool,
         has_ended: &[bool],
     ) -> ApiResult<u64> {
-        let groups = &self.inner.groups;
+        let groups = &self.context.groups;
         // A purpose key is either retired, and its erasure removes the content, or newer than the end.
         let has_purpose_key = |refs: &KeyRefs| {
             for key in refs.owners().filter(|key| key.kid != person) {
@@ -242,7 +250,7 @@ impl Edge {
     /// Deletes a person's attributes of ended purposes, or all of them ahead of a deferred erasure.
     async fn delete_attributes(&self, target: Target<'_>, status: &Status) -> ApiResult<u64> {
         let (records, prefix) = (
-            self.records(),
+            self.context.records(),
             RecordName::new(Collection::Attribute, target.kid, []),
         );
         let (mut after, mut count) = (None, 0);
@@ -271,7 +279,7 @@ impl Edge {
     }
 
     fn key_state(&self, kid: Kid) -> ApiResult<Option<KeyState>> {
-        let row = self.inner.groups.key_state(&kid)?;
+        let row = self.context.groups.key_state(&kid)?;
         Ok(row.map(|row| row.state))
     }
 
@@ -285,10 +293,10 @@ impl Edge {
     }
 
     async fn try_defer(&self, request: &RequestErasure) -> ApiResult<Option<Family>> {
-        self.inner.keys.barrier().await?;
+        self.context.keys.barrier().await?;
         let (tenant, target) = (request.tenant, request.target);
         let people = self
-            .inner
+            .context
             .groups
             .control()
             .with_view(|view| pins::people(view, target))??;

@@ -10,11 +10,11 @@ use eunoe_proto::rights::{
 };
 use eunoe_types::{ErrorCode, TenantId, limits};
 
+use super::RightsService;
 use super::family::Family;
 use super::permit::{self, is_based_on_consent};
-use super::subject::Subject;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Edge;
+use crate::gate::subject::Subject;
 use crate::page_token::{decode_token, encode_token};
 use crate::records::retry_conflicts;
 use crate::wire::{bounded, page_size, stored_time};
@@ -48,7 +48,7 @@ pub(super) fn check_retired_keys(family: &Family, purpose: &str) -> ApiResult<()
     ))
 }
 
-impl Edge {
+impl RightsService {
     /// Records a consent.
     pub async fn record_consent(
         &self,
@@ -80,8 +80,8 @@ impl Edge {
         tenant: &TenantId,
         request: &RecordConsentRequest,
     ) -> ApiResult<PurposeDecision> {
-        let subject = self.subject(tenant, "subject", &request.subject).await?;
-        if !is_based_on_consent(&self.declared(subject.tenant, &request.purpose)?) {
+        let subject = self.gate.subject(tenant, "subject", &request.subject).await?;
+        if !is_based_on_consent(&self.gate.declared(subject.tenant, &request.purpose)?) {
             return Err(not_based_on_consent());
         }
         let not_shown = || ApiError {
@@ -102,7 +102,7 @@ impl Edge {
         let decision = PurposeDecision {
             purpose: request.purpose.clone(),
             state: PurposeState::Consented.into(),
-            time: self.now(),
+            time: self.context.now(),
             notice: shown.notice,
             notice_version: shown.version,
             method: request.method,
@@ -164,9 +164,9 @@ impl Edge {
         tenant: &TenantId,
         request: &WithdrawConsentRequest,
     ) -> ApiResult<(PurposeDecision, Cleanup)> {
-        let subject = self.known_subject(tenant, &request.subject).await?;
+        let subject = self.gate.known_subject(tenant, &request.subject).await?;
         let family = self.family(subject.tenant, &subject.kids)?;
-        let rules = self.rules(subject.tenant)?;
+        let rules = self.gate.rules(subject.tenant)?;
         // A consent can be withdrawn even if the policy no longer has its purpose.
         let removed = rules
             .settings
@@ -175,7 +175,7 @@ impl Edge {
             .find(|it| it.name == request.purpose);
         let purpose = removed
             .cloned()
-            .map_or_else(|| self.declared(subject.tenant, &request.purpose), Ok)?;
+            .map_or_else(|| self.gate.declared(subject.tenant, &request.purpose), Ok)?;
         if !is_based_on_consent(&purpose) {
             return Err(not_based_on_consent());
         }
@@ -194,7 +194,7 @@ impl Edge {
         PurposeDecision {
             purpose: purpose.to_owned(),
             state: state.into(),
-            time: self.now(),
+            time: self.context.now(),
             ..PurposeDecision::default()
         }
     }
@@ -235,6 +235,7 @@ impl Edge {
         ]
         .concat();
         let unique = self
+            .context
             .known_tenant(&subject.tenant_id)
             .await?
             .lookup()
@@ -244,9 +245,10 @@ impl Edge {
             [&time[..], &unique.0[..DECISION_ID_BYTES - time.len()]].concat(),
         )?;
         let write = self
+            .context
             .records()
             .put(name, &[subject.tenant], Expected::Any, decision)?;
-        self.records().write_data(vec![write]).await
+        self.context.records().write_data(vec![write]).await
     }
 
     /// Returns a person's decisions and a page of their history.
@@ -256,11 +258,12 @@ impl Edge {
         request: ListConsentsRequest,
     ) -> ApiResult<ListConsentsResponse> {
         let size = page_size(request.page_size)?;
-        let subject = self.known_subject(tenant, &request.subject).await?;
+        let subject = self.gate.known_subject(tenant, &request.subject).await?;
         let prefix = subject.record(Collection::Decision, [])?;
         let after = decode_token(&prefix, DECISION_ID_BYTES, &request.page_token)?;
-        self.records().barriers(&prefix).await?;
+        self.context.records().barriers(&prefix).await?;
         let (page, last) = self
+            .context
             .records()
             .page::<PurposeDecision>(&prefix, after.as_ref(), size)?;
         Ok(ListConsentsResponse {

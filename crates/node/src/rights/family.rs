@@ -7,9 +7,9 @@ use eunoe_proto::record::{Job, PurposeStatus, Status};
 use eunoe_proto::rights::{PurposeDecision, PurposeState, Restriction, SubjectStatus};
 use eunoe_types::{Fault, Kid, TenantId};
 
+use super::RightsService;
 use super::permit::{self, purpose_of};
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Edge;
 use crate::records::{self, unchanged};
 
 /// One key of a person.
@@ -109,7 +109,7 @@ pub(super) fn job_name(tenant: Kid, kid: Kid) -> RecordName {
     RecordName::new(Collection::Job, tenant, kid.0)
 }
 
-impl Edge {
+impl RightsService {
     /// Reads the statuses of these keys and of the keys that are linked to them, from this node's state.
     /// Fails if the first key is not in use.
     pub(super) fn family(&self, tenant: Kid, kids: &[Kid]) -> ApiResult<Family> {
@@ -117,7 +117,7 @@ impl Edge {
         let mut at = 0;
         while let Some(kid) = kids.get(at).copied() {
             at += 1;
-            let is_in_use = self.inner.groups.is_in_use(kid)?;
+            let is_in_use = self.context.groups.is_in_use(kid)?;
             if !is_in_use && members.is_empty() {
                 break;
             }
@@ -125,6 +125,7 @@ impl Edge {
                 continue;
             }
             let read = self
+                .context
                 .records()
                 .get::<Status>(&RecordName::new(Collection::Status, kid, []))?;
             let (expected, written) = (unchanged(read.as_ref()), read.as_ref().map(|read| read.written));
@@ -162,7 +163,7 @@ impl Edge {
     /// Creates the purpose keys that the members' decisions need. A consent needs one so that its withdrawal
     /// can destroy a key, and a purpose that starts again needs one to distinguish new data from old.
     pub(super) async fn create_purpose_keys(&self, tenant: &TenantId, family: &mut Family) -> ApiResult<()> {
-        let tenant = self.known_tenant(tenant).await?;
+        let tenant = self.context.known_tenant(tenant).await?;
         for member in &mut family.members {
             for entry in member
                 .status
@@ -181,7 +182,7 @@ impl Edge {
                 };
                 let grant = [&version.to_be_bytes(), purpose_of(entry).as_bytes()].concat();
                 entry.key = self
-                    .inner
+                    .context
                     .keys
                     .purpose_key(&tenant, member.kid, &grant)
                     .await?
@@ -201,11 +202,11 @@ impl Edge {
         change: impl FnOnce(&mut Job),
     ) -> ApiResult<RecordWrite> {
         let name = job_name(tenant, kid);
-        let read = self.records().get::<Job>(&name)?;
+        let read = self.context.records().get::<Job>(&name)?;
         let expected = unchanged(read.as_ref());
         let mut job = read.map(|read| read.value).unwrap_or_default();
         change(&mut job);
-        self.records().put(name, &[tenant], expected, &job)
+        self.context.records().put(name, &[tenant], expected, &job)
     }
 
     /// Stores the changed statuses, with a job for each purpose that has ended and the notifications for
@@ -219,10 +220,12 @@ impl Edge {
             .filter(|member| member.status != member.stored)
         {
             let name = RecordName::new(Collection::Status, member.kid, []);
-            batch.writes.push(
-                self.records()
-                    .put(name, &[tenant], member.expected, &member.status)?,
-            );
+            batch.writes.push(self.context.records().put(
+                name,
+                &[tenant],
+                member.expected,
+                &member.status,
+            )?);
             if member.needs_cleanup() {
                 batch
                     .writes
@@ -230,15 +233,17 @@ impl Edge {
             }
         }
         let changes = family.members.iter().map(|it| (it.kid, &it.stored, &it.status));
-        batch
-            .writes
-            .extend(self.status_notifications(tenant, &changes.collect::<Vec<_>>())?);
+        batch.writes.extend(
+            self.notifier
+                .status_notifications(tenant, &changes.collect::<Vec<_>>())?,
+        );
         let is_binding = batch.is_binding;
         if !batch.writes.is_empty() {
-            records::propose(&self.inner.groups, tenant, RightsAction::Write(batch)).await?;
+            records::propose(&self.context.groups, tenant, RightsAction::Write(batch)).await?;
         }
         if is_binding {
-            self.propagate_fences()
+            self.context
+                .propagate_fences()
                 .await
                 .map_err(ApiError::after_the_effect)?;
         }
@@ -260,7 +265,7 @@ impl Edge {
     pub(super) fn subject_status(&self, tenant: Kid, kid: Kid) -> ApiResult<SubjectStatus> {
         let family = self.family(tenant, &[kid])?;
         let Member { status, written, .. } = family.first();
-        let export = self.inner.groups.control().with_view(control::last_export)??;
+        let export = self.context.groups.control().with_view(control::last_export)??;
         let is_visitor = |member: &&Member| member.status.person[..] == kid.0;
         let mut report = SubjectStatus {
             decisions: status

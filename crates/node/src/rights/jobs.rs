@@ -9,10 +9,11 @@ use eunoe_core::control;
 use eunoe_core::record::{self, Collection, RecordName};
 use eunoe_proto::rights::Cleanup;
 
+use super::RightsService;
 use super::family::stored_kid;
 use super::holds::expired_days::{self, Done};
 use crate::api_error::ApiResult;
-use crate::chat::Edge;
+use crate::desk::DeskService;
 use crate::error::NodeError;
 
 /// Interval between rounds.
@@ -37,20 +38,23 @@ struct Runner {
     days: Done,
 }
 
-/// Returns the task that runs until the node stops. Between rounds it does not keep the edge alive.
-pub(crate) fn run(edge: &Edge) -> impl Future<Output = Result<(), NodeError>> + Send + use<> {
-    let (weak, stopping) = (Arc::downgrade(&edge.inner), edge.inner.stopping.clone());
+/// Returns the task that runs until the node stops. Between rounds it does not keep the services alive.
+pub(crate) fn run(
+    rights: &Arc<RightsService>,
+    desk: &Arc<DeskService>,
+) -> impl Future<Output = Result<(), NodeError>> + Send + use<> {
+    let stopping = rights.context.stopping.clone();
+    let (rights, desk) = (Arc::downgrade(rights), Arc::downgrade(desk));
     let rounds = async move {
         let mut runner = Runner::default();
         loop {
             tokio::time::sleep(INTERVAL).await;
-            let Some(inner) = weak.upgrade() else {
+            let Some((rights, desk)) = rights.upgrade().zip(desk.upgrade()) else {
                 return Ok(());
             };
-            let edge = Edge { inner };
-            if edge.inner.groups.control().leadership().is_leader
-                && edge.inner.keys.unsealed().is_ok()
-                && let Err(error) = runner.run_round(&edge).await
+            if rights.context.groups.control().leadership().is_leader
+                && rights.context.keys.unsealed().is_ok()
+                && let Err(error) = runner.run_round(&rights, &desk).await
             {
                 tracing::warn!(
                     reason = error.reason,
@@ -64,18 +68,18 @@ pub(crate) fn run(edge: &Edge) -> impl Future<Output = Result<(), NodeError>> + 
 }
 
 impl Runner {
-    async fn run_round(&mut self, edge: &Edge) -> ApiResult<()> {
+    async fn run_round(&mut self, rights: &RightsService, desk: &DeskService) -> ApiResult<()> {
         self.round += 1;
-        self.run_jobs(edge).await?;
-        edge.continue_index().await?;
+        self.run_jobs(rights).await?;
+        desk.continue_index().await?;
         if self.round.is_multiple_of(HOLD_ROUNDS) {
-            self.tend_holds(edge).await?;
+            self.tend_holds(rights).await?;
         }
         Ok(())
     }
 
-    async fn run_jobs(&mut self, edge: &Edge) -> ApiResult<()> {
-        let control = edge.inner.groups.control();
+    async fn run_jobs(&mut self, rights: &RightsService) -> ApiResult<()> {
+        let control = rights.context.groups.control();
         let (earlier, mut after, mut failure) = (std::mem::take(&mut self.jobs), None, None);
         loop {
             let page =
@@ -94,7 +98,7 @@ impl Runner {
                 // A new job is left for one round to the call that created it.
                 if known.is_some() && blocked_at != releases {
                     let mut cleanup = Cleanup::default();
-                    match edge.run_job(tenant, stored_kid(&name.id)?, &mut cleanup).await {
+                    match rights.run_job(tenant, stored_kid(&name.id)?, &mut cleanup).await {
                         Ok(()) => blocked_at = releases.filter(|_| cleanup.pending),
                         Err(error) if error.fault.is_some() => return Err(error),
                         // One failing job must not stop the others.
@@ -106,19 +110,19 @@ impl Runner {
         }
     }
 
-    async fn tend_holds(&mut self, edge: &Edge) -> ApiResult<()> {
-        let holds = edge
-            .inner
+    async fn tend_holds(&mut self, rights: &RightsService) -> ApiResult<()> {
+        let holds = rights
+            .context
             .groups
             .control()
             .with_view(|view| control::holds(view, None))??;
         for (tenant, id, _) in holds.iter().filter(|(_, _, hold)| hold.is_released) {
-            edge.finish_release(*tenant, *id).await?;
+            rights.finish_release(*tenant, *id).await?;
         }
         let tenants: BTreeSet<_> = holds.iter().map(|(tenant, _, _)| *tenant).collect();
         let mut done = Done::new();
         for tenant in tenants {
-            done.extend(expired_days::remove_unheld(edge.records(), tenant, &self.days).await?);
+            done.extend(expired_days::remove_unheld(rights.context.records(), tenant, &self.days).await?);
         }
         self.days = done;
         Ok(())

@@ -6,12 +6,12 @@ use eunoe_proto::rights::{
 use eunoe_types::{ErrorCode, TenantId, limits};
 use prost_types::Timestamp;
 
+use super::RightsService;
 use super::family::{Family, stored_kid};
 use super::holds::pins;
 use super::permit::{self, Involvement};
-use super::subject::Subject;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Edge;
+use crate::gate::subject::Subject;
 use crate::records::retry_conflicts;
 
 /// Ranks a person's own decisions by how much they prevent. The controller's decisions are not shared.
@@ -63,7 +63,7 @@ fn already_linked(field: &str, message: &'static str) -> ApiError {
     }
 }
 
-impl Edge {
+impl RightsService {
     /// Links a visitor to a person, so that one request covers both.
     pub async fn link_subject(
         &self,
@@ -75,8 +75,8 @@ impl Edge {
     }
 
     async fn try_link(&self, tenant: &TenantId, request: &LinkSubjectRequest) -> ApiResult<SubjectStatus> {
-        let visitor = self.subject(tenant, "visitor", &request.visitor).await?;
-        let mut person = self.subject(tenant, "person", &request.person).await?;
+        let visitor = self.gate.subject(tenant, "visitor", &request.visitor).await?;
+        let mut person = self.gate.subject(tenant, "person", &request.person).await?;
         let anonymous = visitor
             .kid()
             .map_err(|_| ApiError::not_found("visitor", "no such subject"))?;
@@ -94,7 +94,7 @@ impl Edge {
         if !is_retry {
             self.permit_link(&visitor, &person)?;
         }
-        self.ensure_key(&mut person).await?;
+        self.gate.ensure_key(&mut person).await?;
         let known = person.kid()?;
         let mut family = self.family(person.tenant, &[&person.kids[..], &visitor.kids].concat())?;
         if !family.first().status.person.is_empty() {
@@ -126,12 +126,12 @@ impl Edge {
         }
         // A visitor who is only fenced stays listed, because the erasure may be cancelled.
         let listed = &mut family.members[0].status.visitors;
-        listed.retain(|kid| stored_kid(kid).is_ok_and(|kid| self.inner.keys.is_fenced(&kid)));
+        listed.retain(|kid| stored_kid(kid).is_ok_and(|kid| self.context.keys.is_fenced(&kid)));
         listed.extend(visitors);
-        merge(&mut family, self.now());
+        merge(&mut family, self.context.now());
         self.create_purpose_keys(tenant, &mut family).await?;
         let status = self.commit_and_report(&family).await?;
-        pins::extend(&self.inner.groups, person.tenant)
+        pins::extend(&self.context.groups, person.tenant)
             .await
             .map_err(ApiError::after_the_effect)?;
         self.clean_now(&family).await?;
@@ -141,7 +141,7 @@ impl Edge {
     /// Fails unless a purpose that allows linking is permitted for both. One consent is enough, as the link
     /// shares it.
     fn permit_link(&self, visitor: &Subject, person: &Subject) -> ApiResult<()> {
-        let rules = self.rules(visitor.tenant)?;
+        let rules = self.gate.rules(visitor.tenant)?;
         let purposes = rules.settings.policy.iter().flat_map(|policy| &policy.purposes);
         let mut verdict = Err(ApiError::precondition(
             "LINKING_NOT_DECLARED",
@@ -149,7 +149,8 @@ impl Edge {
         ));
         for purpose in purposes.filter(|purpose| purpose.linking) {
             let permit = |who: &Subject, involvement| {
-                self.permit(&rules, who.kids.first().copied(), &purpose.name, involvement)
+                self.gate
+                    .permit(&rules, who.kids.first().copied(), &purpose.name, involvement)
             };
             verdict = permit(visitor, Involvement::Mentioned)
                 .and_then(|()| permit(person, Involvement::Mentioned))

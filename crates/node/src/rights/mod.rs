@@ -21,4 +21,27 @@ mod policy;
 pub mod rectify;
 mod restriction;
 mod review;
-pub(crate) mod subject;
+
+use std::sync::Arc;
+
+use crate::accountability::ledger::AccessLedger;
+use crate::accountability::recipients::Notifier;
+use crate::call::CallContext;
+use crate::chat::cache::ConversationCache;
+use crate::chat::{ChatService, Cipher};
+use crate::erasure::scope::Eraser;
+use crate::gate::PolicyGate;
+use crate::retention::rules::RetentionService;
+
+/// The calls on policies, consent, the rights of data subjects, cases and legal holds.
+pub struct RightsService {
+    pub(crate) context: Arc<CallContext>,
+    pub(crate) gate: Arc<PolicyGate>,
+    pub(crate) cipher: Arc<Cipher>,
+    pub(crate) conversations: Arc<ConversationCache>,
+    pub(crate) ledger: Arc<AccessLedger>,
+    pub(crate) retention: Arc<RetentionService>,
+    pub(crate) notifier: Arc<Notifier>,
+    pub(crate) eraser: Arc<Eraser>,
+    pub(crate) chat: Arc<ChatService>,
+}

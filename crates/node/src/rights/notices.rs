@@ -7,8 +7,8 @@ use eunoe_proto::rights::{
 };
 use eunoe_types::{Kid, TenantId, limits};
 
+use super::RightsService;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Edge;
 use crate::records::is_conflict;
 use crate::wire::bounded;
 
@@ -18,14 +18,14 @@ fn id_prefix(notice: &str) -> ApiResult<Vec<u8>> {
     Ok([notice.as_bytes(), &[0]].concat())
 }
 
-impl Edge {
+impl RightsService {
     /// Returns a notice with the facts for its purposes.
     pub async fn get_notice(
         &self,
         tenant: &TenantId,
         request: GetNoticeRequest,
     ) -> ApiResult<GetNoticeResponse> {
-        let tenant = self.start_call(tenant).await?;
+        let tenant = self.context.start_call(tenant).await?;
         let (notice, policy) = self.notice(tenant, &request.notice, request.version)?;
         let facts = self.facts(tenant, policy, |purpose| notice.purposes.contains(&purpose.name))?;
         Ok(GetNoticeResponse {
@@ -37,7 +37,7 @@ impl Edge {
     /// Returns a version of a notice, or the current one for 0, with the newest policy that has it.
     fn notice(&self, tenant: Kid, name: &str, version: u32) -> ApiResult<(Notice, ProcessingPolicy)> {
         bounded("notice", name, 1, limits::PURPOSE_BYTES_MAX)?;
-        let rules = self.rules(tenant)?;
+        let rules = self.gate.rules(tenant)?;
         let mut policy = rules.settings.policy.clone().unwrap_or_default();
         let mut is_known = rules
             .settings
@@ -71,15 +71,15 @@ impl Edge {
         tenant: &TenantId,
         request: RecordNoticeShownRequest,
     ) -> ApiResult<RecordNoticeShownResponse> {
-        let mut subject = self.subject(tenant, "subject", &request.subject).await?;
+        let mut subject = self.gate.subject(tenant, "subject", &request.subject).await?;
         let (notice, _) = self.notice(subject.tenant, &request.notice, request.version)?;
-        self.ensure_key(&mut subject).await?;
+        self.gate.ensure_key(&mut subject).await?;
         let id = [&id_prefix(&notice.name)?[..], &notice.version.to_be_bytes()].concat();
         let name = subject.record(Collection::NoticeShown, id)?;
         // No barrier at first: the record never changes, and the write is refused if it exists.
         let shown = match self.first_showing(subject.tenant, &name, &notice).await {
             Err(error) if is_conflict(&error) => {
-                self.records().barriers(&name).await?;
+                self.context.records().barriers(&name).await?;
                 self.first_showing(subject.tenant, &name, &notice).await?
             }
             shown => shown?,
@@ -88,14 +88,14 @@ impl Edge {
     }
 
     async fn first_showing(&self, tenant: Kid, name: &RecordName, notice: &Notice) -> ApiResult<NoticeShown> {
-        let records = self.records();
+        let records = self.context.records();
         if let Some(earlier) = records.get(name)? {
             return Ok(earlier.value);
         }
         let shown = NoticeShown {
             notice: notice.name.clone(),
             version: notice.version,
-            time: self.now(),
+            time: self.context.now(),
             purposes: notice.purposes.clone(),
         };
         let write = records.put(name.clone(), &[tenant], Expected::Absent, &shown)?;
@@ -114,16 +114,18 @@ impl Edge {
         for kid in kids {
             // The record of a version never changes, so one that this node has needs no barrier.
             let id = [&id_prefix(notice)?[..], &version.to_be_bytes()].concat();
-            if let Some(shown) = self
-                .records()
-                .get(&RecordName::new(Collection::NoticeShown, *kid, id))?
+            if let Some(shown) =
+                self.context
+                    .records()
+                    .get(&RecordName::new(Collection::NoticeShown, *kid, id))?
             {
                 return Ok(Some(shown.value));
             }
             let prefix = RecordName::new(Collection::NoticeShown, *kid, id_prefix(notice)?);
-            self.records().barriers(&prefix).await?;
+            self.context.records().barriers(&prefix).await?;
             // A notice has at most as many versions as the policy.
             let (page, _) = self
+                .context
                 .records()
                 .page::<NoticeShown>(&prefix, None, limits::PAGE_MAX)?;
             let shown = page.into_iter().map(|shown| shown.value);

@@ -7,16 +7,16 @@ use eunoe_proto::rights::{
 };
 use eunoe_types::TenantId;
 
+use super::RightsService;
 use super::consent::check_retired_keys;
 use super::family::Family;
 use super::permit::{self, is_based_on_consent};
-use super::subject::TEXT_BYTES_MAX;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Edge;
+use crate::gate::subject::TEXT_BYTES_MAX;
 use crate::records::retry_conflicts;
 use crate::wire::bounded;
 
-impl Edge {
+impl RightsService {
     /// Blocks a purpose for a person and opens a case.
     pub async fn object_to_purpose(
         &self,
@@ -36,8 +36,8 @@ impl Edge {
         tenant: &TenantId,
         request: &ObjectToPurposeRequest,
     ) -> ApiResult<(PurposeDecision, Cleanup)> {
-        let subject = self.known_subject(tenant, &request.subject).await?;
-        let purpose = self.declared(subject.tenant, &request.purpose)?;
+        let subject = self.gate.known_subject(tenant, &request.subject).await?;
+        let purpose = self.gate.declared(subject.tenant, &request.purpose)?;
         let mut family = self.family(subject.tenant, &subject.kids)?;
         let known = family.decision(&purpose.name);
         let has_ended = known.as_ref().is_some_and(|known| permit::ends(known.state()));
@@ -56,7 +56,7 @@ impl Edge {
                     note: request.note.clone(),
                     ..Case::default()
                 };
-                let id = self.id_for(tenant, Collection::Case, "").await?;
+                let id = self.gate.id_for(tenant, Collection::Case, "").await?;
                 let case = self.new_case(&subject, id, case, &mut family.batch.writes)?;
                 let state = match has_ended || is_based_on_consent(&purpose) {
                     true => PurposeState::ObjectionUpheld,
@@ -127,8 +127,8 @@ impl Edge {
         tenant: &TenantId,
         request: &CompletePurposeRequest,
     ) -> ApiResult<(PurposeDecision, Cleanup)> {
-        let subject = self.known_subject(tenant, &request.subject).await?;
-        let purpose = self.declared(subject.tenant, &request.purpose)?;
+        let subject = self.gate.known_subject(tenant, &request.subject).await?;
+        let purpose = self.gate.declared(subject.tenant, &request.purpose)?;
         let mut family = self.family(subject.tenant, &subject.kids)?;
         let known = family
             .first()

@@ -2,9 +2,10 @@
 
 use eunoe_types::{TenantId, limits};
 
+use super::RightsService;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::revision::edit::Revision;
-use crate::chat::{ConversationName, Edge, EditAck, MessageRef, PartInput};
+use crate::chat::{ConversationName, EditAck, MessageRef, PartInput};
 use crate::records::retry_conflicts;
 use crate::wire::bounded;
 
@@ -24,11 +25,11 @@ pub struct Rectification {
     pub case_id: String,
 }
 
-impl Edge {
+impl RightsService {
     /// Replaces the content of any author's message, also in a closed conversation and under restriction.
     pub async fn rectify(&self, tenant_id: &TenantId, input: Rectification) -> ApiResult<EditAck> {
         bounded("request_id", &input.request_id, 0, limits::REFERENCE_BYTES_MAX)?;
-        let tenant = self.start_call(tenant_id).await?;
+        let tenant = self.context.start_call(tenant_id).await?;
         self.case_action(tenant, &input.case_id, None)?;
         let revision = Revision {
             request_id: Some(input.request_id).filter(|id| !id.is_empty()),
@@ -36,6 +37,7 @@ impl Edge {
             parts: input.parts,
         };
         let ack = self
+            .chat
             .revise(
                 tenant_id,
                 &input.conversation,
@@ -45,6 +47,7 @@ impl Edge {
             )
             .await?;
         let notified = self
+            .notifier
             .notify_rectification(tenant_id, &input.conversation, ack.seq)
             .await;
         notified.map_err(ApiError::after_the_effect)?;

@@ -8,20 +8,20 @@ use eunoe_proto::rights::{
 };
 use eunoe_types::TenantId;
 
+use super::RightsService;
 use super::family::{Family, job_name};
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Edge;
 use crate::records::retry_conflicts;
 use crate::wire::stored_time;
 
-impl Edge {
+impl RightsService {
     /// Returns a person's status.
     pub async fn get_subject(
         &self,
         tenant: &TenantId,
         request: GetSubjectRequest,
     ) -> ApiResult<GetSubjectResponse> {
-        let subject = self.known_subject(tenant, &request.subject).await?;
+        let subject = self.gate.known_subject(tenant, &request.subject).await?;
         let status = self.subject_status(subject.tenant, subject.kid()?)?;
         Ok(GetSubjectResponse { status: Some(status) })
     }
@@ -44,13 +44,13 @@ impl Edge {
         tenant: &TenantId,
         request: &RestrictSubjectRequest,
     ) -> ApiResult<SubjectStatus> {
-        let subject = self.known_subject(tenant, &request.subject).await?;
+        let subject = self.gate.known_subject(tenant, &request.subject).await?;
         let mut family = self.family(subject.tenant, &subject.kids)?;
         let action = self.case_action(subject.tenant, &request.case_id, Some(&family.kids()))?;
         family.batch.writes.extend(action);
         let restriction = Restriction {
             ground: request.ground,
-            time: self.now(),
+            time: self.context.now(),
             lift_time: None,
         };
         for status in family.statuses() {
@@ -74,23 +74,27 @@ impl Edge {
     }
 
     async fn try_lift(&self, tenant: &TenantId, reference: &str) -> ApiResult<SubjectStatus> {
-        let subject = self.known_subject(tenant, reference).await?;
+        let subject = self.gate.known_subject(tenant, reference).await?;
         let mut family = self.family(subject.tenant, &subject.kids)?;
         if let Some(mut restriction) = family.first().status.restriction {
             // The evidence comes first, as for a consent.
-            restriction.lift_time = self.now();
+            restriction.lift_time = self.context.now();
             let name = subject.record(
                 Collection::Restriction,
                 stored_time(restriction.time).0.to_be_bytes(),
             )?;
             let write = self
+                .context
                 .records()
                 .put(name, &[subject.tenant], Expected::Any, &restriction)?;
-            self.records().write_data(vec![write]).await?;
+            self.context.records().write_data(vec![write]).await?;
         }
         let mut is_deferred = false;
         for kid in family.kids() {
-            let job = self.records().get::<Job>(&job_name(subject.tenant, kid))?;
+            let job = self
+                .context
+                .records()
+                .get::<Job>(&job_name(subject.tenant, kid))?;
             is_deferred |= job.is_some_and(|job| !job.value.erasure.is_empty());
         }
         for status in family.statuses() {

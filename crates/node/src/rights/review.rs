@@ -7,14 +7,14 @@ use eunoe_proto::rights::{
 };
 use eunoe_types::TenantId;
 
+use super::RightsService;
 use super::permit::Involvement;
-use super::subject::TEXT_BYTES_MAX;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Edge;
+use crate::gate::subject::TEXT_BYTES_MAX;
 use crate::records::retry_conflicts;
 use crate::wire::bounded;
 
-impl Edge {
+impl RightsService {
     /// Records an automated decision, unless the person has requested a review.
     pub async fn record_decision(
         &self,
@@ -37,8 +37,9 @@ impl Edge {
         request: &RecordDecisionRequest,
         given: &AutomatedDecision,
     ) -> ApiResult<AutomatedDecision> {
-        let mut subject = self.subject(tenant, "subject", &request.subject).await?;
+        let mut subject = self.gate.subject(tenant, "subject", &request.subject).await?;
         let purpose = self
+            .gate
             .declared(subject.tenant, &given.purpose)
             .map_err(|error| error.within("decision"))?;
         if !purpose.automated_decisions {
@@ -48,16 +49,17 @@ impl Edge {
             ));
         }
         let id = self
+            .gate
             .id_for(tenant, Collection::AutomatedDecision, &request.request_id)
             .await?;
-        let (rules, records) = (self.rules(subject.tenant)?, self.records());
-        self.permit(
+        let (rules, records) = (self.gate.rules(subject.tenant)?, self.context.records());
+        self.gate.permit(
             &rules,
             subject.kids.first().copied(),
             &purpose.name,
             Involvement::Owner,
         )?;
-        self.ensure_key(&mut subject).await?;
+        self.gate.ensure_key(&mut subject).await?;
         let name = subject.record(Collection::AutomatedDecision, id)?;
         records.barriers(&name).await?;
         if let Some(known) = records.get::<AutomatedDecision>(&name)?.map(|known| known.value) {
@@ -65,17 +67,17 @@ impl Edge {
                 == (&given.purpose, &given.outcome, &given.logic);
             return is_retry.then_some(known).ok_or_else(ApiError::request_id_reused);
         }
-        let status = self.status(&rules, name.owner)?;
+        let status = self.gate.status(&rules, name.owner)?;
         if status.is_some_and(|cached| !cached.status.review_case_id.is_empty()) {
             let message = "the person has requested a human review, and its case is open";
             return Err(ApiError::precondition("REVIEW_PENDING", message));
         }
         let decision = AutomatedDecision {
-            time: self.now(),
+            time: self.context.now(),
             ..given.clone()
         };
         let mut keys = vec![subject.tenant];
-        keys.extend(self.purpose_key(&rules, name.owner, &purpose.name)?);
+        keys.extend(self.gate.purpose_key(&rules, name.owner, &purpose.name)?);
         // A record whose purpose key is erased exists until it is purged.
         let write = records.put(name, &keys, Expected::Any, &decision)?;
         records.write_data(vec![write]).await?;
@@ -94,7 +96,7 @@ impl Edge {
     }
 
     async fn try_request_review(&self, tenant: &TenantId, request: &RequestReviewRequest) -> ApiResult<Case> {
-        let subject = self.known_subject(tenant, &request.subject).await?;
+        let subject = self.gate.known_subject(tenant, &request.subject).await?;
         let mut family = self.family(subject.tenant, &subject.kids)?;
         let case = match family.first().status.review_case_id.as_str() {
             "" => {
@@ -103,7 +105,7 @@ impl Edge {
                     note: request.note.clone(),
                     ..Case::default()
                 };
-                let id = self.id_for(tenant, Collection::Case, "").await?;
+                let id = self.gate.id_for(tenant, Collection::Case, "").await?;
                 self.new_case(&subject, id, case, &mut family.batch.writes)?
             }
             open => self.case_seen_by(&subject, open)?,

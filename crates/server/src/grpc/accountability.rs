@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use eunoe_node::accountability::AccountabilityService;
 use eunoe_node::api_error::ApiResult;
-use eunoe_node::chat::Edge;
 use eunoe_node::health::Faults;
 use eunoe_proto::accountability as proto;
 use eunoe_proto::accountability::breach_service_server::BreachService;
@@ -26,7 +26,7 @@ use crate::transparency::audit::Audit;
 /// The accountability services of one node.
 #[derive(Clone)]
 pub struct Accountability {
-    edge: Edge,
+    service: Arc<AccountabilityService>,
     log: Arc<dyn Audit>,
     faults: Faults,
 }
@@ -34,18 +34,18 @@ pub struct Accountability {
 type ReportStream = BoxStream<'static, Result<proto::GetBreachReportResponse, Status>>;
 
 impl Accountability {
-    /// Creates the services for `edge`, which take their proofs from `log`.
-    pub fn new(edge: Edge, log: Arc<dyn Audit>, faults: Faults) -> Self {
-        Self { edge, log, faults }
+    /// Serves `service` over gRPC, with proofs from `log`.
+    pub fn new(service: Arc<AccountabilityService>, log: Arc<dyn Audit>, faults: Faults) -> Self {
+        Self { service, log, faults }
     }
 
     fn report(&self, request: Request<proto::GetBreachReportRequest>) -> ApiResult<ReportStream> {
         let (caller, body) = (auth::caller(&request)?, request.into_inner());
         let tenant = auth::tenant(&caller, &body.tenant)?;
-        let (edge, scanned) = (self.edge.clone(), Arc::new(AtomicU64::new(0)));
+        let (service, scanned) = (self.service.clone(), Arc::new(AtomicU64::new(0)));
         let counter = Arc::clone(&scanned);
         let work = async move {
-            let report = edge.breach_report(&tenant, &body.breach_id, &counter).await?;
+            let report = service.breach_report(&tenant, &body.breach_id, &counter).await?;
             Ok(proto::GetBreachReportResponse {
                 scanned: counter.load(Ordering::Relaxed),
                 report: Some(report),
@@ -68,7 +68,7 @@ impl Accountability {
         request: Request<proto::GetEvidencePackRequest>,
     ) -> ApiResult<proto::GetEvidencePackResponse> {
         let tenant = auth::tenant(&auth::caller(&request)?, &request.get_ref().tenant)?;
-        let (mut pack, statements) = self.edge.unproven_pack(&tenant).await?;
+        let (mut pack, statements) = self.service.unproven_pack(&tenant).await?;
         pack.residency_report = self.log.residency().await.map_err(api_error)?;
         pack.verification_policy = self.log.policy().await.map_err(api_error)?;
         for (document, proof) in pack

@@ -1,10 +1,11 @@
 //! Calls that append many messages. Each message gets a result, in request order.
 
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::chat::{Ack, Edge, Sequencer};
+use eunoe_node::chat::{Ack, ChatService, Sequencer};
 use eunoe_node::health::Faults;
 use eunoe_proto::chat::{
     AppendResult, MessageInput, StreamAppendRequest, StreamAppendResponse, append_result,
@@ -62,7 +63,7 @@ async fn submit(sequencer: &mut Sequencer, message: Option<MessageInput>) -> Pen
 /// Appends a batch. Also returns a leader hint for the first stored message's group, if another node leads
 /// it.
 pub(super) async fn batch(
-    edge: &Edge,
+    chat: &Arc<ChatService>,
     tenant: &TenantId,
     messages: Vec<MessageInput>,
     faults: &Faults,
@@ -71,21 +72,21 @@ pub(super) async fn batch(
         let rule = format!("must be 1 to {}", limits::BATCH_MESSAGES_MAX);
         return Err(ApiError::invalid("messages", rule));
     }
-    let mut sequencer = edge.sequencer(tenant).await?;
+    let mut sequencer = chat.sequencer(tenant).await?;
     let mut stored = FuturesOrdered::new();
     for message in messages {
         stored.push_back(submit(&mut sequencer, Some(message)).await);
     }
     let stored: Vec<_> = stored.collect().await;
     let first = stored.iter().find_map(|stored| stored.as_ref().ok());
-    let leader = first.and_then(|ack| edge.leader_hint(&ack.conversation));
+    let leader = first.and_then(|ack| chat.leader_hint(&ack.conversation));
     let results = stored.into_iter().map(|stored| result(stored, faults));
     Ok((results.collect(), leader))
 }
 
 /// A stream of appends on one connection.
 pub(super) struct AppendStream {
-    pub(super) edge: Edge,
+    pub(super) chat: Arc<ChatService>,
     pub(super) identity: ClientIdentity,
     pub(super) faults: Faults,
     pub(super) requests: Streaming<StreamAppendRequest>,
@@ -115,16 +116,16 @@ impl AppendStream {
     }
 
     async fn run(mut self, out: &mpsc::Sender<ResponseItem>) -> ApiResult<()> {
-        let Some(first) = next(&self.edge, &mut self.requests).await? else {
+        let Some(first) = next(&self.chat, &mut self.requests).await? else {
             return Ok(());
         };
         let tenant = auth::tenant(&self.identity, &first.tenant)?;
-        let mut sequencer = self.edge.sequencer(&tenant).await?;
+        let mut sequencer = self.chat.sequencer(&tenant).await?;
         let mut stored = FuturesOrdered::new();
         let mut pending = Some(first);
         let (mut ended, mut failed) = (false, None);
         let mut responder = Responder {
-            edge: self.edge.clone(),
+            chat: self.chat.clone(),
             faults: self.faults.clone(),
             next_leader_hint: Instant::now(),
         };
@@ -159,7 +160,7 @@ impl AppendStream {
                         return Ok(());
                     }
                 }
-                request = next(&self.edge, &mut self.requests), if has_capacity && !ended => match request {
+                request = next(&self.chat, &mut self.requests), if has_capacity && !ended => match request {
                     Ok(Some(request)) => pending = Some(request),
                     Ok(None) => ended = true,
                     // Respond to the earlier requests first.
@@ -173,7 +174,7 @@ impl AppendStream {
 
 /// Builds the responses of a stream.
 struct Responder {
-    edge: Edge,
+    chat: Arc<ChatService>,
     faults: Faults,
     /// The earliest time for the next leader hint.
     next_leader_hint: Instant,
@@ -199,7 +200,7 @@ impl Responder {
     fn response(&mut self, stored: ApiResult<Ack>) -> StreamAppendResponse {
         let now = Instant::now();
         let ack = stored.as_ref().ok().filter(|_| now >= self.next_leader_hint);
-        let leader = ack.and_then(|ack| self.edge.leader_hint(&ack.conversation));
+        let leader = ack.and_then(|ack| self.chat.leader_hint(&ack.conversation));
         if leader.is_some() {
             self.next_leader_hint = now + LEADER_HINT_INTERVAL;
         }
@@ -212,10 +213,10 @@ impl Responder {
 
 /// Returns the next request, or an error if it cannot be decoded or the node stops while the stream is idle. A
 /// broken connection is treated like the end of the stream: submitted messages are still processed.
-pub(super) async fn next<T>(edge: &Edge, requests: &mut Streaming<T>) -> ApiResult<Option<T>> {
+pub(super) async fn next<T>(chat: &Arc<ChatService>, requests: &mut Streaming<T>) -> ApiResult<Option<T>> {
     tokio::select! {
         biased;
         request = requests.message() => request.or_else(|status| decode_error(&status).map_or(Ok(None), Err)),
-        () = edge.stopping() => Err(ApiError::stopping()),
+        () = chat.stopping() => Err(ApiError::stopping()),
     }
 }

@@ -54,7 +54,7 @@ pub(super) fn same_tenant(first: &TenantId, name: &str) -> ApiResult<()> {
     }
 }
 
-/// Returns the caller as the edge knows it.
+/// Returns the caller as the node knows it.
 pub(super) fn accessor(identity: &ClientIdentity) -> Caller {
     Caller {
         role: identity.role,

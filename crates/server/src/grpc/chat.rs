@@ -1,10 +1,12 @@
 //! `eunoe.chat.v1.ChatService`.
 
+use std::sync::Arc;
+
 use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::chat::{ConversationName, Edge, MessageRef, PageRequest, PageStart, TailRequest};
+use eunoe_node::chat::{ChatService, ConversationName, MessageRef, PageRequest, PageStart, TailRequest};
 use eunoe_node::health::Faults;
 use eunoe_proto::chat as proto;
-use eunoe_proto::chat::chat_service_server::ChatService;
+use eunoe_proto::chat::chat_service_server;
 use eunoe_proto::chat::{
     edit_message_request, get_message_request, list_messages_request, redact_message_request,
 };
@@ -21,16 +23,16 @@ use crate::grpc::status::Respond as _;
 /// The chat service of one node.
 #[derive(Clone)]
 pub struct Chat {
-    edge: Edge,
+    service: Arc<ChatService>,
     faults: Faults,
 }
 
 type ResponseStream<T> = BoxStream<'static, Result<T, Status>>;
 
 impl Chat {
-    /// Creates a service for `edge`.
-    pub fn new(edge: Edge, faults: Faults) -> Self {
-        Self { edge, faults }
+    /// Serves `service` over gRPC.
+    pub fn new(service: Arc<ChatService>, faults: Faults) -> Self {
+        Self { service, faults }
     }
 
     async fn create(
@@ -42,8 +44,8 @@ impl Chat {
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let new = input::new_conversation(request)?;
         // The cluster version only increases, so an origin that can be stored now is stored by the call.
-        let origin_stored = !new.origin.is_empty() && self.edge.stores_origins().await?;
-        let (view, created) = self.edge.create_conversation(&tenant, new).await?;
+        let origin_stored = !new.origin.is_empty() && self.service.stores_origins().await?;
+        let (view, created) = self.service.create_conversation(&tenant, new).await?;
         Ok(proto::CreateConversationResponse {
             conversation: Some(convert::conversation(view)),
             created,
@@ -62,7 +64,7 @@ impl Chat {
         let name = input::conversation_name(request.conversation)?;
         let purpose = input::purpose("purpose", request.purpose)?;
         let view = self
-            .edge
+            .service
             .get_conversation(&tenant, &reader, &name, &purpose)
             .await?;
         Ok(proto::GetConversationResponse {
@@ -84,7 +86,7 @@ impl Chat {
         let size = input::page_size(request.page_size)?;
         let token = input::page_token(&request.page_token);
         let (page, next) = self
-            .edge
+            .service
             .list_conversations(&tenant, &reader, &subject, &purpose, size, token)
             .await?;
         Ok(proto::ListConversationsResponse {
@@ -104,7 +106,7 @@ impl Chat {
         let purpose = input::purpose("purpose", request.purpose)?;
         let time = input::optional_time("close_time", request.close_time)?;
         let view = self
-            .edge
+            .service
             .close_conversation(&tenant, &name, &purpose, time)
             .await?;
         Ok(proto::CloseConversationResponse {
@@ -124,12 +126,12 @@ impl Chat {
             .message
             .ok_or_else(|| ApiError::invalid("message", "must be set"))?;
         let message = input::message(message).map_err(|error| error.within("message"))?;
-        let stored = self.edge.append(&tenant, message).await;
+        let stored = self.service.append(&tenant, message).await;
         let ack = stored.map_err(|error| error.within("message"))?;
         let response = proto::AppendMessageResponse {
             ack: Some(convert::ack(&ack)),
         };
-        Ok((response, self.edge.leader_hint(&ack.conversation)))
+        Ok((response, self.service.leader_hint(&ack.conversation)))
     }
 
     async fn append_many(
@@ -139,7 +141,7 @@ impl Chat {
         let caller = auth::caller(&request)?;
         let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
-        let (results, leader) = append::batch(&self.edge, &tenant, request.messages, &self.faults).await?;
+        let (results, leader) = append::batch(&self.service, &tenant, request.messages, &self.faults).await?;
         Ok((proto::AppendMessagesResponse { results }, leader))
     }
 
@@ -155,7 +157,7 @@ impl Chat {
         let purpose = input::purpose("purpose", request.purpose)?;
         let message = message_ref(request.message)?;
         let view = self
-            .edge
+            .service
             .message(&tenant, &reader, &name, &message, &purpose)
             .await?;
         Ok(proto::GetMessageResponse {
@@ -174,7 +176,10 @@ impl Chat {
         let message = edited_message(request.message)?;
         let purpose = input::purpose("purpose", request.purpose)?;
         let edit = input::edit(request.request_id, request.author, request.parts)?;
-        let edited = self.edge.edit(&tenant, &name, &message, &purpose, &edit).await?;
+        let edited = self
+            .service
+            .edit(&tenant, &name, &message, &purpose, &edit)
+            .await?;
         Ok(convert::edited(&edited))
     }
 
@@ -190,7 +195,7 @@ impl Chat {
         let purpose = input::purpose("purpose", request.purpose)?;
         let reason = input::redaction(&request.request_id, request.reason)?;
         let redacted = self
-            .edge
+            .service
             .redact(&tenant, &name, &message, &purpose, reason)
             .await?;
         Ok(convert::redacted(&redacted))
@@ -208,7 +213,7 @@ impl Chat {
         let id = input::attachment_id("attachment_id", &request.attachment_id)?;
         let purpose = input::purpose("purpose", request.purpose)?;
         let pieces = self
-            .edge
+            .service
             .download(&tenant, &reader, &name, id, &purpose, request.offset)
             .await?;
         let faults = self.faults.clone();
@@ -233,7 +238,7 @@ impl Chat {
         let name = input::conversation_name(request.conversation)?;
         let purpose = input::purpose("purpose", request.purpose)?;
         let page = self
-            .edge
+            .service
             .messages(&tenant, &reader, &name, &purpose, page)
             .await?;
         let response = proto::ListMessagesResponse {
@@ -243,7 +248,7 @@ impl Chat {
             position: page.position.encode(),
         };
         let leader = match &name {
-            ConversationName::Id(id) => self.edge.leader_hint(id),
+            ConversationName::Id(id) => self.service.leader_hint(id),
             // Without the id, a caller cannot determine which other conversations the hint applies to.
             ConversationName::ExternalRef(_) => None,
         };
@@ -259,7 +264,10 @@ impl Chat {
         let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let TailRequest { name, purpose, start } = tails::request(request)?;
-        let events = self.edge.tail(&tenant, &reader, &name, &purpose, start).await?;
+        let events = self
+            .service
+            .tail(&tenant, &reader, &name, &purpose, start)
+            .await?;
         let faults = self.faults.clone();
         Ok(auth::until_expired(caller, events)
             .map(move |item| item.map(tails::event).map_err(|error| to_status(&error, &faults)))
@@ -274,7 +282,7 @@ impl Chat {
         let id = input::conversation_id("conversation_id", &request.conversation_id)?;
         let person = input::person("participant", request.participant)?;
         auth::only_self(&reader, "participant.subject", &person.subject)?;
-        self.edge
+        self.service
             .typing(&tenant, &id, &reader, &person, request.active)
             .await?;
         Ok(proto::TypingResponse {})
@@ -330,7 +338,7 @@ pub(super) fn page_request(request: &proto::ListMessagesRequest) -> ApiResult<Pa
 }
 
 #[tonic::async_trait]
-impl ChatService for Chat {
+impl chat_service_server::ChatService for Chat {
     type GetAttachmentStream = ResponseStream<proto::GetAttachmentResponse>;
     type StreamAppendStream = ResponseStream<proto::StreamAppendResponse>;
     type TailConversationStream = ResponseStream<proto::TailConversationResponse>;
@@ -383,9 +391,9 @@ impl ChatService for Chat {
         request: Request<Streaming<proto::StreamAppendRequest>>,
     ) -> Result<Response<Self::StreamAppendStream>, Status> {
         self.faults.respond(auth::caller(&request).map(|identity| {
-            let (edge, faults) = (self.edge.clone(), self.faults.clone());
+            let (chat, faults) = (self.service.clone(), self.faults.clone());
             AppendStream {
-                edge,
+                chat,
                 identity,
                 faults,
                 requests: request.into_inner(),
@@ -428,7 +436,7 @@ impl ChatService for Chat {
         request: Request<Streaming<proto::PutAttachmentRequest>>,
     ) -> Result<Response<proto::PutAttachmentResponse>, Status> {
         let result = match auth::caller(&request) {
-            Ok(caller) => transfers::upload(&self.edge, caller, request.into_inner()).await,
+            Ok(caller) => transfers::upload(&self.service, caller, request.into_inner()).await,
             Err(error) => Err(error),
         };
         self.faults.respond(result)
@@ -453,7 +461,7 @@ impl ChatService for Chat {
         request: Request<Streaming<proto::TailConversationsRequest>>,
     ) -> Result<Response<Self::TailConversationsStream>, Status> {
         self.faults
-            .respond(tails::serve(&self.edge, &self.faults, request))
+            .respond(tails::serve(&self.service, &self.faults, request))
     }
 
     async fn typing(

@@ -1,10 +1,11 @@
-//! Conversions from edge results to protocol messages.
+//! Conversions from the node's results to protocol messages.
 
 use eunoe_core::data::{ConversationState, ParticipantKind, Profile, RedactionReason, RevisionState};
 use eunoe_node::chat::{
     Ack, ConversationView, EditAck, MaybeErased, MessageView, PartContent, PartView, ParticipantView, Piece,
     RedactionAck,
 };
+
 pub(super) use eunoe_node::wire::timestamp;
 use eunoe_proto::chat as proto;
 use eunoe_types::TimeMs;

@@ -1,4 +1,4 @@
-//! Implements the methods of a service that only check the caller and pass the request to the edge.
+//! Implements the methods of a service that only check the caller and pass the request to the node.
 
 use eunoe_node::api_error::ApiResult;
 use eunoe_types::{Role, TenantId};
@@ -20,7 +20,7 @@ pub(super) fn tenant_for(
     Ok(tenant)
 }
 
-/// Implements a service for a type with the fields `edge` and `faults`. Each listed method calls the edge's
+/// Implements a service for a type with the fields `service` and `faults`. Each listed method calls the node's
 /// method of the same name, with messages from the module `proto`. `Request.field` marks the field that names
 /// a person, and `, accessor` passes the caller too. Other items of the implementation follow the list.
 macro_rules! delegate {
@@ -39,7 +39,7 @@ macro_rules! delegate {
                         let (caller, body) = (auth::caller(&request)?, request.into_inner());
                         let subject = None $(.or(Some(body.$subject.as_str())))?;
                         let tenant = tenant_for(&caller, &body.tenant, subject)?;
-                        self.edge.$method(&tenant, body $(, &auth::$describe(&caller))?).await
+                        self.service.$method(&tenant, body $(, &auth::$describe(&caller))?).await
                     };
                     self.faults.respond(call.await)
                 }

@@ -1,13 +1,16 @@
 //! `eunoe.desk.v1.DeskService`.
 
+use std::sync::Arc;
+
 use eunoe_node::api_error::ApiResult;
-use eunoe_node::chat::{Caller, Edge, Reader};
+use eunoe_node::chat::{Caller, Reader};
+use eunoe_node::desk::DeskService;
 use eunoe_node::desk::entry::InboxEntry;
 use eunoe_node::desk::search::Hit;
 use eunoe_node::desk::watch::InboxChanges;
 use eunoe_node::health::Faults;
 use eunoe_proto::desk as proto;
-use eunoe_proto::desk::desk_service_server::DeskService;
+use eunoe_proto::desk::desk_service_server;
 use eunoe_types::{Seq, TenantId};
 use futures::StreamExt as _;
 use futures::stream::BoxStream;
@@ -18,7 +21,7 @@ use super::{auth, convert, input};
 
 /// The desk service of one node.
 pub struct Desk {
-    edge: Edge,
+    service: Arc<DeskService>,
     faults: Faults,
 }
 
@@ -26,9 +29,9 @@ type WatchStream = BoxStream<'static, Result<proto::WatchInboxResponse, Status>>
 type Answer<T> = Result<Response<T>, Status>;
 
 impl Desk {
-    /// Creates a service for `edge`.
-    pub fn new(edge: Edge, faults: Faults) -> Self {
-        Self { edge, faults }
+    /// Serves `service` over gRPC.
+    pub fn new(service: Arc<DeskService>, faults: Faults) -> Self {
+        Self { service, faults }
     }
 
     async fn search(
@@ -45,7 +48,7 @@ impl Desk {
             .take()
             .map(|name| input::conversation_name(Some(name)))
             .transpose()?;
-        let (hits, next_page_token) = self.edge.search(&tenant, &caller, name, &body).await?;
+        let (hits, next_page_token) = self.service.search(&tenant, &caller, name, &body).await?;
         Ok(proto::SearchMessagesResponse {
             hits: hits.into_iter().map(hit).collect(),
             next_page_token,
@@ -55,7 +58,7 @@ impl Desk {
     async fn list(&self, request: Request<proto::ListInboxRequest>) -> ApiResult<proto::ListInboxResponse> {
         let (caller, tenant) = identify(&request, &request.get_ref().tenant)?;
         let page = self
-            .edge
+            .service
             .list_inbox(&tenant, &caller, request.into_inner())
             .await?;
         Ok(proto::ListInboxResponse {
@@ -69,7 +72,7 @@ impl Desk {
         let (identity, faults) = (auth::caller(&request)?, self.faults.clone());
         let (caller, tenant) = identify(&request, &request.get_ref().tenant)?;
         let responses = self
-            .edge
+            .service
             .watch_inbox(&tenant, &caller, request.into_inner())
             .await?;
         let respond = move |item: ApiResult<InboxChanges>| {
@@ -118,14 +121,14 @@ fn hit(hit: Hit) -> proto::SearchHit {
 }
 
 /// Implements the service. Each listed method changes a conversation with the expression after it, in which
-/// the four names stand for the edge, the request's body, the conversation and the caller.
+/// the four names stand for the service, the request's body, the conversation and the caller.
 macro_rules! desk_service {
-    ($($method:ident($request:ident) -> $response:ident = |$edge:ident, $body:ident, $target:ident, $caller:pat_param| $run:expr;)*) => {
+    ($($method:ident($request:ident) -> $response:ident = |$service:ident, $body:ident, $target:ident, $caller:pat_param| $run:expr;)*) => {
         #[tonic::async_trait]
-        impl DeskService for Desk {
+        impl desk_service_server::DeskService for Desk {
             $(
                 async fn $method(&self, request: Request<proto::$request>) -> Answer<proto::$response> {
-                    let ($edge, $body) = (&self.edge, request.get_ref());
+                    let ($service, $body) = (&self.service, request.get_ref());
                     let changed = async {
                         let ($caller, tenant) = identify(&request, &$body.tenant)?;
                         let name = input::conversation_name($body.conversation.clone())?;
@@ -177,15 +180,15 @@ fn assignee(named: &str) -> ApiResult<Option<String>> {
 
 desk_service! {
     reopen_conversation(ReopenConversationRequest) -> ReopenConversationResponse =
-        |edge, body, target, _| edge.reopen(target);
+        |service, body, target, _| service.reopen(target);
     add_participant(AddParticipantRequest) -> AddParticipantResponse =
-        |edge, body, target, _| edge.add_participant(target, input::person("participant", body.participant.clone())?);
+        |service, body, target, _| service.add_participant(target, input::person("participant", body.participant.clone())?);
     remove_participant(RemoveParticipantRequest) -> RemoveParticipantResponse =
-        |edge, body, target, _| edge.remove_participant(target, &input::subject("subject", body.subject.clone())?);
+        |service, body, target, _| service.remove_participant(target, &input::subject("subject", body.subject.clone())?);
     assign_conversation(AssignConversationRequest) -> AssignConversationResponse =
-        |edge, body, target, _| edge.assign(target, assignee(&body.assignee)?, body.remove_previous);
+        |service, body, target, _| service.assign(target, assignee(&body.assignee)?, body.remove_previous);
     update_conversation(UpdateConversationRequest) -> UpdateConversationResponse =
-        |edge, body, target, _| edge.update_conversation(target, body);
+        |service, body, target, _| service.update_conversation(target, body);
     mark_read(MarkReadRequest) -> MarkReadResponse =
-        |edge, body, target, caller| edge.mark_read(target, &caller, &marker_of(&caller, &body.subject)?, Seq(body.seq));
+        |service, body, target, caller| service.mark_read(target, &caller, &marker_of(&caller, &body.subject)?, Seq(body.seq));
 }

@@ -6,12 +6,13 @@ use eunoe_core::control::ErasureState;
 use eunoe_crypto::KeyKind;
 use eunoe_evidence::{Grade, Ticket};
 use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::chat::{ConversationName, Edge};
+use eunoe_node::chat::ConversationName;
+use eunoe_node::erasure::ErasureService;
 use eunoe_node::erasure::cancel::ErasureCanceller;
 use eunoe_node::erasure::request::{ErasureRequest, ErasureTarget, ErasureView, ErasureViewer};
 use eunoe_node::health::Faults;
 use eunoe_proto::erasure as proto;
-use eunoe_proto::erasure::erasure_service_server::ErasureService;
+use eunoe_proto::erasure::erasure_service_server;
 use eunoe_proto::erasure::request_erasure_request::Target;
 use eunoe_types::{ErasureId, ErrorCode, Role, TenantId, TimeMs, limits};
 use futures::StreamExt as _;
@@ -28,15 +29,15 @@ use crate::transparency::audit::Audit;
 /// The erasure service of one node.
 #[derive(Clone)]
 pub struct Erasures {
-    edge: Edge,
+    service: Arc<ErasureService>,
     log: Arc<dyn Audit>,
     faults: Faults,
 }
 
 impl Erasures {
-    /// Creates a service for `edge` that builds receipts from `log`.
-    pub fn new(edge: Edge, log: Arc<dyn Audit>, faults: Faults) -> Self {
-        Self { edge, log, faults }
+    /// Serves `service` over gRPC, with receipts from `log`.
+    pub fn new(service: Arc<ErasureService>, log: Arc<dyn Audit>, faults: Faults) -> Self {
+        Self { service, log, faults }
     }
 
     async fn request(
@@ -47,7 +48,7 @@ impl Erasures {
         let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let requested = self
-            .edge
+            .service
             .erase(&tenant, erasure_request(&caller, request)?)
             .await?;
         Ok(proto::RequestErasureResponse {
@@ -72,7 +73,7 @@ impl Erasures {
             is_dpo: caller.role == Role::Dpo,
             person: caller.person(),
         };
-        let view = self.edge.cancel_erasure(&tenant, &id, &by).await?;
+        let view = self.service.cancel_erasure(&tenant, &id, &by).await?;
         Ok(proto::CancelErasureResponse {
             erasure: Some(erasure(view)),
         })
@@ -84,7 +85,7 @@ impl Erasures {
         let tenant = optional_tenant(&caller, &request.tenant)?;
         let id = ErasureId(input::id16("erasure_id", &request.erasure_id)?);
         let view = self
-            .edge
+            .service
             .erasure(tenant.as_ref(), &id, &viewer(&caller, &request.ticket)?)
             .await?;
         Ok(proto::GetErasureResponse {
@@ -102,11 +103,11 @@ impl Erasures {
         let id = ErasureId(input::id16("erasure_id", &request.erasure_id)?);
         // Check that the caller may see the erasure.
         let view = self
-            .edge
+            .service
             .erasure(tenant.as_ref(), &id, &viewer(&caller, &request.ticket)?)
             .await?;
         let receipt = self.log.receipt(&id).await.map_err(api_error)?;
-        let annex = Vec::from_iter(self.edge.erasure_annex(view.row.tenant, &id)?);
+        let annex = Vec::from_iter(self.service.annex(view.row.tenant, &id)?);
         let annex = prove_all(&*self.log, annex).await?.pop().unwrap_or_default();
         Ok(proto::GetReceiptResponse { receipt, annex })
     }
@@ -120,7 +121,7 @@ impl Erasures {
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let size = input::page_size(request.page_size)?;
         let token = input::page_token(&request.page_token);
-        let (page, next) = self.edge.erasures(&tenant, size, token).await?;
+        let (page, next) = self.service.erasures(&tenant, size, token).await?;
         Ok(proto::ListErasuresResponse {
             erasures: page.into_iter().map(erasure).collect(),
             next_page_token: next.unwrap_or_default(),
@@ -143,7 +144,7 @@ impl Erasures {
             )
         };
         let steps = self
-            .edge
+            .service
             .watch_erasure(tenant, id, viewer(&caller, &request.ticket)?, is_final)
             .await?;
         let faults = self.faults.clone();
@@ -345,7 +346,7 @@ fn kind(tag: u8) -> proto::ErasureKind {
 }
 
 #[tonic::async_trait]
-impl ErasureService for Erasures {
+impl erasure_service_server::ErasureService for Erasures {
     type WatchErasureStream = BoxStream<'static, Result<proto::WatchErasureResponse, Status>>;
 
     async fn request_erasure(

@@ -1,9 +1,11 @@
 //! `eunoe.policy.v1.PolicyService`.
 
+use std::sync::Arc;
+
 use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::chat::Edge;
 use eunoe_node::health::Faults;
-use eunoe_node::retention::rules::NewRetention;
+use eunoe_node::retention::rules::{NewRetention, RetentionService};
+use eunoe_node::rights::RightsService;
 use eunoe_proto::policy as proto;
 use eunoe_proto::policy::policy_service_server::PolicyService;
 use eunoe_types::{RetentionPeriods, limits};
@@ -16,14 +18,19 @@ use crate::grpc::status::Respond as _;
 /// The policy service of one node.
 #[derive(Clone)]
 pub struct Policies {
-    edge: Edge,
+    service: Arc<RightsService>,
+    retention: Arc<RetentionService>,
     faults: Faults,
 }
 
 impl Policies {
-    /// Creates a service for `edge`.
-    pub fn new(edge: Edge, faults: Faults) -> Self {
-        Self { edge, faults }
+    /// Serves `service` over gRPC.
+    pub fn new(service: Arc<RightsService>, retention: Arc<RetentionService>, faults: Faults) -> Self {
+        Self {
+            service,
+            retention,
+            faults,
+        }
     }
 
     async fn put(
@@ -33,7 +40,10 @@ impl Policies {
         let caller = auth::caller(&request)?;
         let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
-        let view = self.edge.put_retention(&tenant, new_retention(request)?).await?;
+        let view = self
+            .retention
+            .put_retention(&tenant, new_retention(request)?)
+            .await?;
         Ok(proto::PutRetentionResponse {
             retention: Some(view.into()),
         })
@@ -45,7 +55,7 @@ impl Policies {
     ) -> ApiResult<proto::ListRetentionsResponse> {
         let caller = auth::caller(&request)?;
         let tenant = auth::tenant(&caller, &request.into_inner().tenant)?;
-        let rules = self.edge.retentions(&tenant).await?;
+        let rules = self.retention.retentions(&tenant).await?;
         Ok(proto::ListRetentionsResponse {
             retentions: rules.into_iter().map(Into::into).collect(),
         })

@@ -1,9 +1,11 @@
 //! `eunoe.rights.v1`: `ConsentService`, `SubjectService`, `CaseService` and `HoldService`. This layer checks
 //! whom the caller may act for. The node validates the rest, because it stores the same messages.
 
+use std::sync::Arc;
+
 use eunoe_node::api_error::ApiResult;
-use eunoe_node::chat::Edge;
 use eunoe_node::health::Faults;
+use eunoe_node::rights::RightsService;
 use eunoe_node::rights::export::stream::ExportItem;
 use eunoe_node::rights::rectify::Rectification;
 use eunoe_proto::rights as proto;
@@ -24,23 +26,23 @@ use super::{auth, convert, input};
 /// The rights services of one node.
 #[derive(Clone)]
 pub struct Rights {
-    edge: Edge,
+    service: Arc<RightsService>,
     faults: Faults,
 }
 
 type ExportStream = BoxStream<'static, Result<proto::ExportSubjectResponse, Status>>;
 
 impl Rights {
-    /// Creates the services for `edge`.
-    pub fn new(edge: Edge, faults: Faults) -> Self {
-        Self { edge, faults }
+    /// Serves `service` over gRPC.
+    pub fn new(service: Arc<RightsService>, faults: Faults) -> Self {
+        Self { service, faults }
     }
 
     async fn export(&self, request: Request<proto::ExportSubjectRequest>) -> ApiResult<ExportStream> {
         let (caller, body) = (auth::caller(&request)?, request.into_inner());
         let tenant = tenant_for(&caller, &body.tenant, Some(&body.subject))?;
         let items = self
-            .edge
+            .service
             .export_subject(&tenant, &auth::reading(&caller)?, body)
             .await?;
         let faults = self.faults.clone();
@@ -68,7 +70,7 @@ impl Rights {
             request_id: body.request_id,
             case_id: body.case_id,
         };
-        let edit = convert::edited(&self.edge.rectify(&tenant, rectification).await?);
+        let edit = convert::edited(&self.service.rectify(&tenant, rectification).await?);
         Ok(proto::RectifyMessageResponse { edit: Some(edit) })
     }
 
@@ -76,7 +78,7 @@ impl Rights {
         let (caller, body) = (auth::caller(&request)?, request.into_inner());
         let tenant = auth::tenant(&caller, &body.tenant)?;
         let person = caller.subject.filter(|_| caller.by_token);
-        self.edge.close_case(&tenant, body, person).await
+        self.service.close_case(&tenant, body, person).await
     }
 }
 

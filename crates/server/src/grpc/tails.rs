@@ -1,7 +1,11 @@
 //! The requests and events of tails, and the stream that carries many of them.
 
+use std::sync::Arc;
+
 use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::chat::{Caller, Edge, FeedEvent, FeedHandle, Position, TailEvent, TailRequest, TailStart};
+use eunoe_node::chat::{
+    Caller, ChatService, FeedEvent, FeedHandle, Position, TailEvent, TailRequest, TailStart,
+};
 use eunoe_node::health::Faults;
 use eunoe_proto::chat::{self as proto, subscription_event::Outcome, tail_conversation_request::Start};
 use eunoe_types::limits::FEED_CHANGES_MAX;
@@ -55,13 +59,13 @@ pub(super) fn event((event, position): (TailEvent, Position)) -> proto::TailConv
 
 /// Serves `TailConversations`. The response starts immediately, so a caller may wait for it before it sends.
 pub(super) fn serve(
-    edge: &Edge,
+    chat: &Arc<ChatService>,
     faults: &Faults,
     request: Request<Requests>,
 ) -> ApiResult<BoxStream<'static, Result<proto::TailConversationsResponse, Status>>> {
     let identity = auth::caller(&request)?;
     let caller = auth::reading(&identity)?;
-    let started = start(edge.clone(), identity.clone(), caller, request.into_inner());
+    let started = start(chat.clone(), identity.clone(), caller, request.into_inner());
     let (batches, faults) = (stream::once(started).try_flatten().boxed(), faults.clone());
     let respond = move |batch: ApiResult<Vec<FeedEvent>>| match batch {
         Ok(events) => Ok(proto::TailConversationsResponse {
@@ -73,25 +77,25 @@ pub(super) fn serve(
 }
 
 async fn start(
-    edge: Edge,
+    chat: Arc<ChatService>,
     identity: ClientIdentity,
     caller: Caller,
     mut requests: Requests,
 ) -> ApiResult<Batches> {
-    let Some(first) = next(&edge, &mut requests).await? else {
+    let Some(first) = next(&chat, &mut requests).await? else {
         return Ok(stream::empty().boxed());
     };
     let tenant = auth::tenant(&identity, &first.tenant)?;
-    let (feed, batches) = edge.feed(&tenant, &caller)?;
+    let (feed, batches) = chat.feed(&tenant, &caller)?;
     // In its own task, because a subscription holds keys while it starts, even if the caller stops reading.
-    let changing = AbortOnDropHandle::new(tokio::spawn(change(edge, feed, tenant, first, requests)));
+    let changing = AbortOnDropHandle::new(tokio::spawn(change(chat, feed, tenant, first, requests)));
     let failure = stream::once(changing).filter_map(async |ended| Some(Err(ended.ok()?.err()?)));
     Ok(stream::select(batches, failure).boxed())
 }
 
 /// Applies the requests in order, until they or the feed end.
 async fn change(
-    edge: Edge,
+    chat: Arc<ChatService>,
     feed: FeedHandle,
     tenant: TenantId,
     first: proto::TailConversationsRequest,
@@ -122,7 +126,7 @@ async fn change(
         if !feed.change(changes.unsubscribe, subscribe).await {
             break;
         }
-        pending = next(&edge, &mut requests).await?;
+        pending = next(&chat, &mut requests).await?;
     }
     Ok(())
 }

@@ -1,9 +1,10 @@
 //! Attachment uploads: a header, then chunks. Each chunk is processed before the next is read.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::chat::Edge;
+use eunoe_node::chat::ChatService;
 use eunoe_proto::chat::{PutAttachmentRequest, PutAttachmentResponse, put_attachment_request};
 use eunoe_types::{ErrorCode, Outcome, Retry, limits};
 use tonic::Streaming;
@@ -17,18 +18,18 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Receives an upload until it completes or the caller's token expires.
 pub(super) async fn upload(
-    edge: &Edge,
+    chat: &Arc<ChatService>,
     caller: ClientIdentity,
     requests: Streaming<PutAttachmentRequest>,
 ) -> ApiResult<PutAttachmentResponse> {
     tokio::select! {
-        result = receive(edge, &caller, requests) => result,
+        result = receive(chat, &caller, requests) => result,
         error = auth::expired(caller.clone()) => Err(error),
     }
 }
 
 async fn receive(
-    edge: &Edge,
+    chat: &Arc<ChatService>,
     caller: &ClientIdentity,
     mut requests: Streaming<PutAttachmentRequest>,
 ) -> ApiResult<PutAttachmentResponse> {
@@ -44,7 +45,7 @@ async fn receive(
         }
         error.within("header")
     };
-    let upload = edge
+    let upload = chat
         .upload(&tenant, input::upload(header).map_err(of_header)?)
         .await;
     let mut upload = upload.map_err(of_header)?;

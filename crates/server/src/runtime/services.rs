@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use eunoe_node::backup::{Backups, key_export, setup};
-use eunoe_node::chat::Edge;
 use eunoe_node::context::NodeContext;
 use eunoe_node::error::NodeError;
 use eunoe_node::health::HealthState;
@@ -13,6 +12,7 @@ use eunoe_node::membership::tls_key;
 use eunoe_node::node::Node;
 use eunoe_node::readiness;
 use eunoe_node::residency::egress;
+use eunoe_node::services::Services;
 use eunoe_node::telemetry::metrics::{self, observe};
 use eunoe_proto::DESCRIPTORS;
 use eunoe_proto::accountability::breach_service_server::BreachServiceServer;
@@ -141,13 +141,13 @@ pub(super) async fn clients(
     let shared = &core.shared;
     let backups = setup::open(core)?;
     shared.spawn(readiness::watch(Arc::clone(shared)));
-    let edge = core.edge(stop.clone())?;
+    let services = core.services(stop.clone())?;
     let stores = (log, transparency_log, backups.clone());
-    let served = client_service(shared, edge.clone(), network, stores, stop).await?;
+    let served = client_service(shared, services.clone(), network, stores, stop).await?;
     let service = async move {
         served.await?;
         if !matches!(
-            tokio::time::timeout(LAST_FLUSH, edge.flush_ledger()).await,
+            tokio::time::timeout(LAST_FLUSH, services.flush_ledger()).await,
             Ok(Ok(()))
         ) {
             tracing::warn!("the last reads could not be stored in the access ledger");
@@ -202,21 +202,25 @@ fn with_accountability(routes: Routes, service: Accountability) -> Routes {
 /// Opens the client listener and builds its services.
 async fn client_service(
     shared: &Arc<NodeContext>,
-    edge: Edge,
+    node: Services,
     network: &NetworkStack,
     (log, transparency_log, backups): (&SegmentLog, &Arc<TransparencyLog>, Option<Arc<Backups>>),
     stop: &CancellationToken,
 ) -> Result<Service, NodeError> {
     let audit: Arc<dyn Audit> = Arc::<TransparencyLog>::clone(transparency_log);
-    let erasures = Erasures::new(edge.clone(), Arc::clone(&audit), shared.faults.clone());
+    let erasures = Erasures::new(node.erasure, Arc::clone(&audit), shared.faults.clone());
     let erasures = ErasureServiceServer::new(erasures).max_decoding_message_size(REQUEST_BYTES_MAX);
-    let policies = PolicyServiceServer::new(Policies::new(edge.clone(), shared.faults.clone()))
+    let policies = PolicyServiceServer::new(Policies::new(
+        node.rights.clone(),
+        node.retention,
+        shared.faults.clone(),
+    ))
+    .max_decoding_message_size(REQUEST_BYTES_MAX);
+    let rights = Rights::new(node.rights, shared.faults.clone());
+    let accountability = Accountability::new(node.accountability, Arc::clone(&audit), shared.faults.clone());
+    let desk = DeskServiceServer::new(Desk::new(node.desk, shared.faults.clone()))
         .max_decoding_message_size(REQUEST_BYTES_MAX);
-    let rights = Rights::new(edge.clone(), shared.faults.clone());
-    let accountability = Accountability::new(edge.clone(), Arc::clone(&audit), shared.faults.clone());
-    let desk = DeskServiceServer::new(Desk::new(edge.clone(), shared.faults.clone()))
-        .max_decoding_message_size(REQUEST_BYTES_MAX);
-    let chat = ChatServiceServer::new(Chat::new(edge, shared.faults.clone()))
+    let chat = ChatServiceServer::new(Chat::new(node.chat, shared.faults.clone()))
         .max_decoding_message_size(REQUEST_BYTES_MAX)
         .max_encoding_message_size(2 * REQUEST_BYTES_MAX);
     let cluster = ClusterServiceServer::new(Cluster::new(super::cluster_context(shared, log, backups)?))

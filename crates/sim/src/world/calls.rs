@@ -259,7 +259,7 @@ mod tests {
                 replies: Arc::default(),
                 runtime: runtime.handle().clone(),
                 core: None,
-                edge: Arc::default(),
+                services: Arc::default(),
             };
             net.set_process(host, Some(process));
         }

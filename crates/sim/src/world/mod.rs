@@ -130,7 +130,7 @@ impl World {
             replies: Arc::default(),
             runtime: self.clients.handle().clone(),
             core: None,
-            edge: Arc::default(),
+            services: Arc::default(),
         };
         self.net.set_process(CLIENTS, Some(clients));
         for node in 0..self.nodes.len() {

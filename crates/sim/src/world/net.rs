@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use eunoe_node::node::Node;
+use eunoe_node::services::Services;
 use rand::rngs::SmallRng;
 use rand::{RngExt as _, SeedableRng as _};
 
@@ -31,8 +32,8 @@ pub(super) struct Process {
     pub(super) runtime: tokio::runtime::Handle,
     /// The node in the process. `None` on the clients' host.
     pub(super) core: Option<Node>,
-    /// The edge that serves clients, once the node is serving.
-    pub(super) edge: Arc<Mutex<Option<eunoe_node::chat::Edge>>>,
+    /// The services that answer clients, once the node is serving.
+    pub(super) services: Arc<Mutex<Option<Services>>>,
     /// The reply channels of the calls that it serves, in the order of arrival.
     pub(super) replies: Arc<Mutex<Vec<Arc<dyn Send + Sync>>>>,
 }
@@ -46,9 +47,12 @@ impl Process {
         replies.push(reply);
     }
 
-    /// The edge that serves clients, once the node is serving.
-    pub(super) fn edge(&self) -> Option<eunoe_node::chat::Edge> {
-        self.edge.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    /// The services that answer clients, once the node is serving.
+    pub(super) fn services(&self) -> Option<Services> {
+        self.services
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
     }
 }
 

@@ -10,6 +10,7 @@ use eunoe_node::custody::attester::SigningParts;
 use eunoe_node::identity::directory::PeerDirectory;
 use eunoe_node::node::{Node as RealNode, NodeComponents};
 use eunoe_node::peer::calls::Peers;
+use eunoe_node::services::Services;
 use eunoe_types::NodeId;
 use tokio::runtime::Runtime;
 use tokio_util::sync::CancellationToken;
@@ -82,7 +83,7 @@ impl Node {
     pub(super) fn serves(&self) -> bool {
         self.running
             .as_ref()
-            .is_some_and(|running| lock(&running.process.edge).is_some())
+            .is_some_and(|running| lock(&running.process.services).is_some())
     }
 
     /// The process's health, formatted for messages.
@@ -126,12 +127,12 @@ impl Node {
             let _runtime = runtime.enter();
             RealNode::new(parts).expect("a simulated node can be constructed")
         };
-        let (edge, fault) = (Arc::default(), Arc::default());
+        let (services, fault) = (Arc::default(), Arc::default());
         let process = Process {
             replies: Arc::default(),
             runtime: runtime.handle().clone(),
             core: Some(core.clone()),
-            edge: Arc::clone(&edge),
+            services: Arc::clone(&services),
         };
         let running = RunningProcess {
             runtime,
@@ -139,7 +140,7 @@ impl Node {
             process: process.clone(),
             fault,
         };
-        running.run(edge);
+        running.run(services);
         self.running = Some(running);
         self.behind = 0;
         net.set_process(self.host(), Some(process));
@@ -185,16 +186,16 @@ impl Node {
 }
 
 impl RunningProcess {
-    fn run(&self, edge: Arc<Mutex<Option<eunoe_node::chat::Edge>>>) {
+    fn run(&self, services: Arc<Mutex<Option<Services>>>) {
         let (core, fault) = (self.core.clone(), Arc::clone(&self.fault));
         self.runtime.spawn(async move {
             let started = async {
                 core.start().await?;
                 core.unseal().await?;
-                core.edge(CancellationToken::new())
+                core.services(CancellationToken::new())
             };
             match started.await {
-                Ok(serving) => *lock(&edge) = Some(serving),
+                Ok(serving) => *lock(&services) = Some(serving),
                 Err(error) => *lock(&fault) = Some(error.to_string()),
             }
         });

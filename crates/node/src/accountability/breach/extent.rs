@@ -12,11 +12,11 @@ use eunoe_proto::accountability::{
 use eunoe_proto::record::{LedgerEntry, StoredBreach};
 use eunoe_types::{Kid, TenantId};
 
+use crate::accountability::AccountabilityService;
 use crate::accountability::ledger::buffer::HOUR_MS;
 use crate::accountability::ledger::entry::hour;
 use crate::accountability::rows::Rows;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Edge;
 use crate::hex;
 use crate::page_token::{decode_cursor, encode_cursor};
 use crate::wire::stored_time;
@@ -67,20 +67,20 @@ fn is_in_scope(stored: &StoredBreach, entry: &LedgerEntry) -> bool {
     is_reader && entry.last_ms >= since && entry.first_ms <= until
 }
 
-impl Edge {
+impl AccountabilityService {
     /// Returns the entries in a breach's scope from the next batch of rows, each with its owner.
     async fn next_in_scope(
         &self,
         rows: &mut Rows,
         breach: &StoredBreach,
     ) -> ApiResult<Option<Vec<(Kid, LedgerEntry)>>> {
-        let Some(batch) = rows.next(&self.inner.groups).await? else {
+        let Some(batch) = rows.next(&self.context.groups).await? else {
             return Ok(None);
         };
         let ((since, until), mut found) = (period(breach), Vec::new());
         for (name, row) in batch {
             if (since / HOUR_MS..=until / HOUR_MS).contains(&hour(&name))
-                && let Some(entry) = self.records().open::<LedgerEntry>(name, row)?
+                && let Some(entry) = self.context.records().open::<LedgerEntry>(name, row)?
                 && is_in_scope(breach, &entry.value)
             {
                 found.push((entry.name.owner, entry.value));
@@ -133,11 +133,11 @@ impl Edge {
         // purpose keys.
         let mut parents = vec![(tenant, None)];
         while let Some((parent, after)) = parents.pop() {
-            let control = self.inner.groups.control();
+            let control = self.context.groups.control();
             let children = control.with_view(|view| control::children(view, &parent, after.as_ref()))??;
             parents.extend(children.last().map(|(last, _)| (parent, Some(*last))));
             for (kid, _) in children.into_iter().filter(|(_, is_adopted)| !is_adopted) {
-                let key = self.inner.groups.key_state(&kid)?;
+                let key = self.context.groups.key_state(&kid)?;
                 let kind = key
                     .filter(|key| !matches!(key.state, KeyState::Erased { .. }))
                     .map(|key| key.kind);
@@ -159,7 +159,7 @@ impl Edge {
         tenant: &TenantId,
         request: ListAffectedRequest,
     ) -> ApiResult<ListAffectedResponse> {
-        let groups = self.inner.groups.data().len();
+        let groups = self.context.groups.data().len();
         let (group, position) = decode_cursor(&request.page_token, |group, position| {
             group < groups && position.len() > size_of::<Kid>()
         })?;
@@ -170,8 +170,8 @@ impl Edge {
                 return Err(ApiError::precondition("AFFECTS_EVERYONE", message));
             }
             Some(BreachScope::Storage) => return Ok(ListAffectedResponse::default()),
-            _ if request.page_token.is_empty() => drop(self.flush_all_ledgers().await?),
-            _ => self.barrier_of_all().await?,
+            _ if request.page_token.is_empty() => drop(self.ledger.flush_all_ledgers().await?),
+            _ => self.context.barrier_of_all().await?,
         }
         let mut rows = Rows::new(read.name.owner, Collection::Access);
         let start = position.split_first_chunk::<16>();
@@ -205,7 +205,7 @@ impl Edge {
         }
         for (kid, conversations) in found {
             response.people.push(AffectedPerson {
-                subject: self.reference_of(kid).await?,
+                subject: self.ledger.reference_of(kid).await?,
                 conversation_ids: conversations.into_iter().collect(),
             });
         }

@@ -11,13 +11,13 @@ use eunoe_types::{ErrorCode, Kid, NodeId, Role, TenantId, TimeMs, limits};
 use prost_types::Timestamp;
 
 use super::deadline::{PERIOD_MS, deadline_name};
+use crate::accountability::AccountabilityService;
 use crate::accountability::ledger::names::accessor;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Edge;
+use crate::gate::subject::{ID_BYTES, TEXT_BYTES_MAX};
 use crate::hex;
 use crate::page_token::{decode_token, encode_token};
 use crate::records::{Opened, retry_conflicts, unchanged};
-use crate::rights::subject::{ID_BYTES, TEXT_BYTES_MAX};
 use crate::wire::{bounded, id16, optional_time, stored_time, timestamp};
 
 /// Maximum breaches per tenant.
@@ -99,7 +99,7 @@ fn updated(old: Breach, change: UpdateBreachRequest) -> Breach {
     }
 }
 
-impl Edge {
+impl AccountabilityService {
     /// Records a breach and starts its deadline.
     pub async fn open_breach(
         &self,
@@ -107,11 +107,12 @@ impl Edge {
         request: OpenBreachRequest,
     ) -> ApiResult<OpenBreachResponse> {
         let id = self
+            .gate
             .id_for(tenant, Collection::Breach, &request.request_id)
             .await?;
         let breach = retry_conflicts(|| self.try_open_breach(tenant, id, &request)).await?;
         Ok(OpenBreachResponse {
-            breach: Some(with_deadline(breach, stored_time(self.now()))),
+            breach: Some(with_deadline(breach, stored_time(self.context.now()))),
         })
     }
 
@@ -121,8 +122,9 @@ impl Edge {
         id: [u8; 16],
         request: &OpenBreachRequest,
     ) -> ApiResult<Breach> {
-        let tenant = self.start_call(tenant_id).await?;
-        let aware = optional_time("aware_time", request.aware_time)?.unwrap_or(stored_time(self.now()));
+        let tenant = self.context.start_call(tenant_id).await?;
+        let aware =
+            optional_time("aware_time", request.aware_time)?.unwrap_or(stored_time(self.context.now()));
         let mut breach = Breach {
             id: hex::text(&id),
             scope: request.scope,
@@ -133,7 +135,7 @@ impl Edge {
             description: request.description.clone(),
             ..Breach::default()
         };
-        validate(&breach, stored_time(self.now()))?;
+        validate(&breach, stored_time(self.context.now()))?;
         let readers = self
             .resolve_scope(tenant_id, tenant, request, &mut breach)
             .await?;
@@ -177,10 +179,18 @@ impl Edge {
         match request.scope() {
             BreachScope::Unspecified => return Err(ApiError::invalid("scope", "must be a known scope")),
             BreachScope::Reader => {
-                readers = self.subject(tenant_id, "target", &request.target).await?.kids;
+                readers = self
+                    .gate
+                    .subject(tenant_id, "target", &request.target)
+                    .await?
+                    .kids;
                 let missing = || ApiError::not_found("target", "nothing is stored about such a reader");
                 let first = readers.first().copied().ok_or_else(missing)?;
-                breach.reader = Some(accessor(&*self.known_tenant(tenant_id).await?, "", Some(first)));
+                breach.reader = Some(accessor(
+                    &*self.context.known_tenant(tenant_id).await?,
+                    "",
+                    Some(first),
+                ));
             }
             BreachScope::Role => {
                 let may_read = |role: &Role| {
@@ -193,7 +203,11 @@ impl Edge {
                 let role = role.ok_or_else(|| {
                     ApiError::invalid("target", "must be platform, agent, subject or recipient")
                 })?;
-                breach.reader = Some(accessor(&*self.known_tenant(tenant_id).await?, role.name(), None));
+                breach.reader = Some(accessor(
+                    &*self.context.known_tenant(tenant_id).await?,
+                    role.name(),
+                    None,
+                ));
             }
             BreachScope::Recipient => {
                 bounded("target", &request.target, 1, limits::PURPOSE_BYTES_MAX)?;
@@ -208,7 +222,7 @@ impl Edge {
             BreachScope::Storage if request.node_id == 0 => {}
             BreachScope::Node | BreachScope::Storage => {
                 let row = self
-                    .inner
+                    .context
                     .groups
                     .control()
                     .with_view(|view| control::node(view, NodeId(request.node_id)))??;
@@ -222,8 +236,9 @@ impl Edge {
     }
 
     async fn was_ever_recipient(&self, tenant: Kid, name: &str) -> ApiResult<bool> {
-        for version in (1..=self.policy_of(tenant)?.version).rev() {
+        for version in (1..=self.gate.policy_of(tenant)?.version).rev() {
             if self
+                .rights
                 .policy_version(tenant, version)?
                 .recipients
                 .iter()
@@ -252,7 +267,7 @@ impl Edge {
     async fn try_update_breach(&self, tenant: &TenantId, request: &UpdateBreachRequest) -> ApiResult<Breach> {
         let mut read = self.named_breach(tenant, &request.breach_id).await?;
         let breach = updated(read.value.breach.take().unwrap_or_default(), request.clone());
-        let now = stored_time(self.now());
+        let now = stored_time(self.context.now());
         validate(&breach, now)?;
         read.value.breach = Some(breach.clone());
         self.store_breach(read.name.clone(), unchanged(Some(&read)), &read.value)
@@ -263,8 +278,9 @@ impl Edge {
     /// Starts a call about the breach with this id.
     pub(super) async fn named_breach(&self, tenant: &TenantId, id: &str) -> ApiResult<Opened<StoredBreach>> {
         let id = id16("breach_id", id)?;
-        let name = RecordName::new(Collection::Breach, self.start_call(tenant).await?, id);
-        self.records()
+        let name = RecordName::new(Collection::Breach, self.context.start_call(tenant).await?, id);
+        self.context
+            .records()
             .get(&name)?
             .ok_or_else(|| ApiError::not_found("breach_id", "no such breach"))
     }
@@ -275,7 +291,7 @@ impl Edge {
         expected: Expected,
         stored: &StoredBreach,
     ) -> ApiResult<()> {
-        let (records, tenant) = (self.records(), name.owner);
+        let (records, tenant) = (self.context.records(), name.owner);
         let breach = stored.breach.as_ref();
         let deadline = deadline_name(tenant, stored_time(breach.and_then(|it| it.due_time)), &name.id);
         let listing = match breach.is_some_and(awaits_notification) {
@@ -290,7 +306,8 @@ impl Edge {
     /// Returns all of a tenant's breaches from this node's state.
     pub(in crate::accountability) fn breaches(&self, tenant: Kid) -> ApiResult<Vec<Breach>> {
         Ok(self.reported(
-            self.records()
+            self.context
+                .records()
                 .all(&RecordName::new(Collection::Breach, tenant, []))?,
         ))
     }
@@ -298,7 +315,7 @@ impl Edge {
     fn reported(&self, stored: Vec<Opened<StoredBreach>>) -> Vec<Breach> {
         let (breaches, now) = (
             stored.into_iter().filter_map(|it| it.value.breach),
-            stored_time(self.now()),
+            stored_time(self.context.now()),
         );
         breaches.map(|breach| with_deadline(breach, now)).collect()
     }
@@ -309,9 +326,9 @@ impl Edge {
         tenant: &TenantId,
         request: ListBreachesRequest,
     ) -> ApiResult<ListBreachesResponse> {
-        let prefix = RecordName::new(Collection::Breach, self.start_call(tenant).await?, []);
+        let prefix = RecordName::new(Collection::Breach, self.context.start_call(tenant).await?, []);
         let after = decode_token(&prefix, ID_BYTES, &request.page_token)?;
-        let (page, last) = self.records().page(&prefix, after.as_ref(), PAGE)?;
+        let (page, last) = self.context.records().page(&prefix, after.as_ref(), PAGE)?;
         Ok(ListBreachesResponse {
             next_page_token: encode_token(last.as_ref().filter(|_| page.len() == PAGE)),
             breaches: self.reported(page),

@@ -11,10 +11,10 @@ use eunoe_types::{Kid, NodeId, TenantId, TimeMs};
 use super::drafts;
 use super::extent::Extent;
 use super::register::with_deadline;
+use crate::accountability::AccountabilityService;
 use crate::accountability::ledger::flush::RETENTION_CLASS;
 use crate::accountability::wording::date;
 use crate::api_error::ApiResult;
-use crate::chat::Edge;
 use crate::wire::{stored_time, timestamp};
 
 fn sorted(purposes: &[&Purpose], field: fn(&Purpose) -> &Vec<String>) -> Vec<String> {
@@ -77,7 +77,7 @@ const OF_READS: [&str; 3] = [
      other systems passed on.",
 ];
 
-impl Edge {
+impl AccountabilityService {
     /// Computes the report of a breach. `progress` receives the number of rows scanned.
     pub async fn breach_report(
         &self,
@@ -91,7 +91,7 @@ impl Edge {
         let (extent, limitations) = match breach.scope() {
             BreachScope::Node => (self.extent_of_tenant(tenant, progress).await?, lines(&OF_NODE)),
             BreachScope::Storage | BreachScope::Unspecified => {
-                let root = self.inner.groups.control().with_view(control::root)??;
+                let root = self.context.groups.control().with_view(control::root)??;
                 match root.is_some_and(|root| root.sharing.threshold > 1) {
                     true => (Extent::default(), lines(&OF_STORAGE)),
                     false => (
@@ -101,7 +101,7 @@ impl Edge {
                 }
             }
             BreachScope::Reader | BreachScope::Role | BreachScope::Recipient => {
-                let unconfirmed = self.flush_all_ledgers().await?;
+                let unconfirmed = self.ledger.flush_all_ledgers().await?;
                 let limitations = [self.gaps(tenant, &breach, &unconfirmed)?, lines(&OF_READS)].concat();
                 (
                     self.extent_of_reads(tenant, &read.value, progress).await?,
@@ -111,10 +111,15 @@ impl Edge {
         };
         let mut report = figures(
             extent,
-            self.rules(tenant)?.settings.policy.clone().unwrap_or_default(),
+            self.gate
+                .rules(tenant)?
+                .settings
+                .policy
+                .clone()
+                .unwrap_or_default(),
         );
         report.limitations.extend(limitations);
-        report.time = self.now();
+        report.time = self.context.now();
         report.summary = drafts::summary(&breach);
         report.authority_draft = drafts::for_authority(&report, &breach);
         report.people_draft = drafts::for_people(&report, &breach);
@@ -124,19 +129,19 @@ impl Edge {
 
     /// Describes the reads in a breach's period that the ledger does not have.
     fn gaps(&self, tenant: Kid, breach: &Breach, unconfirmed: &[NodeId]) -> ApiResult<Vec<String>> {
-        if self.rules(tenant)?.settings.policy.is_none() {
+        if self.gate.rules(tenant)?.settings.policy.is_none() {
             let gap = "No access ledger is kept without a processing policy, so the extent is unknown.";
             return Ok(vec![gap.to_owned()]);
         }
         // Whatever the rules were, no entry is older than the oldest day key that has not expired.
-        let oldest = self.inner.groups.control().with_view(|view| {
+        let oldest = self.context.groups.control().with_view(|view| {
             let class = control::retention_class(view, &tenant, RETENTION_CLASS)?;
             control::buckets(view, (tenant, class.unwrap_or_default()), None, 1)
         })??;
         let oldest = oldest
             .first()
             .map_or(TimeMs(0), |key| TimeMs(0).after_days(key.bucket.day.0));
-        let start = stored_time(self.policy_version(tenant, 1)?.put_time).max(oldest);
+        let start = stored_time(self.rights.policy_version(tenant, 1)?.put_time).max(oldest);
         let mut gaps = Vec::new();
         if breach.scope() == BreachScope::Recipient {
             gaps.push(format!(

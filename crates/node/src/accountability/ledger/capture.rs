@@ -5,18 +5,19 @@ use std::sync::Arc;
 use eunoe_core::data::{ConversationRow, ParticipantKind, ParticipantRow, Profile};
 use eunoe_types::{Kid, Role, TenantId};
 
+use super::AccessLedger;
 use super::buffer::{HOUR_MS, Key, Object, ReaderId, Visit};
 use crate::api_error::{ApiError, ApiResult};
+use crate::chat::Caller;
 use crate::chat::cache::CachedConversation;
 use crate::chat::decrypt::{EncryptedPage, SectionKind};
-use crate::chat::{Caller, Edge};
 
 fn unavailable() -> ApiError {
     let message = "the access ledger cannot be written, so nothing is served; try again";
     ApiError::unavailable("LEDGER_UNAVAILABLE", message)
 }
 
-impl Edge {
+impl AccessLedger {
     /// Starts a read. `None` for a tenant without a policy, which has no ledger. If the buffer is full, this
     /// waits, so that no read goes unrecorded.
     pub(crate) async fn visit(
@@ -26,13 +27,13 @@ impl Edge {
         object: Object,
         purpose: &str,
     ) -> ApiResult<Option<Arc<Visit>>> {
-        let (tenant, ledger) = (self.known_tenant(tenant_id).await?, &self.inner.ledger);
+        let (tenant, ledger) = (self.context.known_tenant(tenant_id).await?, &self.buffer);
         let kid = tenant.key().kid();
-        if self.rules(kid)?.settings.policy.is_none() {
+        if self.gate.rules(kid)?.settings.policy.is_none() {
             return Ok(None);
         }
         if ledger.is_full() {
-            Box::pin(self.inner.keys.while_held(ledger.flushed())).await?;
+            Box::pin(self.context.keys.while_held(ledger.flushed())).await?;
             if ledger.is_full() {
                 return Err(unavailable());
             }
@@ -61,19 +62,17 @@ impl Edge {
         owners: impl IntoIterator<Item = Kid>,
         stored_for: &[String],
     ) {
-        let now = self.inner.groups.clock().date_or_own();
+        let now = self.context.groups.clock().date_or_own();
         for owner in owners {
             let (visit, hour) = (Arc::clone(visit), now.0 / HOUR_MS);
-            self.inner
-                .ledger
-                .note(Key { visit, owner, hour }, now, stored_for);
+            self.buffer.note(Key { visit, owner, hour }, now, stored_for);
         }
     }
 
     /// Like [`note_reads`](Self::note_reads), but returns only once the ledger has the reads. Each visit is
     /// for data that is stored for its own purpose, or for all if it has none.
     pub(crate) async fn store_reads(&self, reads: &[(Arc<Visit>, Vec<Kid>)]) -> ApiResult<()> {
-        let (now, ledger) = (self.inner.groups.clock().date_or_own(), &self.inner.ledger);
+        let (now, ledger) = (self.context.groups.clock().date_or_own(), &self.buffer);
         let mut keys = Vec::new();
         for (visit, owners) in reads {
             let stored_for = Vec::from_iter(Some(visit.purpose.clone()).filter(|name| !name.is_empty()));
@@ -99,7 +98,7 @@ impl Edge {
         keys: impl Iterator<Item = Kid>,
     ) -> ApiResult<()> {
         let Some(visit) = visit else { return Ok(()) };
-        let served = self.served(cached)?;
+        let served = self.gate.served(cached)?;
         let others = keys.filter(|kid| served.is_none() || *kid != cached.principal);
         let mut owners: Vec<Kid> = others.chain(served).collect();
         owners.sort_unstable();
@@ -142,10 +141,10 @@ impl Edge {
         participants: &[ParticipantRow],
     ) -> ApiResult<()> {
         let Some(visit) = visit else { return Ok(()) };
-        let rules = self.rules(row.tenant)?;
+        let rules = self.gate.rules(row.tenant)?;
         for person in participants {
             let is_owner = person.kind == ParticipantKind::Visitor || row.profile == Profile::Peer;
-            if is_owner && !self.is_concealed(&rules, person.kid, Some(&visit.purpose))? {
+            if is_owner && !self.gate.is_concealed(&rules, person.kid, Some(&visit.purpose))? {
                 self.note_reads(visit, [person.kid], &row.purposes);
             }
         }

@@ -13,7 +13,7 @@ use crate::accountability::keyed::keyed;
 /// Bytes of an id that the entries of one access share.
 const ACCESS_BYTES: usize = 16;
 /// Bytes of a whole id.
-pub(super) const ID_BYTES: usize = ACCESS_BYTES + SUFFIX_BYTES;
+pub(in crate::accountability) const ID_BYTES: usize = ACCESS_BYTES + SUFFIX_BYTES;
 
 /// Returns the name and content of an entry's record.
 pub(super) fn record(tenant: &Tenant, key: &Key, tally: &Tally) -> (RecordName, LedgerEntry) {

@@ -11,10 +11,10 @@ use futures::future::{FutureExt as _, join_all};
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use tokio::time::Instant;
 
+use super::AccessLedger;
 use super::buffer::{FLUSH_TIMEOUT, HOUR_MS, Key, Tally};
 use super::entry;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Edge;
 use crate::error::NodeError;
 
 /// Interval between flushes. Together with [`SPREAD`], it bounds the reads that a crash can lose.
@@ -31,17 +31,18 @@ pub(in crate::accountability) const RETENTION_CLASS: &str = "access-ledger";
 /// Number of entries that are encrypted before other tasks get a turn.
 const SLICE: usize = 32;
 
-/// Returns the task that flushes until the node stops. Between flushes it does not keep the edge alive.
-pub(crate) fn run(edge: &Edge) -> impl Future<Output = Result<(), NodeError>> + Send + use<> {
-    let (weak, ledger) = (Arc::downgrade(&edge.inner), Arc::clone(&edge.inner.ledger));
-    let stopping = edge.inner.stopping.clone();
+/// Returns the task that flushes until the node stops. Between flushes it does not keep the services alive.
+pub(crate) fn run(ledger: &Arc<AccessLedger>) -> impl Future<Output = Result<(), NodeError>> + Send + use<> {
+    let (weak, buffer) = (Arc::downgrade(ledger), Arc::clone(&ledger.buffer));
+    let stopping = ledger.context.stopping.clone();
     async move {
         loop {
-            let due = stopping.run_until_cancelled(tokio::time::timeout(INTERVAL, ledger.wake.notified()));
-            let Some(inner) = due.await.and_then(|_| weak.upgrade()) else {
+            let due = stopping.run_until_cancelled(tokio::time::timeout(INTERVAL, buffer.wake.notified()));
+            let Some(ledger) = due.await.and_then(|_| weak.upgrade()) else {
                 return Ok(());
             };
-            let flushed = Edge { inner }.flush_over(SPREAD).await;
+            let flushed = ledger.flush_over(SPREAD).await;
+            drop(ledger);
             if let Err(error) = flushed {
                 tracing::warn!(
                     reason = error.reason,
@@ -66,16 +67,16 @@ enum Plan {
 /// The day key of each tenant, for one flush.
 type DayKeys = BTreeMap<Kid, Option<Kid>>;
 
-impl Edge {
+impl AccessLedger {
     /// Stores this node's buffered reads. What fails stays in the buffer. Do not cancel it unless the node is
     /// stopping.
-    pub async fn flush_ledger(&self) -> ApiResult<()> {
+    pub(crate) async fn flush_ledger(&self) -> ApiResult<()> {
         self.flush_over(Duration::ZERO).await
     }
 
     /// Flushes in slices that are spread over a time, until someone waits.
     async fn flush_over(&self, spread: Duration) -> ApiResult<()> {
-        let ledger = &self.inner.ledger;
+        let ledger = &self.buffer;
         let _turn = ledger.turn.lock().await;
         let (taken, started) = (ledger.take(), Instant::now());
         let (mut is_done, mut failure, mut days) = (vec![false; taken.len()], None, DayKeys::new());
@@ -85,7 +86,9 @@ impl Edge {
             for (at, (key, tally)) in (number * SLICE..).zip(slice) {
                 match self.plan(key, tally, &mut days).await {
                     Ok(Plan::Write(write)) => {
-                        let batch = batches.entry(self.records().group(&write.name).id()).or_default();
+                        let batch = batches
+                            .entry(self.context.records().group(&write.name).id())
+                            .or_default();
                         batch.0.push(at);
                         batch.1.push(write);
                     }
@@ -94,7 +97,7 @@ impl Edge {
                     Err(error) => failure = Some(error),
                 }
             }
-            let write = async |(entries, writes)| (entries, self.records().write_data(writes).await);
+            let write = async |(entries, writes)| (entries, self.context.records().write_data(writes).await);
             writing.extend(batches.into_values().map(write));
             // Polling submits the new writes.
             while let Some(Some(result)) = writing.next().now_or_never() {
@@ -102,7 +105,7 @@ impl Edge {
             }
             let next = (number + 1) * SLICE;
             let due = started + spread.mul_f64(next as f64 / taken.len() as f64);
-            match next >= taken.len() || ledger.is_urgent() || self.inner.stopping.is_cancelled() {
+            match next >= taken.len() || ledger.is_urgent() || self.context.stopping.is_cancelled() {
                 true => tokio::task::yield_now().await,
                 false => tokio::time::sleep_until(due.min(Instant::now() + PAUSE_MAX)).await,
             }
@@ -121,16 +124,16 @@ impl Edge {
         }
         // The profiles are estimates, so they are not tried again.
         let profiled = self.update_profiles(&new).await;
-        let hour = self.inner.groups.clock().date_or_own().0 / HOUR_MS;
+        let hour = self.context.groups.clock().date_or_own().0 / HOUR_MS;
         ledger.finish(taken.into_iter().zip(is_done).collect(), failure.is_none(), hour);
         failure.map_or(profiled, Err)
     }
 
     async fn plan(&self, key: &Key, tally: &Tally, days: &mut DayKeys) -> ApiResult<Plan> {
         let (tenant_id, kid) = (&key.visit.tenant_id, key.visit.reader.tenant);
-        let owner = self.inner.groups.key_state(&key.owner)?;
+        let owner = self.context.groups.key_state(&key.owner)?;
         match owner.filter(|row| row.parent == Some(kid)).map(|row| row.state) {
-            Some(KeyState::Active) if !self.inner.keys.is_fenced(&kid) => {}
+            Some(KeyState::Active) if !self.context.keys.is_fenced(&kid) => {}
             Some(KeyState::Active | KeyState::Fenced { .. }) => return Ok(Plan::Postpone),
             Some(KeyState::Erased { .. }) | None => return Ok(Plan::Discard),
         }
@@ -142,8 +145,8 @@ impl Edge {
         let Some(day) = days.get(&kid).copied().flatten() else {
             return Ok(Plan::Postpone);
         };
-        let (name, entry) = entry::record(&*self.known_tenant(tenant_id).await?, key, tally);
-        Ok(Plan::Write(self.records().put(
+        let (name, entry) = entry::record(&*self.context.known_tenant(tenant_id).await?, key, tally);
+        Ok(Plan::Write(self.context.records().put(
             name,
             &[kid, day],
             Expected::Any,
@@ -153,32 +156,32 @@ impl Edge {
 
     /// Returns the key with which today's entries of a tenant expire.
     async fn day_key(&self, tenant_id: &TenantId) -> ApiResult<Kid> {
-        let tenant = self.known_tenant(tenant_id).await?;
-        let (class, newest) = self.inner.groups.control().with_view(|view| {
+        let tenant = self.context.known_tenant(tenant_id).await?;
+        let (class, newest) = self.context.groups.control().with_view(|view| {
             let class = control::retention_class(view, &tenant.key().kid(), RETENTION_CLASS)?;
             Ok::<_, Fault>((class.unwrap_or_default(), control::newest_time(view)?))
         })??;
         // Reads continue while no clock is plausible.
-        let day = self.inner.groups.clock().date().unwrap_or(newest).day();
-        self.inner.keys.bucket(&tenant, Bucket { class, day }).await
+        let day = self.context.groups.clock().date().unwrap_or(newest).day();
+        self.context.keys.bucket(&tenant, Bucket { class, day }).await
     }
 
     /// Makes every node store its reads, and then applies them here. Returns the nodes that did not confirm.
     pub(crate) async fn flush_all_ledgers(&self) -> ApiResult<Vec<NodeId>> {
-        let control = self.inner.groups.control();
+        let control = self.context.groups.control();
         let (mut nodes, recovery_holders) = control.with_view(|view| {
             Ok::<_, Fault>((control::admitted(view)?, control::recovery_holders(view)?))
         })??;
         nodes.retain(|node| !recovery_holders.contains(node));
         let flushes = nodes.into_iter().map(async |node| {
             let is_flushed = match node == control.node_id() {
-                true => self.inner.ledger.flushed().await,
-                false => self.inner.peers.flush_ledger(node, FLUSH_TIMEOUT).await.is_ok(),
+                true => self.buffer.flushed().await,
+                false => self.context.peers.flush_ledger(node, FLUSH_TIMEOUT).await.is_ok(),
             };
             (!is_flushed).then_some(node)
         });
         let unconfirmed = join_all(flushes).await.into_iter().flatten().collect();
-        self.barrier_of_all().await?;
+        self.context.barrier_of_all().await?;
         Ok::<_, ApiError>(unconfirmed)
     }
 }

@@ -7,3 +7,18 @@ pub(crate) mod flush;
 mod list;
 pub(super) mod names;
 pub(super) mod profile;
+
+use std::sync::Arc;
+
+use crate::call::CallContext;
+use crate::chat::Cipher;
+use crate::gate::PolicyGate;
+use buffer::Ledger;
+
+/// Counts the reads of each person's data, and stores the counts.
+pub(crate) struct AccessLedger {
+    pub(crate) context: Arc<CallContext>,
+    pub(crate) gate: Arc<PolicyGate>,
+    pub(crate) cipher: Arc<Cipher>,
+    pub(crate) buffer: Arc<Ledger>,
+}

@@ -7,22 +7,22 @@ use eunoe_proto::accountability::Accessor;
 use eunoe_proto::record::Reference;
 use eunoe_types::{Kid, Role};
 
+use super::AccessLedger;
 use crate::accountability::keyed::keyed;
 use crate::api_error::ApiResult;
-use crate::chat::Edge;
 use crate::chat::scan::Conversations;
+use crate::gate::subject::Subject;
 use crate::hex;
-use crate::rights::subject::Subject;
 
 /// Number of conversations that are searched for a person's reference.
 const CONVERSATIONS_MAX: usize = 64;
 
-impl Edge {
+impl AccessLedger {
     /// Returns the key of a person who reads. Staff get a key and a stored reference on their first read, so
     /// that the ledger can name them even if they take part in no conversation.
     pub(super) async fn reader_key(&self, tenant: &Tenant, role: Role, name: &str) -> ApiResult<Option<Kid>> {
-        let known = self.find_subject(tenant, name)?;
-        if role == Role::Subject || known.is_some_and(|kid| self.inner.ledger.named.get(&kid).is_some()) {
+        let known = self.gate.find_subject(tenant, name)?;
+        if role == Role::Subject || known.is_some_and(|kid| self.buffer.named.get(&kid).is_some()) {
             return Ok(known);
         }
         Box::pin(self.register_reader(tenant, name.to_owned()))
@@ -31,17 +31,20 @@ impl Edge {
     }
 
     async fn register_reader(&self, tenant: &Tenant, mut subject: String) -> ApiResult<Kid> {
-        let (keys, tenant_kid) = (&self.inner.keys, tenant.key().kid());
-        self.respell(tenant, &*self.rules(tenant_kid)?, "token", &mut subject)?;
+        let (keys, tenant_kid) = (&self.context.keys, tenant.key().kid());
+        self.gate
+            .respell(tenant, &*self.gate.rules(tenant_kid)?, "token", &mut subject)?;
         let kid = keys.subject(tenant, &subject).await?;
         let name = RecordName::new(Collection::Reference, kid, []);
-        if self.records().get::<Reference>(&name)?.is_none() {
-            let write = self
-                .records()
-                .put(name, &[tenant_kid], Expected::Any, &Reference { subject })?;
-            keys.while_held(self.records().write_data(vec![write])).await??;
+        if self.context.records().get::<Reference>(&name)?.is_none() {
+            let write =
+                self.context
+                    .records()
+                    .put(name, &[tenant_kid], Expected::Any, &Reference { subject })?;
+            keys.while_held(self.context.records().write_data(vec![write]))
+                .await??;
         }
-        self.inner.ledger.named.insert(kid, ());
+        self.buffer.named.insert(kid, ());
         Ok(kid)
     }
 
@@ -59,20 +62,22 @@ impl Edge {
             subject.record(Collection::Reference, purpose)?,
             subject.reference.clone(),
         );
-        self.records()
+        self.context
+            .records()
             .put(name, keys, Expected::Any, &Reference { subject })
             .map(Some)
     }
 
     /// Returns a key's reference from this node's state. Empty if none is stored, or the person is erased.
     pub(in crate::accountability) async fn reference_of(&self, kid: Kid) -> ApiResult<String> {
-        let stored = self
-            .records()
-            .all::<Reference>(&RecordName::new(Collection::Reference, kid, []))?;
+        let stored =
+            self.context
+                .records()
+                .all::<Reference>(&RecordName::new(Collection::Reference, kid, []))?;
         if let Some(stored) = stored.into_iter().next() {
             return Ok(stored.value.subject);
         }
-        let groups = &self.inner.groups;
+        let groups = &self.context.groups;
         let mut conversations = Conversations::of(groups.data(), kid);
         for _ in 0..CONVERSATIONS_MAX {
             let Some((id, _)) = conversations.next().await? else {
@@ -82,7 +87,9 @@ impl Edge {
                 let number = data::participant_number(view, &id, &kid)?;
                 number.map_or(Ok(None), |number| data::participant(view, &id, number))
             })??;
-            let person = row.map(|row| self.decrypt_participant(&id, &row)).transpose()?;
+            let person = row
+                .map(|row| self.cipher.decrypt_participant(&id, &row))
+                .transpose()?;
             if let Some(reference) = person.and_then(|person| person.subject.ok()) {
                 return Ok(reference);
             }

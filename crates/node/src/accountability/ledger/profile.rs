@@ -8,11 +8,11 @@ use eunoe_proto::accountability::{ListUnusualReadersRequest, ListUnusualReadersR
 use eunoe_proto::record::ReaderProfile;
 use eunoe_types::{GroupId, Kid, Role, TenantId, TimeMs, limits};
 
+use super::AccessLedger;
 use super::buffer::{HOUR_MS, Key, Object, ReaderId};
 use super::names::accessor;
 use crate::accountability::rows::Rows;
 use crate::api_error::ApiResult;
-use crate::chat::Edge;
 use crate::wire::{stored_time, timestamp};
 
 /// The fewest people in an hour that can be unusual.
@@ -72,10 +72,10 @@ fn advance(profile: &mut ReaderProfile, hour: u64, activity: &Activity, is_perso
     earlier.is_none_or(|earlier| earlier.hour_time != hour_time)
 }
 
-impl Edge {
+impl AccessLedger {
     /// Adds newly stored entries to their readers' profiles. Data subjects have none.
     pub(super) async fn update_profiles(&self, entries: &[Key]) -> ApiResult<()> {
-        let ledger = &self.inner.ledger;
+        let ledger = &self.buffer;
         let mut readers: BTreeMap<ReaderId, BTreeMap<u64, Activity>> = BTreeMap::new();
         for Key { visit, owner, hour } in entries
             .iter()
@@ -93,8 +93,11 @@ impl Edge {
                 activity.people += 1;
             }
         }
-        let (records, mut batches) = (self.records(), BTreeMap::<GroupId, Vec<RecordWrite>>::new());
-        let node = self.inner.groups.control().node_id().0;
+        let (records, mut batches) = (
+            self.context.records(),
+            BTreeMap::<GroupId, Vec<RecordWrite>>::new(),
+        );
+        let node = self.context.groups.control().node_id().0;
         for (reader, hours) in readers {
             let id = [&node.to_be_bytes(), reader.role.name().as_bytes()].concat();
             let name = RecordName::new(
@@ -104,9 +107,9 @@ impl Edge {
             );
             let group = records.group(&name);
             if !batches.contains_key(&group.id()) {
-                self.barrier_of(group).await?;
+                self.context.barrier_of(group).await?;
             }
-            if !self.inner.groups.is_in_use(name.owner)? {
+            if !self.context.groups.is_in_use(name.owner)? {
                 continue;
             }
             let mut profile: ReaderProfile = records.get(&name)?.map(|it| it.value).unwrap_or_default();
@@ -138,9 +141,9 @@ impl Edge {
         mut each: impl FnMut(Option<Kid>, ReaderProfile),
     ) -> ApiResult<()> {
         let mut rows = Rows::new(tenant, Collection::ReaderProfile);
-        while let Some(batch) = rows.next(&self.inner.groups).await? {
+        while let Some(batch) = rows.next(&self.context.groups).await? {
             for (name, row) in batch {
-                if let Some(profile) = self.records().open(name, row)? {
+                if let Some(profile) = self.context.records().open(name, row)? {
                     each(
                         Some(profile.name.owner).filter(|kid| *kid != tenant),
                         profile.value,
@@ -156,7 +159,7 @@ impl Edge {
         &self,
         tenant: Kid,
     ) -> ApiResult<Vec<(Option<Kid>, String, UnusualReader)>> {
-        let (now, mut found) = (stored_time(self.now()), Vec::new());
+        let (now, mut found) = (stored_time(self.context.now()), Vec::new());
         self.for_each_profile(tenant, |person, profile| {
             let recent = profile
                 .unusual
@@ -167,29 +170,6 @@ impl Edge {
         found.sort_by_key(|(_, _, unusual)| std::cmp::Reverse(stored_time(unusual.hour_time)));
         found.truncate(limits::PAGE_MAX);
         Ok(found)
-    }
-
-    /// Returns the readers who recently read the data of far more people than usual.
-    pub async fn list_unusual_readers(
-        &self,
-        tenant_id: &TenantId,
-        _request: ListUnusualReadersRequest,
-    ) -> ApiResult<ListUnusualReadersResponse> {
-        let tenant = self.start_call(tenant_id).await?;
-        self.policy_of(tenant)?;
-        self.flush_all_ledgers().await?;
-        let mut readers = Vec::new();
-        for (person, role, unusual) in self.unusual_hours(tenant).await? {
-            let mut reader = accessor(&*self.known_tenant(tenant_id).await?, &role, person);
-            if let Some(kid) = person {
-                reader.subject = self.reference_of(kid).await?;
-            }
-            readers.push(UnusualReader {
-                reader: Some(reader),
-                ..unusual
-            });
-        }
-        Ok(ListUnusualReadersResponse { readers })
     }
 }
 

@@ -14,15 +14,16 @@ use eunoe_types::{ErasureId, GroupId, Kid, Role, TenantId};
 use super::erasures::{Readiness, erasure_of};
 use super::item::Outbox;
 use super::pull::PAGE_MAX;
+use crate::accountability::AccountabilityService;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::{Caller, Edge};
+use crate::chat::Caller;
 use crate::records::{self, retry_conflicts};
 use crate::wire::id16;
 
 /// Number of items per command. That of an erasure also rewrites a record that lists every recipient.
 const BATCH: usize = 64;
 
-impl Edge {
+impl AccountabilityService {
     /// Removes notifications from a recipient's outbox.
     pub async fn ack_notifications(
         &self,
@@ -34,12 +35,12 @@ impl Edge {
         if !(1..=PAGE_MAX).contains(&request.ids.len()) {
             return Err(ApiError::invalid("ids", format!("must be 1 to {PAGE_MAX}")));
         }
-        let outbox = Outbox::named(self.start_call(tenant).await?, &request.recipient)?;
+        let outbox = Outbox::named(self.context.start_call(tenant).await?, &request.recipient)?;
         let mut groups: BTreeMap<GroupId, BTreeSet<(RecordName, u64)>> = BTreeMap::new();
         for id in &request.ids {
             let item = outbox.parse(id)?;
             groups
-                .entry(self.records().group(&item.0).id())
+                .entry(self.context.records().group(&item.0).id())
                 .or_default()
                 .insert(item);
         }
@@ -60,7 +61,7 @@ impl Edge {
     fn outcome(&self, recipient: String, role: Role, ground: WaiverGround) -> Delivery {
         Delivery {
             recipient,
-            time_ms: self.inner.groups.clock().date_or_own().0,
+            time_ms: self.context.groups.clock().date_or_own().0,
             role: role.name().to_owned(),
             ground: ground.into(),
         }
@@ -71,10 +72,10 @@ impl Edge {
         let Some((first, _)) = items.first() else {
             return Ok(0);
         };
-        self.records().barriers(first).await?;
+        self.context.records().barriers(first).await?;
         let (mut batch, mut count) = (WriteRecords::default(), 0);
         for (name, version) in items {
-            let read = self.records().get::<OutboxItem>(name)?;
+            let read = self.context.records().get::<OutboxItem>(name)?;
             let Some(item) = read
                 .filter(|read| read.version == *version)
                 .map(|read| read.value)
@@ -85,9 +86,13 @@ impl Edge {
                 batch
                     .writes
                     .push(RecordWrite::delete(name.clone(), Expected::Version(*version)));
-            } else if !matches!(self.readiness(&item)?, Readiness::Due(_)) {
+            } else if !matches!(self.notifier.readiness(&item)?, Readiness::Due(_)) {
                 continue;
-            } else if self.settle(&mut batch, (tenant, &erasure_of(&item)?), outcome)? != Some(true) {
+            } else if self
+                .notifier
+                .settle(&mut batch, (tenant, &erasure_of(&item)?), outcome)?
+                != Some(true)
+            {
                 // A failed request left it, and the recipient was removed before the one that succeeded.
                 batch
                     .writes
@@ -96,8 +101,8 @@ impl Edge {
             count += 1;
         }
         match first.collection.is_control() && count > 0 {
-            true => records::propose(&self.inner.groups, tenant, RightsAction::Write(batch)).await?,
-            false => self.records().write_data(batch.writes).await?,
+            true => records::propose(&self.context.groups, tenant, RightsAction::Write(batch)).await?,
+            false => self.context.records().write_data(batch.writes).await?,
         }
         Ok(count)
     }
@@ -121,17 +126,21 @@ impl Edge {
     }
 
     async fn try_waive(&self, tenant: &TenantId, erasure: &ErasureId, outcome: &Delivery) -> ApiResult<bool> {
-        let tenant = self.start_call(tenant).await?;
-        if self.erasure_row(erasure)?.is_none_or(|row| row.tenant != tenant) {
+        let tenant = self.context.start_call(tenant).await?;
+        if self
+            .context
+            .erasure_row(erasure)?
+            .is_none_or(|row| row.tenant != tenant)
+        {
             return Err(ApiError::not_found("erasure_id", "no such erasure"));
         }
         let mut batch = WriteRecords::default();
-        let was_pending = self.settle(&mut batch, (tenant, erasure), outcome)?;
+        let was_pending = self.notifier.settle(&mut batch, (tenant, erasure), outcome)?;
         let missing = || ApiError::not_found("recipient", "the recipient is not notified of this erasure");
         if !was_pending.ok_or_else(missing)? {
             return Ok(false);
         }
-        records::propose(&self.inner.groups, tenant, RightsAction::Write(batch)).await?;
+        records::propose(&self.context.groups, tenant, RightsAction::Write(batch)).await?;
         Ok(true)
     }
 }

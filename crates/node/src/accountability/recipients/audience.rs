@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use eunoe_types::Kid;
 
+use super::Notifier;
 use crate::api_error::ApiResult;
-use crate::chat::Edge;
 use crate::rights::permit::Rules;
 
 /// The purposes whose data each recipient may hold, by the recipient's name.
 pub(super) type Audience = BTreeMap<String, BTreeSet<String>>;
 
-impl Edge {
+impl Notifier {
     /// Returns the policy's recipients, and the former ones that it still named when one of these keys existed.
     pub(super) fn audience(&self, rules: &Rules, keys: &[Kid]) -> ApiResult<Audience> {
         let mut audience = Audience::new();
@@ -27,7 +27,7 @@ impl Edge {
         let mut oldest = u64::MAX;
         for kid in keys {
             oldest = self
-                .inner
+                .context
                 .groups
                 .key_state(kid)?
                 .map_or(oldest, |key| key.created_leaf.min(oldest));

@@ -11,9 +11,9 @@ use eunoe_proto::accountability::{NotificationKind, WaiverGround};
 use eunoe_proto::record::{Deliveries, Delivery, OutboxItem};
 use eunoe_types::{ErasureId, Fault, Kid, TimeMs};
 
+use super::Notifier;
 use super::item::Outbox;
 use crate::api_error::ApiResult;
-use crate::chat::Edge;
 use crate::chat::idempotency::random_id;
 use crate::records::{self, unchanged};
 
@@ -66,7 +66,7 @@ fn annex(erasure: &ErasureId, deliveries: &Deliveries) -> Annex {
     }
 }
 
-impl Edge {
+impl Notifier {
     /// Writes the notifications of an erasure of a person or a conversation that has not started yet.
     pub(crate) async fn prepare_erasure_notifications(
         &self,
@@ -74,17 +74,20 @@ impl Edge {
         people: &[Kid],
     ) -> ApiResult<()> {
         let (tenant, id) = (request.tenant, request.id);
-        let recipients = self.audience(&*self.rules(tenant)?, &[people, &[request.target]].concat())?;
+        let recipients = self.audience(&*self.gate.rules(tenant)?, &[people, &[request.target]].concat())?;
         if recipients.is_empty() || request.target == tenant {
             return Ok(());
         }
-        self.inner.keys.barrier().await?;
+        self.context.keys.barrier().await?;
         // Read before the erasure's row: an acknowledgement in between then makes the write conflict.
-        let earlier = self.records().get::<Deliveries>(&deliveries_name(tenant, &id))?;
-        if self.erasure_row(&id)?.is_some() {
+        let earlier = self
+            .context
+            .records()
+            .get::<Deliveries>(&deliveries_name(tenant, &id))?;
+        if self.context.erasure_row(&id)?.is_some() {
             return Ok(());
         }
-        let now = self.inner.groups.clock().date_or_own();
+        let now = self.context.groups.clock().date_or_own();
         let time = earlier.as_ref().map_or(now, |it| TimeMs(it.value.time_ms));
         let mut item = OutboxItem {
             kind: NotificationKind::Erasure.into(),
@@ -92,7 +95,7 @@ impl Edge {
             erasure: id.0.to_vec().into(),
             ..OutboxItem::default()
         };
-        let target = self.inner.groups.key_state(&request.target)?;
+        let target = self.context.groups.key_state(&request.target)?;
         if target.is_some_and(|key| key.kind == KeyKind::Conv.tag()) {
             item.conversation = request.target.0.to_vec().into();
         } else {
@@ -110,7 +113,7 @@ impl Edge {
             let name = Outbox::new(tenant, &recipient).event(time, &id.0);
             batch
                 .writes
-                .push(self.records().put(name, &[], Expected::Any, &item)?);
+                .push(self.context.records().put(name, &[], Expected::Any, &item)?);
             deliveries.recipients.push(Delivery {
                 recipient,
                 ..Delivery::default()
@@ -122,7 +125,7 @@ impl Edge {
             unchanged(earlier.as_ref()),
             &deliveries,
         )?;
-        records::propose(&self.inner.groups, tenant, RightsAction::Write(batch)).await
+        records::propose(&self.context.groups, tenant, RightsAction::Write(batch)).await
     }
 
     /// Adds the state of an erasure's notifications to a batch, with the log entry that proves it.
@@ -136,7 +139,7 @@ impl Edge {
         let name = deliveries_name(tenant, erasure);
         batch
             .writes
-            .push(self.records().put(name, &[], expected, deliveries)?);
+            .push(self.context.records().put(name, &[], expected, deliveries)?);
         batch.logged.push(annex(erasure, deliveries).digest());
         Ok(())
     }
@@ -150,6 +153,7 @@ impl Edge {
         outcome: &Delivery,
     ) -> ApiResult<Option<bool>> {
         let Some(mut read) = self
+            .context
             .records()
             .get::<Deliveries>(&deliveries_name(tenant, erasure))?
         else {
@@ -174,20 +178,23 @@ impl Edge {
 
     /// Returns whether the item of an erasure may be delivered.
     pub(super) fn readiness(&self, item: &OutboxItem) -> ApiResult<Readiness> {
-        let is_old = item.time_ms + ORPHAN_MS < self.inner.groups.clock().date_or_own().0;
-        Ok(match self.erasure_row(&erasure_of(item)?)?.map(|row| row.state) {
-            Some(ErasureState::Rekeyed { time, .. } | ErasureState::Destroyed { rekeyed: time, .. }) => {
-                Readiness::Due(time)
-            }
-            Some(ErasureState::Cancelling { .. } | ErasureState::Cancelled { .. }) => Readiness::Void,
-            None if is_old => Readiness::Void,
-            Some(ErasureState::Requested | ErasureState::Fenced) | None => Readiness::Early,
-        })
+        let is_old = item.time_ms + ORPHAN_MS < self.context.groups.clock().date_or_own().0;
+        Ok(
+            match self.context.erasure_row(&erasure_of(item)?)?.map(|row| row.state) {
+                Some(ErasureState::Rekeyed { time, .. } | ErasureState::Destroyed { rekeyed: time, .. }) => {
+                    Readiness::Due(time)
+                }
+                Some(ErasureState::Cancelling { .. } | ErasureState::Cancelled { .. }) => Readiness::Void,
+                None if is_old => Readiness::Void,
+                Some(ErasureState::Requested | ErasureState::Fenced) | None => Readiness::Early,
+            },
+        )
     }
 
     /// Returns the annex of an erasure from this node's state, if recipients are notified of it.
-    pub fn erasure_annex(&self, tenant: Kid, erasure: &ErasureId) -> ApiResult<Option<Annex>> {
+    pub(crate) fn erasure_annex(&self, tenant: Kid, erasure: &ErasureId) -> ApiResult<Option<Annex>> {
         let read = self
+            .context
             .records()
             .get::<Deliveries>(&deliveries_name(tenant, erasure))?;
         Ok(read.map(|read| annex(erasure, &read.value)))

@@ -11,14 +11,15 @@ use eunoe_proto::record::{OutboxItem, Status};
 use eunoe_proto::rights::PurposeState;
 use eunoe_types::{Fault, Kid, Seq, TenantId};
 
+use super::Notifier;
 use super::audience::Audience;
 use super::item::Outbox;
 use crate::accountability::keyed::keyed;
 use crate::api_error::ApiResult;
+use crate::chat::ConversationName;
 use crate::chat::idempotency::random_id;
-use crate::chat::{ConversationName, Edge};
+use crate::gate::subject::Subject;
 use crate::rights::permit::{self, Rules};
-use crate::rights::subject::Subject;
 
 /// The notifications of one change: the purposes for each recipient and kind.
 type Events<'a> = BTreeMap<(&'a str, Kind), Vec<String>>;
@@ -82,14 +83,14 @@ fn compare<'a>(
     }
 }
 
-impl Edge {
+impl Notifier {
     /// Returns the notifications for the keys of one person, each with its stored and its new status.
     pub(crate) fn status_notifications(
         &self,
         tenant: Kid,
         changes: &[(Kid, &Status, &Status)],
     ) -> ApiResult<Vec<RecordWrite>> {
-        let rules = self.rules(tenant)?;
+        let rules = self.gate.rules(tenant)?;
         let audience = self.audience(&rules, &Vec::from_iter(changes.iter().map(|(kid, _, _)| *kid)))?;
         let (mut events, mut people) = (Events::new(), Vec::new());
         for (kid, before, after) in changes {
@@ -111,7 +112,7 @@ impl Edge {
         events: Events<'_>,
         details: &OutboxItem,
     ) -> ApiResult<Vec<RecordWrite>> {
-        let time = self.inner.groups.clock().date_or_own();
+        let time = self.context.groups.clock().date_or_own();
         let keys: Vec<Kid> = people.iter().take(1).copied().collect();
         let write = |((recipient, kind), purposes): ((&str, Kind), Vec<String>)| {
             let item = OutboxItem {
@@ -122,7 +123,7 @@ impl Edge {
                 ..details.clone()
             };
             let name = Outbox::new(tenant, recipient).event(time, &random_id()?);
-            self.records().put(name, &keys, Expected::Any, &item)
+            self.context.records().put(name, &keys, Expected::Any, &item)
         };
         events.into_iter().map(write).collect()
     }
@@ -135,10 +136,13 @@ impl Edge {
         keys: &[Kid],
         source: Option<&str>,
     ) -> ApiResult<Vec<RecordWrite>> {
-        let (tenant, kid) = (self.known_tenant(&subject.tenant_id).await?, subject.kid()?);
+        let (tenant, kid) = (
+            self.context.known_tenant(&subject.tenant_id).await?,
+            subject.kid()?,
+        );
         let item = OutboxItem {
             kind: Kind::Update.into(),
-            time_ms: self.inner.groups.clock().date_or_own().0,
+            time_ms: self.context.groups.clock().date_or_own().0,
             people: vec![kid.0.to_vec().into()],
             purposes: vec![purpose.name.clone()],
             ..OutboxItem::default()
@@ -152,7 +156,7 @@ impl Edge {
             );
             let position = [&[kid.shard().0][..], &unique].concat();
             let name = Outbox::new(subject.tenant, recipient).name(Collection::Update, &position);
-            self.records().put(name, &keys, Expected::Any, &item)
+            self.context.records().put(name, &keys, Expected::Any, &item)
         };
         let recipients = purpose.recipients.iter();
         recipients
@@ -168,22 +172,25 @@ impl Edge {
         name: &ConversationName,
         seq: Seq,
     ) -> ApiResult<()> {
-        let tenant = self.known_tenant(tenant).await?;
-        let id = self.resolve(&tenant, name).await?;
-        let cached = self.conversation(&tenant, &id, "conversation").await?;
+        let tenant = self.context.known_tenant(tenant).await?;
+        let id = self.conversations.resolve(&tenant, name).await?;
+        let cached = self
+            .conversations
+            .conversation(&tenant, &id, "conversation")
+            .await?;
         drop(tenant);
-        let audience = self.audience(&*self.rules(cached.tenant())?, &[id.kid()])?;
+        let audience = self.audience(&*self.gate.rules(cached.tenant())?, &[id.kid()])?;
         let mut events = Events::new();
         for purpose in &cached.purposes {
             add(&mut events, &audience, Kind::Rectification, purpose);
         }
-        let author = self.inner.groups.of(&id).with_view(|view| {
+        let author = self.context.groups.of(&id).with_view(|view| {
             let message = data::message(view, &id, seq)?;
             let author = message.map_or(Ok(None), |row| data::participant(view, &id, row.participant))?;
             Ok::<_, Fault>(author.map(|row| row.kid))
         })??;
-        let mut people: Vec<Kid> = self.served(&cached)?.or(author).into_iter().collect();
-        people.retain(|kid| self.inner.groups.is_in_use(*kid).unwrap_or(true));
+        let mut people: Vec<Kid> = self.gate.served(&cached)?.or(author).into_iter().collect();
+        people.retain(|kid| self.context.groups.is_in_use(*kid).unwrap_or(true));
         if events.is_empty() || people.is_empty() {
             return Ok(());
         }
@@ -193,7 +200,10 @@ impl Edge {
             ..OutboxItem::default()
         };
         let writes = self.event_writes(cached.tenant(), &people, events, &details)?;
-        self.records().write_control(cached.tenant(), writes).await
+        self.context
+            .records()
+            .write_control(cached.tenant(), writes)
+            .await
     }
 }
 

@@ -9,12 +9,14 @@ use eunoe_proto::accountability::{
 use eunoe_proto::rights::Attribute;
 use eunoe_types::{Kid, TenantId};
 
+use crate::accountability::AccountabilityService;
 use crate::accountability::keyed::keyed;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::{Caller, Edge};
+use crate::chat::Caller;
+use crate::gate::subject::Subject;
 use crate::hex;
 use crate::rights::attributes::check_count;
-use crate::rights::subject::Subject;
+use crate::wire::parse_hex;
 
 fn masked(tenant: &Tenant, tag: &[u8], bytes: &[u8]) -> [u8; 16] {
     let mut mask = keyed(tenant, "handle mask", &[tag]);
@@ -41,16 +43,16 @@ fn open(tenant: &Tenant, recipient: &str, handle: &[u8; 32]) -> Option<Kid> {
     (blinded(&expected) == blinded(handle)).then_some(Kid(kid))
 }
 
-impl Edge {
+impl AccountabilityService {
     /// Returns the handle by which each recipient knows a person.
     pub async fn get_handles(
         &self,
         tenant: &TenantId,
         request: GetHandlesRequest,
     ) -> ApiResult<GetHandlesResponse> {
-        let subject = self.known_subject(tenant, &request.subject).await?;
-        let (tenant, kid) = (self.known_tenant(tenant).await?, subject.kid()?);
-        let recipients = self.policy_of(subject.tenant)?.recipients.into_iter();
+        let subject = self.gate.known_subject(tenant, &request.subject).await?;
+        let (tenant, kid) = (self.context.known_tenant(tenant).await?, subject.kid()?);
+        let recipients = self.gate.policy_of(subject.tenant)?.recipients.into_iter();
         let handles = recipients.map(|it| (it.name.clone(), handle(&tenant, &it.name, &kid.0)));
         Ok(GetHandlesResponse {
             handles: handles.collect(),
@@ -66,19 +68,23 @@ impl Edge {
     ) -> ApiResult<WriteBackResponse> {
         caller.check_recipient(&request.recipient)?;
         check_count(request.attributes.len())?;
-        let handle = hex::bytes(&request.handle)
-            .ok_or_else(|| ApiError::invalid("handle", "must be 64 hex digits"))?;
-        let tenant = self.start_call(tenant_id).await?;
-        let purpose = self.declared(tenant, &request.purpose)?;
+        let handle =
+            parse_hex(&request.handle).ok_or_else(|| ApiError::invalid("handle", "must be 64 hex digits"))?;
+        let tenant = self.context.start_call(tenant_id).await?;
+        let purpose = self.gate.declared(tenant, &request.purpose)?;
         if !purpose.recipients.contains(&request.recipient) {
             return Err(ApiError::invalid(
                 "recipient",
                 "must be a recipient of the purpose",
             ));
         }
-        let kid = open(&*self.known_tenant(tenant_id).await?, &request.recipient, &handle);
+        let kid = open(
+            &*self.context.known_tenant(tenant_id).await?,
+            &request.recipient,
+            &handle,
+        );
         let kid = kid.ok_or_else(|| ApiError::not_found("handle", "the recipient has no such handle"))?;
-        if !self.inner.groups.is_in_use(kid)? {
+        if !self.context.groups.is_in_use(kid)? {
             return Err(ApiError::erased());
         }
         let attribute = |(name, value)| Attribute {
@@ -90,6 +96,7 @@ impl Edge {
         let given: Vec<Attribute> = request.attributes.into_iter().map(attribute).collect();
         let subject = Subject::of_key(tenant_id, tenant, kid);
         let stored = self
+            .rights
             .store_attributes(subject, &purpose, &given, Some(&request.recipient))
             .await?;
         Ok(WriteBackResponse {

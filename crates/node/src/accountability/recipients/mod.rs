@@ -9,3 +9,16 @@ mod item;
 mod pull;
 mod status;
 pub(super) mod transfer;
+
+use std::sync::Arc;
+
+use crate::call::CallContext;
+use crate::chat::cache::ConversationCache;
+use crate::gate::PolicyGate;
+
+/// Prepares the notifications that a change owes to recipients.
+pub(crate) struct Notifier {
+    pub(crate) context: Arc<CallContext>,
+    pub(crate) gate: Arc<PolicyGate>,
+    pub(crate) conversations: Arc<ConversationCache>,
+}

@@ -16,9 +16,10 @@ use super::erasures::Readiness;
 use super::handle::handle;
 use super::item::{Outbox, notification_id, position};
 use super::transfer;
+use crate::accountability::AccountabilityService;
 use crate::accountability::ledger::buffer::{Object, Visit};
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::{Caller, Edge};
+use crate::chat::Caller;
 use crate::hex;
 use crate::page_token::{decode_cursor, encode_cursor};
 use crate::records::{Opened, conflict, rows_in};
@@ -35,7 +36,7 @@ const PAGE_BYTES: usize = 1024 * 1024;
 
 /// One call.
 struct Pull<'a> {
-    edge: &'a Edge,
+    accountability: &'a AccountabilityService,
     tenant_id: &'a TenantId,
     name: &'a str,
     outbox: Outbox,
@@ -53,7 +54,7 @@ struct Pull<'a> {
     void: Vec<RecordWrite>,
 }
 
-impl Edge {
+impl AccountabilityService {
     /// Returns a page of a recipient's notifications.
     pub async fn pull_notifications(
         &self,
@@ -62,10 +63,10 @@ impl Edge {
         caller: &Caller,
     ) -> ApiResult<PullNotificationsResponse> {
         caller.check_recipient(&request.recipient)?;
-        let (size, groups) = (page_size(request.page_size)?, self.inner.groups.all().count());
+        let (size, groups) = (page_size(request.page_size)?, self.context.groups.all().count());
         let start = decode_cursor(&request.page_token, |group, _| group < groups)?;
-        let outbox = Outbox::named(self.start_call(tenant_id).await?, &request.recipient)?;
-        let rules = self.rules(outbox.tenant)?;
+        let outbox = Outbox::named(self.context.start_call(tenant_id).await?, &request.recipient)?;
+        let rules = self.gate.rules(outbox.tenant)?;
         let mut recipients = rules.settings.policy.iter().flat_map(|policy| &policy.recipients);
         let recipient = recipients.find(|it| it.name == request.recipient);
         // A recipient that was removed from the policy still gets what it is owed.
@@ -77,6 +78,7 @@ impl Edge {
         if recipient.is_none()
             && !is_former
             && self
+                .context
                 .records()
                 .rows(&outbox.name(Collection::Outbox, &[]), None, 1)?
                 .is_empty()
@@ -89,7 +91,7 @@ impl Edge {
         let transfer_blocked = recipient.map_or(Ok(false), |it| self.is_blocked(outbox.tenant, it))?;
         let country = recipient.and_then(|it| Country::from_lower_case(&it.country.to_ascii_lowercase()));
         let mut pull = Pull {
-            edge: self,
+            accountability: self,
             tenant_id,
             name: &request.recipient,
             outbox,
@@ -106,10 +108,15 @@ impl Edge {
             void: Vec::new(),
         };
         let next_page_token = pull.fill(start).await?;
-        self.store_reads(&pull.disclosed).await?;
+        self.ledger.store_reads(&pull.disclosed).await?;
         pull.void.truncate(limits::RECORD_WRITES_MAX);
         if !pull.void.is_empty() {
-            match self.records().write_control(outbox.tenant, pull.void).await {
+            match self
+                .context
+                .records()
+                .write_control(outbox.tenant, pull.void)
+                .await
+            {
                 Err(error) if error.reason == conflict().reason => {}
                 deleted => deleted?,
             }
@@ -129,7 +136,7 @@ impl Edge {
 
     /// Whether a recipient needs a transfer instrument and has none that is valid.
     fn is_blocked(&self, tenant: Kid, recipient: &Recipient) -> ApiResult<bool> {
-        let today = self.inner.groups.clock().date_or_own().day();
+        let today = self.context.groups.clock().date_or_own().day();
         Ok(!transfer::needs_none(&recipient.country, today)
             && transfer::basis(recipient, &self.documents(tenant)?, today).0 == TransferBasis::None)
     }
@@ -138,7 +145,7 @@ impl Edge {
 impl Pull<'_> {
     /// Reads the control group and then each data group, and returns the token of the next page.
     async fn fill(&mut self, (first, mut start): (usize, Vec<u8>)) -> ApiResult<String> {
-        let groups = &self.edge.inner.groups;
+        let groups = &self.accountability.context.groups;
         for (at, group) in groups.all().enumerate().skip(first) {
             let collection = if at == 0 {
                 Collection::Outbox
@@ -153,7 +160,7 @@ impl Pull<'_> {
                 if at == 1 && !self.page.is_empty() {
                     return Ok(encode_cursor(at, &[]));
                 }
-                self.edge.barrier_of(group).await?;
+                self.accountability.context.barrier_of(group).await?;
             }
             let prefix = self.outbox.name(collection, &[]);
             let mut after = self.outbox.name(collection, &std::mem::take(&mut start));
@@ -167,7 +174,7 @@ impl Pull<'_> {
                         return Ok(encode_cursor(at, position(&after)));
                     }
                     (after, self.scanned) = (name.clone(), self.scanned + 1);
-                    if let Some(item) = self.edge.records().open(name, row)? {
+                    if let Some(item) = self.accountability.context.records().open(name, row)? {
                         self.add(item).await?;
                     }
                 }
@@ -178,7 +185,7 @@ impl Pull<'_> {
 
     /// Adds an item to the page unless it is held back.
     async fn add(&mut self, opened: Opened<OutboxItem>) -> ApiResult<()> {
-        let (edge, item) = (self.edge, &opened.value);
+        let (accountability, item) = (self.accountability, &opened.value);
         let person = item.people.first().map(|kid| stored_kid(kid)).transpose()?;
         let mut notification = Notification {
             id: notification_id(&opened.name, opened.version),
@@ -191,7 +198,7 @@ impl Pull<'_> {
             ..Notification::default()
         };
         if item.kind() == Kind::Erasure {
-            match edge.readiness(item)? {
+            match accountability.notifier.readiness(item)? {
                 Readiness::Due(time) => notification.time = Some(timestamp(time)),
                 Readiness::Early => return Ok(()),
                 Readiness::Void => {
@@ -203,7 +210,9 @@ impl Pull<'_> {
                 }
             }
         } else if let Some(kid) = person {
-            let status = edge.status(&*edge.rules(self.outbox.tenant)?, kid)?;
+            let status = accountability
+                .gate
+                .status(&*accountability.gate.rules(self.outbox.tenant)?, kid)?;
             notification.restricted = permit::is_restricted(status.as_ref().map(|it| &it.status));
             let is_held_back = match item.kind() == Kind::Update {
                 true => !self.disclose(kid, &mut notification).await?,
@@ -213,7 +222,7 @@ impl Pull<'_> {
                 return Ok(());
             }
         }
-        let tenant = edge.known_tenant(self.tenant_id).await?;
+        let tenant = accountability.context.known_tenant(self.tenant_id).await?;
         let mut handles = item.people.iter().map(|kid| handle(&tenant, self.name, kid));
         notification.handle = handles.next().unwrap_or_default();
         notification.linked_handles = handles.collect();
@@ -223,18 +232,22 @@ impl Pull<'_> {
 
     /// Adds a person's attributes to an update, and returns whether the recipient may have them now.
     async fn disclose(&mut self, person: Kid, update: &mut Notification) -> ApiResult<bool> {
-        let (edge, tenant) = (self.edge, self.outbox.tenant);
-        let rules = edge.rules(tenant)?;
+        let (accountability, tenant) = (self.accountability, self.outbox.tenant);
+        let rules = accountability.gate.rules(tenant)?;
         let purpose = update.purposes.first().and_then(|name| rules.purpose(name));
         let Some(purpose) = purpose.filter(|it| it.recipients.iter().any(|name| name == self.name)) else {
             return Ok(false);
         };
-        let attributes = match edge.permitted_attributes(tenant, person, purpose) {
+        let attributes = match accountability
+            .rights
+            .permitted_attributes(tenant, person, purpose)
+        {
             Err(error) if Refusal::caused(&error) => return Ok(false),
             attributes => attributes?,
         };
         let object = Object::Disclosure(self.name.to_owned());
-        let visit = edge
+        let visit = accountability
+            .ledger
             .visit(self.tenant_id, &self.caller, object, &purpose.name)
             .await?;
         self.disclosed.extend(visit.map(|visit| (visit, vec![person])));

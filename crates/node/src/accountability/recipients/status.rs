@@ -11,22 +11,22 @@ use eunoe_types::{Kid, TenantId, TimeMs, limits};
 use super::erasures::Readiness;
 use super::item::Outbox;
 use super::transfer;
+use crate::accountability::AccountabilityService;
 use crate::api_error::ApiResult;
-use crate::chat::Edge;
 use crate::wire::timestamp;
 
 /// Number of pages of each outbox that are counted.
 const PAGES_MAX: usize = 10;
 
-impl Edge {
+impl AccountabilityService {
     /// Returns the policy's recipients with the state of their outboxes.
     pub async fn list_recipients(
         &self,
         tenant: &TenantId,
         _request: ListRecipientsRequest,
     ) -> ApiResult<ListRecipientsResponse> {
-        let tenant = self.start_call(tenant).await?;
-        let (policy, documents) = (self.policy_of(tenant)?, self.documents(tenant)?);
+        let tenant = self.context.start_call(tenant).await?;
+        let (policy, documents) = (self.gate.policy_of(tenant)?, self.documents(tenant)?);
         let recipients = self.recipient_statuses(tenant, &policy, &documents).await?;
         Ok(ListRecipientsResponse { recipients })
     }
@@ -37,7 +37,7 @@ impl Edge {
         policy: &ProcessingPolicy,
         documents: &[Document],
     ) -> ApiResult<Vec<RecipientStatus>> {
-        let (today, mut statuses) = (self.inner.groups.clock().date_or_own().day(), Vec::new());
+        let (today, mut statuses) = (self.context.groups.clock().date_or_own().day(), Vec::new());
         for recipient in &policy.recipients {
             let (pending, oldest) = self.backlog(Outbox::new(tenant, &recipient.name)).await?;
             statuses.push(RecipientStatus {
@@ -57,11 +57,12 @@ impl Edge {
         let (mut pending, mut oldest) = (0, None);
         for _ in 0..PAGES_MAX {
             let (page, last) =
-                self.records()
+                self.context
+                    .records()
                     .page::<OutboxItem>(&prefix, after.as_ref(), limits::PAGE_MAX)?;
             for item in page.iter().map(|it| &it.value) {
                 let readiness = match item.kind() == NotificationKind::Erasure {
-                    true => self.readiness(item)?,
+                    true => self.notifier.readiness(item)?,
                     false => Readiness::Due(TimeMs(item.time_ms)),
                 };
                 pending += u32::from(readiness != Readiness::Void);

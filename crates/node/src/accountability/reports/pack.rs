@@ -5,19 +5,19 @@ use eunoe_proto::accountability::{CheckTenantRequest, CheckTenantResponse, Evide
 use eunoe_types::TenantId;
 
 use super::checks;
+use crate::accountability::AccountabilityService;
 use crate::accountability::documents::statement;
 use crate::api_error::ApiResult;
-use crate::chat::Edge;
 
-impl Edge {
+impl AccountabilityService {
     /// Checks a tenant's documents, recipients and deadlines.
     pub async fn check_tenant(
         &self,
         tenant: &TenantId,
         _request: CheckTenantRequest,
     ) -> ApiResult<CheckTenantResponse> {
-        let tenant = self.start_call(tenant).await?;
-        let findings = match self.rules(tenant)?.settings.policy {
+        let tenant = self.context.start_call(tenant).await?;
+        let findings = match self.gate.rules(tenant)?.settings.policy {
             Some(_) => checks::run(&self.tenant_state(tenant).await?),
             None => checks::without_policy(),
         };
@@ -30,7 +30,7 @@ impl Edge {
         &self,
         tenant_id: &TenantId,
     ) -> ApiResult<(EvidencePack, Vec<DocumentRecord>)> {
-        let tenant = self.start_call(tenant_id).await?;
+        let tenant = self.context.start_call(tenant_id).await?;
         let state = self.tenant_state(tenant).await?;
         let record = self
             .record_of_processing((tenant_id, tenant), &state.policy, &state.documents)

@@ -12,11 +12,11 @@ use eunoe_proto::policy::{ProcessingPolicy, Recipient};
 use eunoe_types::{Day, Fault, Kid, TenantId};
 
 use super::measures::measures;
+use crate::accountability::AccountabilityService;
 use crate::accountability::ledger::buffer::HOUR_MS;
 use crate::accountability::ledger::profile::COUNTRY_HOURS;
 use crate::accountability::recipients::transfer;
 use crate::api_error::ApiResult;
-use crate::chat::Edge;
 use crate::wire::stored_time;
 
 fn is_valid_agreement(document: &Document) -> bool {
@@ -46,16 +46,16 @@ fn disclosure(
     }
 }
 
-impl Edge {
+impl AccountabilityService {
     /// Returns a tenant's record of processing activities.
     pub async fn get_record_of_processing(
         &self,
         tenant_id: &TenantId,
         _request: GetRecordOfProcessingRequest,
     ) -> ApiResult<GetRecordOfProcessingResponse> {
-        let tenant = self.start_call(tenant_id).await?;
-        let (policy, documents) = (self.policy_of(tenant)?, self.documents(tenant)?);
-        self.flush_all_ledgers().await?;
+        let tenant = self.context.start_call(tenant_id).await?;
+        let (policy, documents) = (self.gate.policy_of(tenant)?, self.documents(tenant)?);
+        self.ledger.flush_all_ledgers().await?;
         let record = self
             .record_of_processing((tenant_id, tenant), &policy, &documents)
             .await?;
@@ -68,7 +68,11 @@ impl Edge {
         policy: &ProcessingPolicy,
         documents: &[Document],
     ) -> ApiResult<RecordOfProcessing> {
-        let (time, control, locations) = (self.now(), self.inner.groups.control(), self.locations()?);
+        let (time, control, locations) = (
+            self.context.now(),
+            self.context.groups.control(),
+            self.locations()?,
+        );
         let today = stored_time(time).day();
         let is_recipient = |party: &str| policy.recipients.iter().any(|it| it.name == party);
         let others = documents
@@ -89,18 +93,18 @@ impl Edge {
                 .iter()
                 .map(|it| disclosure(it, policy, documents, today))
                 .collect(),
-            retentions: self.applied_retentions(tenant)?,
+            retentions: self.retention.applied_retentions(tenant)?,
             measures: control.with_view(|view| measures(view, &locations))??,
             locations,
             placement_policy: placement.map(|policy| policy.to_string()).unwrap_or_default(),
-            realm: self.inner.keys.unsealed()?.realm().to_string(),
+            realm: self.context.keys.unsealed()?.realm().to_string(),
             other_processors,
         })
     }
 
     /// Returns the sites of the nodes, and of the backups that were ever recorded.
     pub(super) fn locations(&self) -> ApiResult<Vec<Location>> {
-        let (nodes, recovery_holders, backups) = self.inner.groups.control().with_view(|view| {
+        let (nodes, recovery_holders, backups) = self.context.groups.control().with_view(|view| {
             Ok::<_, Fault>((
                 control::nodes(view)?,
                 control::recovery_holders(view)?,
@@ -125,22 +129,23 @@ impl Edge {
     }
 
     async fn reader_groups(&self, tenant: Kid) -> ApiResult<Vec<ReaderGroup>> {
-        let now = stored_time(self.now());
+        let now = stored_time(self.context.now());
         // A reader has a profile on each node, and they are adjacent. Each group remembers its last reader.
         let mut groups: BTreeMap<(String, String), (u64, Option<Kid>)> = BTreeMap::new();
-        self.for_each_profile(tenant, |person, profile| {
-            let recent = profile
-                .countries
-                .into_iter()
-                .filter(|(_, hour)| hour + COUNTRY_HOURS > now.0 / HOUR_MS);
-            for (country, _) in recent {
-                let (readers, last) = groups.entry((profile.role.clone(), country)).or_default();
-                let reader = person.unwrap_or(tenant);
-                *readers += u64::from(last.replace(reader) != Some(reader));
-            }
-        })
-        .await?;
-        let instruments = self.inner.groups.control().with_view(control::transfers)??;
+        self.ledger
+            .for_each_profile(tenant, |person, profile| {
+                let recent = profile
+                    .countries
+                    .into_iter()
+                    .filter(|(_, hour)| hour + COUNTRY_HOURS > now.0 / HOUR_MS);
+                for (country, _) in recent {
+                    let (readers, last) = groups.entry((profile.role.clone(), country)).or_default();
+                    let reader = person.unwrap_or(tenant);
+                    *readers += u64::from(last.replace(reader) != Some(reader));
+                }
+            })
+            .await?;
+        let instruments = self.context.groups.control().with_view(control::transfers)??;
         let basis = |code: &str| match code {
             "" => TransferBasis::Unspecified,
             code if transfer::needs_none(code, now.day()) => TransferBasis::Covered,

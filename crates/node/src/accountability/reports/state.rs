@@ -6,8 +6,8 @@ use eunoe_proto::accountability::{Breach, Document, DocumentKind, Location, Reci
 use eunoe_proto::policy::{ProcessingPolicy, Purpose, Retention};
 use eunoe_types::{Fault, Kid, TimeMs, limits};
 
+use crate::accountability::AccountabilityService;
 use crate::api_error::ApiResult;
-use crate::chat::Edge;
 use crate::rights::cases::deadline::parse;
 use crate::wire::stored_time;
 
@@ -28,28 +28,28 @@ pub(super) struct TenantState {
     pub(super) is_restore_unconfirmed: bool,
 }
 
-impl Edge {
+impl AccountabilityService {
     /// Reads the state of a tenant that has a policy.
     pub(super) async fn tenant_state(&self, tenant: Kid) -> ApiResult<TenantState> {
-        let (policy, documents) = (self.policy_of(tenant)?, self.documents(tenant)?);
-        self.flush_all_ledgers().await?;
+        let (policy, documents) = (self.gate.policy_of(tenant)?, self.documents(tenant)?);
+        self.ledger.flush_all_ledgers().await?;
         let mut assessed = Vec::new();
         for dpia in documents
             .iter()
             .filter(|it| it.kind() == DocumentKind::Dpia && it.valid && it.policy_version > 0)
         {
-            assessed.extend(self.policy_version(tenant, dpia.policy_version)?.purposes);
+            assessed.extend(self.rights.policy_version(tenant, dpia.policy_version)?.purposes);
         }
-        let (now, breaches) = (stored_time(self.now()), self.breaches(tenant)?);
+        let (now, breaches) = (stored_time(self.context.now()), self.breaches(tenant)?);
         Ok(TenantState {
             now,
             assessed,
-            retentions: self.applied_retentions(tenant)?,
+            retentions: self.retention.applied_retentions(tenant)?,
             locations: self.locations()?,
             recipients: self.recipient_statuses(tenant, &policy, &documents).await?,
             totals: self.totals(tenant, &breaches, now)?,
-            unusual_readers: self.unusual_hours(tenant).await?.len(),
-            is_restore_unconfirmed: self.rules(tenant)?.unconfirmed_since.is_some(),
+            unusual_readers: self.ledger.unusual_hours(tenant).await?.len(),
+            is_restore_unconfirmed: self.gate.rules(tenant)?.unconfirmed_since.is_some(),
             breaches,
             documents,
             policy,
@@ -57,7 +57,7 @@ impl Edge {
     }
 
     fn totals(&self, tenant: Kid, breaches: &[Breach], now: TimeMs) -> ApiResult<Totals> {
-        let (mut holds, newest) = self.inner.groups.control().with_view(|view| {
+        let (mut holds, newest) = self.context.groups.control().with_view(|view| {
             Ok::<_, Fault>((
                 control::holds(view, Some(&tenant))?,
                 control::erasures_of(view, &tenant, None, 1)?,
@@ -74,7 +74,10 @@ impl Edge {
         };
         let (prefix, mut after) = (RecordName::new(Collection::Deadline, tenant, []), None);
         loop {
-            let page = self.records().rows(&prefix, after.as_ref(), limits::PAGE_MAX)?;
+            let page = self
+                .context
+                .records()
+                .rows(&prefix, after.as_ref(), limits::PAGE_MAX)?;
             if page.is_empty() {
                 return Ok(totals);
             }

@@ -9,10 +9,10 @@ use futures::stream::{self, BoxStream};
 use super::send::{CHUNK_BYTES, StoredAttachment, attachment_gone, stored};
 use crate::accountability::ledger::buffer::Object;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::access::Content;
 use crate::chat::cache::CachedConversation;
 use crate::chat::tail::guard::ErasureGuard;
-use crate::chat::{Caller, ConversationName, Edge, Reader};
+use crate::chat::{Caller, ChatService, ConversationName, Reader};
+use crate::gate::reads::Content;
 
 /// A piece of an attachment.
 pub struct Piece {
@@ -25,7 +25,7 @@ pub struct Piece {
 }
 
 struct Download {
-    edge: Edge,
+    chat: Arc<ChatService>,
     conversation: ConversationId,
     id: AttachmentId,
     stored: StoredAttachment,
@@ -36,10 +36,10 @@ struct Download {
     started: bool,
 }
 
-impl Edge {
+impl ChatService {
     /// Streams an attachment that belongs to a message, starting at `offset`.
     pub async fn download(
-        &self,
+        self: &Arc<Self>,
         tenant: &TenantId,
         caller: &Caller,
         name: &ConversationName,
@@ -48,15 +48,16 @@ impl Edge {
         offset: u64,
     ) -> ApiResult<BoxStream<'static, ApiResult<Piece>>> {
         let reader = &caller.reader()?;
-        let permit = self.inner.transfers.acquire(tenant, reader)?;
+        let permit = self.context.transfers.acquire(tenant, reader)?;
         let cached = self.readable(tenant, reader, name, purpose).await?;
         let visit = self
+            .ledger
             .visit(tenant, caller, Object::Conversation(cached.id), purpose)
             .await?;
         let conversation = cached.id;
         // Create the guard before decrypting anything.
-        let guard = ErasureGuard::new(self.clone(), Arc::clone(&cached), purpose)?;
-        let group = self.inner.groups.of(&conversation);
+        let guard = ErasureGuard::new(Arc::clone(self), Arc::clone(&cached), purpose)?;
+        let group = self.context.groups.of(&conversation);
         let stored = group.with_view(|view| stored(view, &conversation, &id))??;
         let sight = self.sight(&conversation, reader)?;
         let stored = stored.filter(|stored| stored.row.message.is_some_and(|seq| !sight.hides(seq)));
@@ -71,13 +72,13 @@ impl Edge {
         if offset > size {
             return Err(ApiError::invalid("offset", "must not be beyond the end"));
         }
-        self.note_content(
+        self.ledger.note_content(
             visit.as_ref(),
             &cached,
             stored.keys.refs.owners().map(|key| key.kid),
         )?;
         let download = Download {
-            edge: self.clone(),
+            chat: Arc::clone(self),
             conversation,
             id,
             stored,
@@ -104,7 +105,7 @@ impl Edge {
         purpose: &str,
     ) -> ApiResult<()> {
         let id = &cached.id;
-        let rows = self.inner.groups.of(id).with_view(|view| {
+        let rows = self.context.groups.of(id).with_view(|view| {
             let message = stored
                 .row
                 .message
@@ -116,7 +117,12 @@ impl Edge {
         })??;
         let (message, author) = rows.ok_or_else(attachment_gone)?;
         if author.kind == ParticipantKind::Visitor
-            && self.decrypt_participant(id, &author)?.subject.ok().is_none()
+            && self
+                .cipher
+                .decrypt_participant(id, &author)?
+                .subject
+                .ok()
+                .is_none()
         {
             return Err(ApiError::erased());
         }
@@ -126,7 +132,9 @@ impl Edge {
             is_by_visitor: author.kind == ParticipantKind::Visitor,
             purpose: message.purpose,
         };
-        let refusal = self.refusal(&*self.rules(cached.tenant())?, cached, &content, purpose)?;
+        let refusal = self
+            .gate
+            .refusal(&*self.gate.rules(cached.tenant())?, cached, &content, purpose)?;
         refusal.map_or(Ok(()), |refusal| Err(refusal.into()))
     }
 }
@@ -142,13 +150,13 @@ impl Download {
         let mut bytes = bytes::Bytes::new();
         if offset < self.size {
             // Pass the barrier so that all current fences apply to this chunk.
-            self.edge.inner.keys.barrier().await?;
-            self.edge
+            self.chat.context.keys.barrier().await?;
+            self.chat
                 .sight(&self.conversation, &Reader::Tenant)?
                 .admit(self.member)?;
             let number = u32::try_from(offset / CHUNK_BYTES).map_err(|_| attachment_gone())?;
             let content = self
-                .edge
+                .chat
                 .decrypt_chunk(&self.conversation, &self.id, number, &self.stored)?;
             let skipped = usize::try_from(offset % CHUNK_BYTES).unwrap_or(usize::MAX);
             let content = content.expose().get(skipped..).unwrap_or_default();

@@ -7,11 +7,11 @@ use eunoe_custody::Tenant;
 use eunoe_types::{AttachmentId, ConversationId, Day, Fault, Kid, Seq, limits};
 
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Edge;
+use crate::chat::ChatService;
 use crate::chat::cache::CachedConversation;
 use crate::chat::content::{PartContent, PartInput};
 use crate::chat::decrypt::decryption_fault;
-use crate::chat::ownership::Ownership;
+use crate::gate::ownership::Ownership;
 
 /// Size in bytes of every chunk except the last.
 pub(crate) const CHUNK_BYTES: u64 = limits::CHUNK_BYTES_MAX as u64;
@@ -64,7 +64,7 @@ pub(crate) fn stored(
     Ok(Some(StoredAttachment { row, keys }))
 }
 
-impl Edge {
+impl ChatService {
     /// Returns the attachments that `parts` refer to, without duplicates, and fills in their sizes in the
     /// parts. The data group decides whether the message may claim them. For an edit, `edited` holds the
     /// message and its retention bucket, and attachments that would outlive the message are rejected.
@@ -89,7 +89,7 @@ impl Edge {
             };
             // Decrypt first: the owners of an erased attachment cannot be determined.
             *size = self.size(&cached.id, id, &stored)?;
-            let owners = self.owners(tenant, ownership, &part.about).await?;
+            let owners = self.gate.owners(tenant, ownership, &part.about).await?;
             if !owners.admit(ownership, &stored.keys.owners(), stored.row.message.is_some()) {
                 let rule = "must be the same as when the attachment was uploaded, and so must the author \
                             and any consent";
@@ -118,11 +118,11 @@ impl Edge {
         conversation: &ConversationId,
         id: &AttachmentId,
     ) -> ApiResult<Option<StoredAttachment>> {
-        let group = self.inner.groups.of(conversation);
+        let group = self.context.groups.of(conversation);
         let lookup = || group.with_view(|view| stored(view, conversation, id));
         let mut found = lookup()??.filter(|stored| stored.row.complete);
         if found.is_none() {
-            self.barriers(conversation).await?;
+            self.context.barriers(conversation).await?;
             found = lookup()??.filter(|stored| stored.row.complete);
         }
         Ok(found)
@@ -148,7 +148,7 @@ impl Edge {
         number: u32,
         stored: &StoredAttachment,
     ) -> ApiResult<SecretBytes> {
-        let group = self.inner.groups.of(conversation);
+        let group = self.context.groups.of(conversation);
         let chunk = group.with_view(|view| data::chunk(view, conversation, id, number))??;
         let chunk = chunk.ok_or_else(attachment_gone)?;
         if chunk.envelope.is_empty() {
@@ -157,12 +157,12 @@ impl Edge {
             return Err(ApiError::erased());
         }
         let key = self
-            .inner
+            .context
             .keys
             .content_key(&stored.keys.refs)?
             .ok_or_else(ApiError::erased)?;
         let aad = ChunkAad {
-            realm: self.inner.keys.unsealed()?.realm(),
+            realm: self.context.keys.unsealed()?.realm(),
             conversation: *conversation,
             attachment: *id,
             number,

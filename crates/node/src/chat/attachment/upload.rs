@@ -14,13 +14,14 @@ use zeroize::{Zeroize as _, Zeroizing};
 
 use super::send::{ChunkKeys, stored};
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::permits::CallPermit;
 use crate::chat::cache::CachedConversation;
 use crate::chat::conversations::reply_error;
 use crate::chat::idempotency::request_id;
-use crate::chat::ownership::Writer;
-use crate::chat::permits::CallPermit;
 use crate::chat::rejection::rejection_error;
-use crate::chat::{CAPACITY_TIMEOUT, Edge, MessageRef, Person, Reader, with_nonces};
+use crate::chat::service::CAPACITY_TIMEOUT;
+use crate::chat::{ChatService, MessageRef, Person, Reader, with_nonces};
+use crate::gate::ownership::Writer;
 use crate::groups::SubmitError;
 
 /// The header of an upload, already validated against the limits.
@@ -45,7 +46,7 @@ pub struct UploadInput {
 
 /// An upload in progress. Like every long-running call, it holds key references and no keys.
 pub struct Upload {
-    edge: Edge,
+    chat: Arc<ChatService>,
     tenant: TenantId,
     conversation: ConversationId,
     /// The conversation and the purpose, which are checked again for each chunk.
@@ -62,28 +63,29 @@ pub struct Upload {
     _permit: CallPermit,
 }
 
-impl Edge {
+impl ChatService {
     /// Starts an upload, or resumes it if the request is a retry.
-    pub async fn upload(&self, tenant: &TenantId, mut input: UploadInput) -> ApiResult<Upload> {
-        let permit = self.inner.transfers.acquire(tenant, &Reader::Tenant)?;
+    pub async fn upload(self: &Arc<Self>, tenant: &TenantId, mut input: UploadInput) -> ApiResult<Upload> {
+        let permit = self.context.transfers.acquire(tenant, &Reader::Tenant)?;
         let name = tenant;
-        let tenant = self.known_tenant(name).await?;
+        let tenant = self.context.known_tenant(name).await?;
         let cached = self
+            .conversations
             .conversation(&tenant, &input.conversation, "conversation_id")
             .await?;
         cached.purpose(&input.purpose)?;
         // After the barriers, chunks stored through another node are visible here.
-        self.barriers(&cached.id).await?;
-        let conversation = self.keys_of_conversation(&cached.id).await?;
+        self.context.barriers(&cached.id).await?;
+        let conversation = self.cipher.keys_of_conversation(&cached.id).await?;
         let id = AttachmentId(request_id(&conversation, input.request_id.as_deref())?.0);
         let owners = self.upload_owners(&tenant, &cached, &mut input).await?;
         let edited = match input.edited {
             Some(message) => Some(self.bucket_of_edited(&cached.id, message)?),
             None => None,
         };
-        let group = self.inner.groups.of(&cached.id);
+        let group = self.context.groups.of(&cached.id);
         let (stored_chunks, keys) = match group.with_view(|view| stored(view, &cached.id, &id))?? {
-            Some(stored) if self.inner.keys.content_key(&stored.keys.refs)?.is_none() => {
+            Some(stored) if self.context.keys.content_key(&stored.keys.refs)?.is_none() => {
                 return Err(ApiError::erased());
             }
             Some(stored)
@@ -99,21 +101,24 @@ impl Edge {
                     None => {
                         let day = self.content_date(&cached, input.time)?.day();
                         let class = cached.retention;
-                        (day, self.inner.keys.bucket(&tenant, Bucket { class, day }).await?)
+                        (
+                            day,
+                            self.context.keys.bucket(&tenant, Bucket { class, day }).await?,
+                        )
                     }
                 };
                 let common = [
                     conversation.key.newest(),
-                    self.newest(bucket)?,
+                    self.cipher.newest(bucket)?,
                     tenant.key().newest(),
                 ];
-                let refs = self.refs(&common, &owners)?;
+                let refs = self.cipher.refs(&common, &owners)?;
                 let number = None;
                 (0, ChunkKeys { refs, day, number })
             }
         };
         Ok(Upload {
-            edge: self.clone(),
+            chat: Arc::clone(self),
             tenant: name.clone(),
             conversation: cached.id,
             purpose: (cached, input.purpose),
@@ -138,19 +143,21 @@ impl Edge {
     ) -> ApiResult<Vec<Kid>> {
         if cached.profile == Profile::Support {
             // Once a principal is erased, no more content is accepted (docs/design/erasure.md, rule R6).
-            self.newest_of_principal(cached.principal).await?;
+            self.cipher.newest_of_principal(cached.principal).await?;
         }
-        let rules = self.rules(cached.tenant())?;
-        self.respell(tenant, &rules, "author.subject", &mut input.author.subject)?;
+        let rules = self.gate.rules(cached.tenant())?;
+        self.gate
+            .respell(tenant, &rules, "author.subject", &mut input.author.subject)?;
         for subject in &mut input.about {
-            self.respell(tenant, &rules, "about", subject)?;
+            self.gate.respell(tenant, &rules, "about", subject)?;
         }
         let about: Vec<&str> = input.about.iter().map(String::as_str).collect();
         let writer = Writer::Named(&input.author, None);
         let ownership = self
+            .gate
             .authorise(tenant, cached, &input.purpose, writer, &about)
             .await?;
-        Ok(self.owners(tenant, &ownership, &input.about).await?.keys)
+        Ok(self.gate.owners(tenant, &ownership, &input.about).await?.keys)
     }
 
     /// Returns the day and retention bucket of a message to be edited. Content added by an edit expires with
@@ -213,11 +220,11 @@ impl Upload {
     /// Fails if the current chunk differs from the stored one.
     fn compare(&self) -> ApiResult<()> {
         let (conversation, id) = (&self.conversation, &self.id);
-        let group = self.edge.inner.groups.of(conversation);
+        let group = self.chat.context.groups.of(conversation);
         let existing = group.with_view(|view| stored(view, conversation, id))??;
         let existing = existing.ok_or_else(upload_gone)?;
         let content = self
-            .edge
+            .chat
             .decrypt_chunk(conversation, id, self.number, &existing)?;
         let is_same =
             content.expose() == self.chunk.as_slice() && existing.row.is_last(self.number) == self.is_last();
@@ -231,13 +238,13 @@ impl Upload {
     /// which case it is now visible on this node.
     async fn propose(&mut self) -> ApiResult<bool> {
         let deadline = Instant::now() + CAPACITY_TIMEOUT;
-        self.edge.inner.quota.wait(&self.tenant, deadline).await?;
+        self.chat.context.quota.wait(&self.tenant, deadline).await?;
         // The turn comes first: the policy and the keys may change during the wait, and encrypting is part of
         // the work that is paced.
-        let (groups, asked) = (&self.edge.inner.groups, Instant::now());
+        let (groups, asked) = (&self.chat.context.groups, Instant::now());
         let turn = groups.pacer.admit().await;
         let deadline = deadline + asked.elapsed();
-        self.edge.permit_read(&self.purpose.0, &self.purpose.1)?;
+        self.chat.gate.permit_read(&self.purpose.0, &self.purpose.1)?;
         let operation = self.operation()?;
         let submitted = groups
             .submit_bulk(&self.conversation, operation, deadline)
@@ -253,13 +260,13 @@ impl Upload {
         };
         self.keys.number = Some(stored.key_set);
         if stored.replayed {
-            self.edge.barriers(&self.conversation).await?;
+            self.chat.context.barriers(&self.conversation).await?;
         }
         Ok(stored.replayed)
     }
 
     fn operation(&self) -> ApiResult<Vec<u8>> {
-        let keys = &self.edge.inner.keys;
+        let keys = &self.chat.context.keys;
         let key = keys.content_key(&self.keys.refs)?.ok_or_else(ApiError::erased)?;
         let last = self.is_last();
         let aad = ChunkAad {
@@ -277,7 +284,7 @@ impl Upload {
             attachment: self.id,
             number: self.number,
             last,
-            time: self.edge.inner.groups.clock().date()?,
+            time: self.chat.context.groups.clock().date()?,
             section: Section {
                 keys: match self.keys.number {
                     Some(number) => KeySetRef::Number(number),

@@ -13,10 +13,10 @@ use crate::chat::content::PartInput;
 use crate::chat::conversations::reply_error;
 use crate::chat::encrypt::EncryptedSection;
 use crate::chat::idempotency::request_id;
-use crate::chat::ownership::Writer;
 use crate::chat::read::page_of;
 use crate::chat::rejection::{no_such_message, rejection_error};
-use crate::chat::{ConversationName, Edge, MessageRef, Person, Reader};
+use crate::chat::{ChatService, ConversationName, MessageRef, Person, Reader};
+use crate::gate::ownership::Writer;
 use crate::rights::holds::held;
 use crate::rights::permit::{self, Refusal};
 
@@ -89,7 +89,7 @@ impl EditTarget {
     }
 }
 
-impl Edge {
+impl ChatService {
     /// Replaces a message's content on behalf of its author.
     pub async fn edit(
         &self,
@@ -116,20 +116,21 @@ impl Edge {
         purpose: &str,
         mut input: Revision,
     ) -> ApiResult<EditAck> {
-        self.inner.quota.take(tenant, 1)?;
+        self.context.quota.take(tenant, 1)?;
         for _ in 0..ATTEMPTS {
             let cached = self.accessible(tenant, &Reader::Tenant, name, purpose).await?;
             if input.author.is_some() {
-                self.permit_read(&cached, purpose)?;
+                self.gate.permit_read(&cached, purpose)?;
             }
             let target = self.edit_target(&cached.id, message)?;
-            let tenant = self.known_tenant(tenant).await?;
-            let keys = self.keys_of_conversation(&cached.id).await?;
+            let tenant = self.context.known_tenant(tenant).await?;
+            let keys = self.cipher.keys_of_conversation(&cached.id).await?;
             let id = request_id(&keys, input.request_id.as_deref())?;
-            let rules = self.rules(cached.tenant())?;
-            self.respell_about(&tenant, &rules, &mut input.parts)?;
+            let rules = self.gate.rules(cached.tenant())?;
+            self.gate.respell_about(&tenant, &rules, &mut input.parts)?;
             if let Some(author) = &mut input.author {
-                self.respell(&tenant, &rules, "author.subject", &mut author.subject)?;
+                self.gate
+                    .respell(&tenant, &rules, "author.subject", &mut author.subject)?;
             }
             if let Some(applied_edit) = self.applied_edit(&cached.id, &target, &id, &input)? {
                 return Ok(applied_edit);
@@ -147,7 +148,7 @@ impl Edge {
             }
             let Reply::Edited(edited) = reply else {
                 if reply == Reply::Rejected(data::Rejection::UnknownNumber) {
-                    self.inner.cache.evict(&cached.id);
+                    self.conversations.evict(&cached.id);
                 }
                 return Err(reply_error(&reply));
             };
@@ -163,11 +164,11 @@ impl Edge {
                 number: edited.number,
                 time: edited.time,
                 replayed: false,
-                erased: self.is_erased_meanwhile(&sections).await?,
-                withheld: self.is_withheld_meanwhile(
+                erased: self.cipher.is_erased_meanwhile(&sections).await?,
+                withheld: self.gate.is_withheld_meanwhile(
                     &cached,
                     (target.author, target.is_by_visitor, target.row.purpose),
-                    &sections,
+                    sections.iter().map(|section| &section.refs),
                 )?,
             });
         }
@@ -187,7 +188,7 @@ impl Edge {
             conversation: cached.id,
             message: target.row.id,
             id,
-            time: self.inner.groups.clock().date()?,
+            time: self.context.groups.clock().date()?,
             number: target.row.revision_state.edits() + 1,
             sections: sections
                 .iter()
@@ -207,7 +208,7 @@ impl Edge {
         id: &ConversationId,
         message: &MessageRef,
     ) -> ApiResult<(Seq, MessageRow)> {
-        let entry = self.inner.groups.of(id).with_view(|view| {
+        let entry = self.context.groups.of(id).with_view(|view| {
             let seq = match message {
                 MessageRef::Seq(seq) => Some(*seq),
                 MessageRef::Id(message) => data::message_seq(view, id, message)?,
@@ -220,7 +221,7 @@ impl Edge {
 
     pub(crate) fn edit_target(&self, id: &ConversationId, message: &MessageRef) -> ApiResult<EditTarget> {
         let (seq, row) = self.find_message(id, message)?;
-        let (author, sets) = self.inner.groups.of(id).with_view(|view| {
+        let (author, sets) = self.context.groups.of(id).with_view(|view| {
             let author = data::participant(view, id, row.participant)?;
             let sets = row.sections.iter();
             let sets = sets.map(|section| data::key_set(view, id, section.key_set));
@@ -250,7 +251,7 @@ impl Edge {
         id: &MessageId,
         input: &Revision,
     ) -> ApiResult<Option<EditAck>> {
-        let group = self.inner.groups.of(conversation);
+        let group = self.context.groups.of(conversation);
         let entry = group.with_view(|view| {
             let Some(applied_edit) = data::edit(view, conversation, id)? else {
                 return Ok(None);
@@ -294,7 +295,7 @@ impl Edge {
         id: &MessageId,
         input: &Revision,
     ) -> ApiResult<EditAck> {
-        self.barriers(conversation).await?;
+        self.context.barriers(conversation).await?;
         let edit_target = self.edit_target(conversation, message)?;
         let applied_edit = self.applied_edit(conversation, &edit_target, id, input)?;
         applied_edit.ok_or_else(|| Fault::broken("an edit is missing from the state").into())
@@ -303,7 +304,7 @@ impl Edge {
     /// Returns whether all keys of a message's content are still usable.
     fn is_fully_readable(&self, edit_target: &EditTarget) -> ApiResult<bool> {
         for (_, refs) in &edit_target.keys {
-            if self.inner.keys.content_key(refs)?.is_none() {
+            if self.context.keys.content_key(refs)?.is_none() {
                 return Ok(false);
             }
         }
@@ -323,15 +324,15 @@ impl Edge {
         if !self.is_fully_readable(edit_target)? {
             return Err(ApiError::erased());
         }
-        held::require_not_held(&self.inner.groups, cached.tenant(), &cached.id)?;
+        held::require_not_held(&self.context.groups, cached.tenant(), &cached.id)?;
         let (rules, purpose) = (
-            self.rules(cached.tenant())?,
+            self.gate.rules(cached.tenant())?,
             cached.purpose_name(edit_target.row.purpose),
         );
         for (_, refs) in &edit_target.keys {
             // New content would be encrypted under the current purpose key, and so be served again.
             for owner in refs.owners() {
-                let status = self.status(&rules, owner.kid)?;
+                let status = self.gate.status(&rules, owner.kid)?;
                 if permit::is_obsolete(status.as_ref().map(|cached| &cached.status), purpose, refs) {
                     return Err(Refusal::PurposeEnded.into());
                 }
@@ -339,7 +340,7 @@ impl Edge {
         }
         // There are several if an erasure was cancelled after the name was reused.
         let authors = author
-            .map(|author| self.all_keys_of(tenant, &author.subject))
+            .map(|author| self.gate.all_keys_of(tenant, &author.subject))
             .transpose()?;
         if authors.is_some_and(|authors| !authors.contains(&edit_target.author)) {
             return Err(ApiError {
@@ -382,15 +383,22 @@ impl Edge {
             cached.purpose_name(edit_target.row.purpose),
             PartInput::all_about(&input.parts),
         );
-        let ownership = self.authorise(tenant, cached, purpose, writer, &about).await?;
+        let ownership = self
+            .gate
+            .authorise(tenant, cached, purpose, writer, &about)
+            .await?;
         let mut parts = input.parts.clone();
         let edited = Some((edit_target.seq, bucket));
         let attachments = self
             .claim_attachments(tenant, cached, &ownership, edited, &mut parts)
             .await?;
-        let sections = self.sections(tenant, &ownership, &parts).await?;
-        let realm = self.inner.keys.unsealed()?.realm();
-        let common = [keys.key.newest(), self.newest(bucket)?, tenant.key().newest()];
+        let sections = self.cipher.sections(tenant, &ownership, &parts).await?;
+        let realm = self.context.keys.unsealed()?.realm();
+        let common = [
+            keys.key.newest(),
+            self.cipher.newest(bucket)?,
+            tenant.key().newest(),
+        ];
         let aad = |envelope| EditAad {
             message: MessageAad {
                 realm,
@@ -403,7 +411,7 @@ impl Edge {
         };
         let sections = (0u8..)
             .zip(sections)
-            .map(|(number, section)| self.encrypt_section(&common, &section, day, &aad(number)))
+            .map(|(number, section)| self.cipher.encrypt_section(&common, &section, day, &aad(number)))
             .collect::<ApiResult<_>>()?;
         Ok((sections, attachments))
     }

@@ -5,7 +5,7 @@ use eunoe_types::{MessageId, Seq, TenantId, TimeMs};
 
 use crate::api_error::ApiResult;
 use crate::chat::conversations::reply_error;
-use crate::chat::{ConversationName, Edge, MessageRef, Reader};
+use crate::chat::{ChatService, ConversationName, MessageRef, Reader};
 use crate::rights::holds::held;
 
 /// Acknowledges that a message's content was removed.
@@ -23,7 +23,7 @@ pub struct RedactionAck {
     pub replayed: bool,
 }
 
-impl Edge {
+impl ChatService {
     /// Removes a message's content.
     pub async fn redact(
         &self,
@@ -33,14 +33,14 @@ impl Edge {
         purpose: &str,
         reason: RedactionReason,
     ) -> ApiResult<RedactionAck> {
-        self.inner.quota.take(tenant, 1)?;
+        self.context.quota.take(tenant, 1)?;
         let cached = self.accessible(tenant, &Reader::Tenant, name, purpose).await?;
         let (seq, row) = self.find_message(&cached.id, message)?;
-        held::require_not_held(&self.inner.groups, cached.tenant(), &cached.id)?;
+        held::require_not_held(&self.context.groups, cached.tenant(), &cached.id)?;
         let operation = data::encode_operation(&Operation::Redact(Redact {
             conversation: cached.id,
             seq,
-            time: self.inner.groups.clock().date_or_own(),
+            time: self.context.groups.clock().date_or_own(),
             reason,
         }));
         let reply = self.execute(&cached.id, operation).await?;

@@ -74,7 +74,7 @@ impl Cursor {
     /// Reads one batch of what is new. Revisions precede new messages and the close event.
     pub(super) fn read(&self, subscriber: &Subscriber) -> ApiResult<Option<Unsent>> {
         let id = &self.watched().conversation.id;
-        subscriber.edge.inner.groups.of(id).with_view(|view| {
+        subscriber.chat.context.groups.of(id).with_view(|view| {
             let Some(head) = data::head(view, id)? else {
                 return Ok(None);
             };
@@ -104,7 +104,7 @@ impl Cursor {
         notice: TypingNotice,
     ) -> ApiResult<Option<Unsent>> {
         let id = &self.watched().conversation.id;
-        let group = subscriber.edge.inner.groups.of(id);
+        let group = subscriber.chat.context.groups.of(id);
         let row = group.with_view(|view| {
             Sight::read(view, id, &subscriber.reader)?.admit(self.member)?;
             ApiResult::Ok(data::participant(view, id, notice.participant)?)
@@ -145,7 +145,7 @@ impl Cursor {
             }
             Unsent::Typing(row, active) if !self.watched().conceals(row.kid)? => {
                 let id = &self.watched().conversation.id;
-                let participant = subscriber.edge.decrypt_participant(id, &row)?;
+                let participant = subscriber.chat.cipher.decrypt_participant(id, &row)?;
                 emit(TailEvent::Typing(participant, active), self.position(subscriber)?);
             }
             Unsent::Typing(..) => {}
@@ -154,8 +154,8 @@ impl Cursor {
         Ok(())
     }
 
-    pub(super) fn position(&self, Subscriber { edge, reader, .. }: &Subscriber) -> ApiResult<Position> {
-        edge.position(edge.position_seq(reader, self.last)?, self.revision)
+    pub(super) fn position(&self, Subscriber { chat, reader, .. }: &Subscriber) -> ApiResult<Position> {
+        chat.position(chat.position_seq(reader, self.last)?, self.revision)
     }
 }
 

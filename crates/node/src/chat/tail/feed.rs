@@ -16,7 +16,7 @@ use super::inbox::Due;
 use super::outbox::{Outbox, outbox};
 use super::subscription::{Opened, Subscriber, Subscription, TailEvent, TailRequest, TailStart, Verdict};
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::{Caller, ConversationName, Edge, Position};
+use crate::chat::{Caller, ChatService, ConversationName, Position};
 
 /// A round takes no further subscription once it has read this many bytes, or this many subscriptions.
 const ROUND_BYTES: usize = 256 * 1024;
@@ -101,10 +101,10 @@ struct Feed {
     queued: Vec<Queued>,
 }
 
-impl Edge {
+impl ChatService {
     /// Follows a conversation.
     pub async fn tail(
-        &self,
+        self: &Arc<Self>,
         tenant: &TenantId,
         caller: &Caller,
         name: &ConversationName,
@@ -132,7 +132,7 @@ impl Edge {
 
     /// Starts a feed without subscriptions. An empty batch of events is a heartbeat.
     pub fn feed(
-        &self,
+        self: &Arc<Self>,
         tenant: &TenantId,
         caller: &Caller,
     ) -> ApiResult<(FeedHandle, BoxStream<'static, ApiResult<Vec<FeedEvent>>>)> {
@@ -168,13 +168,13 @@ impl FeedHandle {
 
 impl Feed {
     fn new(
-        edge: &Edge,
+        chat: &Arc<ChatService>,
         tenant: &TenantId,
         caller: &Caller,
         changes: Option<mpsc::Receiver<Change>>,
     ) -> ApiResult<Self> {
         let subscriber = Subscriber {
-            edge: edge.clone(),
+            chat: Arc::clone(chat),
             tenant: tenant.clone(),
             caller: caller.clone(),
             reader: caller.reader()?,
@@ -193,7 +193,7 @@ impl Feed {
     fn spawn(mut self) -> impl Stream<Item = ApiResult<Vec<Queued>>> + use<> {
         let (out, batches) = outbox();
         tokio::spawn(async move {
-            let stopping = self.subscriber.edge.inner.stopping.clone();
+            let stopping = self.subscriber.chat.context.stopping.clone();
             let served = stopping.run_until_cancelled(self.serve(&out)).await;
             drop(self);
             if let Err(error) = served.unwrap_or_else(|| Err(ApiError::stopping())) {
@@ -276,9 +276,9 @@ impl Feed {
             Ok(position) => position,
             Err(error) => return self.queued.push(Queued::Refused(id, error)),
         };
-        let (edge, conversation) = (&self.subscriber.edge, cursor.subscription.watched.conversation.id);
+        let (chat, conversation) = (&self.subscriber.chat, cursor.subscription.watched.conversation.id);
         let mut leader = (!self.is_single)
-            .then(|| edge.leader_hint(&conversation))
+            .then(|| chat.leader_hint(&conversation))
             .flatten();
         for event in first {
             let (item, leader) = (Ok((event, position)), leader.take());
@@ -295,7 +295,7 @@ impl Feed {
         let (unsent, bytes) = self.read_due();
         // After the reads and before any decryption, so that all current fences apply.
         if unsent.iter().any(|(_, rows)| rows.needs_barrier()) {
-            self.subscriber.edge.inner.keys.barrier().await?;
+            self.subscriber.chat.context.keys.barrier().await?;
         }
         for (id, rows) in unsent {
             let Some(cursor) = self.cursors.get_mut(&id) else {

@@ -15,7 +15,7 @@ use super::hub::Hub;
 use super::inbox::Signal;
 use crate::accountability::ledger::buffer::Object;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Edge;
+use crate::chat::ChatService;
 use crate::chat::cache::CachedConversation;
 use crate::chat::decrypt::{EncryptedPage, MessageView};
 use crate::groups::Groups;
@@ -74,7 +74,7 @@ impl Checked {
 
 /// A conversation that a stream serves.
 pub(super) struct Watched {
-    edge: Edge,
+    chat: Arc<ChatService>,
     pub(super) conversation: Arc<CachedConversation>,
     /// The index of the read's purpose among the conversation's.
     purpose: u8,
@@ -85,8 +85,12 @@ pub(crate) struct ErasureGuard(Watched, Checked);
 
 impl ErasureGuard {
     /// Starts watching from now. Call this before decrypting anything for the stream.
-    pub(crate) fn new(edge: Edge, conversation: Arc<CachedConversation>, purpose: &str) -> ApiResult<Self> {
-        Watched::start(edge, conversation, purpose).map(|(watched, checked)| Self(watched, checked))
+    pub(crate) fn new(
+        chat: Arc<ChatService>,
+        conversation: Arc<CachedConversation>,
+        purpose: &str,
+    ) -> ApiResult<Self> {
+        Watched::start(chat, conversation, purpose).map(|(watched, checked)| Self(watched, checked))
     }
 
     /// Wraps a stream so that it drops content decrypted before a fence.
@@ -109,15 +113,15 @@ impl ErasureGuard {
 impl Watched {
     /// Starts watching from now. Call this before decrypting anything for the stream.
     pub(super) fn start(
-        edge: Edge,
+        chat: Arc<ChatService>,
         conversation: Arc<CachedConversation>,
         purpose: &str,
     ) -> ApiResult<(Self, Checked)> {
-        let checked = Checked::now(&edge.inner.hub, &edge.inner.groups, &edge.inner.rules)?;
+        let checked = Checked::now(&chat.hub, &chat.context.groups, &chat.gate.cache)?;
         let watched = Self {
             purpose: conversation.purpose(purpose)?,
             conversation,
-            edge,
+            chat,
         };
         Ok((watched, checked))
     }
@@ -128,7 +132,7 @@ impl Watched {
 
     /// Like [`check`](Self::check), but skips the changes that the screen found to be unrelated.
     pub(super) fn check_screened(&self, checked: &mut Checked, signal: &Signal) -> ApiResult<()> {
-        let hub = &self.edge.inner.hub;
+        let hub = &self.chat.hub;
         // The screen marks subscriptions before it advances, so read in the opposite order.
         let screened = *hub.screened();
         if signal.take_suspicion() {
@@ -141,7 +145,7 @@ impl Watched {
 
     /// Fails if the stream must end because of what has changed since `checked`, and advances that.
     fn check(&self, checked: &mut Checked) -> ApiResult<()> {
-        match self.edge.inner.hub.alerts() == checked.alerts {
+        match self.chat.hub.alerts() == checked.alerts {
             true => Ok(()),
             false => self.check_state(checked),
         }
@@ -149,7 +153,7 @@ impl Watched {
 
     fn check_state(&self, checked: &mut Checked) -> ApiResult<()> {
         // Before the check, so that a fence in between counts as a new alert.
-        checked.alerts = self.edge.inner.hub.alerts();
+        checked.alerts = self.chat.hub.alerts();
         self.check_rules(checked)?;
         match self.is_affected(checked)? {
             true => Err(resumable(ApiError::new(
@@ -163,16 +167,16 @@ impl Watched {
 
     fn check_rules(&self, checked: &mut Checked) -> ApiResult<()> {
         // Read this first. The cache reflects all changes up to it, but the list may already have later ones.
-        let (before, last) = (checked.rule_change, *self.edge.inner.rules.last_change());
+        let (before, last) = (checked.rule_change, *self.chat.gate.cache.last_change());
         if last == before {
             return Ok(());
         }
         checked.rule_change = last;
-        self.edge.permit_read(&self.conversation, self.purpose())?;
+        self.chat.gate.permit_read(&self.conversation, self.purpose())?;
         if last.saturating_sub(before) > LOOKUPS_MAX as u64 && !self.any_key_withholds(0)? {
             return Ok(());
         }
-        let (id, groups) = (self.conversation.id, &self.edge.inner.groups);
+        let (id, groups) = (self.conversation.id, &self.chat.context.groups);
         let is_affected = match groups
             .control()
             .with_view(|view| control::rule_changes(view, before))??
@@ -202,9 +206,9 @@ impl Watched {
     /// Returns whether the status of any of these people withholds data and was written after a control group
     /// index.
     fn any_withholds(&self, kids: impl IntoIterator<Item = Kid>, control_index: u64) -> ApiResult<bool> {
-        let rules = self.edge.rules(self.conversation.tenant())?;
+        let rules = self.chat.gate.rules(self.conversation.tenant())?;
         for kid in kids {
-            let status = self.edge.status(&rules, kid)?;
+            let status = self.chat.gate.status(&rules, kid)?;
             if status.is_some_and(|it| it.written.index > control_index && permit::withholds_any(&it.status))
             {
                 return Ok(true);
@@ -215,18 +219,16 @@ impl Watched {
 
     /// Returns whether any of the conversation was, or may have been, withheld after a control group index.
     pub(super) fn withheld_after(&self, control_index: u64) -> ApiResult<bool> {
-        Ok(
-            self.edge.rules(self.conversation.tenant())?.is_active
-                && self.any_key_withholds(control_index)?,
-        )
+        Ok(self.chat.gate.rules(self.conversation.tenant())?.is_active
+            && self.any_key_withholds(control_index)?)
     }
 
     /// Like [`Self::any_withholds`], for all people of the conversation. True if they cannot be listed.
     fn any_key_withholds(&self, control_index: u64) -> ApiResult<bool> {
         let id = self.conversation.id;
         let kids = self
-            .edge
-            .inner
+            .chat
+            .context
             .groups
             .of(&id)
             .with_view(|view| conversation_keys(view, &id))??;
@@ -241,23 +243,30 @@ impl Watched {
         caller: &Caller,
     ) -> ApiResult<Vec<MessageView>> {
         let object = Object::Conversation(self.conversation.id);
-        let visit = self.edge.visit(tenant, caller, object, self.purpose()).await?;
-        self.edge.permit_read(&self.conversation, self.purpose())?;
-        self.edge
+        let visit = self
+            .chat
+            .ledger
+            .visit(tenant, caller, object, self.purpose())
+            .await?;
+        self.chat.gate.permit_read(&self.conversation, self.purpose())?;
+        self.chat
+            .gate
             .withhold(&self.conversation, self.purpose(), &mut page)?;
-        self.edge.note_page(visit.as_ref(), &self.conversation, &page)?;
-        self.edge.decrypt_page(&self.conversation.id, page)
+        self.chat
+            .ledger
+            .note_page(visit.as_ref(), &self.conversation, &page)?;
+        self.chat.cipher.decrypt_page(&self.conversation.id, page)
     }
 
     /// Returns whether a participant's reference must not be served.
     pub(super) fn conceals(&self, kid: Kid) -> ApiResult<bool> {
-        let rules = self.edge.rules(self.conversation.tenant())?;
-        self.edge.is_concealed(&rules, kid, Some(self.purpose()))
+        let rules = self.chat.gate.rules(self.conversation.tenant())?;
+        self.chat.gate.is_concealed(&rules, kid, Some(self.purpose()))
     }
 
     /// Returns whether a key that encrypts any of the conversation was fenced since the last call.
     fn is_affected(&self, checked: &mut Checked) -> ApiResult<bool> {
-        let control = self.edge.inner.groups.control();
+        let control = self.chat.context.groups.control();
         loop {
             let fences = control.with_view(|view| control::fenced(view, Some(&checked.fence), FENCES))??;
             let Some(last) = fences.last() else { break };
@@ -280,7 +289,7 @@ impl Watched {
         if fences.iter().any(|fence| common_keys.contains(&fence.kid)) {
             return Ok(true);
         }
-        let group = self.edge.inner.groups.of(&id);
+        let group = self.chat.context.groups.of(&id);
         Ok(group.with_view(|view| {
             if fences.len() > LOOKUPS_MAX
                 && let Some(kids) = conversation_keys(view, &id)?
@@ -309,12 +318,12 @@ impl Watched {
     /// matches.
     fn has_key_where(&self, predicate: impl Fn(&KeyStateRow) -> bool) -> ApiResult<bool> {
         let id = self.conversation.id;
-        let group = self.edge.inner.groups.of(&id);
+        let group = self.chat.context.groups.of(&id);
         let Some(mut kids) = group.with_view(|view| conversation_keys(view, &id))?? else {
             return Ok(true);
         };
         kids.extend(self.common_keys());
-        let control = self.edge.inner.groups.control();
+        let control = self.chat.context.groups.control();
         Ok(control.with_view(|view| {
             for kid in &kids {
                 // A key that this node does not know yet has not been erased.

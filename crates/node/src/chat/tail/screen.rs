@@ -10,7 +10,7 @@ use eunoe_types::{Fault, Kid};
 
 use super::guard::{Checked, FENCES, epoch_of};
 use super::hub::Hub;
-use crate::chat::Edge;
+use crate::chat::ChatService;
 use crate::error::NodeError;
 use crate::groups::Groups;
 use crate::rights::cache::RuleCache;
@@ -56,27 +56,27 @@ impl ScreenedFences {
     }
 }
 
-/// Returns the task that screens until the node stops. While it waits, it does not keep the edge alive.
-pub(crate) fn run(edge: &Edge) -> impl Future<Output = Result<(), NodeError>> + Send + use<> {
-    let (weak, stopping) = (Arc::downgrade(&edge.inner), edge.inner.stopping.clone());
-    let mut alerts = edge.inner.hub.watch_keys();
-    // Before the edge serves a call, so that no subscription is older.
-    let started = Screen::start(&edge.inner.hub, &edge.inner.groups, &edge.inner.rules);
+/// Returns the task that screens until the node stops. While it waits, it does not keep the service alive.
+pub(crate) fn run(chat: &Arc<ChatService>) -> impl Future<Output = Result<(), NodeError>> + Send + use<> {
+    let (weak, stopping) = (Arc::downgrade(chat), chat.context.stopping.clone());
+    let mut alerts = chat.hub.watch_keys();
+    // Before the node serves a call, so that no subscription is older.
+    let started = Screen::start(&chat.hub, &chat.context.groups, &chat.gate.cache);
     async move {
         let mut screen = started?;
         loop {
             let alert = stopping.run_until_cancelled(alerts.changed()).await;
-            let Some(inner) = alert.and_then(Result::ok).and_then(|()| weak.upgrade()) else {
+            let Some(chat) = alert.and_then(Result::ok).and_then(|()| weak.upgrade()) else {
                 return Ok(());
             };
-            let (hub, groups, rules) = (&inner.hub, &inner.groups, &inner.rules);
+            let (hub, groups, rules) = (&chat.hub, &chat.context.groups, &chat.gate.cache);
             let now = (!hub.has_listeners()).then(|| Screen::start(hub, groups, rules));
             // Test again, so that a subscription that starts after the test is newer than `now`.
             match now.filter(|_| !hub.has_listeners()) {
                 Some(now) => screen = now?,
                 None => screen.pass(hub, groups, rules)?,
             }
-            *inner.hub.screened() = screen.checked;
+            *hub.screened() = screen.checked;
         }
     }
 }

@@ -10,10 +10,10 @@ use super::cursor::Cursor;
 use super::guard::{Checked, Watched};
 use super::inbox::{Inbox, Signal};
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::permits::CallPermit;
 use crate::chat::decrypt::ParticipantView;
-use crate::chat::permits::CallPermit;
 use crate::chat::sight::Sight;
-use crate::chat::{Caller, ConversationName, Edge, MessageView, Position, Reader};
+use crate::chat::{Caller, ChatService, ConversationName, MessageView, Position, Reader};
 
 /// Where a tail starts.
 pub enum TailStart {
@@ -61,7 +61,7 @@ pub(super) type Opened = (Cursor, Vec<TailEvent>);
 
 /// The caller of a feed.
 pub(super) struct Subscriber {
-    pub(super) edge: Edge,
+    pub(super) chat: Arc<ChatService>,
     pub(super) tenant: TenantId,
     pub(super) caller: Caller,
     pub(super) reader: Reader,
@@ -124,25 +124,24 @@ impl Subscriber {
     /// position to resume from.
     pub(super) async fn open(&self, id: u64, request: TailRequest) -> ApiResult<Opened> {
         let Self {
-            edge, tenant, reader, ..
+            chat, tenant, reader, ..
         } = self;
-        let permit = edge.inner.tails.acquire(tenant, reader)?;
-        let cached = edge
+        let permit = chat.context.tails.acquire(tenant, reader)?;
+        let cached = chat
             .readable(tenant, reader, &request.name, &request.purpose)
             .await?;
         let (conversation, signal) = (cached.id, self.inbox.signal(id));
-        let listener = edge
-            .inner
+        let listener = chat
             .hub
             .listen(conversation, cached.tenant(), Arc::clone(&signal));
-        let member = edge.streaming_member(tenant, reader, &conversation).await?;
+        let member = chat.streaming_member(tenant, reader, &conversation).await?;
         let read = |view: &dyn StateView| {
             Ok::<_, Fault>((
                 data::head(view, &conversation)?,
                 Sight::read(view, &conversation, reader)?,
             ))
         };
-        let (head, sight) = edge.inner.groups.of(&conversation).with_view(read)??;
+        let (head, sight) = chat.context.groups.of(&conversation).with_view(read)??;
         let revisions = head.as_ref().map_or(0, |head| head.revisions);
         let head = sight.shown(head.map_or(Seq(0), |head| head.last_seq));
         let (last, position) = match request.start {
@@ -159,7 +158,7 @@ impl Subscriber {
                 (resumed.seq, Some(resumed))
             }
         };
-        let (watched, checked) = Watched::start(edge.clone(), cached, &request.purpose)?;
+        let (watched, checked) = Watched::start(Arc::clone(&chat), cached, &request.purpose)?;
         let mut first = vec![TailEvent::Heartbeat];
         if let Some(at) = position {
             if watched.erased_after(at.control_index)? {
@@ -189,7 +188,7 @@ impl Subscriber {
     fn resume(&self, token: &str, sight: &Sight, head: Seq, revisions: u64) -> ApiResult<Position> {
         let mut position = Position::decode(token, "position")?;
         position.seq = sight.resumed(position.seq);
-        self.edge.check_incarnation(position.incarnation)?;
+        self.chat.context.check_incarnation(position.incarnation)?;
         if position.seq > head || position.revision > revisions {
             return Err(ApiError::invalid("position", "must belong to this conversation"));
         }

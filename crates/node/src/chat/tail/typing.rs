@@ -9,9 +9,9 @@ use eunoe_types::{ConversationId, Fault, TenantId};
 
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::cache::conversation_not_found;
-use crate::chat::{Edge, Person, Reader, TypingNotice};
+use crate::chat::{ChatService, Person, Reader, TypingNotice};
 
-impl Edge {
+impl ChatService {
     /// Notifies a conversation's tails that a participant is typing or has stopped. To a caller who is not a
     /// participant, the conversation appears not to exist.
     pub async fn typing(
@@ -22,13 +22,15 @@ impl Edge {
         person: &Person,
         active: bool,
     ) -> ApiResult<()> {
-        self.inner.quota.take(tenant, 1)?;
-        let tenant = self.known_tenant(tenant).await?;
-        self.conversation(&tenant, id, "conversation_id").await?;
+        self.context.quota.take(tenant, 1)?;
+        let tenant = self.context.known_tenant(tenant).await?;
+        self.conversations
+            .conversation(&tenant, id, "conversation_id")
+            .await?;
         let mut number = self.current_participant(&tenant, id, person)?;
         if number.is_none() {
             // This node may not have applied the person's key or their first message yet.
-            self.barriers(id).await?;
+            self.context.barriers(id).await?;
             number = self.current_participant(&tenant, id, person)?;
         }
         let participant = number.ok_or_else(|| match reader {
@@ -48,10 +50,10 @@ impl Edge {
         id: &ConversationId,
         person: &Person,
     ) -> ApiResult<Option<u32>> {
-        let Some(kid) = self.find_subject(tenant, &person.subject)? else {
+        let Some(kid) = self.gate.find_subject(tenant, &person.subject)? else {
             return Ok(None);
         };
-        Ok(self.inner.groups.of(id).with_view(|view| {
+        Ok(self.context.groups.of(id).with_view(|view| {
             let removed = DeskOf(*id).run(view)?.removed;
             let number = data::participant_number(view, id, &kid)?;
             Ok::<_, Fault>(number.filter(|it| !removed.contains(it)))
@@ -59,15 +61,15 @@ impl Edge {
     }
 
     fn relay(&self, id: &ConversationId, notice: TypingNotice) -> ApiResult<()> {
-        self.inner.hub.typing(id, notice);
-        let here = self.inner.groups.control().node_id();
-        let nodes = self.inner.groups.control().with_view(control::admitted)??;
+        self.hub.typing(id, notice);
+        let here = self.context.groups.control().node_id();
+        let nodes = self.context.groups.control().with_view(control::admitted)??;
         for node in nodes.into_iter().filter(|node| *node != here) {
             // Drop the notice if no permit is available: delivery is best effort.
-            let Ok(permit) = Arc::clone(&self.inner.relays).try_acquire_owned() else {
+            let Ok(permit) = Arc::clone(&self.relays).try_acquire_owned() else {
                 break;
             };
-            let (peers, id) = (self.inner.peers.clone(), *id);
+            let (peers, id) = (self.context.peers.clone(), *id);
             tokio::spawn(async move {
                 let _best_effort = peers
                     .relay_typing(node, id, notice.participant, notice.active)

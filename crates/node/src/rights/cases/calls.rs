@@ -10,12 +10,12 @@ use eunoe_types::{ErrorCode, Kid, TenantId, TimeMs};
 use super::deadline::{self, months_after};
 use super::store::{StoredCase, case_closed};
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Edge;
+use crate::gate::subject::{ID_BYTES, Subject, TEXT_BYTES_MAX};
 use crate::page_token::{decode_token, encode_token};
 use crate::records::retry_conflicts;
+use crate::rights::RightsService;
 use crate::rights::objection::objection_binding;
 use crate::rights::permit::is_based_on_consent;
-use crate::rights::subject::{ID_BYTES, Subject, TEXT_BYTES_MAX};
 use crate::wire::{self, bounded, page_size, stored_time, timestamp};
 
 /// Maximum cases per page, which keeps a page of the longest texts below 3 MiB.
@@ -23,7 +23,7 @@ const PAGE_MAX: usize = 200;
 /// How far a caller's clock may be ahead, in milliseconds.
 const CLOCK_SKEW_MS: u64 = 5 * 60_000;
 
-impl Edge {
+impl RightsService {
     /// Opens a case.
     pub async fn open_case(
         &self,
@@ -39,13 +39,16 @@ impl Edge {
         }
         bounded("note", &request.note, 0, TEXT_BYTES_MAX)?;
         if let Some(received) = request.receive_time
-            && wire::time("receive_time", received)?.0 > stored_time(self.now()).0 + CLOCK_SKEW_MS
+            && wire::time("receive_time", received)?.0 > stored_time(self.context.now()).0 + CLOCK_SKEW_MS
         {
             return Err(ApiError::invalid("receive_time", "must not be in the future"));
         }
         // A person about whom nothing is stored is owed an answer too.
-        self.inner.keys.tenant(tenant).await?;
-        let id = self.id_for(tenant, Collection::Case, &request.request_id).await?;
+        self.context.keys.tenant(tenant).await?;
+        let id = self
+            .gate
+            .id_for(tenant, Collection::Case, &request.request_id)
+            .await?;
         let case = retry_conflicts(|| self.try_open_case(tenant, id, &request)).await?;
         Ok(OpenCaseResponse { case: Some(case) })
     }
@@ -56,7 +59,7 @@ impl Edge {
         id: [u8; 16],
         request: &OpenCaseRequest,
     ) -> ApiResult<Case> {
-        let mut subject = self.subject(tenant, "subject", &request.subject).await?;
+        let mut subject = self.gate.subject(tenant, "subject", &request.subject).await?;
         if let Some(known) = self.read_case(subject.tenant, id)? {
             let is_same_person = known.case.subject.is_empty() || subject.kids.contains(&known.subject);
             let is_retry = is_same_person && known.case.kind == request.kind;
@@ -64,7 +67,7 @@ impl Edge {
                 .then_some(known.case)
                 .ok_or_else(ApiError::request_id_reused);
         }
-        self.ensure_key(&mut subject).await?;
+        self.gate.ensure_key(&mut subject).await?;
         let case = Case {
             kind: request.kind,
             receive_time: request.receive_time,
@@ -73,7 +76,10 @@ impl Edge {
         };
         let mut writes = Vec::new();
         let case = self.new_case(&subject, id, case, &mut writes)?;
-        self.records().write_binding(subject.tenant, writes).await?;
+        self.context
+            .records()
+            .write_binding(subject.tenant, writes)
+            .await?;
         Ok(case)
     }
 
@@ -89,7 +95,7 @@ impl Edge {
     }
 
     async fn try_extend_case(&self, tenant: &TenantId, request: &ExtendCaseRequest) -> ApiResult<Case> {
-        let tenant = self.start_call(tenant).await?;
+        let tenant = self.context.start_call(tenant).await?;
         let mut stored = self.named_case(tenant, &request.case_id)?;
         let case = &mut stored.case;
         if case.close_time.is_some() {
@@ -107,9 +113,10 @@ impl Edge {
                 "a deadline must be extended before it passes",
             ));
         }
-        (case.extend_time, case.extension_reason) = (self.now(), request.reason.trim().to_owned());
+        (case.extend_time, case.extension_reason) = (self.context.now(), request.reason.trim().to_owned());
         case.due_time = months_after(stored_time(case.receive_time), 3).map(timestamp);
-        self.records()
+        self.context
+            .records()
             .write_binding(tenant, self.case_writes(&stored)?)
             .await?;
         Ok(stored.case)
@@ -142,7 +149,7 @@ impl Edge {
         request: &CloseCaseRequest,
         person: Option<&str>,
     ) -> ApiResult<Case> {
-        let tenant = self.start_call(tenant_id).await?;
+        let tenant = self.context.start_call(tenant_id).await?;
         let mut stored = self.named_case(tenant, &request.case_id)?;
         let case = &mut stored.case;
         if case.kind() == CaseKind::Review {
@@ -159,13 +166,14 @@ impl Edge {
                 .ok_or_else(case_closed);
         }
         let is_binding = self
+            .gate
             .rules(tenant)?
             .purpose(&case.purpose)
             .is_some_and(is_based_on_consent);
         if is_binding && request.outcome() == CaseOutcome::Refused {
             return Err(objection_binding());
         }
-        (case.close_time, case.outcome) = (self.now(), request.outcome);
+        (case.close_time, case.outcome) = (self.context.now(), request.outcome);
         request.ground.trim().clone_into(&mut case.ground);
         if case.subject.is_empty() {
             // Texts were erased with the person, and new ones are not stored.
@@ -179,7 +187,7 @@ impl Edge {
     async fn store_closed(&self, tenant_id: &TenantId, tenant: Kid, stored: &StoredCase) -> ApiResult<()> {
         let (case, writes) = (&stored.case, self.case_writes(stored)?);
         if case.subject.is_empty() || !matches!(case.kind(), CaseKind::Objection | CaseKind::Review) {
-            return self.records().write_binding(tenant, writes).await;
+            return self.context.records().write_binding(tenant, writes).await;
         }
         let mut family = self.family(tenant, &[stored.subject])?;
         family.batch.writes = writes;
@@ -211,7 +219,7 @@ impl Edge {
         request: ListCasesRequest,
     ) -> ApiResult<ListCasesResponse> {
         let size = page_size(request.page_size)?.min(PAGE_MAX);
-        let tenant = self.start_call(tenant).await?;
+        let tenant = self.context.start_call(tenant).await?;
         let (collection, id_bytes) = if request.closed {
             (Collection::Case, ID_BYTES)
         } else {
@@ -219,7 +227,7 @@ impl Edge {
         };
         let prefix = RecordName::new(collection, tenant, []);
         let after = decode_token(&prefix, id_bytes, &request.page_token)?;
-        let page = self.records().rows(&prefix, after.as_ref(), size)?;
+        let page = self.context.records().rows(&prefix, after.as_ref(), size)?;
         let mut cases = Vec::new();
         for (name, _) in &page {
             let id = if request.closed {

@@ -7,10 +7,10 @@ use eunoe_types::{CaseId, Kid};
 
 use super::deadline::{deadline_name, months_after};
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Edge;
+use crate::gate::subject::Subject;
 use crate::records::unchanged;
+use crate::rights::RightsService;
 use crate::rights::family::stored_kid;
-use crate::rights::subject::Subject;
 use crate::wire::{id16, stored_time, timestamp};
 
 /// A case as it was read.
@@ -45,17 +45,19 @@ impl StoredCase {
     }
 }
 
-impl Edge {
+impl RightsService {
     /// Returns a case from this node's state.
     pub(super) fn read_case(&self, tenant: Kid, id: [u8; 16]) -> ApiResult<Option<StoredCase>> {
-        let Some(facts) = self
-            .records()
-            .get::<CaseFacts>(&RecordName::new(Collection::Case, tenant, id))?
+        let Some(facts) =
+            self.context
+                .records()
+                .get::<CaseFacts>(&RecordName::new(Collection::Case, tenant, id))?
         else {
             return Ok(None);
         };
         let (expected, subject) = (unchanged(Some(&facts)), stored_kid(&facts.value.subject)?);
         let text = self
+            .context
             .records()
             .get::<Case>(&RecordName::new(Collection::CaseText, subject, id))?;
         let text = text.map(|text| text.value).unwrap_or_default();
@@ -87,13 +89,13 @@ impl Edge {
 
     /// Sets whether a case is or was overdue.
     pub(super) fn with_overdue(&self, case: Case) -> Case {
-        let overdue = stored_time(case.close_time.or(self.now())) > stored_time(case.due_time);
+        let overdue = stored_time(case.close_time.or(self.context.now())) > stored_time(case.due_time);
         Case { overdue, ..case }
     }
 
     /// Returns the writes that store a changed case. Texts are dropped once the person is erased.
     pub(super) fn case_writes(&self, stored: &StoredCase) -> ApiResult<Vec<RecordWrite>> {
-        let (records, tenant) = (self.records(), stored.tenant);
+        let (records, tenant) = (self.context.records(), stored.tenant);
         let (case, text) = split(stored.case.clone());
         let facts = CaseFacts {
             case: Some(case),
@@ -131,7 +133,7 @@ impl Edge {
         writes: &mut Vec<RecordWrite>,
     ) -> ApiResult<Case> {
         (case.id, case.subject) = (CaseId(id).to_string(), subject.reference.clone());
-        case.receive_time = case.receive_time.or(self.now());
+        case.receive_time = case.receive_time.or(self.context.now());
         case.due_time = months_after(stored_time(case.receive_time), 1).map(timestamp);
         let stored = StoredCase {
             case: self.with_overdue(case),
@@ -179,7 +181,7 @@ impl Edge {
         if stored.case.close_time.is_some() {
             return Err(case_closed());
         }
-        stored.case.action_time = self.now();
+        stored.case.action_time = self.context.now();
         self.case_writes(&stored)
     }
 
@@ -188,11 +190,11 @@ impl Edge {
         if id.is_empty() {
             return Ok(());
         }
-        self.inner.keys.barrier().await?;
+        self.context.keys.barrier().await?;
         match self.case_action(tenant, id, None) {
             // The case was closed while the call ran.
             Err(error) if error.reason == case_closed().reason => Ok(()),
-            writes => self.records().write_control(tenant, writes?).await,
+            writes => self.context.records().write_control(tenant, writes?).await,
         }
     }
 }

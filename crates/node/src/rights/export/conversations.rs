@@ -39,11 +39,11 @@ impl Export {
             let next = self
                 .own
                 .iter()
-                .map(|kid| self.edge.next_conversation(kid, after.as_ref()));
+                .map(|kid| self.rights.chat.next_conversation(kid, after.as_ref()));
             let next = next.collect::<ApiResult<Vec<_>>>()?.into_iter().flatten().min();
             let Some(id) = next else { return Ok(()) };
-            self.edge.inner.keys.barrier().await?;
-            if self.edge.inner.keys.key(id.kid())?.is_some() {
+            self.rights.context.keys.barrier().await?;
+            if self.rights.context.keys.key(id.kid())?.is_some() {
                 self.send_conversation(&id).await?;
             }
             after = next;
@@ -51,7 +51,7 @@ impl Export {
     }
 
     async fn send_conversation(&mut self, id: &ConversationId) -> ApiResult<()> {
-        let (rows, own) = (self.edge.rows(id)?, Arc::clone(&self.own));
+        let (rows, own) = (self.rights.chat.rows(id)?, Arc::clone(&self.own));
         let (row, people) = (
             rows.0.clone(),
             rows.2.iter().map(|row| row.kid).collect::<Vec<_>>(),
@@ -65,12 +65,12 @@ impl Export {
         if !people.iter().any(|kid| own.contains(kid)) && !self.is_named_visibly(id)? {
             return Ok(());
         }
-        let mut view = self.edge.decrypt_conversation(id, rows)?;
+        let mut view = self.rights.chat.decrypt_conversation(id, rows)?;
         if !scope.is_whole {
             (view.naming, view.withheld) = (MaybeErased::Erased, true);
         }
-        self.edge.add_desk(&mut view, &self.reader)?;
-        self.edge.add_read_markers(&mut view, &self.reader)?;
+        self.rights.chat.add_desk(&mut view, &self.reader)?;
+        self.rights.chat.add_read_markers(&mut view, &self.reader)?;
         view.desk
             .read_markers
             .retain(|(at, _)| people.get(*at).is_some_and(|kid| own.contains(kid)));
@@ -101,7 +101,7 @@ impl Export {
         }
         let mut after = Seq(0);
         loop {
-            let page = scan::messages_after(&self.edge.inner.groups, id, &self.reader, after)?;
+            let page = scan::messages_after(&self.rights.context.groups, id, &self.reader, after)?;
             let Some((last, _)) = page.messages.last() else {
                 return Ok(false);
             };
@@ -124,13 +124,13 @@ impl Export {
         scope: &Scope<'_>,
         after: Seq,
     ) -> ApiResult<Option<Seq>> {
-        let edge = self.edge.clone();
-        let page = scan::messages_after(&edge.inner.groups, id, &self.reader, after)?;
+        let rights = Arc::clone(&self.rights);
+        let page = scan::messages_after(&rights.context.groups, id, &self.reader, after)?;
         let Some((last, _)) = page.messages.last() else {
             return Ok(None);
         };
         let (last, authors) = (*last, page.participants.clone());
-        edge.inner.keys.barrier().await?;
+        rights.context.keys.barrier().await?;
         let facts = |(_, message): &(Seq, MessageRow)| {
             let purpose = row
                 .purposes
@@ -149,13 +149,13 @@ impl Export {
         let facts = page.messages.iter().map(facts).collect::<ApiResult<Vec<_>>>()?;
         let mut keys = BTreeSet::from([id.kid()]);
         for set in page.key_sets.values() {
-            if edge.inner.keys.content_key(&set.refs)?.is_some() {
+            if rights.context.keys.content_key(&set.refs)?.is_some() {
                 keys.extend(set.refs.as_slice().iter().map(|key| key.kid));
             }
         }
         let (keys, sent): (Arc<[Kid]>, u64) = (keys.into_iter().collect(), self.summary.messages);
         for (mut message, (number, is_covered, is_blocked)) in
-            edge.decrypt_page(id, page)?.into_iter().zip(facts)
+            rights.cipher.decrypt_page(id, page)?.into_iter().zip(facts)
         {
             let author = authors
                 .get(&number)
@@ -185,9 +185,9 @@ impl Export {
     /// Returns whether another owner of content is restricted, or has ended the purpose for which it was
     /// stored.
     fn is_blocked_by_another(&self, refs: &KeyRefs, purpose: &str) -> ApiResult<bool> {
-        let rules = self.edge.rules(self.subject.tenant)?;
+        let rules = self.rights.gate.rules(self.subject.tenant)?;
         for other in refs.owners().filter(|key| !self.own.contains(&key.kid)) {
-            let cached = self.edge.status(&rules, other.kid)?;
+            let cached = self.rights.gate.status(&rules, other.kid)?;
             let status = cached.as_ref().map(|cached| &cached.status);
             if permit::is_restricted(status) || permit::is_obsolete(status, purpose, refs) {
                 return Ok(true);
@@ -207,10 +207,10 @@ impl Export {
             let MaybeErased::Ok(PartContent::Attachment { id, .. }) = &part.content else {
                 continue;
             };
-            let group = self.edge.inner.groups.of(conversation);
+            let group = self.rights.context.groups.of(conversation);
             let stored = group.with_view(|view| send::stored(view, conversation, id))??;
             let key = stored.map_or(Ok(None), |stored| {
-                self.edge.inner.keys.content_key(&stored.keys.refs)
+                self.rights.context.keys.content_key(&stored.keys.refs)
             })?;
             if key.is_none() {
                 *part = PartView::missing(false);
@@ -230,9 +230,10 @@ impl Export {
         for part in &mut message.parts {
             let mut about = Vec::new();
             for reference in &part.about {
-                let tenant = self.edge.known_tenant(&self.subject.tenant_id).await?;
+                let tenant = self.rights.context.known_tenant(&self.subject.tenant_id).await?;
                 about.push(
-                    self.edge
+                    self.rights
+                        .gate
                         .all_keys_of(&tenant, reference)?
                         .iter()
                         .any(|kid| scope.own.contains(kid)),
@@ -254,8 +255,8 @@ impl Export {
 
     /// Sends the uploads that no message refers to and that only the person's keys encrypt.
     async fn send_uploads(&mut self, id: &ConversationId) -> ApiResult<()> {
-        let edge = self.edge.clone();
-        let (groups, mut after) = (&edge.inner.groups, (*id, AttachmentId::default()));
+        let rights = Arc::clone(&self.rights);
+        let (groups, mut after) = (&rights.context.groups, (*id, AttachmentId::default()));
         loop {
             let page = groups
                 .of(id)
@@ -281,7 +282,7 @@ impl Export {
                 }
                 if own.contains(&false) {
                     self.summary.omitted_parts += u64::from(own.contains(&true));
-                } else if edge.inner.keys.content_key(&stored.keys.refs)?.is_some() {
+                } else if rights.context.keys.content_key(&stored.keys.refs)?.is_some() {
                     self.send_attachment(id, name.1, Attachment::default()).await?;
                 }
             }
@@ -298,28 +299,29 @@ impl Export {
         id: AttachmentId,
         described: Attachment,
     ) -> ApiResult<()> {
-        let edge = self.edge.clone();
-        let stored = edge
-            .inner
+        let rights = Arc::clone(&self.rights);
+        let stored = rights
+            .context
             .groups
             .of(conversation)
             .with_view(|view| send::stored(view, conversation, &id))??;
         let stored = stored.ok_or_else(ApiError::erased)?;
         let keys = stored.keys.refs.as_slice().iter().map(|key| key.kid).collect();
-        edge.inner.keys.barrier().await?;
+        rights.context.keys.barrier().await?;
         let attachment = Attachment {
             id: id.to_string(),
-            size: edge.size(conversation, &id, &stored)?,
+            size: rights.chat.size(conversation, &id, &stored)?,
             ..described
         };
         for number in 0..stored.row.chunks {
             if number > 0 {
-                edge.inner.keys.barrier().await?;
+                rights.context.keys.barrier().await?;
             }
             let piece = AttachmentPiece {
                 attachment: Some(attachment.clone()),
                 offset: u64::from(number) * CHUNK_BYTES,
-                chunk: edge
+                chunk: rights
+                    .chat
                     .decrypt_chunk(conversation, &id, number, &stored)?
                     .expose()
                     .to_vec()

@@ -39,7 +39,7 @@ impl Export {
         .await?;
         self.send_accesses().await?;
         self.send_all(Collection::CaseText, |it: Opened<Case>| {
-            let case = self.edge.case_with_id(self.subject.tenant, &it.name.id)?;
+            let case = self.rights.case_with_id(self.subject.tenant, &it.name.id)?;
             // The reviewer is another person.
             let reviewer = String::new();
             Ok(case.map(|case| Item::Case(Case { reviewer, ..case })))
@@ -52,13 +52,14 @@ impl Export {
         if self.rules.settings.policy.is_none() {
             return Ok(());
         }
-        self.edge.flush_all_ledgers().await?;
+        self.rights.ledger.flush_all_ledgers().await?;
         for kid in self.own.iter() {
             let mut after = None;
             loop {
-                self.edge.inner.keys.barrier().await?;
+                self.rights.context.keys.barrier().await?;
                 let (page, last) = self
-                    .edge
+                    .rights
+                    .ledger
                     .access_page(&self.subject, *kid, after.as_ref(), PAGE, false)
                     .await?;
                 for access in page {
@@ -81,9 +82,19 @@ impl Export {
     ) -> ApiResult<()> {
         for kid in self.own.iter() {
             let (prefix, mut after) = (RecordName::new(collection, *kid, []), None);
-            while !self.edge.records().rows(&prefix, after.as_ref(), 1)?.is_empty() {
-                self.edge.inner.keys.barrier().await?;
-                let (page, last) = self.edge.records().page::<T>(&prefix, after.as_ref(), PAGE)?;
+            while !self
+                .rights
+                .context
+                .records()
+                .rows(&prefix, after.as_ref(), 1)?
+                .is_empty()
+            {
+                self.rights.context.keys.barrier().await?;
+                let (page, last) = self
+                    .rights
+                    .context
+                    .records()
+                    .page::<T>(&prefix, after.as_ref(), PAGE)?;
                 for record in page {
                     let keys = record.refs.as_slice().iter().map(|key| key.kid).collect();
                     if let Some(item) = item(record)? {

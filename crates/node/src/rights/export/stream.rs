@@ -11,11 +11,12 @@ use tokio::sync::mpsc;
 
 use crate::accountability::ledger::buffer::Object;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::{ConversationView, Edge, MessageView};
+use crate::chat::{ConversationView, MessageView};
+use crate::gate::subject::Subject;
 use crate::identity::caller::{Caller, Reader};
 use crate::records::retry_conflicts;
+use crate::rights::RightsService;
 use crate::rights::permit::{Refusal, Rules};
-use crate::rights::subject::Subject;
 
 /// Number of items that wait for a slow caller.
 const BUFFER: usize = 8;
@@ -35,7 +36,7 @@ type Keyed = ApiResult<(ExportItem, Arc<[Kid]>)>;
 
 /// The task that produces an export. It holds key ids and no keys.
 pub(super) struct Export {
-    pub(super) edge: Edge,
+    pub(super) rights: Arc<RightsService>,
     pub(super) subject: Subject,
     /// The keys of the person and of their linked visitors.
     pub(super) own: Arc<[Kid]>,
@@ -55,30 +56,30 @@ fn erased_meanwhile() -> ApiError {
     )
 }
 
-impl Edge {
+impl RightsService {
     /// Streams everything that is stored about a person.
     pub async fn export_subject(
-        &self,
+        self: &Arc<Self>,
         tenant: &TenantId,
         caller: &Caller,
         request: ExportSubjectRequest,
     ) -> ApiResult<BoxStream<'static, ApiResult<ExportItem>>> {
-        let permit = self.inner.transfers.acquire(tenant, &caller.reader()?)?;
-        let subject = self.known_subject(tenant, &request.subject).await?;
-        let rules = self.rules(subject.tenant)?;
+        let permit = self.context.transfers.acquire(tenant, &caller.reader()?)?;
+        let subject = self.gate.known_subject(tenant, &request.subject).await?;
+        let rules = self.gate.rules(subject.tenant)?;
         if rules.unconfirmed_since.is_some() {
             return Err(Refusal::RestoreUnconfirmed.into());
         }
-        self.barrier_of_all().await?;
+        self.context.barrier_of_all().await?;
         let own = self.own_keys(subject.tenant, &subject.kids)?;
         self.case_action(subject.tenant, &request.case_id, Some(&own))?;
-        if let Some(visit) = self.visit(tenant, caller, Object::Export, "").await? {
-            self.store_reads(&[(visit, own.clone())]).await?;
+        if let Some(visit) = self.ledger.visit(tenant, caller, Object::Export, "").await? {
+            self.ledger.store_reads(&[(visit, own.clone())]).await?;
         }
         let (out, items) = mpsc::channel(BUFFER);
         let own: Arc<[Kid]> = own.into();
         let export = Export {
-            edge: self.clone(),
+            rights: Arc::clone(self),
             subject,
             own: Arc::clone(&own),
             rules,
@@ -88,19 +89,19 @@ impl Edge {
             out,
         };
         tokio::spawn(export.run(request.case_id));
-        let state = Some((self.clone(), items, permit));
+        let state = Some((Arc::clone(self), items, permit));
         let guarded = stream::unfold(state, move |state| {
             let own = Arc::clone(&own);
             async move {
-                let (edge, mut items, permit) = state?;
+                let (rights, mut items, permit) = state?;
                 let item = items.recv().await?.and_then(|(item, keys)| {
                     // Content that was decrypted before a fence must not be delivered after it.
                     for kid in keys.iter().chain(own.iter()) {
-                        edge.inner.keys.key(*kid)?.ok_or_else(erased_meanwhile)?;
+                        rights.context.keys.key(*kid)?.ok_or_else(erased_meanwhile)?;
                     }
                     Ok(item)
                 });
-                let next = item.is_ok().then_some((edge, items, permit));
+                let next = item.is_ok().then_some((rights, items, permit));
                 Some((item, next))
             }
         });
@@ -110,7 +111,7 @@ impl Edge {
 
 impl Export {
     async fn run(mut self, case_id: String) {
-        let stopping = self.edge.inner.stopping.clone();
+        let stopping = self.rights.context.stopping.clone();
         let result = stopping
             .run_until_cancelled(Box::pin(self.produce(&case_id)))
             .await;
@@ -126,21 +127,21 @@ impl Export {
     }
 
     async fn produce(&mut self, case_id: &str) -> ApiResult<()> {
-        let (edge, tenant) = (self.edge.clone(), self.subject.tenant);
+        let (rights, tenant) = (Arc::clone(&self.rights), self.subject.tenant);
         let policy = self.rules.settings.policy.clone().unwrap_or_default();
         let header = ExportHeader {
             subject: self.subject.reference.clone(),
             portable: self.is_portable,
-            time: edge.now(),
-            facts: Some(edge.facts(tenant, policy, |_| true)?),
-            status: Some(edge.subject_status(tenant, self.subject.kid()?)?),
+            time: rights.context.now(),
+            facts: Some(rights.facts(tenant, policy, |_| true)?),
+            status: Some(rights.subject_status(tenant, self.subject.kid()?)?),
         };
         self.send_record(Item::Header(header)).await?;
         self.send_records().await?;
         self.send_conversations().await?;
-        retry_conflicts(|| edge.note_action(tenant, case_id)).await?;
+        retry_conflicts(|| rights.note_action(tenant, case_id)).await?;
         // The summary claims that the export is complete, so every acknowledged erasure must be known.
-        edge.inner.keys.barrier().await?;
+        rights.context.keys.barrier().await?;
         self.send_record(Item::Summary(self.summary)).await
     }
 

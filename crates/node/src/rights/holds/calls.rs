@@ -12,14 +12,15 @@ use eunoe_types::{ConversationId, HoldId, Kid, TenantId, limits};
 
 use super::pins;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::{ConversationName, Edge};
+use crate::chat::ConversationName;
 use crate::records::propose;
+use crate::rights::RightsService;
 use crate::wire::{self, bounded, id16, stored_time, timestamp};
 
 /// Maximum bytes of a hold's note, which keeps the list of all holds below 3 MiB.
 const NOTE_BYTES_MAX: usize = 1_024;
 
-impl Edge {
+impl RightsService {
     /// Places a hold. Everything that it covers is pinned when this returns.
     pub async fn place_hold(
         &self,
@@ -33,22 +34,30 @@ impl Edge {
         let review = request
             .review_time
             .ok_or_else(|| ApiError::invalid("review_time", "must be set"))?;
-        let (review, placed) = (wire::time("review_time", review)?, stored_time(self.now()));
+        let (review, placed) = (
+            wire::time("review_time", review)?,
+            stored_time(self.context.now()),
+        );
         if review.day() < placed.day() || review > placed.after_days(limits::RETENTION_DAYS_MAX) {
             return Err(ApiError::invalid(
                 "review_time",
                 "must be from today to a hundred years ahead",
             ));
         }
-        let tenant = self.start_call(tenant_id).await?;
+        let tenant = self.context.start_call(tenant_id).await?;
         let id = HoldId(
-            self.id_for(tenant_id, Collection::HoldText, &request.request_id)
+            self.gate
+                .id_for(tenant_id, Collection::HoldText, &request.request_id)
                 .await?,
         );
         let (target, mut text) = self.hold_target(tenant_id, request.target).await?;
         text.note = request.note;
         let name = RecordName::new(Collection::HoldText, target, id.0);
-        let writes = vec![self.records().put(name, &[tenant], Expected::Any, &text)?];
+        let writes = vec![
+            self.context
+                .records()
+                .put(name, &[tenant], Expected::Any, &text)?,
+        ];
         let hold = HoldRow {
             target,
             ground: u8::try_from(request.ground).unwrap_or_default(),
@@ -56,10 +65,10 @@ impl Edge {
             placed,
             is_released: false,
         };
-        let groups = &self.inner.groups;
+        let groups = &self.context.groups;
         propose(groups, tenant, RightsAction::PlaceHold { id, hold, writes }).await?;
         let pinned = async {
-            self.inner.keys.barrier().await?;
+            self.context.keys.barrier().await?;
             pins::extend(groups, tenant).await?;
             let stored = groups
                 .control()
@@ -76,11 +85,11 @@ impl Edge {
         let mut hold = Hold::default();
         let name = match target {
             Some(Target::Subject(reference)) => {
-                let subject = self.subject(tenant_id, "subject", &reference).await?;
-                let tenant = self.known_tenant(tenant_id).await?;
+                let subject = self.gate.subject(tenant_id, "subject", &reference).await?;
+                let tenant = self.context.known_tenant(tenant_id).await?;
                 if subject.kids.is_empty()
                     && self
-                        .inner
+                        .context
                         .keys
                         .known_subject(&tenant, &subject.reference)?
                         .is_some()
@@ -98,7 +107,7 @@ impl Edge {
                         adoptions: subject.kids[1..].iter().map(|other| (kid, *other)).collect(),
                         ..WriteRecords::default()
                     };
-                    propose(&self.inner.groups, subject.tenant, RightsAction::Write(batch)).await?;
+                    propose(&self.context.groups, subject.tenant, RightsAction::Write(batch)).await?;
                 }
                 hold.subject = subject.reference;
                 return Ok((kid, hold));
@@ -124,9 +133,10 @@ impl Edge {
                 ));
             }
         };
-        let tenant = self.known_tenant(tenant_id).await?;
-        let id = self.resolve(&tenant, &name).await?;
+        let tenant = self.context.known_tenant(tenant_id).await?;
+        let id = self.conversations.resolve(&tenant, &name).await?;
         hold.conversation_id = self
+            .conversations
             .conversation(&tenant, &id, "conversation")
             .await?
             .id
@@ -135,15 +145,16 @@ impl Edge {
     }
 
     fn hold_view(&self, id: HoldId, row: &HoldRow) -> ApiResult<Hold> {
-        let text = self
-            .records()
-            .get::<Hold>(&RecordName::new(Collection::HoldText, row.target, id.0))?;
+        let text =
+            self.context
+                .records()
+                .get::<Hold>(&RecordName::new(Collection::HoldText, row.target, id.0))?;
         Ok(Hold {
             id: id.to_string(),
             ground: row.ground.into(),
             review_time: Some(timestamp(row.review)),
             place_time: Some(timestamp(row.placed)),
-            review_due: row.review <= stored_time(self.now()),
+            review_due: row.review <= stored_time(self.context.now()),
             ..text.map(|text| text.value).unwrap_or_default()
         })
     }
@@ -155,7 +166,7 @@ impl Edge {
         request: ReleaseHoldRequest,
     ) -> ApiResult<ReleaseHoldResponse> {
         let id = HoldId(id16("hold_id", &request.hold_id)?);
-        let tenant = self.start_call(tenant).await?;
+        let tenant = self.context.start_call(tenant).await?;
         if !self.finish_release(tenant, id).await? {
             return Err(ApiError::not_found(
                 "hold_id",
@@ -167,7 +178,7 @@ impl Edge {
 
     /// Unpins a hold's keys in batches until it is gone. Returns whether it existed.
     pub(in crate::rights) async fn finish_release(&self, tenant: Kid, id: HoldId) -> ApiResult<bool> {
-        let (groups, mut existed) = (&self.inner.groups, false);
+        let (groups, mut existed) = (&self.context.groups, false);
         while groups
             .control()
             .with_view(|view| control::hold(view, &tenant, &id))??
@@ -175,7 +186,7 @@ impl Edge {
         {
             existed = true;
             propose(groups, tenant, RightsAction::ReleaseHold(id)).await?;
-            self.inner
+            self.context
                 .keys
                 .barrier()
                 .await
@@ -190,9 +201,9 @@ impl Edge {
         tenant: &TenantId,
         _request: ListHoldsRequest,
     ) -> ApiResult<ListHoldsResponse> {
-        let tenant = self.start_call(tenant).await?;
+        let tenant = self.context.start_call(tenant).await?;
         let mut rows = self
-            .inner
+            .context
             .groups
             .control()
             .with_view(|view| control::holds(view, Some(&tenant)))??;

@@ -9,9 +9,9 @@ use eunoe_proto::rights::ProcessingFacts;
 use eunoe_types::Kid;
 
 use crate::api_error::ApiResult;
-use crate::chat::Edge;
+use crate::rights::RightsService;
 
-impl Edge {
+impl RightsService {
     /// Returns the facts for the selected purposes of a policy.
     pub(in crate::rights) fn facts(
         &self,
@@ -19,7 +19,11 @@ impl Edge {
         policy: ProcessingPolicy,
         is_selected: impl Fn(&Purpose) -> bool,
     ) -> ApiResult<ProcessingFacts> {
-        let sites = self.inner.groups.control().with_view(control::storage_sites)??;
+        let sites = self
+            .context
+            .groups
+            .control()
+            .with_view(control::storage_sites)??;
         let sites = sites.iter().filter_map(|site| Site::parse(site).ok());
         let countries: BTreeSet<&str> = sites.map(|site| site.country().code()).collect();
         let (mut purposes, mut recipients) = (policy.purposes, policy.recipients);
@@ -34,7 +38,7 @@ impl Edge {
             purposes,
             recipients,
             countries: countries.into_iter().map(str::to_owned).collect(),
-            retentions: self.applied_retentions(tenant)?,
+            retentions: self.retention.applied_retentions(tenant)?,
         })
     }
 }

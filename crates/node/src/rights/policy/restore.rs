@@ -9,30 +9,31 @@ use eunoe_proto::rights::PurposeState;
 use eunoe_types::{Kid, TenantId};
 
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Edge;
+use crate::gate::subject::Subject;
 use crate::records::{self, retry_conflicts};
+use crate::rights::RightsService;
 use crate::rights::permit;
-use crate::rights::subject::Subject;
 
 /// Number of statuses read per batch.
 const PAGE: usize = 128;
 
-impl Edge {
+impl RightsService {
     /// Ends the block that follows a restore. If this fails, the block stays and the call can be repeated.
     pub async fn confirm_restore(
         &self,
         tenant: &TenantId,
         request: ConfirmRestoreRequest,
     ) -> ApiResult<ConfirmRestoreResponse> {
-        let (tenant_id, tenant) = (tenant, self.start_call(tenant).await?);
+        let (tenant_id, tenant) = (tenant, self.context.start_call(tenant).await?);
         let mut response = ConfirmRestoreResponse::default();
-        if self.rules(tenant)?.unconfirmed_since.is_none() {
+        if self.gate.rules(tenant)?.unconfirmed_since.is_none() {
             return Ok(response);
         }
         let mut after = None;
         loop {
             let (page, last) =
-                self.records()
+                self.context
+                    .records()
                     .page_of_all::<Status>(Collection::Status, after.as_ref(), PAGE)?;
             let own = page.into_iter().filter(|status| status.refs.contains(tenant));
             let repairs = own.map(|status| {
@@ -46,8 +47,9 @@ impl Edge {
                 break;
             }
         }
-        records::propose(&self.inner.groups, tenant, RightsAction::ConfirmRestore).await?;
-        self.propagate_fences()
+        records::propose(&self.context.groups, tenant, RightsAction::ConfirmRestore).await?;
+        self.context
+            .propagate_fences()
             .await
             .map_err(ApiError::after_the_effect)?;
         response.confirmed = true;
@@ -61,7 +63,7 @@ impl Edge {
         kid: Kid,
         void_consents: bool,
     ) -> ApiResult<u64> {
-        self.inner.keys.barrier().await?;
+        self.context.keys.barrier().await?;
         let mut family = self.family(tenant, &[kid])?;
         // Linked keys have statuses of their own, which the scan reaches too. The confirmation binds them
         // all.

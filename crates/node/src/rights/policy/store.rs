@@ -13,8 +13,8 @@ use eunoe_types::{ErrorCode, Kid, TenantId};
 use super::former;
 use super::validate::validate;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Edge;
 use crate::records::{retry_conflicts, unchanged};
+use crate::rights::RightsService;
 use crate::wire::timestamp;
 
 /// Maximum versions of a policy.
@@ -92,7 +92,7 @@ fn replace(settings: &mut Settings, mut new: ProcessingPolicy) -> ApiResult<()> 
     Ok(())
 }
 
-impl Edge {
+impl RightsService {
     /// Replaces a tenant's policy. It binds every node when this returns.
     pub async fn put_processing_policy(
         &self,
@@ -108,14 +108,17 @@ impl Edge {
             .iter_mut()
             .for_each(|recipient| recipient.country.make_ascii_uppercase());
         // Create the tenant if needed: a controller sets its policy before the first write.
-        let keys = self.inner.keys.tenant(tenant).await?;
+        let keys = self.context.keys.tenant(tenant).await?;
         for (at, purpose) in policy
             .purposes
             .iter()
             .enumerate()
             .filter(|(_, it)| !it.retention_class.is_empty())
         {
-            let class = self.retention_class(&keys, &purpose.retention_class).await;
+            let class = self
+                .retention
+                .retention_class(&keys, &purpose.retention_class)
+                .await;
             class.map_err(|error| error.within(&format!("policy.purposes[{at}]")))?;
         }
         drop(keys);
@@ -132,7 +135,7 @@ impl Edge {
         let mut settings = before.clone();
         replace(&mut settings, new.clone())?;
         if let Some(old) = &before.policy {
-            let log_size = self.inner.groups.control().with_view(control::event_count)??;
+            let log_size = self.context.groups.control().with_view(control::event_count)??;
             former::remember(&mut settings, old, log_size);
         }
         let (changed, mut writes) = (settings != before, Vec::new());
@@ -151,9 +154,13 @@ impl Edge {
                     message,
                 ));
             }
-            (policy.version, policy.put_time) = (policy.version + 1, self.now());
+            (policy.version, policy.put_time) = (policy.version + 1, self.context.now());
             let name = version_name(tenant, policy.version);
-            writes.push(self.records().put(name, &[tenant], Expected::Absent, policy)?);
+            writes.push(
+                self.context
+                    .records()
+                    .put(name, &[tenant], Expected::Absent, policy)?,
+            );
             writes.push(self.settings_write(tenant, expected, &settings)?);
         }
         self.bind(tenant, writes).await?;
@@ -169,8 +176,8 @@ impl Edge {
         tenant: &TenantId,
         request: GetProcessingPolicyRequest,
     ) -> ApiResult<GetProcessingPolicyResponse> {
-        let tenant = self.start_call(tenant).await?;
-        let rules = self.rules(tenant)?;
+        let tenant = self.context.start_call(tenant).await?;
+        let rules = self.gate.rules(tenant)?;
         let policy = match request.version {
             0 => rules.settings.policy.clone(),
             version => Some(self.policy_version(tenant, version)?),
@@ -184,7 +191,7 @@ impl Edge {
 
     /// Returns a version of a tenant's policy from this node's state.
     pub(crate) fn policy_version(&self, tenant: Kid, version: u32) -> ApiResult<ProcessingPolicy> {
-        let stored = self.records().get(&version_name(tenant, version))?;
+        let stored = self.context.records().get(&version_name(tenant, version))?;
         Ok(stored
             .ok_or_else(|| ApiError::not_found("version", "the policy has no such version"))?
             .value)
@@ -200,7 +207,7 @@ impl Edge {
         if rule == ReferenceRule::Unspecified {
             return Err(ApiError::invalid("rule", "must be a known rule"));
         }
-        self.inner.keys.tenant(tenant).await?;
+        self.context.keys.tenant(tenant).await?;
         retry_conflicts(|| self.try_put_reference_rule(tenant, rule)).await?;
         Ok(PutReferenceRuleResponse { rule: rule.into() })
     }
@@ -218,8 +225,9 @@ impl Edge {
     }
 
     async fn read_settings(&self, tenant: &TenantId) -> ApiResult<(Kid, Expected, Settings)> {
-        let tenant = self.start_call(tenant).await?;
+        let tenant = self.context.start_call(tenant).await?;
         let read = self
+            .context
             .records()
             .get(&RecordName::new(Collection::Settings, tenant, []))?;
         Ok((
@@ -231,14 +239,17 @@ impl Edge {
 
     fn settings_write(&self, tenant: Kid, expected: Expected, settings: &Settings) -> ApiResult<RecordWrite> {
         let name = RecordName::new(Collection::Settings, tenant, []);
-        self.records().put(name, &[tenant], expected, settings)
+        self.context.records().put(name, &[tenant], expected, settings)
     }
 
     /// Writes records, and waits until every node obeys them.
     async fn bind(&self, tenant: Kid, writes: Vec<RecordWrite>) -> ApiResult<()> {
         if !writes.is_empty() {
-            self.records().write_binding(tenant, writes).await?;
+            self.context.records().write_binding(tenant, writes).await?;
         }
-        self.propagate_fences().await.map_err(ApiError::after_the_effect)
+        self.context
+            .propagate_fences()
+            .await
+            .map_err(ApiError::after_the_effect)
     }
 }

@@ -5,8 +5,9 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::chat::{ConversationName, Edge, UploadInput};
+use eunoe_node::chat::{ConversationName, UploadInput};
 use eunoe_node::identity::caller;
+use eunoe_node::services::Services;
 use eunoe_raft::TransportError;
 use eunoe_types::{AttachmentId, TenantId};
 use futures::stream::{self, BoxStream, StreamExt as _};
@@ -28,12 +29,12 @@ const CORRUPT: Text = Text(u32::MAX);
 
 /// Receives a file on the node that was called.
 async fn serve_upload(
-    edge: Edge,
+    services: Services,
     tenant: TenantId,
     input: UploadInput,
     mut pieces: BoxStream<'static, Bytes>,
 ) -> ApiResult<AttachmentId> {
-    let mut upload = edge.upload(&tenant, input).await?;
+    let mut upload = services.chat.upload(&tenant, input).await?;
     while let Some(piece) = pieces.next().await {
         upload.write(&piece).await?;
     }
@@ -44,12 +45,13 @@ async fn serve_upload(
 type Download = (Vec<u8>, Option<ApiError>);
 
 async fn serve_download(
-    edge: Edge,
+    services: Services,
     tenant: TenantId,
     name: ConversationName,
     id: AttachmentId,
 ) -> ApiResult<Download> {
-    let mut pieces = edge
+    let mut pieces = services
+        .chat
         .download(&tenant, &caller::Caller::PLATFORM, &name, id, names::PURPOSE, 0)
         .await?;
     let mut read = Vec::new();
@@ -88,8 +90,8 @@ impl Caller {
             .map(|from| content.slice(from..content.len().min(from + PIECE_BYTES)))
             .collect();
         let tenant = names::tenant(chat.create.tenant);
-        let serve = move |process: &Process, pieces: BoxStream<'static, Bytes>| match process.edge() {
-            Some(edge) => boxed(async move { Some(serve_upload(edge, tenant, input, pieces).await) }),
+        let serve = move |process: &Process, pieces: BoxStream<'static, Bytes>| match process.services() {
+            Some(services) => boxed(async move { Some(serve_upload(services, tenant, input, pieces).await) }),
             None => ready(None),
         };
         let sent = upload(&self.net, Self::route(node), stream::iter(pieces).boxed(), serve);
@@ -117,7 +119,9 @@ impl Caller {
             file.id,
         );
         let response = self
-            .call_edge(node, move |edge| boxed(serve_download(edge, tenant, name, id)))
+            .call_services(node, move |services| {
+                boxed(serve_download(services, tenant, name, id))
+            })
             .await;
         let outcome = match &response {
             Ok(Some(Ok((read, Some(error))))) if read.is_empty() => error_outcome(error),

@@ -24,8 +24,13 @@ impl Caller {
         let (tenant, name) = (names::tenant(chat.create.tenant), ConversationName::Id(chat.id));
         let message = MessageRef::Seq(eunoe_types::Seq(edit.seq));
         let result = self
-            .call_edge(node, move |edge| {
-                boxed(async move { edge.edit(&tenant, &name, &message, names::PURPOSE, &input).await })
+            .call_services(node, move |services| {
+                boxed(async move {
+                    services
+                        .chat
+                        .edit(&tenant, &name, &message, names::PURPOSE, &input)
+                        .await
+                })
             })
             .await;
         let outcome = match &result {
@@ -50,10 +55,12 @@ impl Caller {
         let (tenant, name) = (names::tenant(chat.create.tenant), ConversationName::Id(chat.id));
         let message = MessageRef::Seq(eunoe_types::Seq(seq));
         let result = self
-            .call_edge(node, move |edge| {
+            .call_services(node, move |services| {
                 boxed(async move {
                     let reason = RedactionReason::Withdrawn;
-                    edge.redact(&tenant, &name, &message, names::PURPOSE, reason)
+                    services
+                        .chat
+                        .redact(&tenant, &name, &message, names::PURPOSE, reason)
                         .await
                 })
             })

@@ -40,8 +40,8 @@ impl Caller {
         };
         let name = names::tenant(tenant);
         let result = self
-            .call_edge(node, move |edge| {
-                boxed(async move { edge.erase(&name, request).await })
+            .call_services(node, move |services| {
+                boxed(async move { services.erasure.erase(&name, request).await })
             })
             .await;
         let outcome = match &result {
@@ -67,8 +67,8 @@ impl Caller {
             },
         );
         let result = self
-            .call_edge(node, move |edge| {
-                boxed(async move { edge.cancel_erasure(&name, &id, &by).await })
+            .call_services(node, move |services| {
+                boxed(async move { services.erasure.cancel_erasure(&name, &id, &by).await })
             })
             .await;
         let outcome = match &result {
@@ -89,8 +89,13 @@ impl Caller {
             .ledger
             .start(self.client, node, Operation::GetErasure(number));
         let result = self
-            .call_edge(node, move |edge| {
-                boxed(async move { edge.erasure(None, &id, &ErasureViewer::AnyTenant).await })
+            .call_services(node, move |services| {
+                boxed(async move {
+                    services
+                        .erasure
+                        .erasure(None, &id, &ErasureViewer::AnyTenant)
+                        .await
+                })
             })
             .await;
         let outcome = match &result {

@@ -1,12 +1,13 @@
-//! Client calls. Each crosses the network to one node's edge and is recorded in the history.
+//! Client calls. Each crosses the network to one node's services and is recorded in the history.
 
 use std::time::Duration;
 
 use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_node::chat::{
-    Ack, ConversationName, Edge, MessageInput, MessagePage, PageRequest, PageStart, TailStart as Start,
+    Ack, ConversationName, MessageInput, MessagePage, PageRequest, PageStart, TailStart as Start,
 };
 use eunoe_node::identity::caller;
+use eunoe_node::services::Services;
 use eunoe_raft::TransportError;
 use eunoe_types::AttachmentId;
 use futures::future::BoxFuture;
@@ -83,19 +84,19 @@ impl Caller {
         }
     }
 
-    /// Calls a node's edge. Returns `None` if the node is not serving.
-    pub(crate) async fn call_edge<T, F>(
+    /// Calls a node's services. Returns `None` if the node is not serving.
+    pub(crate) async fn call_services<T, F>(
         &self,
         node: Node,
         serve: F,
     ) -> Result<Option<ApiResult<T>>, TransportError>
     where
         T: Send + 'static,
-        F: FnOnce(Edge) -> BoxFuture<'static, ApiResult<T>> + Send + 'static,
+        F: FnOnce(Services) -> BoxFuture<'static, ApiResult<T>> + Send + 'static,
     {
-        let serve = move |process: &Process| match process.edge() {
-            Some(edge) => {
-                let serving = serve(edge);
+        let serve = move |process: &Process| match process.services() {
+            Some(services) => {
+                let serving = serve(services);
                 boxed(async move { Some(serving.await) })
             }
             None => ready(None),
@@ -110,8 +111,8 @@ impl Caller {
             .start(self.client, node, Operation::Create(create.clone()));
         let (tenant, new) = (names::tenant(create.tenant), names::conversation(&create));
         let result = self
-            .call_edge(node, move |edge| {
-                boxed(async move { edge.create_conversation(&tenant, new).await })
+            .call_services(node, move |services| {
+                boxed(async move { services.chat.create_conversation(&tenant, new).await })
             })
             .await;
         let outcome = match &result {
@@ -139,9 +140,11 @@ impl Caller {
             .start(self.client, node, Operation::Close(chat.create.chat));
         let (tenant, name) = (names::tenant(chat.create.tenant), ConversationName::Id(chat.id));
         let result = self
-            .call_edge(node, move |edge| {
+            .call_services(node, move |services| {
                 boxed(async move {
-                    edge.close_conversation(&tenant, &name, names::PURPOSE, None)
+                    services
+                        .chat
+                        .close_conversation(&tenant, &name, names::PURPOSE, None)
                         .await
                 })
             })
@@ -178,8 +181,8 @@ impl Caller {
         };
         let tenant = names::tenant(chat.create.tenant);
         let result = self
-            .call_edge(node, move |edge| {
-                boxed(async move { edge.append(&tenant, message).await })
+            .call_services(node, move |services| {
+                boxed(async move { services.chat.append(&tenant, message).await })
             })
             .await;
         let outcome = match &result {
@@ -230,9 +233,11 @@ impl Caller {
             size: PAGE,
         };
         let result = self
-            .call_edge(node, move |edge| {
+            .call_services(node, move |services| {
                 boxed(async move {
-                    edge.messages(&tenant, &caller::Caller::PLATFORM, &name, names::PURPOSE, request)
+                    services
+                        .chat
+                        .messages(&tenant, &caller::Caller::PLATFORM, &name, names::PURPOSE, request)
                         .await
                 })
             })
@@ -288,10 +293,11 @@ impl Caller {
             (TailStart::Position { seq, .. }, None) => Start::After(eunoe_types::Seq(seq)),
         };
         let serve = move |process: &Process, _: BoxStream<'static, ()>| {
-            let edge = process.edge();
+            let services = process.services();
             boxed(async move {
-                let edge = edge.ok_or(Outcome::Refused(Refusal::Unavailable))?;
-                let opened = edge
+                let services = services.ok_or(Outcome::Refused(Refusal::Unavailable))?;
+                let opened = services
+                    .chat
                     .tail(&tenant, &caller::Caller::PLATFORM, &name, names::PURPOSE, start)
                     .await;
                 opened.map_err(|error| error_outcome(&error))

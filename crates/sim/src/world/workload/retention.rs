@@ -36,8 +36,8 @@ impl Caller {
             },
         );
         let result = self
-            .call_edge(node, move |edge| {
-                boxed(async move { edge.put_retention(&tenant, rule).await })
+            .call_services(node, move |services| {
+                boxed(async move { services.retention.put_retention(&tenant, rule).await })
             })
             .await;
         matches!(result, Ok(Some(Ok(_))))

@@ -1,11 +1,10 @@
-//! Performs the calls of the desk workload on a node's edge.
+//! Performs the calls of the desk workload on a node's services.
 
 use eunoe_core::data::ParticipantKind;
 use eunoe_node::api_error::ApiResult;
-use eunoe_node::chat::{
-    Caller, ConversationName, Edge, MessageInput, PageRequest, PageStart, Person as Named,
-};
+use eunoe_node::chat::{Caller, ConversationName, MessageInput, PageRequest, PageStart, Person as Named};
 use eunoe_node::erasure::request::{ErasureRequest, ErasureTarget};
+use eunoe_node::services::Services;
 use eunoe_proto::desk::{InboxFilter, ListInboxRequest, SearchMessagesRequest, UpdateConversationRequest};
 use eunoe_types::{ConversationId, Role, TenantId, TimeMs};
 
@@ -95,7 +94,7 @@ impl Ticket {
     }
 
     /// Performs a change, and returns the conversation's id.
-    pub(super) async fn change(self, edge: &Edge, change: Change) -> ApiResult<ConversationId> {
+    pub(super) async fn change(self, services: &Services, change: Change) -> ApiResult<ConversationId> {
         let (tenant, name) = (&names::tenant(TENANT), &ConversationName::Id(self.id));
         let target = (tenant, name, PURPOSE);
         let view = match change {
@@ -105,7 +104,7 @@ impl Ticket {
                     tenant: TENANT,
                     profile: Profile::Support(Person(self.number)),
                 });
-                Box::pin(edge.create_conversation(tenant, new)).await?.0
+                Box::pin(services.chat.create_conversation(tenant, new)).await?.0
             }
             Change::Write(who, text, time) => {
                 let message = MessageInput {
@@ -117,30 +116,37 @@ impl Ticket {
                     time,
                     is_private: who != Who::Visitor,
                 };
-                return Ok(Box::pin(edge.append(tenant, message)).await?.conversation);
+                return Ok(Box::pin(services.chat.append(tenant, message))
+                    .await?
+                    .conversation);
             }
             Change::Assign(who) => {
-                Box::pin(edge.assign(target, Some(self.person(who).subject), true)).await?
+                Box::pin(services.desk.assign(target, Some(self.person(who).subject), true)).await?
             }
-            Change::Add(who) => Box::pin(edge.add_participant(target, self.person(who))).await?,
+            Change::Add(who) => Box::pin(services.desk.add_participant(target, self.person(who))).await?,
             Change::Remove(who) => {
-                Box::pin(edge.remove_participant(target, &self.person(who).subject)).await?
+                Box::pin(
+                    services
+                        .desk
+                        .remove_participant(target, &self.person(who).subject),
+                )
+                .await?
             }
             Change::Label => {
                 let request = UpdateConversationRequest {
                     add_labels: vec![LABEL.into()],
                     ..Default::default()
                 };
-                Box::pin(edge.update_conversation(target, &request)).await?
+                Box::pin(services.desk.update_conversation(target, &request)).await?
             }
-            Change::Close => Box::pin(edge.close_conversation(tenant, name, PURPOSE, None)).await?,
-            Change::Reopen => Box::pin(edge.reopen(target)).await?,
-            Change::Erase(scope) => return Box::pin(self.erase(edge, tenant, scope)).await,
+            Change::Close => Box::pin(services.chat.close_conversation(tenant, name, PURPOSE, None)).await?,
+            Change::Reopen => Box::pin(services.desk.reopen(target)).await?,
+            Change::Erase(scope) => return Box::pin(self.erase(services, tenant, scope)).await,
         };
         Ok(view.id)
     }
 
-    async fn erase(self, edge: &Edge, tenant: &TenantId, scope: Scope) -> ApiResult<ConversationId> {
+    async fn erase(self, services: &Services, tenant: &TenantId, scope: Scope) -> ApiResult<ConversationId> {
         let request = ErasureRequest {
             target: match scope {
                 Scope::Person => ErasureTarget::Subject(self.person(Who::Visitor).subject),
@@ -155,11 +161,11 @@ impl Ticket {
             own_ids: false,
             person: names::requester("dpo"),
         };
-        edge.erase(tenant, request).await.map(|_| self.id)
+        services.erasure.erase(tenant, request).await.map(|_| self.id)
     }
 
     /// Performs a read.
-    pub(super) async fn look(self, edge: &Edge, who: Who, look: Look) -> ApiResult<Seen> {
+    pub(super) async fn look(self, services: &Services, who: Who, look: Look) -> ApiResult<Seen> {
         let (tenant, name) = (&names::tenant(TENANT), &ConversationName::Id(self.id));
         let (caller, mut messages) = (&self.caller(who), Vec::new());
         let count = match look {
@@ -169,13 +175,13 @@ impl Ticket {
                     start: PageStart::End,
                     size: PAGE,
                 };
-                let page = Box::pin(edge.messages(tenant, caller, name, PURPOSE, request)).await?;
+                let page = Box::pin(services.chat.messages(tenant, caller, name, PURPOSE, request)).await?;
                 let rows = page.messages.iter().map(names::row);
                 messages.extend(rows.map(|row| (row.seq, row.content.text())));
                 page.head.0
             }
             Look::Conversation => {
-                let view = Box::pin(edge.get_conversation(tenant, caller, name, PURPOSE)).await?;
+                let view = Box::pin(services.chat.get_conversation(tenant, caller, name, PURPOSE)).await?;
                 view.head.0
             }
             Look::Inbox | Look::LabelledInbox => {
@@ -188,7 +194,9 @@ impl Ticket {
                     }),
                     ..Default::default()
                 };
-                let entries = Box::pin(edge.list_inbox(tenant, caller, request)).await?.entries;
+                let entries = Box::pin(services.desk.list_inbox(tenant, caller, request))
+                    .await?
+                    .entries;
                 entries.iter().filter(|it| it.conversation.id == self.id).count() as u64
             }
             Look::Search(text) => {
@@ -197,7 +205,7 @@ impl Ticket {
                     purpose: PURPOSE.into(),
                     ..Default::default()
                 };
-                let (hits, _) = Box::pin(edge.search(tenant, caller, None, &request)).await?;
+                let (hits, _) = Box::pin(services.desk.search(tenant, caller, None, &request)).await?;
                 hits.iter().filter(|hit| hit.conversation == self.id).count() as u64
             }
         };

@@ -201,8 +201,8 @@ impl Client {
         for _ in 0..attempts {
             self.workload.sleep(20..300).await;
             let (node, ticket) = (self.workload.node(), self.ticket);
-            let call = self.workload.caller.call_edge(node, move |edge| {
-                boxed(async move { ticket.change(&edge, change).await })
+            let call = self.workload.caller.call_services(node, move |services| {
+                boxed(async move { ticket.change(&services, change).await })
             });
             let answer = answer(call.await);
             self.record(format!("{node:?} {change:?}: {:?}", answer.map(drop)));
@@ -243,8 +243,8 @@ impl Client {
 
     async fn check_node(&self, node: Node, (who, look): (Who, Look), expected: Expected, event: Event) {
         let (caller, ticket) = (&self.workload.caller, self.ticket);
-        let call = caller.call_edge(node, move |edge| {
-            boxed(async move { ticket.look(&edge, who, look).await })
+        let call = caller.call_services(node, move |services| {
+            boxed(async move { ticket.look(&services, who, look).await })
         });
         let answer = answer(call.await);
         let line = format!("{node:?} {who:?} {look:?}: {answer:?}");

@@ -1,11 +1,12 @@
-//! Performs the calls of the rights workload on a node's edge.
+//! Performs the calls of the rights workload on a node's services.
 
 use eunoe_core::control::DEFAULT_CLASS;
 use eunoe_core::data::Profile;
 use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::chat::{ConversationName, Edge, MessageInput, NewConversation, PageRequest, PageStart};
+use eunoe_node::chat::{ConversationName, MessageInput, NewConversation, PageRequest, PageStart};
 use eunoe_node::erasure::request::{ErasureRequest, ErasureTarget};
 use eunoe_node::identity::caller;
+use eunoe_node::services::Services;
 use eunoe_node::wire::timestamp;
 use eunoe_proto::chat::conversation_name::Name;
 use eunoe_proto::policy::{
@@ -95,18 +96,20 @@ pub(super) fn failure(act: Act, error: &ApiError) -> Answer {
 
 impl Case {
     /// Performs a call, and keeps the id that it returns.
-    pub(super) async fn perform(&mut self, edge: &Edge, act: Act) -> ApiResult<Answer> {
+    pub(super) async fn perform(&mut self, services: &Services, act: Act) -> ApiResult<Answer> {
         let (tenant, subject) = (&names::tenant(TENANT), names::reference(self.person));
         match act {
-            Act::PutPolicy => drop(Box::pin(edge.put_processing_policy(tenant, policy_request())).await?),
-            Act::Create => Box::pin(self.create(edge, tenant)).await?,
+            Act::PutPolicy => {
+                drop(Box::pin(services.rights.put_processing_policy(tenant, policy_request())).await?)
+            }
+            Act::Create => Box::pin(self.create(services, tenant)).await?,
             Act::ShowNotice => {
                 let request = RecordNoticeShownRequest {
                     subject,
                     notice: NOTICE.into(),
                     ..Default::default()
                 };
-                Box::pin(edge.record_notice_shown(tenant, request)).await?;
+                Box::pin(services.rights.record_notice_shown(tenant, request)).await?;
             }
             Act::Consent => {
                 let request = RecordConsentRequest {
@@ -116,7 +119,7 @@ impl Case {
                     method: ConsentMethod::Checkbox.into(),
                     ..Default::default()
                 };
-                Box::pin(edge.record_consent(tenant, request)).await?;
+                Box::pin(services.rights.record_consent(tenant, request)).await?;
             }
             Act::Withdraw => {
                 let request = WithdrawConsentRequest {
@@ -124,14 +127,14 @@ impl Case {
                     purpose: name(Purpose::Offers),
                     ..Default::default()
                 };
-                Box::pin(edge.withdraw_consent(tenant, request)).await?;
+                Box::pin(services.rights.withdraw_consent(tenant, request)).await?;
             }
             Act::Restrict => {
                 let request = RestrictSubjectRequest {
                     subject,
                     ..Default::default()
                 };
-                Box::pin(edge.restrict_subject(tenant, request)).await?;
+                Box::pin(services.rights.restrict_subject(tenant, request)).await?;
             }
             Act::Lift => {
                 let request = LiftRestrictionRequest {
@@ -139,20 +142,22 @@ impl Case {
                     informed: true,
                     ..Default::default()
                 };
-                Box::pin(edge.lift_restriction(tenant, request)).await?;
+                Box::pin(services.rights.lift_restriction(tenant, request)).await?;
             }
-            Act::Hold(scope) => Box::pin(self.place_hold(edge, tenant, scope)).await?,
+            Act::Hold(scope) => Box::pin(self.place_hold(services, tenant, scope)).await?,
             Act::Release => {
                 let request = ReleaseHoldRequest {
                     hold_id: self.hold.clone(),
                     ..Default::default()
                 };
-                Box::pin(edge.release_hold(tenant, request)).await?;
+                Box::pin(services.rights.release_hold(tenant, request)).await?;
             }
-            Act::Erase(scope) => Box::pin(self.erase(edge, tenant, scope)).await?,
-            Act::Append(purpose, text) => return Box::pin(self.append(edge, tenant, purpose, text)).await,
-            Act::Read(purpose) => return Box::pin(self.read(edge, tenant, purpose)).await,
-            Act::Inspect => unreachable!("an inspection does not use the edge"),
+            Act::Erase(scope) => Box::pin(self.erase(services, tenant, scope)).await?,
+            Act::Append(purpose, text) => {
+                return Box::pin(self.append(services, tenant, purpose, text)).await;
+            }
+            Act::Read(purpose) => return Box::pin(self.read(services, tenant, purpose)).await,
+            Act::Inspect => unreachable!("an inspection does not use the services"),
         }
         Ok(Answer::Done)
     }
@@ -162,7 +167,7 @@ impl Case {
         self.chat.expect("a scenario creates its conversation first")
     }
 
-    async fn create(&mut self, edge: &Edge, tenant: &TenantId) -> ApiResult<()> {
+    async fn create(&mut self, services: &Services, tenant: &TenantId) -> ApiResult<()> {
         let new = NewConversation {
             time: None,
             profile: Profile::Support,
@@ -176,11 +181,11 @@ impl Case {
             retention_class: DEFAULT_CLASS.into(),
             origin: Vec::new(),
         };
-        self.chat = Some(edge.create_conversation(tenant, new).await?.0.id);
+        self.chat = Some(services.chat.create_conversation(tenant, new).await?.0.id);
         Ok(())
     }
 
-    async fn place_hold(&mut self, edge: &Edge, tenant: &TenantId, scope: Scope) -> ApiResult<()> {
+    async fn place_hold(&mut self, services: &Services, tenant: &TenantId, scope: Scope) -> ApiResult<()> {
         let target = match scope {
             Scope::Person => Target::Subject(names::reference(self.person)),
             Scope::Chat => Target::Conversation(eunoe_proto::chat::ConversationName {
@@ -194,7 +199,8 @@ impl Case {
             request_id: format!("hold-{}", self.person.0),
             ..Default::default()
         };
-        self.hold = edge
+        self.hold = services
+            .rights
             .place_hold(tenant, request)
             .await?
             .hold
@@ -203,7 +209,7 @@ impl Case {
         Ok(())
     }
 
-    async fn erase(&self, edge: &Edge, tenant: &TenantId, scope: Scope) -> ApiResult<()> {
+    async fn erase(&self, services: &Services, tenant: &TenantId, scope: Scope) -> ApiResult<()> {
         let request = ErasureRequest {
             target: match scope {
                 Scope::Person => ErasureTarget::Subject(names::reference(self.person)),
@@ -218,12 +224,12 @@ impl Case {
             own_ids: false,
             person: names::requester("dpo"),
         };
-        edge.erase(tenant, request).await.map(drop)
+        services.erasure.erase(tenant, request).await.map(drop)
     }
 
     async fn append(
         &self,
-        edge: &Edge,
+        services: &Services,
         tenant: &TenantId,
         purpose: Purpose,
         text: Text,
@@ -237,21 +243,22 @@ impl Case {
             parts: vec![names::part(text, &[])],
             purpose: name(purpose),
         };
-        let ack = edge.append(tenant, message).await?;
+        let ack = services.chat.append(tenant, message).await?;
         Ok(match ack.withheld || ack.erased || ack.redacted {
             true => Answer::Hidden,
             false => Answer::Done,
         })
     }
 
-    async fn read(&self, edge: &Edge, tenant: &TenantId, purpose: Purpose) -> ApiResult<Answer> {
+    async fn read(&self, services: &Services, tenant: &TenantId, purpose: Purpose) -> ApiResult<Answer> {
         let request = PageRequest {
             backward: false,
             start: PageStart::End,
             size: PAGE,
         };
         let (chat, purpose) = (ConversationName::Id(self.id()), name(purpose));
-        let page = edge
+        let page = services
+            .chat
             .messages(tenant, &caller::Caller::PLATFORM, &chat, &purpose, request)
             .await?;
         let texts = page

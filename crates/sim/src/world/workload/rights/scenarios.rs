@@ -199,9 +199,9 @@ impl Client {
     /// Makes and records a call. Also returns the case with the ids that the call returned.
     async fn send(&self, node: Node, act: Act) -> (Answer, Case) {
         let mut case = self.case.clone();
-        let result = self.workload.caller.call_edge(node, move |edge| {
+        let result = self.workload.caller.call_services(node, move |services| {
             boxed(async move {
-                let answer = case.perform(&edge, act).await?;
+                let answer = case.perform(&services, act).await?;
                 Ok((answer, case))
             })
         });

@@ -7,12 +7,12 @@ use eunoe_core::data::{self, ConversationState, ParticipantKind, Profile};
 use eunoe_custody::Tenant;
 use eunoe_types::{Fault, KeyRefs, Kid, MessageId, limits};
 
-use super::access::Content;
-use super::cache::CachedConversation;
-use super::encrypt::EncryptedSection;
-use super::rejection::rejection_error;
-use super::{Edge, Person};
+use super::PolicyGate;
+use super::reads::Content;
 use crate::api_error::{ApiError, ApiResult};
+use crate::chat::Person;
+use crate::chat::cache::CachedConversation;
+use crate::chat::rejection::rejection_error;
 use crate::rights::permit::{self, Involvement, Refusal, Rules};
 
 /// The author of new content.
@@ -61,7 +61,7 @@ impl PartOwners {
     }
 }
 
-impl Edge {
+impl PolicyGate {
     /// Checks a write against the policy, and returns its owners. `about` are the other people whom it
     /// concerns.
     pub(crate) async fn authorise<'a>(
@@ -83,7 +83,7 @@ impl Edge {
             Err(error) if !Refusal::caused(&error) => return Err(error),
             // Another node may have just recorded a consent, created the keys or stored the message.
             Ok(_) | Err(_) => {
-                Box::pin(self.barriers(&cached.id)).await?;
+                Box::pin(self.context.barriers(&cached.id)).await?;
                 check()?
             }
         };
@@ -91,7 +91,7 @@ impl Edge {
             let joins = message.is_some() && author.is_none();
             self.check_before_new_keys(cached, message, joins)?;
             if author.is_none() && (author_owns || joins) {
-                author = Some(self.inner.keys.subject(tenant, &person.subject).await?);
+                author = Some(self.context.keys.subject(tenant, &person.subject).await?);
             }
         }
         if let (Writer::Stored(..), false) = (writer, all_have_keys) {
@@ -132,7 +132,7 @@ impl Edge {
         (writer, author_owns): (Writer<'_>, bool),
         about: &[&str],
     ) -> ApiResult<(Arc<Rules>, Option<Kid>, bool)> {
-        let (rules, keys) = (self.rules(cached.tenant())?, &self.inner.keys);
+        let (rules, keys) = (self.rules(cached.tenant())?, &self.context.keys);
         let author = match writer {
             Writer::Named(person, _) => keys.present_subject(tenant, &person.subject)?,
             Writer::Stored(kid, _) | Writer::Rectified(kid, _) => Some(kid),
@@ -167,7 +167,7 @@ impl Edge {
         message: Option<MessageId>,
         joins: bool,
     ) -> ApiResult<()> {
-        let (id, group) = (&cached.id, self.inner.groups.of(&cached.id));
+        let (id, group) = (&cached.id, self.context.groups.of(&cached.id));
         let (head, stored) = group.with_view(|view| {
             let stored = message
                 .map(|message| data::message_seq(view, id, &message))
@@ -196,14 +196,14 @@ impl Edge {
     ) -> ApiResult<PartOwners> {
         let mut keys = vec![ownership.first];
         for subject in about {
-            let kid = self.inner.keys.subject(tenant, subject).await?;
+            let kid = self.context.keys.subject(tenant, subject).await?;
             if !keys.contains(&kid) {
                 keys.push(kid);
             }
         }
         if let Some(second) = ownership.second.filter(|kid| !keys.contains(kid))
             // Without the key, the visitor's erasure redacts the message.
-            && (keys.len() < KeyRefs::OWNERS_MAX_BEFORE_V7 || Box::pin(self.records().are_supported()).await?)
+            && (keys.len() < KeyRefs::OWNERS_MAX_BEFORE_V7 || Box::pin(self.context.records().are_supported()).await?)
         {
             keys.push(second);
         }
@@ -231,19 +231,19 @@ impl Edge {
     }
 
     /// Returns whether a change that overtook stored sections withholds them. Call this after
-    /// [`is_erased_meanwhile`](Self::is_erased_meanwhile), which waits for all acknowledged changes.
-    pub(crate) fn is_withheld_meanwhile(
+    /// [`is_erased_meanwhile`](crate::chat::Cipher::is_erased_meanwhile), which waits for all acknowledged changes.
+    pub(crate) fn is_withheld_meanwhile<'a>(
         &self,
         cached: &CachedConversation,
         (author, is_by_visitor, purpose): (Kid, bool, u8),
-        sections: &[EncryptedSection],
+        sections: impl Iterator<Item = &'a KeyRefs>,
     ) -> ApiResult<bool> {
         let check = || {
             let rules = self.rules(cached.tenant())?;
             let name = cached.purpose_name(purpose);
-            for section in sections.iter().filter(|_| rules.is_active) {
+            for refs in sections.filter(|_| rules.is_active) {
                 let content = Content {
-                    refs: &section.refs,
+                    refs,
                     author,
                     is_by_visitor,
                     purpose,

@@ -4,8 +4,9 @@ use eunoe_custody::Tenant;
 use eunoe_proto::policy::ReferenceRule;
 use eunoe_types::{Kid, limits, reference};
 
-use super::{Edge, PartInput};
+use super::PolicyGate;
 use crate::api_error::{ApiError, ApiResult};
+use crate::chat::PartInput;
 use crate::rights::permit::Rules;
 
 /// Returns the other spellings under which a person may be stored, the one for new people last.
@@ -20,7 +21,7 @@ fn other_spellings(rules: &Rules, given: &str) -> Vec<String> {
     spellings
 }
 
-impl Edge {
+impl PolicyGate {
     /// Replaces a reference with the spelling under which the person is stored, or will be. A person who was
     /// stored before the rule keeps their spelling.
     pub(crate) fn respell(
@@ -31,7 +32,7 @@ impl Edge {
         given: &mut String,
     ) -> ApiResult<()> {
         for spelling in other_spellings(rules, given) {
-            if self.inner.keys.present_subject(tenant, given)?.is_some() {
+            if self.context.keys.present_subject(tenant, given)?.is_some() {
                 return Ok(());
             }
             if !(1..=limits::REFERENCE_BYTES_MAX).contains(&spelling.len()) {
@@ -58,7 +59,7 @@ impl Edge {
 
     /// Returns the key under which a person's new data is stored, if they have one.
     pub(crate) fn find_subject(&self, tenant: &Tenant, given: &str) -> ApiResult<Option<Kid>> {
-        let keys = &self.inner.keys;
+        let keys = &self.context.keys;
         if let Some(kid) = keys.present_subject(tenant, given)? {
             return Ok(Some(kid));
         }
@@ -71,9 +72,9 @@ impl Edge {
 
     /// Returns all keys in use under a reference and its other spellings, the one for new data first.
     pub(crate) fn all_keys_of(&self, tenant: &Tenant, given: &str) -> ApiResult<Vec<Kid>> {
-        let mut kids = self.inner.keys.subjects_in_use(tenant, given)?;
+        let mut kids = self.context.keys.subjects_in_use(tenant, given)?;
         for spelling in other_spellings(&*self.rules(tenant.key().kid())?, given) {
-            kids.extend(self.inner.keys.subjects_in_use(tenant, &spelling)?);
+            kids.extend(self.context.keys.subjects_in_use(tenant, &spelling)?);
         }
         Ok(kids)
     }

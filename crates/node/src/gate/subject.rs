@@ -5,10 +5,10 @@ use eunoe_proto::policy::{ProcessingPolicy, Purpose};
 use eunoe_types::{Kid, TenantId, limits};
 use prost_types::Timestamp;
 
-use super::permit::Refusal;
+use super::PolicyGate;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Edge;
 use crate::chat::idempotency::random_id;
+use crate::rights::permit::Refusal;
 use crate::wire::{bounded, timestamp};
 
 /// Maximum bytes of a note, reason or other free text.
@@ -49,19 +49,7 @@ impl Subject {
     }
 }
 
-impl Edge {
-    /// Starts a call on behalf of a tenant: passes the control barrier and returns the tenant's key.
-    pub(crate) async fn start_call(&self, tenant: &TenantId) -> ApiResult<Kid> {
-        self.inner.quota.take(tenant, 1)?;
-        self.inner.keys.barrier().await?;
-        self.records().require_support().await?;
-        let kid = self.known_tenant(tenant).await?.key().kid();
-        match self.inner.keys.is_fenced(&kid) {
-            true => Err(ApiError::erased()),
-            false => Ok(kid),
-        }
-    }
-
+impl PolicyGate {
     /// Starts a call about a person, who may have no key yet.
     pub(crate) async fn subject(
         &self,
@@ -70,8 +58,8 @@ impl Edge {
         reference: &str,
     ) -> ApiResult<Subject> {
         bounded(field, reference, 1, limits::REFERENCE_BYTES_MAX)?;
-        let kid = self.start_call(tenant_id).await?;
-        let tenant = self.known_tenant(tenant_id).await?;
+        let kid = self.context.start_call(tenant_id).await?;
+        let tenant = self.context.known_tenant(tenant_id).await?;
         let (kids, mut reference) = (self.all_keys_of(&tenant, reference)?, reference.to_owned());
         self.respell(&tenant, &*self.rules(kid)?, field, &mut reference)?;
         Ok(Subject {
@@ -92,10 +80,10 @@ impl Edge {
     /// Creates a person's key if they have none.
     pub(crate) async fn ensure_key(&self, subject: &mut Subject) -> ApiResult<()> {
         if subject.kids.is_empty() {
-            let tenant = self.known_tenant(&subject.tenant_id).await?;
+            let tenant = self.context.known_tenant(&subject.tenant_id).await?;
             subject
                 .kids
-                .push(self.inner.keys.subject(&tenant, &subject.reference).await?);
+                .push(self.context.keys.subject(&tenant, &subject.reference).await?);
         }
         Ok(())
     }
@@ -126,11 +114,12 @@ impl Edge {
         }
         // The request ids of erasures use the same key, and are text, which never starts with this byte.
         let name = [&[0xff, kind as u8], request_id.as_bytes()].concat();
-        Ok(self.known_tenant(tenant).await?.lookup().message_id(&name).0)
-    }
-
-    /// The time for a record. A person's request is never refused because of the clocks.
-    pub(crate) fn now(&self) -> Option<Timestamp> {
-        Some(timestamp(self.inner.groups.clock().date_or_own()))
+        Ok(self
+            .context
+            .known_tenant(tenant)
+            .await?
+            .lookup()
+            .message_id(&name)
+            .0)
     }
 }

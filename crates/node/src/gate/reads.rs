@@ -6,11 +6,11 @@ use std::sync::Arc;
 use eunoe_core::data::{ParticipantKind, Profile};
 use eunoe_types::{KeyRefs, Kid};
 
-use super::Edge;
-use super::cache::CachedConversation;
-use super::decrypt::{EncryptedPage, SectionKind};
-use super::scan::served_person;
+use super::PolicyGate;
 use crate::api_error::ApiResult;
+use crate::chat::cache::CachedConversation;
+use crate::chat::decrypt::{EncryptedPage, SectionKind};
+use crate::chat::scan::served_person;
 use crate::rights::cache::CachedStatus;
 use crate::rights::permit::{self, Involvement, Refusal, Rules};
 
@@ -23,16 +23,16 @@ pub(crate) struct Content<'a> {
     pub(crate) purpose: u8,
 }
 
-impl Edge {
+impl PolicyGate {
     /// Returns a tenant's rules, according to this node's state.
     pub(crate) fn rules(&self, tenant: Kid) -> ApiResult<Arc<Rules>> {
-        self.inner.rules.rules(self.records(), tenant)
+        self.cache.rules(self.context.records(), tenant)
     }
 
     /// Returns the status of a subject key in use, according to this node's state.
     pub(crate) fn status(&self, rules: &Rules, kid: Kid) -> ApiResult<Option<Arc<CachedStatus>>> {
         match rules.is_active {
-            true => self.inner.rules.status(self.records(), kid),
+            true => self.cache.status(self.context.records(), kid),
             false => Ok(None),
         }
     }
@@ -49,7 +49,7 @@ impl Edge {
         let verdict = rules.permit(status.as_ref().map(|cached| &cached.status), purpose, involvement);
         if verdict == Err(Refusal::ConsentRequired)
             && let Some(kid) = kid
-            && self.inner.keys.key(kid)?.is_none()
+            && self.context.keys.key(kid)?.is_none()
         {
             // The consent was erased with the person, and so was the data.
             return Ok(());
@@ -61,7 +61,7 @@ impl Edge {
     pub(crate) fn served(&self, cached: &CachedConversation) -> ApiResult<Option<Kid>> {
         Ok(match cached.profile {
             Profile::Support if cached.is_staff_led => {
-                Some(served_person(&self.inner.groups, &cached.id, cached.principal)?)
+                Some(served_person(&self.context.groups, &cached.id, cached.principal)?)
             }
             Profile::Support => Some(cached.principal),
             Profile::Peer => None,
@@ -114,7 +114,7 @@ impl Edge {
             let own = rules.permit(status, purpose, involvement).err();
             refusal = refusal.or(own).or(is_obsolete.then_some(Refusal::PurposeEnded));
         }
-        let keys = &self.inner.keys;
+        let keys = &self.context.keys;
         // The purpose key of an ended purpose exists until the re-key, and so does the content.
         let is_ending = |kid: &Kid| refusal == Some(Refusal::PurposeEnded) && keys.is_fenced(kid);
         let exists = || {

@@ -1,0 +1,192 @@
+//! The state that the calls of all capabilities share, and the barriers that they pass.
+
+use std::num::NonZeroU32;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use eunoe_core::control::{self, ErasureRow};
+use eunoe_custody::Tenant;
+use eunoe_raft::GroupHandle;
+use eunoe_types::{ConversationId, ErasureId, Fault, Incarnation, Kid, LogPosition, TenantId};
+use futures::future::join_all;
+use prost_types::Timestamp;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use super::permits::{CallLimiter, Kind};
+use super::quota::Quota;
+use crate::api_error::{ApiError, ApiResult};
+use crate::config::Limits;
+use crate::config::permits::CallLimits;
+use crate::custody::keys::{BARRIER_TIMEOUT, FENCE_SPREAD, Keys};
+use crate::groups::Groups;
+use crate::peer::calls::Peers;
+use crate::records::Records;
+use crate::telemetry::metrics;
+use crate::telemetry::trace::{self, Stage};
+use crate::wire::timestamp;
+
+/// Limits on concurrent attachment uploads and downloads. Each uses about 1 MiB of memory: a chunk as
+/// received, its ciphertext, and the connection's buffer.
+const TRANSFERS: CallLimits = CallLimits {
+    all: 128,
+    per_tenant: 64,
+    per_person: 4,
+};
+
+/// What every client call of one node uses.
+pub(crate) struct CallContext {
+    pub(crate) groups: Arc<Groups>,
+    pub(crate) keys: Keys,
+    pub(crate) peers: Peers,
+    pub(crate) quota: Quota,
+    pub(crate) tails: Arc<CallLimiter>,
+    pub(crate) transfers: Arc<CallLimiter>,
+    pub(crate) stopping: CancellationToken,
+    incarnation: OnceLock<Incarnation>,
+}
+
+impl CallContext {
+    /// Long-running calls end when `stopping` is cancelled.
+    pub(crate) fn new(
+        groups: Arc<Groups>,
+        keys: Keys,
+        peers: Peers,
+        limits: &Limits,
+        stopping: CancellationToken,
+    ) -> Self {
+        Self {
+            groups,
+            keys,
+            peers,
+            quota: Quota::new(NonZeroU32::new(limits.tenant_messages_per_second)),
+            tails: Arc::new(CallLimiter::new(Kind::Tails, limits.tails)),
+            transfers: Arc::new(CallLimiter::new(Kind::Transfers, TRANSFERS)),
+            stopping,
+            incarnation: OnceLock::new(),
+        }
+    }
+
+    /// The records of all groups.
+    pub(crate) fn records(&self) -> Records<'_> {
+        Records {
+            keys: &self.keys,
+            groups: &self.groups,
+        }
+    }
+
+    /// Returns a tenant that has keys. A tenant without keys has no conversation to read or append to.
+    pub(crate) async fn known_tenant(&self, id: &TenantId) -> ApiResult<Arc<Tenant>> {
+        if let Some(tenant) = self.keys.known_tenant(id)? {
+            return Ok(tenant);
+        }
+        // Another node may have just created its keys.
+        self.keys.barrier().await?;
+        let tenant = self.keys.known_tenant(id)?;
+        tenant.ok_or_else(|| ApiError::not_found("tenant", "no such tenant"))
+    }
+
+    /// Passes the barriers of a conversation's group and of the control group in parallel. Nothing is
+    /// decrypted until both have passed (docs/design/erasure.md, rule R2).
+    pub(crate) async fn barriers(&self, conversation: &ConversationId) -> ApiResult<()> {
+        let data = self.barrier_of(self.groups.of(conversation));
+        let started = Instant::now();
+        let both = async { tokio::join!(self.keys.barrier(), data) };
+        let (control, data) = trace::within(Stage::Barrier, &[], both).await;
+        metrics::record_duration(&metrics::BARRIER, started.elapsed(), &[]);
+        control?;
+        data?;
+        Ok(())
+    }
+
+    /// Passes the barrier of one group.
+    pub(crate) async fn barrier_of(&self, group: &GroupHandle) -> ApiResult<()> {
+        let barrier = group.read_barrier(BARRIER_TIMEOUT);
+        // Boxed, like the control group's barrier.
+        Box::pin(self.keys.while_held(barrier)).await??;
+        Ok(())
+    }
+
+    /// Passes the barriers of all groups.
+    pub(crate) async fn barrier_of_all(&self) -> ApiResult<()> {
+        let groups = self.groups.all().map(|group| self.barrier_of(group));
+        futures::future::try_join_all(groups).await?;
+        Ok(())
+    }
+
+    pub(crate) fn incarnation(&self) -> ApiResult<Incarnation> {
+        if let Some(cached) = self.incarnation.get() {
+            return Ok(*cached);
+        }
+        let genesis = self.groups.control().with_view(control::genesis)??;
+        let genesis = genesis
+            .ok_or_else(|| ApiError::unavailable("NODE_SEALED", "the realm is not bootstrapped yet"))?;
+        Ok(*self.incarnation.get_or_init(|| genesis.incarnation))
+    }
+
+    /// Rejects a token from another incarnation, where sequence numbers may refer to different messages.
+    pub(crate) fn check_incarnation(&self, given: Incarnation) -> ApiResult<()> {
+        if given == self.incarnation()? {
+            return Ok(());
+        }
+        let message = "the data was restored after this position was issued; read again";
+        Err(ApiError::precondition("OTHER_INCARNATION", message))
+    }
+
+    /// Returns the control group's applied index on this node.
+    pub(crate) fn control_index(&self) -> u64 {
+        let applied: Option<LogPosition> = self.groups.control().applied();
+        applied.map_or(0, |at| at.index)
+    }
+
+    /// Starts a call on behalf of a tenant: passes the control barrier and returns the tenant's key.
+    pub(crate) async fn start_call(&self, tenant: &TenantId) -> ApiResult<Kid> {
+        self.quota.take(tenant, 1)?;
+        self.keys.barrier().await?;
+        self.records().require_support().await?;
+        let kid = self.known_tenant(tenant).await?.key().kid();
+        match self.keys.is_fenced(&kid) {
+            true => Err(ApiError::erased()),
+            false => Ok(kid),
+        }
+    }
+
+    /// The time for a record. A person's request is never refused because of the clocks.
+    pub(crate) fn now(&self) -> Option<Timestamp> {
+        Some(timestamp(self.groups.clock().date_or_own()))
+    }
+
+    /// Applies the committed control state on this node and waits for the other nodes to apply it, so that
+    /// they reject appends and end streams before the response is sent. A node that does not confirm is
+    /// waited for only until the deadline: it applies the fence before it decrypts anything again, and before
+    /// it reports a message as readable.
+    pub(crate) async fn propagate_fences(&self) -> ApiResult<()> {
+        let control_index = self.keys.barrier().await?;
+        let control = self.groups.control();
+        // Recovery holders accept no messages.
+        let (nodes, recovery_holders) = control.with_view(|view| {
+            Ok::<_, Fault>((control::admitted(view)?, control::recovery_holders(view)?))
+        })??;
+        let here = control.node_id();
+        let others = nodes
+            .into_iter()
+            .filter(|node| *node != here && !recovery_holders.contains(node));
+        let deadline = Instant::now() + FENCE_SPREAD;
+        let confirmed = others.map(async |node| {
+            let confirmed = self.peers.await_applied(node, control_index, FENCE_SPREAD).await;
+            if let Err(error) = confirmed {
+                tracing::debug!(%node, %error, "a node did not confirm that it applied a fence");
+                tokio::time::sleep_until(deadline).await;
+            }
+        });
+        join_all(confirmed).await;
+        Ok(())
+    }
+
+    pub(crate) fn erasure_row(&self, id: &ErasureId) -> ApiResult<Option<ErasureRow>> {
+        Ok(self
+            .groups
+            .control()
+            .with_view(|view| control::erasure(view, id))??)
+    }
+}

@@ -1,0 +1,7 @@
+//! What all client calls share: the node's groups and keys, and the limits on callers.
+
+mod context;
+pub(crate) mod permits;
+mod quota;
+
+pub(crate) use context::CallContext;

@@ -1,0 +1,17 @@
+//! The policy gate, which every call with personal data passes (docs/design/rights.md#the-policy-check).
+
+pub(crate) mod ownership;
+pub(crate) mod reads;
+mod references;
+pub(crate) mod subject;
+
+use std::sync::Arc;
+
+use crate::call::CallContext;
+use crate::rights::cache::RuleCache;
+
+/// Decides whom a reference means, and whether their data may be stored or served for a purpose.
+pub(crate) struct PolicyGate {
+    pub(crate) context: Arc<CallContext>,
+    pub(crate) cache: Arc<RuleCache>,
+}

@@ -1,0 +1,149 @@
+//! The services that answer client calls, one for each capability. This is the only place that connects them,
+//! and each depends only on those that are created before it.
+//!
+//! A service takes validated input. It encrypts content before anything is proposed, and decrypts it after the
+//! control barrier. No layer below sees plaintext.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+use tokio::sync::Semaphore;
+
+use crate::accountability::AccountabilityService;
+use crate::accountability::ledger::AccessLedger;
+use crate::accountability::ledger::flush;
+use crate::accountability::recipients::Notifier;
+use crate::api_error::ApiResult;
+use crate::call::CallContext;
+use crate::chat::cache::ConversationCache;
+use crate::chat::screen;
+use crate::chat::service::RELAYS_MAX;
+use crate::chat::{ChatService, Cipher};
+use crate::context::NodeContext;
+use crate::desk::DeskService;
+use crate::erasure::ErasureService;
+use crate::erasure::scope::Eraser;
+use crate::gate::PolicyGate;
+use crate::retention::rules::RetentionService;
+use crate::rights::RightsService;
+use crate::rights::jobs;
+
+/// The services of one node. Clones share them.
+#[derive(Clone)]
+pub struct Services {
+    /// Retention rules.
+    pub retention: Arc<RetentionService>,
+    /// Conversations, messages, attachments and tails.
+    pub chat: Arc<ChatService>,
+    /// Policies, consent, the rights of data subjects, cases and legal holds.
+    pub rights: Arc<RightsService>,
+    /// The support desk.
+    pub desk: Arc<DeskService>,
+    /// Erasures.
+    pub erasure: Arc<ErasureService>,
+    /// Recipients, the access ledger, breaches, documents and reports.
+    pub accountability: Arc<AccountabilityService>,
+}
+
+impl Services {
+    pub(crate) fn new(shared: &NodeContext, context: CallContext) -> Self {
+        let (context, limits) = (Arc::new(context), &shared.config.limits);
+        let gate = Arc::new(PolicyGate {
+            context: context.clone(),
+            cache: Arc::clone(&shared.rules),
+        });
+        let cipher = Arc::new(Cipher {
+            context: context.clone(),
+            gate: gate.clone(),
+        });
+        let conversations = Arc::new(ConversationCache {
+            context: context.clone(),
+            entries: quick_cache::sync::Cache::new(limits.cached_conversations),
+        });
+        let ledger = Arc::new(AccessLedger {
+            context: context.clone(),
+            gate: gate.clone(),
+            cipher: cipher.clone(),
+            buffer: Arc::clone(&shared.ledger),
+        });
+        let retention = Arc::new(RetentionService {
+            context: context.clone(),
+        });
+        let notifier = Arc::new(Notifier {
+            context: context.clone(),
+            gate: gate.clone(),
+            conversations: conversations.clone(),
+        });
+        let eraser = Arc::new(Eraser {
+            context: context.clone(),
+            notifier: notifier.clone(),
+        });
+        let chat = Arc::new(ChatService {
+            context: context.clone(),
+            gate: gate.clone(),
+            cipher: cipher.clone(),
+            conversations: conversations.clone(),
+            ledger: ledger.clone(),
+            retention: retention.clone(),
+            hub: Arc::clone(&shared.hub),
+            tokens_have_control_index: AtomicBool::new(false),
+            relays: Arc::new(Semaphore::new(RELAYS_MAX)),
+        });
+        let rights = Arc::new(RightsService {
+            context: context.clone(),
+            gate: gate.clone(),
+            cipher: cipher.clone(),
+            conversations: conversations.clone(),
+            ledger: ledger.clone(),
+            retention: retention.clone(),
+            notifier: notifier.clone(),
+            eraser: eraser.clone(),
+            chat: chat.clone(),
+        });
+        let desk = Arc::new(DeskService {
+            context: context.clone(),
+            gate: gate.clone(),
+            cipher: cipher.clone(),
+            conversations: conversations.clone(),
+            ledger: ledger.clone(),
+            chat: chat.clone(),
+            rights: rights.clone(),
+        });
+        let erasure = Arc::new(ErasureService {
+            context: context.clone(),
+            gate: gate.clone(),
+            conversations: conversations.clone(),
+            notifier: notifier.clone(),
+            eraser: eraser.clone(),
+            rights: rights.clone(),
+        });
+        let accountability = Arc::new(AccountabilityService {
+            context: context.clone(),
+            gate: gate.clone(),
+            ledger: ledger.clone(),
+            retention: retention.clone(),
+            notifier: notifier.clone(),
+            rights: rights.clone(),
+        });
+        Self {
+            retention,
+            chat,
+            rights,
+            desk,
+            erasure,
+            accountability,
+        }
+    }
+
+    /// Starts the background tasks of the services. They do not keep the services alive.
+    pub(crate) fn start_tasks(&self, shared: &Arc<NodeContext>) {
+        shared.spawn(jobs::run(&self.rights, &self.desk));
+        shared.spawn(flush::run(&self.chat.ledger));
+        shared.spawn(screen::run(&self.chat));
+    }
+
+    /// Stores this node's buffered reads in the access ledger. Do not cancel it unless the node is stopping.
+    pub async fn flush_ledger(&self) -> ApiResult<()> {
+        self.chat.ledger.flush_ledger().await
+    }
+}
