@@ -13,14 +13,12 @@ use eunoe_proto::accountability::ledger_service_server::LedgerService;
 use eunoe_proto::accountability::recipient_service_server::RecipientService;
 use eunoe_proto::accountability::report_service_server::ReportService;
 use futures::FutureExt as _;
-use futures::stream::BoxStream;
-use tonic::{Request, Response, Status};
 
 use super::audit::{api_error, prove_all};
 use super::auth;
 use super::backups::progress_stream;
-use super::delegate::{delegate, tenant_for};
-use super::status::Respond as _;
+use super::service::{ResponseStream, service};
+use crate::tls::ClientIdentity;
 use crate::transparency::audit::Audit;
 
 /// The accountability services of one node.
@@ -31,16 +29,17 @@ pub struct Accountability {
     faults: Faults,
 }
 
-type ReportStream = BoxStream<'static, Result<proto::GetBreachReportResponse, Status>>;
-
 impl Accountability {
     /// Serves `service` over gRPC, with proofs from `log`.
     pub fn new(service: Arc<AccountabilityService>, log: Arc<dyn Audit>, faults: Faults) -> Self {
         Self { service, log, faults }
     }
 
-    fn report(&self, request: Request<proto::GetBreachReportRequest>) -> ApiResult<ReportStream> {
-        let (caller, body) = (auth::caller(&request)?, request.into_inner());
+    async fn report(
+        &self,
+        caller: ClientIdentity,
+        body: proto::GetBreachReportRequest,
+    ) -> ApiResult<ResponseStream<proto::GetBreachReportResponse>> {
         let tenant = auth::tenant(&caller, &body.tenant)?;
         let (service, scanned) = (self.service.clone(), Arc::new(AtomicU64::new(0)));
         let counter = Arc::clone(&scanned);
@@ -65,9 +64,10 @@ impl Accountability {
 
     async fn pack(
         &self,
-        request: Request<proto::GetEvidencePackRequest>,
+        caller: ClientIdentity,
+        request: proto::GetEvidencePackRequest,
     ) -> ApiResult<proto::GetEvidencePackResponse> {
-        let tenant = auth::tenant(&auth::caller(&request)?, &request.get_ref().tenant)?;
+        let tenant = auth::tenant(&caller, &request.tenant)?;
         let (mut pack, statements) = self.service.unproven_pack(&tenant).await?;
         pack.residency_report = self.log.residency().await.map_err(api_error)?;
         pack.verification_policy = self.log.policy().await.map_err(api_error)?;
@@ -82,8 +82,8 @@ impl Accountability {
     }
 }
 
-delegate! {
-    RecipientService for Accountability {
+service! {
+    RecipientService, for Accountability {
         pull_notifications(PullNotificationsRequest, accessor) -> PullNotificationsResponse;
         ack_notifications(AckNotificationsRequest, accessor) -> AckNotificationsResponse;
         waive_notification(WaiveNotificationRequest) -> WaiveNotificationResponse;
@@ -93,49 +93,36 @@ delegate! {
     }
 }
 
-delegate! {
-    LedgerService for Accountability {
+service! {
+    LedgerService, for Accountability {
         list_accesses(ListAccessesRequest.subject, accessor) -> ListAccessesResponse;
         list_unusual_readers(ListUnusualReadersRequest) -> ListUnusualReadersResponse;
     }
 }
 
-delegate! {
-    BreachService for Accountability {
+service! {
+    BreachService, for Accountability {
         open_breach(OpenBreachRequest) -> OpenBreachResponse;
         update_breach(UpdateBreachRequest) -> UpdateBreachResponse;
         list_breaches(ListBreachesRequest) -> ListBreachesResponse;
         list_affected(ListAffectedRequest) -> ListAffectedResponse;
-    }
-
-    type GetBreachReportStream = ReportStream;
-
-    async fn get_breach_report(
-        &self,
-        request: Request<proto::GetBreachReportRequest>,
-    ) -> Result<Response<ReportStream>, Status> {
-        self.faults.respond(self.report(request))
+        get_breach_report(GetBreachReportRequest) -> [GetBreachReportResponse] as GetBreachReportStream
+            = report(caller, body);
     }
 }
 
-delegate! {
-    DocumentService for Accountability {
+service! {
+    DocumentService, for Accountability {
         add_document(AddDocumentRequest) -> AddDocumentResponse;
         revoke_document(RevokeDocumentRequest) -> RevokeDocumentResponse;
         list_documents(ListDocumentsRequest) -> ListDocumentsResponse;
     }
 }
 
-delegate! {
-    ReportService for Accountability {
+service! {
+    ReportService, for Accountability {
         get_record_of_processing(GetRecordOfProcessingRequest) -> GetRecordOfProcessingResponse;
         check_tenant(CheckTenantRequest) -> CheckTenantResponse;
-    }
-
-    async fn get_evidence_pack(
-        &self,
-        request: Request<proto::GetEvidencePackRequest>,
-    ) -> Result<Response<proto::GetEvidencePackResponse>, Status> {
-        self.faults.respond(self.pack(request).await)
+        get_evidence_pack(GetEvidencePackRequest) -> GetEvidencePackResponse = pack(caller, body);
     }
 }

@@ -8,9 +8,8 @@ use eunoe_node::health::Faults;
 use eunoe_proto::audit as proto;
 use eunoe_proto::audit::audit_service_server::AuditService;
 use eunoe_types::ErrorCode;
-use tonic::{Request, Response, Status};
 
-use super::auth;
+use super::service::service;
 use crate::transparency::audit::{Audit, AuditError};
 
 /// The audit service of one node.
@@ -25,14 +24,29 @@ impl Audits {
         Self { log, faults }
     }
 
-    /// Runs `handler` for an authenticated caller.
-    async fn respond<Q, A>(
-        &self,
-        request: Request<Q>,
-        handler: impl AsyncFnOnce(Q) -> Result<A, AuditError>,
-    ) -> Result<Response<A>, Status> {
-        let handler = async |request| handler(request).await.map_err(api_error);
-        auth::authenticated(&self.faults, request, handler).await
+    async fn checkpoint(&self) -> ApiResult<proto::GetCheckpointResponse> {
+        let checkpoint = self.log.checkpoint().await.map_err(api_error)?;
+        Ok(proto::GetCheckpointResponse { checkpoint })
+    }
+
+    async fn tile(&self, request: proto::GetTileRequest) -> ApiResult<proto::GetTileResponse> {
+        let content = self.log.tile(&request.path).await.map_err(api_error)?.into();
+        Ok(proto::GetTileResponse { content })
+    }
+
+    async fn policy(&self) -> ApiResult<proto::GetPolicyResponse> {
+        let policy = self.log.policy().await.map_err(api_error)?;
+        Ok(proto::GetPolicyResponse { policy })
+    }
+
+    async fn residency(&self) -> ApiResult<proto::GetResidencyReportResponse> {
+        let report = self.log.residency().await.map_err(api_error)?;
+        Ok(proto::GetResidencyReportResponse { report })
+    }
+
+    async fn replace_key(&self) -> ApiResult<proto::ReplaceLogKeyResponse> {
+        self.log.replace_key().await.map_err(api_error)?;
+        Ok(proto::ReplaceLogKeyResponse {})
     }
 }
 
@@ -80,61 +94,13 @@ pub(super) fn api_error(error: AuditError) -> ApiError {
     }
 }
 
-#[tonic::async_trait]
-impl AuditService for Audits {
-    async fn get_checkpoint(
-        &self,
-        request: Request<proto::GetCheckpointRequest>,
-    ) -> Result<Response<proto::GetCheckpointResponse>, Status> {
-        let checkpoint = async |_| {
-            let checkpoint = self.log.checkpoint().await?;
-            Ok(proto::GetCheckpointResponse { checkpoint })
-        };
-        self.respond(request, checkpoint).await
-    }
-
-    async fn get_tile(
-        &self,
-        request: Request<proto::GetTileRequest>,
-    ) -> Result<Response<proto::GetTileResponse>, Status> {
-        let tile = async |request: proto::GetTileRequest| {
-            let content = self.log.tile(&request.path).await?.into();
-            Ok(proto::GetTileResponse { content })
-        };
-        self.respond(request, tile).await
-    }
-
-    async fn get_policy(
-        &self,
-        request: Request<proto::GetPolicyRequest>,
-    ) -> Result<Response<proto::GetPolicyResponse>, Status> {
-        let policy = async |_| {
-            let policy = self.log.policy().await?;
-            Ok(proto::GetPolicyResponse { policy })
-        };
-        self.respond(request, policy).await
-    }
-
-    async fn get_residency_report(
-        &self,
-        request: Request<proto::GetResidencyReportRequest>,
-    ) -> Result<Response<proto::GetResidencyReportResponse>, Status> {
-        let residency = async |_| {
-            let report = self.log.residency().await?;
-            Ok(proto::GetResidencyReportResponse { report })
-        };
-        self.respond(request, residency).await
-    }
-
-    async fn replace_log_key(
-        &self,
-        request: Request<proto::ReplaceLogKeyRequest>,
-    ) -> Result<Response<proto::ReplaceLogKeyResponse>, Status> {
-        let replace = async |_| {
-            self.log.replace_key().await?;
-            Ok(proto::ReplaceLogKeyResponse {})
-        };
-        self.respond(request, replace).await
+service! {
+    AuditService, for Audits {
+        get_checkpoint(GetCheckpointRequest) -> GetCheckpointResponse = checkpoint();
+        get_tile(GetTileRequest) -> GetTileResponse = tile(body);
+        get_policy(GetPolicyRequest) -> GetPolicyResponse = policy();
+        get_residency_report(GetResidencyReportRequest) -> GetResidencyReportResponse = residency();
+        replace_log_key(ReplaceLogKeyRequest) -> ReplaceLogKeyResponse = replace_key();
     }
 }
 

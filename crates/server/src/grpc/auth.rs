@@ -4,12 +4,10 @@ use std::time::SystemTime;
 
 use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_node::chat::{Caller, Reader};
-use eunoe_node::health::Faults;
 use eunoe_types::{ErrorCode, TenantId};
 use futures::stream::{self, Stream, StreamExt as _};
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
-use crate::grpc::status::Respond as _;
 use crate::oidc::TokenError;
 use crate::tls::ClientIdentity;
 
@@ -20,19 +18,6 @@ pub(super) fn caller<T>(request: &Request<T>) -> ApiResult<ClientIdentity> {
         let message = "the caller is not authenticated";
         ApiError::new(ErrorCode::Unauthenticated, "NO_IDENTITY", message)
     })
-}
-
-/// Runs `handler` for an authenticated caller. An error that carries a fault shuts the node down.
-pub(super) async fn authenticated<Q, A>(
-    faults: &Faults,
-    request: Request<Q>,
-    handler: impl AsyncFnOnce(Q) -> ApiResult<A>,
-) -> Result<Response<A>, Status> {
-    let result = match caller(&request) {
-        Ok(_) => handler(request.into_inner()).await,
-        Err(error) => Err(error),
-    };
-    faults.respond(result)
 }
 
 /// Returns the tenant named in a request, if the caller may act for it.

@@ -12,13 +12,13 @@ use eunoe_proto::chat::{
 };
 use eunoe_types::Seq;
 use futures::StreamExt;
-use futures::stream::BoxStream;
-use tonic::{Request, Response, Status, Streaming};
+use tonic::Streaming;
 
 use super::append::{self, AppendStream};
+use super::service::{ResponseStream, service};
 use super::status::to_status;
 use super::{auth, convert, input, tails, transfers};
-use crate::grpc::status::Respond as _;
+use crate::tls::ClientIdentity;
 
 /// The chat service of one node.
 #[derive(Clone)]
@@ -26,8 +26,6 @@ pub struct Chat {
     service: Arc<ChatService>,
     faults: Faults,
 }
-
-type ResponseStream<T> = BoxStream<'static, Result<T, Status>>;
 
 impl Chat {
     /// Serves `service` over gRPC.
@@ -37,10 +35,9 @@ impl Chat {
 
     async fn create(
         &self,
-        request: Request<proto::CreateConversationRequest>,
+        caller: ClientIdentity,
+        request: proto::CreateConversationRequest,
     ) -> ApiResult<proto::CreateConversationResponse> {
-        let caller = auth::caller(&request)?;
-        let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let new = input::new_conversation(request)?;
         // The cluster version only increases, so an origin that can be stored now is stored by the call.
@@ -55,11 +52,10 @@ impl Chat {
 
     async fn get(
         &self,
-        request: Request<proto::GetConversationRequest>,
+        caller: ClientIdentity,
+        request: proto::GetConversationRequest,
     ) -> ApiResult<proto::GetConversationResponse> {
-        let caller = auth::caller(&request)?;
         let reader = auth::reading(&caller)?;
-        let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let name = input::conversation_name(request.conversation)?;
         let purpose = input::purpose("purpose", request.purpose)?;
@@ -74,11 +70,10 @@ impl Chat {
 
     async fn list(
         &self,
-        request: Request<proto::ListConversationsRequest>,
+        caller: ClientIdentity,
+        request: proto::ListConversationsRequest,
     ) -> ApiResult<proto::ListConversationsResponse> {
-        let caller = auth::caller(&request)?;
         let reader = auth::reading(&caller)?;
-        let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let subject = input::subject("subject", request.subject)?;
         auth::only_self(&reader.reader()?, "subject", &subject)?;
@@ -97,10 +92,9 @@ impl Chat {
 
     async fn close(
         &self,
-        request: Request<proto::CloseConversationRequest>,
+        caller: ClientIdentity,
+        request: proto::CloseConversationRequest,
     ) -> ApiResult<proto::CloseConversationResponse> {
-        let caller = auth::caller(&request)?;
-        let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let name = input::conversation_name(request.conversation)?;
         let purpose = input::purpose("purpose", request.purpose)?;
@@ -117,10 +111,9 @@ impl Chat {
     /// Also returns a leader hint if another node leads the conversation's group.
     async fn append(
         &self,
-        request: Request<proto::AppendMessageRequest>,
+        caller: ClientIdentity,
+        request: proto::AppendMessageRequest,
     ) -> ApiResult<(proto::AppendMessageResponse, Option<String>)> {
-        let caller = auth::caller(&request)?;
-        let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let message = request
             .message
@@ -136,10 +129,9 @@ impl Chat {
 
     async fn append_many(
         &self,
-        request: Request<proto::AppendMessagesRequest>,
+        caller: ClientIdentity,
+        request: proto::AppendMessagesRequest,
     ) -> ApiResult<(proto::AppendMessagesResponse, Option<String>)> {
-        let caller = auth::caller(&request)?;
-        let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let (results, leader) = append::batch(&self.service, &tenant, request.messages, &self.faults).await?;
         Ok((proto::AppendMessagesResponse { results }, leader))
@@ -147,11 +139,10 @@ impl Chat {
 
     async fn message(
         &self,
-        request: Request<proto::GetMessageRequest>,
+        caller: ClientIdentity,
+        request: proto::GetMessageRequest,
     ) -> ApiResult<proto::GetMessageResponse> {
-        let caller = auth::caller(&request)?;
         let reader = auth::reading(&caller)?;
-        let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let name = input::conversation_name(request.conversation)?;
         let purpose = input::purpose("purpose", request.purpose)?;
@@ -167,10 +158,9 @@ impl Chat {
 
     async fn edit(
         &self,
-        request: Request<proto::EditMessageRequest>,
+        caller: ClientIdentity,
+        request: proto::EditMessageRequest,
     ) -> ApiResult<proto::EditMessageResponse> {
-        let caller = auth::caller(&request)?;
-        let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let name = input::conversation_name(request.conversation)?;
         let message = edited_message(request.message)?;
@@ -185,10 +175,9 @@ impl Chat {
 
     async fn redact(
         &self,
-        request: Request<proto::RedactMessageRequest>,
+        caller: ClientIdentity,
+        request: proto::RedactMessageRequest,
     ) -> ApiResult<proto::RedactMessageResponse> {
-        let caller = auth::caller(&request)?;
-        let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let name = input::conversation_name(request.conversation)?;
         let message = redacted_message(request.message)?;
@@ -203,11 +192,10 @@ impl Chat {
 
     async fn download(
         &self,
-        request: Request<proto::GetAttachmentRequest>,
+        caller: ClientIdentity,
+        request: proto::GetAttachmentRequest,
     ) -> ApiResult<ResponseStream<proto::GetAttachmentResponse>> {
-        let caller = auth::caller(&request)?;
         let reader = auth::reading(&caller)?;
-        let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let name = input::conversation_name(request.conversation)?;
         let id = input::attachment_id("attachment_id", &request.attachment_id)?;
@@ -228,11 +216,10 @@ impl Chat {
     /// Also returns a leader hint if another node leads the conversation's group.
     async fn messages(
         &self,
-        request: Request<proto::ListMessagesRequest>,
+        caller: ClientIdentity,
+        request: proto::ListMessagesRequest,
     ) -> ApiResult<(proto::ListMessagesResponse, Option<String>)> {
-        let caller = auth::caller(&request)?;
         let reader = auth::reading(&caller)?;
-        let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let page = page_request(&request)?;
         let name = input::conversation_name(request.conversation)?;
@@ -257,11 +244,10 @@ impl Chat {
 
     async fn tail(
         &self,
-        request: Request<proto::TailConversationRequest>,
+        caller: ClientIdentity,
+        request: proto::TailConversationRequest,
     ) -> ApiResult<ResponseStream<proto::TailConversationResponse>> {
-        let caller = auth::caller(&request)?;
         let reader = auth::reading(&caller)?;
-        let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let TailRequest { name, purpose, start } = tails::request(request)?;
         let events = self
@@ -274,10 +260,12 @@ impl Chat {
             .boxed())
     }
 
-    async fn relay_typing(&self, request: Request<proto::TypingRequest>) -> ApiResult<proto::TypingResponse> {
-        let caller = auth::caller(&request)?;
+    async fn relay_typing(
+        &self,
+        caller: ClientIdentity,
+        request: proto::TypingRequest,
+    ) -> ApiResult<proto::TypingResponse> {
         let reader = auth::reader(&caller)?;
-        let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let id = input::conversation_id("conversation_id", &request.conversation_id)?;
         let person = input::person("participant", request.participant)?;
@@ -286,6 +274,36 @@ impl Chat {
             .typing(&tenant, &id, &reader, &person, request.active)
             .await?;
         Ok(proto::TypingResponse {})
+    }
+
+    async fn append_stream(
+        &self,
+        identity: ClientIdentity,
+        requests: Streaming<proto::StreamAppendRequest>,
+    ) -> ApiResult<ResponseStream<proto::StreamAppendResponse>> {
+        let stream = AppendStream {
+            chat: self.service.clone(),
+            identity,
+            faults: self.faults.clone(),
+            requests,
+        };
+        Ok(stream.serve().boxed())
+    }
+
+    async fn upload(
+        &self,
+        caller: ClientIdentity,
+        requests: Streaming<proto::PutAttachmentRequest>,
+    ) -> ApiResult<proto::PutAttachmentResponse> {
+        transfers::upload(&self.service, caller, requests).await
+    }
+
+    async fn feed(
+        &self,
+        caller: ClientIdentity,
+        requests: Streaming<proto::TailConversationsRequest>,
+    ) -> ApiResult<ResponseStream<proto::TailConversationsResponse>> {
+        tails::serve(&self.service, &self.faults, caller, requests)
     }
 }
 
@@ -337,137 +355,27 @@ pub(super) fn page_request(request: &proto::ListMessagesRequest) -> ApiResult<Pa
     })
 }
 
-#[tonic::async_trait]
-impl chat_service_server::ChatService for Chat {
-    type GetAttachmentStream = ResponseStream<proto::GetAttachmentResponse>;
-    type StreamAppendStream = ResponseStream<proto::StreamAppendResponse>;
-    type TailConversationStream = ResponseStream<proto::TailConversationResponse>;
-    type TailConversationsStream = ResponseStream<proto::TailConversationsResponse>;
-
-    async fn create_conversation(
-        &self,
-        request: Request<proto::CreateConversationRequest>,
-    ) -> Result<Response<proto::CreateConversationResponse>, Status> {
-        self.faults.respond(self.create(request).await)
-    }
-
-    async fn get_conversation(
-        &self,
-        request: Request<proto::GetConversationRequest>,
-    ) -> Result<Response<proto::GetConversationResponse>, Status> {
-        self.faults.respond(self.get(request).await)
-    }
-
-    async fn list_conversations(
-        &self,
-        request: Request<proto::ListConversationsRequest>,
-    ) -> Result<Response<proto::ListConversationsResponse>, Status> {
-        self.faults.respond(self.list(request).await)
-    }
-
-    async fn close_conversation(
-        &self,
-        request: Request<proto::CloseConversationRequest>,
-    ) -> Result<Response<proto::CloseConversationResponse>, Status> {
-        self.faults.respond(self.close(request).await)
-    }
-
-    async fn append_message(
-        &self,
-        request: Request<proto::AppendMessageRequest>,
-    ) -> Result<Response<proto::AppendMessageResponse>, Status> {
-        self.faults.respond_with_leader(self.append(request).await)
-    }
-
-    async fn append_messages(
-        &self,
-        request: Request<proto::AppendMessagesRequest>,
-    ) -> Result<Response<proto::AppendMessagesResponse>, Status> {
-        self.faults.respond_with_leader(self.append_many(request).await)
-    }
-
-    async fn stream_append(
-        &self,
-        request: Request<Streaming<proto::StreamAppendRequest>>,
-    ) -> Result<Response<Self::StreamAppendStream>, Status> {
-        self.faults.respond(auth::caller(&request).map(|identity| {
-            let (chat, faults) = (self.service.clone(), self.faults.clone());
-            AppendStream {
-                chat,
-                identity,
-                faults,
-                requests: request.into_inner(),
-            }
-            .serve()
-            .boxed()
-        }))
-    }
-
-    async fn get_message(
-        &self,
-        request: Request<proto::GetMessageRequest>,
-    ) -> Result<Response<proto::GetMessageResponse>, Status> {
-        self.faults.respond(self.message(request).await)
-    }
-
-    async fn list_messages(
-        &self,
-        request: Request<proto::ListMessagesRequest>,
-    ) -> Result<Response<proto::ListMessagesResponse>, Status> {
-        self.faults.respond_with_leader(self.messages(request).await)
-    }
-
-    async fn edit_message(
-        &self,
-        request: Request<proto::EditMessageRequest>,
-    ) -> Result<Response<proto::EditMessageResponse>, Status> {
-        self.faults.respond(self.edit(request).await)
-    }
-
-    async fn redact_message(
-        &self,
-        request: Request<proto::RedactMessageRequest>,
-    ) -> Result<Response<proto::RedactMessageResponse>, Status> {
-        self.faults.respond(self.redact(request).await)
-    }
-
-    async fn put_attachment(
-        &self,
-        request: Request<Streaming<proto::PutAttachmentRequest>>,
-    ) -> Result<Response<proto::PutAttachmentResponse>, Status> {
-        let result = match auth::caller(&request) {
-            Ok(caller) => transfers::upload(&self.service, caller, request.into_inner()).await,
-            Err(error) => Err(error),
-        };
-        self.faults.respond(result)
-    }
-
-    async fn get_attachment(
-        &self,
-        request: Request<proto::GetAttachmentRequest>,
-    ) -> Result<Response<Self::GetAttachmentStream>, Status> {
-        self.faults.respond(self.download(request).await)
-    }
-
-    async fn tail_conversation(
-        &self,
-        request: Request<proto::TailConversationRequest>,
-    ) -> Result<Response<Self::TailConversationStream>, Status> {
-        self.faults.respond(self.tail(request).await)
-    }
-
-    async fn tail_conversations(
-        &self,
-        request: Request<Streaming<proto::TailConversationsRequest>>,
-    ) -> Result<Response<Self::TailConversationsStream>, Status> {
-        self.faults
-            .respond(tails::serve(&self.service, &self.faults, request))
-    }
-
-    async fn typing(
-        &self,
-        request: Request<proto::TypingRequest>,
-    ) -> Result<Response<proto::TypingResponse>, Status> {
-        self.faults.respond(self.relay_typing(request).await)
+service! {
+    chat_service_server::ChatService, for Chat {
+        create_conversation(CreateConversationRequest) -> CreateConversationResponse = create(caller, body);
+        get_conversation(GetConversationRequest) -> GetConversationResponse = get(caller, body);
+        list_conversations(ListConversationsRequest) -> ListConversationsResponse = list(caller, body);
+        close_conversation(CloseConversationRequest) -> CloseConversationResponse = close(caller, body);
+        append_message(AppendMessageRequest) -> AppendMessageResponse = append(caller, body);
+        append_messages(AppendMessagesRequest) -> AppendMessagesResponse = append_many(caller, body);
+        stream_append([StreamAppendRequest]) -> [StreamAppendResponse] as StreamAppendStream
+            = append_stream(caller, body);
+        get_message(GetMessageRequest) -> GetMessageResponse = message(caller, body);
+        list_messages(ListMessagesRequest) -> ListMessagesResponse = messages(caller, body);
+        edit_message(EditMessageRequest) -> EditMessageResponse = edit(caller, body);
+        redact_message(RedactMessageRequest) -> RedactMessageResponse = redact(caller, body);
+        put_attachment([PutAttachmentRequest]) -> PutAttachmentResponse = upload(caller, body);
+        get_attachment(GetAttachmentRequest) -> [GetAttachmentResponse] as GetAttachmentStream
+            = download(caller, body);
+        tail_conversation(TailConversationRequest) -> [TailConversationResponse] as TailConversationStream
+            = tail(caller, body);
+        tail_conversations([TailConversationsRequest]) -> [TailConversationsResponse] as TailConversationsStream
+            = feed(caller, body);
+        typing(TypingRequest) -> TypingResponse = relay_typing(caller, body);
     }
 }

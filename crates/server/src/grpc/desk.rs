@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use eunoe_node::api_error::ApiResult;
-use eunoe_node::chat::{Caller, Reader};
+use eunoe_node::chat::{Caller, ConversationName, Reader};
 use eunoe_node::desk::DeskService;
 use eunoe_node::desk::entry::InboxEntry;
 use eunoe_node::desk::search::Hit;
@@ -13,20 +13,17 @@ use eunoe_proto::desk as proto;
 use eunoe_proto::desk::desk_service_server;
 use eunoe_types::{Seq, TenantId};
 use futures::StreamExt as _;
-use futures::stream::BoxStream;
-use tonic::{Request, Response, Status};
 
-use super::status::{Respond as _, to_status};
+use super::service::{ResponseStream, service};
+use super::status::to_status;
 use super::{auth, convert, input};
+use crate::tls::ClientIdentity;
 
 /// The desk service of one node.
 pub struct Desk {
     service: Arc<DeskService>,
     faults: Faults,
 }
-
-type WatchStream = BoxStream<'static, Result<proto::WatchInboxResponse, Status>>;
-type Answer<T> = Result<Response<T>, Status>;
 
 impl Desk {
     /// Serves `service` over gRPC.
@@ -36,10 +33,10 @@ impl Desk {
 
     async fn search(
         &self,
-        request: Request<proto::SearchMessagesRequest>,
+        identity: ClientIdentity,
+        mut body: proto::SearchMessagesRequest,
     ) -> ApiResult<proto::SearchMessagesResponse> {
-        let (caller, tenant) = identify(&request, &request.get_ref().tenant)?;
-        let mut body = request.into_inner();
+        let (caller, tenant) = identify(&identity, &body.tenant)?;
         if let (own @ Reader::Visitor(_), false) = (caller.reader()?, body.subject.is_empty()) {
             auth::only_self(&own, "subject", &body.subject)?;
         }
@@ -55,12 +52,13 @@ impl Desk {
         })
     }
 
-    async fn list(&self, request: Request<proto::ListInboxRequest>) -> ApiResult<proto::ListInboxResponse> {
-        let (caller, tenant) = identify(&request, &request.get_ref().tenant)?;
-        let page = self
-            .service
-            .list_inbox(&tenant, &caller, request.into_inner())
-            .await?;
+    async fn list(
+        &self,
+        identity: ClientIdentity,
+        request: proto::ListInboxRequest,
+    ) -> ApiResult<proto::ListInboxResponse> {
+        let (caller, tenant) = identify(&identity, &request.tenant)?;
+        let page = self.service.list_inbox(&tenant, &caller, request).await?;
         Ok(proto::ListInboxResponse {
             entries: page.entries.into_iter().map(entry).collect(),
             next_page_token: page.next_token,
@@ -68,24 +66,137 @@ impl Desk {
         })
     }
 
-    async fn watch(&self, request: Request<proto::WatchInboxRequest>) -> ApiResult<WatchStream> {
-        let (identity, faults) = (auth::caller(&request)?, self.faults.clone());
-        let (caller, tenant) = identify(&request, &request.get_ref().tenant)?;
-        let responses = self
-            .service
-            .watch_inbox(&tenant, &caller, request.into_inner())
-            .await?;
+    async fn watch(
+        &self,
+        identity: ClientIdentity,
+        request: proto::WatchInboxRequest,
+    ) -> ApiResult<ResponseStream<proto::WatchInboxResponse>> {
+        let faults = self.faults.clone();
+        let (caller, tenant) = identify(&identity, &request.tenant)?;
+        let responses = self.service.watch_inbox(&tenant, &caller, request).await?;
         let respond = move |item: ApiResult<InboxChanges>| {
             item.map(changes).map_err(|error| to_status(&error, &faults))
         };
         Ok(auth::until_expired(identity, responses).map(respond).boxed())
     }
+
+    async fn reopen(
+        &self,
+        identity: ClientIdentity,
+        body: proto::ReopenConversationRequest,
+    ) -> ApiResult<proto::ReopenConversationResponse> {
+        let target = Target::new(&identity, &body.tenant, body.conversation, body.purpose)?;
+        let view = self.service.reopen(target.parts()).await?;
+        let conversation = Some(convert::conversation(view));
+        Ok(proto::ReopenConversationResponse { conversation })
+    }
+
+    async fn add(
+        &self,
+        identity: ClientIdentity,
+        body: proto::AddParticipantRequest,
+    ) -> ApiResult<proto::AddParticipantResponse> {
+        let target = Target::new(&identity, &body.tenant, body.conversation, body.purpose)?;
+        let view = self
+            .service
+            .add_participant(target.parts(), input::person("participant", body.participant)?)
+            .await?;
+        let conversation = Some(convert::conversation(view));
+        Ok(proto::AddParticipantResponse { conversation })
+    }
+
+    async fn remove(
+        &self,
+        identity: ClientIdentity,
+        body: proto::RemoveParticipantRequest,
+    ) -> ApiResult<proto::RemoveParticipantResponse> {
+        let target = Target::new(&identity, &body.tenant, body.conversation, body.purpose)?;
+        let view = self
+            .service
+            .remove_participant(target.parts(), &input::subject("subject", body.subject)?)
+            .await?;
+        let conversation = Some(convert::conversation(view));
+        Ok(proto::RemoveParticipantResponse { conversation })
+    }
+
+    async fn assign(
+        &self,
+        identity: ClientIdentity,
+        body: proto::AssignConversationRequest,
+    ) -> ApiResult<proto::AssignConversationResponse> {
+        let target = Target::new(&identity, &body.tenant, body.conversation, body.purpose)?;
+        let view = self
+            .service
+            .assign(target.parts(), assignee(&body.assignee)?, body.remove_previous)
+            .await?;
+        let conversation = Some(convert::conversation(view));
+        Ok(proto::AssignConversationResponse { conversation })
+    }
+
+    async fn update(
+        &self,
+        identity: ClientIdentity,
+        body: proto::UpdateConversationRequest,
+    ) -> ApiResult<proto::UpdateConversationResponse> {
+        let target = Target::new(
+            &identity,
+            &body.tenant,
+            body.conversation.clone(),
+            body.purpose.clone(),
+        )?;
+        let view = self.service.update_conversation(target.parts(), &body).await?;
+        let conversation = Some(convert::conversation(view));
+        Ok(proto::UpdateConversationResponse { conversation })
+    }
+
+    async fn mark(
+        &self,
+        identity: ClientIdentity,
+        body: proto::MarkReadRequest,
+    ) -> ApiResult<proto::MarkReadResponse> {
+        let target = Target::new(&identity, &body.tenant, body.conversation, body.purpose)?;
+        let subject = marker_of(&target.caller, &body.subject)?;
+        let view = self
+            .service
+            .mark_read(target.parts(), &target.caller, &subject, Seq(body.seq))
+            .await?;
+        let conversation = Some(convert::conversation(view));
+        Ok(proto::MarkReadResponse { conversation })
+    }
 }
 
 /// Returns the caller, which must be able to read conversations, and the tenant that it names.
-fn identify<T>(request: &Request<T>, tenant: &str) -> ApiResult<(Caller, TenantId)> {
-    let identity = auth::caller(request)?;
-    Ok((auth::reading(&identity)?, auth::tenant(&identity, tenant)?))
+fn identify(identity: &ClientIdentity, tenant: &str) -> ApiResult<(Caller, TenantId)> {
+    Ok((auth::reading(identity)?, auth::tenant(identity, tenant)?))
+}
+
+/// The conversation that a call changes, its purpose and its caller.
+struct Target {
+    caller: Caller,
+    tenant: TenantId,
+    name: ConversationName,
+    purpose: String,
+}
+
+impl Target {
+    fn new(
+        identity: &ClientIdentity,
+        tenant: &str,
+        conversation: Option<eunoe_proto::chat::ConversationName>,
+        purpose: String,
+    ) -> ApiResult<Self> {
+        let (caller, tenant) = identify(identity, tenant)?;
+        Ok(Self {
+            caller,
+            tenant,
+            name: input::conversation_name(conversation)?,
+            purpose: input::purpose("purpose", purpose)?,
+        })
+    }
+
+    fn parts(&self) -> (&TenantId, &ConversationName, &str) {
+        (&self.tenant, &self.name, &self.purpose)
+    }
 }
 
 fn entry(entry: InboxEntry) -> proto::InboxEntry {
@@ -120,47 +231,6 @@ fn hit(hit: Hit) -> proto::SearchHit {
     }
 }
 
-/// Implements the service. Each listed method changes a conversation with the expression after it, in which
-/// the four names stand for the service, the request's body, the conversation and the caller.
-macro_rules! desk_service {
-    ($($method:ident($request:ident) -> $response:ident = |$service:ident, $body:ident, $target:ident, $caller:pat_param| $run:expr;)*) => {
-        #[tonic::async_trait]
-        impl desk_service_server::DeskService for Desk {
-            $(
-                async fn $method(&self, request: Request<proto::$request>) -> Answer<proto::$response> {
-                    let ($service, $body) = (&self.service, request.get_ref());
-                    let changed = async {
-                        let ($caller, tenant) = identify(&request, &$body.tenant)?;
-                        let name = input::conversation_name($body.conversation.clone())?;
-                        let purpose = input::purpose("purpose", $body.purpose.clone())?;
-                        let $target = (&tenant, &name, purpose.as_str());
-                        let conversation = Some(convert::conversation($run.await?));
-                        Ok(proto::$response { conversation })
-                    };
-                    self.faults.respond(changed.await)
-                }
-            )*
-
-            type WatchInboxStream = WatchStream;
-
-            async fn watch_inbox(&self, request: Request<proto::WatchInboxRequest>) -> Answer<WatchStream> {
-                self.faults.respond(self.watch(request).await)
-            }
-
-            async fn list_inbox(&self, request: Request<proto::ListInboxRequest>) -> Answer<proto::ListInboxResponse> {
-                self.faults.respond(self.list(request).await)
-            }
-
-            async fn search_messages(
-                &self,
-                request: Request<proto::SearchMessagesRequest>,
-            ) -> Answer<proto::SearchMessagesResponse> {
-                self.faults.respond(self.search(request).await)
-            }
-        }
-    };
-}
-
 /// Returns the person whose marker a caller moves: the named one, or the caller.
 fn marker_of(caller: &Caller, named: &str) -> ApiResult<String> {
     let reader = caller.reader()?;
@@ -178,17 +248,16 @@ fn assignee(named: &str) -> ApiResult<Option<String>> {
         .transpose()
 }
 
-desk_service! {
-    reopen_conversation(ReopenConversationRequest) -> ReopenConversationResponse =
-        |service, body, target, _| service.reopen(target);
-    add_participant(AddParticipantRequest) -> AddParticipantResponse =
-        |service, body, target, _| service.add_participant(target, input::person("participant", body.participant.clone())?);
-    remove_participant(RemoveParticipantRequest) -> RemoveParticipantResponse =
-        |service, body, target, _| service.remove_participant(target, &input::subject("subject", body.subject.clone())?);
-    assign_conversation(AssignConversationRequest) -> AssignConversationResponse =
-        |service, body, target, _| service.assign(target, assignee(&body.assignee)?, body.remove_previous);
-    update_conversation(UpdateConversationRequest) -> UpdateConversationResponse =
-        |service, body, target, _| service.update_conversation(target, body);
-    mark_read(MarkReadRequest) -> MarkReadResponse =
-        |service, body, target, caller| service.mark_read(target, &caller, &marker_of(&caller, &body.subject)?, Seq(body.seq));
+service! {
+    desk_service_server::DeskService, for Desk {
+        list_inbox(ListInboxRequest) -> ListInboxResponse = list(caller, body);
+        watch_inbox(WatchInboxRequest) -> [WatchInboxResponse] as WatchInboxStream = watch(caller, body);
+        search_messages(SearchMessagesRequest) -> SearchMessagesResponse = search(caller, body);
+        reopen_conversation(ReopenConversationRequest) -> ReopenConversationResponse = reopen(caller, body);
+        add_participant(AddParticipantRequest) -> AddParticipantResponse = add(caller, body);
+        remove_participant(RemoveParticipantRequest) -> RemoveParticipantResponse = remove(caller, body);
+        assign_conversation(AssignConversationRequest) -> AssignConversationResponse = assign(caller, body);
+        update_conversation(UpdateConversationRequest) -> UpdateConversationResponse = update(caller, body);
+        mark_read(MarkReadRequest) -> MarkReadResponse = mark(caller, body);
+    }
 }

@@ -16,13 +16,11 @@ use eunoe_proto::erasure::erasure_service_server;
 use eunoe_proto::erasure::request_erasure_request::Target;
 use eunoe_types::{ErasureId, ErrorCode, Role, TenantId, TimeMs, limits};
 use futures::StreamExt as _;
-use futures::stream::BoxStream;
-use tonic::{Request, Response, Status};
 
 use super::audit::{api_error, prove_all};
+use super::service::{ResponseStream, service};
 use super::status::to_status;
 use super::{auth, convert, input};
-use crate::grpc::status::Respond as _;
 use crate::tls::{ClientIdentity, TenantScope};
 use crate::transparency::audit::Audit;
 
@@ -42,10 +40,9 @@ impl Erasures {
 
     async fn request(
         &self,
-        request: Request<proto::RequestErasureRequest>,
+        caller: ClientIdentity,
+        request: proto::RequestErasureRequest,
     ) -> ApiResult<proto::RequestErasureResponse> {
-        let caller = auth::caller(&request)?;
-        let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let requested = self
             .service
@@ -63,10 +60,9 @@ impl Erasures {
 
     async fn cancel(
         &self,
-        request: Request<proto::CancelErasureRequest>,
+        caller: ClientIdentity,
+        request: proto::CancelErasureRequest,
     ) -> ApiResult<proto::CancelErasureResponse> {
-        let caller = auth::caller(&request)?;
-        let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let id = ErasureId(input::id16("erasure_id", &request.erasure_id)?);
         let by = ErasureCanceller {
@@ -79,9 +75,11 @@ impl Erasures {
         })
     }
 
-    async fn get(&self, request: Request<proto::GetErasureRequest>) -> ApiResult<proto::GetErasureResponse> {
-        let caller = auth::caller(&request)?;
-        let request = request.into_inner();
+    async fn get(
+        &self,
+        caller: ClientIdentity,
+        request: proto::GetErasureRequest,
+    ) -> ApiResult<proto::GetErasureResponse> {
         let tenant = optional_tenant(&caller, &request.tenant)?;
         let id = ErasureId(input::id16("erasure_id", &request.erasure_id)?);
         let view = self
@@ -95,10 +93,9 @@ impl Erasures {
 
     async fn receipt(
         &self,
-        request: Request<proto::GetReceiptRequest>,
+        caller: ClientIdentity,
+        request: proto::GetReceiptRequest,
     ) -> ApiResult<proto::GetReceiptResponse> {
-        let caller = auth::caller(&request)?;
-        let request = request.into_inner();
         let tenant = optional_tenant(&caller, &request.tenant)?;
         let id = ErasureId(input::id16("erasure_id", &request.erasure_id)?);
         // Check that the caller may see the erasure.
@@ -114,10 +111,9 @@ impl Erasures {
 
     async fn list(
         &self,
-        request: Request<proto::ListErasuresRequest>,
+        caller: ClientIdentity,
+        request: proto::ListErasuresRequest,
     ) -> ApiResult<proto::ListErasuresResponse> {
-        let caller = auth::caller(&request)?;
-        let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let size = input::page_size(request.page_size)?;
         let token = input::page_token(&request.page_token);
@@ -130,10 +126,9 @@ impl Erasures {
 
     async fn watch(
         &self,
-        request: Request<proto::WatchErasureRequest>,
-    ) -> ApiResult<BoxStream<'static, Result<proto::WatchErasureResponse, Status>>> {
-        let caller = auth::caller(&request)?;
-        let request = request.into_inner();
+        caller: ClientIdentity,
+        request: proto::WatchErasureRequest,
+    ) -> ApiResult<ResponseStream<proto::WatchErasureResponse>> {
         let tenant = optional_tenant(&caller, &request.tenant)?;
         let id = ErasureId(input::id16("erasure_id", &request.erasure_id)?);
         let is_final = |view: &ErasureView| {
@@ -345,49 +340,14 @@ fn kind(tag: u8) -> proto::ErasureKind {
     }
 }
 
-#[tonic::async_trait]
-impl erasure_service_server::ErasureService for Erasures {
-    type WatchErasureStream = BoxStream<'static, Result<proto::WatchErasureResponse, Status>>;
-
-    async fn request_erasure(
-        &self,
-        request: Request<proto::RequestErasureRequest>,
-    ) -> Result<Response<proto::RequestErasureResponse>, Status> {
-        self.faults.respond(self.request(request).await)
-    }
-
-    async fn get_erasure(
-        &self,
-        request: Request<proto::GetErasureRequest>,
-    ) -> Result<Response<proto::GetErasureResponse>, Status> {
-        self.faults.respond(self.get(request).await)
-    }
-
-    async fn list_erasures(
-        &self,
-        request: Request<proto::ListErasuresRequest>,
-    ) -> Result<Response<proto::ListErasuresResponse>, Status> {
-        self.faults.respond(self.list(request).await)
-    }
-
-    async fn cancel_erasure(
-        &self,
-        request: Request<proto::CancelErasureRequest>,
-    ) -> Result<Response<proto::CancelErasureResponse>, Status> {
-        self.faults.respond(self.cancel(request).await)
-    }
-
-    async fn get_receipt(
-        &self,
-        request: Request<proto::GetReceiptRequest>,
-    ) -> Result<Response<proto::GetReceiptResponse>, Status> {
-        self.faults.respond(self.receipt(request).await)
-    }
-
-    async fn watch_erasure(
-        &self,
-        request: Request<proto::WatchErasureRequest>,
-    ) -> Result<Response<Self::WatchErasureStream>, Status> {
-        self.faults.respond(self.watch(request).await)
+service! {
+    erasure_service_server::ErasureService, for Erasures {
+        request_erasure(RequestErasureRequest) -> RequestErasureResponse = request(caller, body);
+        get_erasure(GetErasureRequest) -> GetErasureResponse = get(caller, body);
+        list_erasures(ListErasuresRequest) -> ListErasuresResponse = list(caller, body);
+        cancel_erasure(CancelErasureRequest) -> CancelErasureResponse = cancel(caller, body);
+        get_receipt(GetReceiptRequest) -> GetReceiptResponse = receipt(caller, body);
+        watch_erasure(WatchErasureRequest) -> [WatchErasureResponse] as WatchErasureStream
+            = watch(caller, body);
     }
 }

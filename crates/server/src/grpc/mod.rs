@@ -10,7 +10,6 @@ mod backups;
 mod chat;
 mod cluster;
 mod convert;
-mod delegate;
 mod desk;
 mod erasure;
 #[cfg(feature = "fuzzing")]
@@ -23,6 +22,7 @@ mod removal;
 mod response;
 mod rights;
 mod roots;
+mod service;
 mod status;
 mod tails;
 mod transfers;

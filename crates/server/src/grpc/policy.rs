@@ -9,11 +9,10 @@ use eunoe_node::rights::RightsService;
 use eunoe_proto::policy as proto;
 use eunoe_proto::policy::policy_service_server::PolicyService;
 use eunoe_types::{RetentionPeriods, limits};
-use tonic::{Request, Response, Status};
 
-use super::delegate::{delegate, tenant_for};
+use super::service::service;
 use super::{auth, input};
-use crate::grpc::status::Respond as _;
+use crate::tls::ClientIdentity;
 
 /// The policy service of one node.
 #[derive(Clone)]
@@ -35,10 +34,9 @@ impl Policies {
 
     async fn put(
         &self,
-        request: Request<proto::PutRetentionRequest>,
+        caller: ClientIdentity,
+        request: proto::PutRetentionRequest,
     ) -> ApiResult<proto::PutRetentionResponse> {
-        let caller = auth::caller(&request)?;
-        let request = request.into_inner();
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let view = self
             .retention
@@ -51,10 +49,10 @@ impl Policies {
 
     async fn list(
         &self,
-        request: Request<proto::ListRetentionsRequest>,
+        caller: ClientIdentity,
+        request: proto::ListRetentionsRequest,
     ) -> ApiResult<proto::ListRetentionsResponse> {
-        let caller = auth::caller(&request)?;
-        let tenant = auth::tenant(&caller, &request.into_inner().tenant)?;
+        let tenant = auth::tenant(&caller, &request.tenant)?;
         let rules = self.retention.retentions(&tenant).await?;
         Ok(proto::ListRetentionsResponse {
             retentions: rules.into_iter().map(Into::into).collect(),
@@ -87,25 +85,13 @@ pub(super) fn new_retention(request: proto::PutRetentionRequest) -> ApiResult<Ne
     })
 }
 
-delegate! {
-    PolicyService for Policies {
+service! {
+    PolicyService, for Policies {
         put_processing_policy(PutProcessingPolicyRequest) -> PutProcessingPolicyResponse;
         get_processing_policy(GetProcessingPolicyRequest) -> GetProcessingPolicyResponse;
         put_reference_rule(PutReferenceRuleRequest) -> PutReferenceRuleResponse;
         confirm_restore(ConfirmRestoreRequest) -> ConfirmRestoreResponse;
-    }
-
-    async fn put_retention(
-        &self,
-        request: Request<proto::PutRetentionRequest>,
-    ) -> Result<Response<proto::PutRetentionResponse>, Status> {
-        self.faults.respond(self.put(request).await)
-    }
-
-    async fn list_retentions(
-        &self,
-        request: Request<proto::ListRetentionsRequest>,
-    ) -> Result<Response<proto::ListRetentionsResponse>, Status> {
-        self.faults.respond(self.list(request).await)
+        put_retention(PutRetentionRequest) -> PutRetentionResponse = put(caller, body);
+        list_retentions(ListRetentionsRequest) -> ListRetentionsResponse = list(caller, body);
     }
 }

@@ -16,12 +16,11 @@ use eunoe_proto::rights::hold_service_server::HoldService;
 use eunoe_proto::rights::rectify_message_request::Message;
 use eunoe_proto::rights::subject_service_server::SubjectService;
 use futures::StreamExt as _;
-use futures::stream::BoxStream;
-use tonic::{Request, Response, Status};
 
-use super::delegate::{delegate, tenant_for};
-use super::status::{Respond as _, to_status};
+use super::service::{ResponseStream, service, tenant_for};
+use super::status::to_status;
 use super::{auth, convert, input};
+use crate::tls::ClientIdentity;
 
 /// The rights services of one node.
 #[derive(Clone)]
@@ -30,16 +29,17 @@ pub struct Rights {
     faults: Faults,
 }
 
-type ExportStream = BoxStream<'static, Result<proto::ExportSubjectResponse, Status>>;
-
 impl Rights {
     /// Serves `service` over gRPC.
     pub fn new(service: Arc<RightsService>, faults: Faults) -> Self {
         Self { service, faults }
     }
 
-    async fn export(&self, request: Request<proto::ExportSubjectRequest>) -> ApiResult<ExportStream> {
-        let (caller, body) = (auth::caller(&request)?, request.into_inner());
+    async fn export(
+        &self,
+        caller: ClientIdentity,
+        body: proto::ExportSubjectRequest,
+    ) -> ApiResult<ResponseStream<proto::ExportSubjectResponse>> {
         let tenant = tenant_for(&caller, &body.tenant, Some(&body.subject))?;
         let items = self
             .service
@@ -54,9 +54,9 @@ impl Rights {
 
     async fn rectify(
         &self,
-        request: Request<proto::RectifyMessageRequest>,
+        caller: ClientIdentity,
+        body: proto::RectifyMessageRequest,
     ) -> ApiResult<proto::RectifyMessageResponse> {
-        let (caller, body) = (auth::caller(&request)?, request.into_inner());
         let tenant = auth::tenant(&caller, &body.tenant)?;
         let rectification = Rectification {
             conversation: input::conversation_name(body.conversation)?,
@@ -74,8 +74,11 @@ impl Rights {
         Ok(proto::RectifyMessageResponse { edit: Some(edit) })
     }
 
-    async fn close(&self, request: Request<proto::CloseCaseRequest>) -> ApiResult<proto::CloseCaseResponse> {
-        let (caller, body) = (auth::caller(&request)?, request.into_inner());
+    async fn close(
+        &self,
+        caller: ClientIdentity,
+        body: proto::CloseCaseRequest,
+    ) -> ApiResult<proto::CloseCaseResponse> {
         let tenant = auth::tenant(&caller, &body.tenant)?;
         let person = caller.subject.filter(|_| caller.by_token);
         self.service.close_case(&tenant, body, person).await
@@ -91,8 +94,8 @@ fn export_item(item: ExportItem) -> proto::ExportSubjectResponse {
     proto::ExportSubjectResponse { item: Some(item) }
 }
 
-delegate! {
-    ConsentService for Rights {
+service! {
+    ConsentService, for Rights {
         get_notice(GetNoticeRequest) -> GetNoticeResponse;
         record_notice_shown(RecordNoticeShownRequest.subject) -> RecordNoticeShownResponse;
         record_consent(RecordConsentRequest.subject) -> RecordConsentResponse;
@@ -101,8 +104,8 @@ delegate! {
     }
 }
 
-delegate! {
-    SubjectService for Rights {
+service! {
+    SubjectService, for Rights {
         get_subject(GetSubjectRequest.subject) -> GetSubjectResponse;
         restrict_subject(RestrictSubjectRequest.subject) -> RestrictSubjectResponse;
         lift_restriction(LiftRestrictionRequest.subject) -> LiftRestrictionResponse;
@@ -113,42 +116,23 @@ delegate! {
         set_attributes(SetAttributesRequest.subject) -> SetAttributesResponse;
         get_attributes(GetAttributesRequest.subject, accessor) -> GetAttributesResponse;
         link_subject(LinkSubjectRequest) -> LinkSubjectResponse;
-    }
-
-    type ExportSubjectStream = ExportStream;
-
-    async fn export_subject(
-        &self,
-        request: Request<proto::ExportSubjectRequest>,
-    ) -> Result<Response<ExportStream>, Status> {
-        self.faults.respond(self.export(request).await)
-    }
-
-    async fn rectify_message(
-        &self,
-        request: Request<proto::RectifyMessageRequest>,
-    ) -> Result<Response<proto::RectifyMessageResponse>, Status> {
-        self.faults.respond(self.rectify(request).await)
+        export_subject(ExportSubjectRequest) -> [ExportSubjectResponse] as ExportSubjectStream
+            = export(caller, body);
+        rectify_message(RectifyMessageRequest) -> RectifyMessageResponse = rectify(caller, body);
     }
 }
 
-delegate! {
-    CaseService for Rights {
+service! {
+    CaseService, for Rights {
         open_case(OpenCaseRequest) -> OpenCaseResponse;
         extend_case(ExtendCaseRequest) -> ExtendCaseResponse;
         list_cases(ListCasesRequest) -> ListCasesResponse;
-    }
-
-    async fn close_case(
-        &self,
-        request: Request<proto::CloseCaseRequest>,
-    ) -> Result<Response<proto::CloseCaseResponse>, Status> {
-        self.faults.respond(self.close(request).await)
+        close_case(CloseCaseRequest) -> CloseCaseResponse = close(caller, body);
     }
 }
 
-delegate! {
-    HoldService for Rights {
+service! {
+    HoldService, for Rights {
         place_hold(PlaceHoldRequest) -> PlaceHoldResponse;
         release_hold(ReleaseHoldRequest) -> ReleaseHoldResponse;
         list_holds(ListHoldsRequest) -> ListHoldsResponse;

@@ -15,28 +15,32 @@ const DOMAIN: &str = "eunoe";
 /// The response header with the leader's client address, set if another node leads.
 const LEADER: &str = "eunoe-leader";
 
-/// Turns results into gRPC responses.
-pub(super) trait Respond {
-    /// Converts a call's result into a response. An error that carries a fault shuts the node down.
-    fn respond<T>(&self, result: ApiResult<T>) -> Result<Response<T>, Status>;
-
-    /// Like [`Self::respond`], with a leader hint if another node leads.
-    fn respond_with_leader<T>(&self, result: ApiResult<(T, Option<String>)>) -> Result<Response<T>, Status>;
+/// What a handler returns: a message, or a message with a leader hint if another node leads.
+pub(super) trait Reply<T> {
+    fn into_response(self) -> Response<T>;
 }
 
-impl Respond for Faults {
-    fn respond<T>(&self, result: ApiResult<T>) -> Result<Response<T>, Status> {
-        result.map(Response::new).map_err(|error| to_status(&error, self))
+impl<T> Reply<T> for T {
+    fn into_response(self) -> Response<T> {
+        Response::new(self)
     }
+}
 
-    fn respond_with_leader<T>(&self, result: ApiResult<(T, Option<String>)>) -> Result<Response<T>, Status> {
-        let (message, leader) = result.map_err(|error| to_status(&error, self))?;
-        let mut response = Response::new(message);
-        if let Some(Ok(leader)) = leader.map(|leader| leader.parse()) {
+impl<T> Reply<T> for (T, Option<String>) {
+    fn into_response(self) -> Response<T> {
+        let mut response = Response::new(self.0);
+        if let Some(Ok(leader)) = self.1.map(|leader| leader.parse()) {
             response.metadata_mut().insert(LEADER, leader);
         }
-        Ok(response)
+        response
     }
+}
+
+/// Converts a call's result into a response. An error that carries a fault shuts the node down.
+pub(super) fn respond<T>(result: ApiResult<impl Reply<T>>, faults: &Faults) -> Result<Response<T>, Status> {
+    result
+        .map(Reply::into_response)
+        .map_err(|error| to_status(&error, faults))
 }
 
 /// Converts an error into a status. An error that carries a fault shuts the node down.

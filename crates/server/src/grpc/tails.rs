@@ -12,7 +12,7 @@ use eunoe_types::limits::FEED_CHANGES_MAX;
 use eunoe_types::{Seq, TenantId};
 use futures::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
 use tokio_util::task::AbortOnDropHandle;
-use tonic::{Request, Status, Streaming};
+use tonic::{Status, Streaming};
 
 use super::append::next;
 use super::status::{to_rpc_status, to_status};
@@ -61,11 +61,11 @@ pub(super) fn event((event, position): (TailEvent, Position)) -> proto::TailConv
 pub(super) fn serve(
     chat: &Arc<ChatService>,
     faults: &Faults,
-    request: Request<Requests>,
+    identity: ClientIdentity,
+    requests: Requests,
 ) -> ApiResult<BoxStream<'static, Result<proto::TailConversationsResponse, Status>>> {
-    let identity = auth::caller(&request)?;
     let caller = auth::reading(&identity)?;
-    let started = start(chat.clone(), identity.clone(), caller, request.into_inner());
+    let started = start(chat.clone(), identity.clone(), caller, requests);
     let (batches, faults) = (stream::once(started).try_flatten().boxed(), faults.clone());
     let respond = move |batch: ApiResult<Vec<FeedEvent>>| match batch {
         Ok(events) => Ok(proto::TailConversationsResponse {

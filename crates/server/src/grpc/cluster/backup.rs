@@ -9,17 +9,13 @@ use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_proto::cluster as proto;
 use eunoe_types::ErrorCode;
 use futures::future::FutureExt as _;
-use futures::stream::BoxStream;
-use tonic::Status;
 
 use super::{CHANGE_TIMEOUT, Cluster, cluster_rejection};
+use crate::grpc::service::ResponseStream;
 use crate::grpc::{backups, roots};
 
 /// Maximum backup sets of one kind that an operator may keep. Equal to the listing limit.
 const KEEP_MAX: usize = 1_000;
-
-/// A stream of progress responses.
-pub(super) type ProgressStream<T> = BoxStream<'static, Result<T, Status>>;
 
 impl Cluster {
     async fn survival(&self) -> ApiResult<proto::Survival> {
@@ -28,7 +24,7 @@ impl Cluster {
         Ok(backups::survival(self.control(), root, &nodes)?)
     }
 
-    pub(super) fn backup(&self) -> ApiResult<ProgressStream<proto::CreateBackupResponse>> {
+    pub(super) async fn backup(&self) -> ApiResult<ResponseStream<proto::CreateBackupResponse>> {
         let configured = backups::configured(self.context.backups.as_ref())?;
         let (written, faults) = (Arc::new(AtomicU64::new(0)), self.context.faults.clone());
         let (service, counter) = (self.clone(), Arc::clone(&written));
@@ -55,10 +51,10 @@ impl Cluster {
         })
     }
 
-    pub(super) fn prune_backups(
+    pub(super) async fn prune_backups(
         &self,
-        request: &proto::PruneBackupsRequest,
-    ) -> ApiResult<ProgressStream<proto::PruneBackupsResponse>> {
+        request: proto::PruneBackupsRequest,
+    ) -> ApiResult<ResponseStream<proto::PruneBackupsResponse>> {
         let keep = usize::try_from(request.keep).ok();
         let keep = keep.filter(|keep| (1..=KEEP_MAX).contains(keep));
         let keep = keep.ok_or_else(|| ApiError::invalid("keep", "must be 1 to 1000"))?;
@@ -108,7 +104,7 @@ impl Cluster {
         Ok(proto::DisableBackupsResponse {})
     }
 
-    pub(super) fn drill_restore(&self) -> ApiResult<ProgressStream<proto::DrillRestoreResponse>> {
+    pub(super) async fn drill_restore(&self) -> ApiResult<ResponseStream<proto::DrillRestoreResponse>> {
         let configured = backups::configured(self.context.backups.as_ref())?;
         let (read, faults) = (Arc::new(AtomicU64::new(0)), self.context.faults.clone());
         let (service, counter) = (self.clone(), Arc::clone(&read));

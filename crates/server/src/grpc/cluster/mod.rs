@@ -68,12 +68,14 @@ pub struct ClusterContext {
 #[derive(Clone)]
 pub struct Cluster {
     context: Arc<ClusterContext>,
+    faults: Faults,
 }
 
 impl Cluster {
     /// Creates a service from `context`.
     pub fn new(context: ClusterContext) -> Self {
         Self {
+            faults: context.faults.clone(),
             context: Arc::new(context),
         }
     }

@@ -1,0 +1,75 @@
+//! The macro that implements every public gRPC service (docs/contributing/adding-an-rpc.md).
+
+use eunoe_node::api_error::ApiResult;
+use eunoe_types::{Role, TenantId};
+use futures::stream::BoxStream;
+use tonic::Status;
+
+use super::auth;
+use crate::tls::ClientIdentity;
+
+/// The responses of a streaming method.
+pub(super) type ResponseStream<T> = BoxStream<'static, Result<T, Status>>;
+
+/// Returns the tenant that a request names, if the caller may act for it. The role subject may name only
+/// itself.
+pub(super) fn tenant_for(
+    caller: &ClientIdentity,
+    tenant: &str,
+    subject: Option<&str>,
+) -> ApiResult<TenantId> {
+    let tenant = auth::tenant(caller, tenant)?;
+    if let (Role::Subject, Some(subject)) = (caller.role, subject) {
+        auth::only_self(&auth::reader(caller)?, "subject", subject)?;
+    }
+    Ok(tenant)
+}
+
+/// Implements a service for a type with the field `faults`, with one line for each method. Messages are from the
+/// module `proto`, and `[Message]` is a stream of them. Every method requires an authenticated caller.
+///
+/// * `method(Request) -> Response;` checks the tenant and calls the method of the same name on the field
+///   `service`. `Request.field` marks the field that names a person, and `, accessor` passes the caller too.
+/// * `method(Request) -> Response = handler(caller, body);` calls a method of the type itself, which lists the
+///   arguments that it takes. It checks the tenant.
+macro_rules! service {
+    (
+        $service:path, for $type:ty {$(
+            $method:ident($request:tt $(.$subject:ident)? $(, $describe:ident)?) -> $response:tt
+                $(as $stream:ident)? $(= $handler:ident $arguments:tt)?;
+        )*}
+    ) => {
+        #[tonic::async_trait]
+        impl $service for $type {$(
+            $(type $stream = service!(@response $response);)?
+
+            async fn $method(
+                &self,
+                request: tonic::Request<service!(@request $request)>,
+            ) -> Result<tonic::Response<service!(@response $response)>, tonic::Status> {
+                let this = self;
+                let call = async {
+                    let (_caller, _body) = ($crate::grpc::auth::caller(&request)?, request.into_inner());
+                    service!(@call this, _caller, _body, $method[$($subject)?][$($describe)?] $($handler $arguments)?)
+                };
+                $crate::grpc::status::respond(call.await, &this.faults)
+            }
+        )*}
+    };
+    (@request [$message:ident]) => { tonic::Streaming<proto::$message> };
+    (@request $message:ident) => { proto::$message };
+    (@response [$message:ident]) => { $crate::grpc::service::ResponseStream<proto::$message> };
+    (@response $message:ident) => { proto::$message };
+    (@call $this:ident, $caller:ident, $body:ident, $method:ident[$($subject:ident)?][$($describe:ident)?]) => {{
+        let subject = None $(.or(Some($body.$subject.as_str())))?;
+        let tenant = $crate::grpc::service::tenant_for(&$caller, &$body.tenant, subject)?;
+        $this.service.$method(&tenant, $body $(, &$crate::grpc::auth::$describe(&$caller))?).await
+    }};
+    (@call $this:ident, $caller:ident, $body:ident, $method:ident[][] $handler:ident($($argument:ident),*)) => {
+        $this.$handler($(service!(@argument $argument, $caller, $body)),*).await
+    };
+    (@argument caller, $caller:ident, $body:ident) => { $caller };
+    (@argument body, $caller:ident, $body:ident) => { $body };
+}
+
+pub(super) use service;
