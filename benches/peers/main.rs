@@ -5,7 +5,7 @@
 //! concurrently and are measured in turn, so drift in the machine's speed favours none. The report gives the
 //! median and the range of the rounds. Only Eunoe uses TLS there.
 //!
-//! docs/performance.md describes the live chat and the `EUNOE_BENCH_*` settings. `EUNOE_ETCD`,
+//! benches/README.md describes the live chat and the `EUNOE_BENCH_*` settings. `EUNOE_ETCD`,
 //! `EUNOE_NATS_SERVER`, `EUNOE_REDIS_SERVER` and `EUNOE_POSTGRES_BIN` locate the servers; `make bench-peers`
 //! installs them. The argument `training` runs the load for profile-guided optimisation instead.
 
