@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the benchmarks in an optimised build. The first argument selects one (such as `log_spike`), which
+# Runs the benchmarks in an optimised build. The first argument selects one (such as `end_to_end`), which
 # receives the other arguments. Results are also written as JSON, to one file per set of arguments.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -17,4 +17,4 @@ if [ $# -gt 0 ]; then
     exec cargo bench --locked -p eunoe-benches --bench "$name" -- "$@"
 fi
 # The comparison with other systems needs their servers: see scripts/bench-peers.sh.
-exec cargo bench --locked -p eunoe-benches --bench log_spike --bench end_to_end
+exec cargo bench --locked -p eunoe-benches --bench end_to_end

@@ -9,7 +9,7 @@ use eunoe_benches::measure::{ms, percentile};
 use eunoe_benches::plot::{self, Axes, Curve};
 use eunoe_benches::processes::{total_cpu, total_memory_bytes};
 use eunoe_benches::record::Record;
-use eunoe_benches::{Meter, median};
+use eunoe_benches::{median, own_cpu};
 use serde_json::json;
 
 use crate::disk::Files;
@@ -47,11 +47,11 @@ impl Report {
         length: Duration,
     ) -> Result<(), Failure> {
         let pids = system.pids();
-        let (before, meter) = (total_cpu(&pids)?, Meter::start()?);
+        let (before, client_before) = (total_cpu(&pids)?, own_cpu());
         let Some(mut load) = system.run(work, length).await? else {
             return Ok(());
         };
-        let client = meter.stop()?;
+        let client = own_cpu().saturating_sub(client_before);
         tokio::time::sleep(SETTLE).await;
         let spent = total_cpu(&pids)?.saturating_sub(before);
         let memory = total_memory_bytes(&pids)?;
@@ -64,7 +64,7 @@ impl Report {
             p50_ms: at(50),
             p99_ms: at(99),
             server_cpu_us: spent.as_secs_f64() * 1e6 / done,
-            client_cpu_us: client.cpu.as_secs_f64() * 1e6 / done,
+            client_cpu_us: client.as_secs_f64() * 1e6 / done,
             memory_mb: memory as f64 / 1e6 / NODES as f64,
         };
         if !self.systems.contains(&system.name()) {

@@ -16,7 +16,7 @@ pub mod processes;
 pub mod record;
 pub mod uploads;
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
 
@@ -33,56 +33,13 @@ pub fn to_failure(error: Box<dyn std::error::Error>) -> Failure {
     error.to_string().into()
 }
 
-/// The starting point of a cost measurement. It covers all threads of the process.
-pub struct Meter {
-    since: Instant,
-    cpu: Duration,
-    written_bytes: u64,
-}
-
-/// Resource usage since a [`Meter`] was started.
-#[derive(Clone, Copy, Debug)]
-pub struct Cost {
-    /// Wall-clock time.
-    pub wall: Duration,
-    /// Time on all CPUs, kernel included.
-    pub cpu: Duration,
-    /// Bytes passed to write system calls.
-    pub written_bytes: u64,
-}
-
-impl Meter {
-    /// Starts measuring.
-    pub fn start() -> std::io::Result<Self> {
-        Ok(Self {
-            since: Instant::now(),
-            cpu: cpu(),
-            written_bytes: written_bytes()?,
-        })
-    }
-
-    /// Returns the usage since the start.
-    pub fn stop(&self) -> std::io::Result<Cost> {
-        Ok(Cost {
-            wall: self.since.elapsed(),
-            cpu: cpu().saturating_sub(self.cpu),
-            written_bytes: written_bytes()? - self.written_bytes,
-        })
-    }
-}
-
-fn cpu() -> Duration {
+/// The time that all threads of this process have spent on CPUs, kernel included.
+pub fn own_cpu() -> Duration {
     let time = clock_gettime(ClockId::ProcessCPUTime);
     Duration::new(
         time.tv_sec.unsigned_abs(),
         u32::try_from(time.tv_nsec).unwrap_or_default(),
     )
-}
-
-/// Reads `wchar`. The kernel's count of bytes written to the device is unusable here, because it counts a
-/// whole large folio when one of its pages is written.
-fn written_bytes() -> std::io::Result<u64> {
-    processes::io_count(std::process::id(), "wchar")
 }
 
 /// Reads a numeric setting from the environment, with a default.

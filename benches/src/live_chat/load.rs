@@ -10,7 +10,7 @@ use crate::cases::PAGE;
 use crate::cluster::NODES;
 use crate::measure::{ms, percentile};
 use crate::processes::{total_cpu, total_memory_bytes};
-use crate::{Failure, Meter};
+use crate::{Failure, own_cpu};
 
 /// A rate passes if the 99th percentile from send to delivery is below this.
 pub const P99_MS_MAX: f64 = 50.0;
@@ -79,11 +79,12 @@ impl<C: Chat> Load<C> {
         if let Some(loss) = self.deliveries.loss() {
             return Err(loss.into());
         }
-        let (before, meter) = (total_cpu(&self.pids)?, Meter::start()?);
+        let (before, client_before) = (total_cpu(&self.pids)?, own_cpu());
         let mut calls = JoinSet::new();
         let is_overloaded = !self.send_all(rate, &mut calls).await?;
         self.drain(&mut calls).await?;
-        let (server, client) = (total_cpu(&self.pids)?.saturating_sub(before), meter.stop()?.cpu);
+        let server = total_cpu(&self.pids)?.saturating_sub(before);
+        let client = own_cpu().saturating_sub(client_before);
         let mut outcome = self.deliveries.take_outcome();
         outcome.latencies.sort_unstable();
         let delivered = outcome.latencies.len();
