@@ -128,6 +128,8 @@ pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ),
     ("eunoe-compat", &["eunoe-proto", "eunoe-evidence", "eunoe-client"]),
     ("eunoe-conformance", &["eunoe-client"]),
+    // Runs the programs as processes, so it needs no storage or serving code.
+    ("eunoe-harness", &["eunoe-core", "eunoe-client"]),
     ("eunoe-sim", EVERY_LIBRARY),
     // Nothing depends on these, so they may use everything that they test and measure.
     ("eunoe-tests", EVERY_LIBRARY),
@@ -171,6 +173,7 @@ const EVERY_LIBRARY: &[&str] = &[
     "eunoe-server",
     "eunoe-client",
     "eunoe-attack",
+    "eunoe-harness",
 ];
 
 /// Restricted libraries, and the only crates that may use them outside tests. Any crate may use a library

@@ -1,7 +1,6 @@
 //! Code shared by the repository checks and the black-box tests. The tests themselves are in `tests/`.
 
 pub mod chats;
-pub mod cluster;
 pub mod collector;
 pub mod dependency_rules;
 pub mod disk;
@@ -11,9 +10,17 @@ pub mod packages;
 pub mod random;
 pub mod scan;
 pub mod sources;
-pub mod wait;
+
+/// The cluster harness, and the part of it that only tests need.
+pub mod cluster {
+    pub mod keys;
+
+    pub use eunoe_harness::cluster::*;
+}
 
 use std::path::PathBuf;
+
+pub use eunoe_harness::wait;
 
 /// The root of the workspace.
 ///

@@ -32,7 +32,7 @@ pub fn eunoed() -> PathBuf {
         ])
         .args(["--bin", "eunoed-instrumented", "--examples", "--target-dir"])
         .arg(target)
-        .current_dir(crate::workspace_root())
+        .current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../.."))
         .status()
         .expect("run cargo");
     assert!(built.success(), "failed to build the instrumented eunoed");

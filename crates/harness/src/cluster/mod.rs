@@ -5,7 +5,6 @@ mod admin;
 mod commands;
 mod files;
 pub mod instrumented;
-pub mod keys;
 mod launcher;
 mod links;
 pub mod machines;

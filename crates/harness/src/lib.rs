@@ -1,0 +1,4 @@
+//! Runs clusters of real `eunoed` processes for the black-box tests and the benchmarks.
+
+pub mod cluster;
+pub mod wait;
