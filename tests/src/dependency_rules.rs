@@ -198,8 +198,11 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     ),
     // PKCS#11, for vaults whose keys are stored in an external token.
     ("cryptoki", &["eunoe-vault"]),
-    // HTTP calls to a key server, to witnesses and to webhooks.
-    ("ureq", &["eunoe-vault", "eunoe-witness", COMMAND_LINE]),
+    // HTTP calls to a key server, to witnesses, to webhooks and to the admin listeners of test clusters.
+    (
+        "ureq",
+        &["eunoe-vault", "eunoe-witness", COMMAND_LINE, "eunoe-harness"],
+    ),
     // The transparency log's tree and key ids, and fingerprints of the public keys that nodes must present.
     (
         "sha2",

@@ -1,9 +1,23 @@
 //! Requests to the nodes' admin listeners.
 
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
+use std::sync::LazyLock;
+
+use ureq::Agent;
 
 use super::{Cluster, files};
+use crate::wait::WAIT_TIMEOUT;
+
+static AGENT: LazyLock<Agent> = LazyLock::new(|| {
+    Agent::config_builder()
+        .proxy(None)
+        .max_redirects(0)
+        .http_status_as_error(false)
+        .timeout_global(Some(WAIT_TIMEOUT))
+        // An idle connection would count among a node's open files, and would break when the node restarts.
+        .max_idle_connections(0)
+        .build()
+        .new_agent()
+});
 
 impl Cluster {
     /// Fetches a node's Prometheus metrics.
@@ -12,8 +26,8 @@ impl Cluster {
     ///
     /// If the node does not serve them.
     pub async fn metrics(&self, node: u64) -> String {
-        let (head, body) = self.probe(node, "/metrics").await;
-        assert!(head.starts_with("HTTP/1.0 200"), "{head}");
+        let (status, body) = self.probe(node, "/metrics").await;
+        assert_eq!(status, 200, "{body}");
         body
     }
 
@@ -23,41 +37,40 @@ impl Cluster {
     ///
     /// If the node does not respond.
     pub async fn readiness(&self, node: u64) -> (bool, String) {
-        let (head, body) = self.probe(node, "/readyz").await;
-        (head.starts_with("HTTP/1.0 200"), body)
+        let (status, body) = self.probe(node, "/readyz").await;
+        (status == 200, body)
     }
 
     /// Like [`Self::admin_get`], with the body as text.
-    async fn probe(&self, node: u64, path: &str) -> (String, String) {
-        let (head, body) = self.admin_get(node, path).await;
-        (head, String::from_utf8(body).expect("the response is UTF-8"))
+    async fn probe(&self, node: u64, path: &str) -> (u16, String) {
+        let (status, body) = self.admin_get(node, path).await;
+        (status, String::from_utf8(body).expect("the response is UTF-8"))
     }
 
-    /// Sends a GET request to a node's admin listener and returns the response's head and body.
+    /// Sends a GET request to a node's admin listener and returns the response's status and body.
     ///
     /// # Panics
     ///
     /// If the node does not respond.
-    pub async fn admin_get(&self, node: u64, path: &str) -> (String, Vec<u8>) {
-        let ready = files::ready(&self.dir());
-        let mut addresses = ready.ids.iter().zip(&ready.admin);
-        let (_, address) = addresses
-            .find(|(id, _)| **id == node)
-            .expect("the cluster has this node");
-        let mut connection = TcpStream::connect(address)
-            .await
-            .expect("connect to the admin listener");
-        let request = format!("GET {path} HTTP/1.0\r\n\r\n");
-        let sent = connection.write_all(request.as_bytes()).await;
-        sent.expect("send the request");
-        let mut response = Vec::new();
-        let read = connection.read_to_end(&mut response).await;
-        read.expect("read the response");
-        let mut windows = response.windows(4);
-        let at = windows
-            .position(|bytes| bytes == b"\r\n\r\n")
-            .expect("the response is HTTP");
-        let head = String::from_utf8_lossy(&response[..at]).into_owned();
-        (head, response.split_off(at + 4))
+    pub async fn admin_get(&self, node: u64, path: &str) -> (u16, Vec<u8>) {
+        let response = self.try_admin_get(node, path).await;
+        response.expect("the admin listener responds")
     }
+
+    /// Like [`Self::admin_get`], but returns an error if the node does not respond.
+    ///
+    /// # Panics
+    ///
+    /// If the cluster has no such node.
+    pub async fn try_admin_get(&self, node: u64, path: &str) -> Result<(u16, Vec<u8>), ureq::Error> {
+        let url = format!("http://{}{path}", files::admin_address(&self.dir(), node));
+        let response = tokio::task::spawn_blocking(move || get(&url)).await;
+        response.expect("the request does not panic")
+    }
+}
+
+fn get(url: &str) -> Result<(u16, Vec<u8>), ureq::Error> {
+    let mut response = AGENT.get(url).call()?;
+    let body = response.body_mut().read_to_vec()?;
+    Ok((response.status().as_u16(), body))
 }

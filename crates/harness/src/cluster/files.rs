@@ -1,4 +1,4 @@
-//! The files that `eunoe dev` writes for scripts.
+//! The files that `eunoe dev` writes.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -34,8 +34,28 @@ pub(super) struct NodeEndpoint {
 #[derive(Debug, Deserialize)]
 pub(super) struct Ready {
     pub(super) ids: Vec<u64>,
-    pub(super) admin: Vec<String>,
     pub(super) pids: Vec<i32>,
+}
+
+/// `cluster.toml`.
+#[derive(Debug, Deserialize)]
+struct ClusterFile {
+    nodes: Vec<NodeAdmin>,
+}
+
+/// A node in `cluster.toml`.
+#[derive(Debug, Deserialize)]
+struct NodeAdmin {
+    id: u64,
+    admin: String,
+}
+
+/// The address of a node's admin listener. `ready.json` has it too, but is removed when the cluster stops.
+pub(super) fn admin_address(dir: &Path, node: u64) -> String {
+    let text = fs::read_to_string(dir.join("cluster.toml")).expect("read cluster.toml");
+    let file: ClusterFile = toml::from_str(&text).expect("parse cluster.toml");
+    let found = file.nodes.into_iter().find(|entry| entry.id == node);
+    found.expect("the cluster has this node").admin
 }
 
 pub(super) fn context(dir: &Path) -> ContextFile {

@@ -143,11 +143,8 @@ async fn assert_messages_leave_no_trace(cluster: &Cluster, client: &Client) {
 /// Asserts that every node serves the same log over plain HTTP.
 async fn assert_served_to_mirrors(cluster: &Cluster, copy: &Path) {
     for node in cluster.nodes() {
-        let (head, checkpoint) = cluster.admin_get(node, "/log/checkpoint").await;
-        assert!(
-            head.starts_with("HTTP/1.0 200") && checkpoint.starts_with(b"eunoe/"),
-            "{head}"
-        );
+        let (status, checkpoint) = cluster.admin_get(node, "/log/checkpoint").await;
+        assert!(status == 200 && checkpoint.starts_with(b"eunoe/"), "{status}");
         let (_, tile) = cluster.admin_get(node, "/log/tile/0/000").await;
         assert_eq!(tile, fs::read(copy.join("tile/0/000")).unwrap());
         for wrong in [
@@ -156,8 +153,8 @@ async fn assert_served_to_mirrors(cluster: &Cluster, copy: &Path) {
             "/log/tile/0/000.p/256",
             "/log/x",
         ] {
-            let (head, _) = cluster.admin_get(node, wrong).await;
-            assert!(head.starts_with("HTTP/1.0 404"), "{wrong}: {head}");
+            let (status, _) = cluster.admin_get(node, wrong).await;
+            assert_eq!(status, 404, "{wrong}");
         }
     }
 }
@@ -165,9 +162,9 @@ async fn assert_served_to_mirrors(cluster: &Cluster, copy: &Path) {
 /// A node's current checkpoint of the transparency log.
 pub(crate) async fn checkpoint(cluster: &Cluster, node: u64) -> String {
     until("the node serves a checkpoint", async || {
-        let (head, checkpoint) = cluster.admin_get(node, "/log/checkpoint").await;
+        let (status, checkpoint) = cluster.admin_get(node, "/log/checkpoint").await;
         let checkpoint = String::from_utf8(checkpoint).unwrap();
-        head.starts_with("HTTP/1.0 200").then_some(checkpoint)
+        (status == 200).then_some(checkpoint)
     })
     .await
 }
