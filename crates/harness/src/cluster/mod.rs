@@ -56,6 +56,10 @@ pub struct Setup {
     pub tables_of: BTreeMap<u64, String>,
     /// Extra arguments for `eunoe dev`.
     pub arguments: &'static [&'static str],
+    /// Number of data groups. If `None`, `eunoe dev` chooses it.
+    pub data_groups: Option<usize>,
+    /// The program to run as `eunoe`.
+    pub eunoe: PathBuf,
     /// The program to run as `eunoed`.
     pub eunoed: PathBuf,
     /// Extra environment variables for the nodes.
@@ -66,11 +70,24 @@ pub struct Setup {
     pub machines: bool,
     /// Custom data directories, by node.
     pub data: BTreeMap<u64, PathBuf>,
+    /// A directory for `eunoe dev` that is kept afterwards. If it already holds a cluster, that one starts.
+    pub kept_dir: Option<PathBuf>,
+    /// Whether to wait until no other exclusive cluster runs in this process.
+    pub exclusive: bool,
+    /// Whether dropping the cluster kills the nodes. Otherwise they stop gracefully.
+    pub kill_on_drop: bool,
 }
 
 impl Default for Setup {
     /// Three nodes with default settings.
     fn default() -> Self {
+        Self::with_programs(programs::eunoe(), programs::eunoed())
+    }
+}
+
+impl Setup {
+    /// Three nodes with default settings, run by these programs.
+    pub fn with_programs(eunoe: PathBuf, eunoed: PathBuf) -> Self {
         Self {
             nodes: 3,
             sites: &[],
@@ -79,11 +96,16 @@ impl Default for Setup {
             tables: String::new(),
             tables_of: BTreeMap::new(),
             arguments: &[],
-            eunoed: programs::eunoed(),
+            data_groups: None,
+            eunoe,
+            eunoed,
             environment: Vec::new(),
             cuttable: false,
             machines: false,
             data: BTreeMap::new(),
+            kept_dir: None,
+            exclusive: true,
+            kill_on_drop: true,
         }
     }
 }
@@ -91,12 +113,15 @@ impl Default for Setup {
 /// A running cluster.
 pub struct Cluster {
     temp_dir: TempDir,
+    dir: PathBuf,
+    eunoe: PathBuf,
+    kill_on_drop: bool,
     data: BTreeMap<u64, PathBuf>,
     environment: Vec<(&'static str, PathBuf)>,
     processes: BTreeMap<u64, Process>,
     links: Option<Links>,
     machines: Option<Machines>,
-    _turn: MutexGuard<'static, ()>,
+    _turn: Option<MutexGuard<'static, ()>>,
 }
 
 impl Cluster {
@@ -111,16 +136,29 @@ impl Cluster {
     ///
     /// If they do not.
     pub async fn start_with(setup: Setup) -> Self {
-        let turn = TURN.lock().await;
+        let turn = if setup.exclusive {
+            Some(TURN.lock().await)
+        } else {
+            None
+        };
         let temp_dir = tempfile::Builder::new()
             .prefix("eunoe-test-")
             .tempdir()
             .expect("create a temporary directory");
         let launcher = launcher::write(temp_dir.path(), &setup).expect("write the launcher script");
+        // The nodes are recognised by the directory in their command lines, where its path is canonical.
+        let dir = match &setup.kept_dir {
+            Some(dir) => fs::create_dir_all(dir).and_then(|()| dir.canonicalize()),
+            None => temp_dir.path().canonicalize().map(|dir| dir.join("cluster")),
+        };
+        let dir = dir.expect("resolve the cluster's directory");
         let mut environment = setup.environment;
         environment.push(("EUNOE_EUNOED", launcher));
         let mut cluster = Self {
             temp_dir,
+            dir,
+            eunoe: setup.eunoe,
+            kill_on_drop: setup.kill_on_drop,
             data: setup.data,
             environment,
             processes: BTreeMap::new(),
@@ -132,7 +170,14 @@ impl Cluster {
             cluster.links = Some(Links::new(cluster.dir(), setup.nodes));
         }
         let nodes = setup.nodes.to_string();
-        let mut arguments = vec!["--nodes", &nodes, "--policy", setup.policy, "--detach"];
+        let mut arguments = vec!["--nodes", &nodes, "--detach"];
+        if !cluster.is_created() {
+            arguments.extend(["--policy", setup.policy]);
+        }
+        let data_groups = setup.data_groups.map(|count| count.to_string());
+        if let Some(count) = &data_groups {
+            arguments.extend(["--data-groups", count.as_str()]);
+        }
         arguments.extend(setup.sites.iter().flat_map(|site| ["--site", *site]));
         let hosts: Vec<String> = (1..=setup.nodes).map(machines::address).collect();
         if setup.machines {
@@ -146,7 +191,11 @@ impl Cluster {
 
     /// The directory of `eunoe dev`.
     pub fn dir(&self) -> PathBuf {
-        self.temp_dir.path().join("cluster")
+        self.dir.clone()
+    }
+
+    fn is_created(&self) -> bool {
+        self.dir.join("cluster.toml").exists()
     }
 
     /// A node's data directory.
@@ -262,11 +311,20 @@ impl Cluster {
     ///
     /// If it does not start.
     pub async fn start_as_child(&self, node: u64) -> (Child, Process) {
+        self.spawn(node, Command::new(programs::eunoed()))
+    }
+
+    /// Like [`Self::start_as_child`], with a command that runs `eunoed`. The node's arguments are appended.
+    ///
+    /// # Panics
+    ///
+    /// If it does not start.
+    pub fn spawn(&self, node: u64, mut eunoed: Command) -> (Child, Process) {
         let log = OpenOptions::new()
             .append(true)
             .open(self.node_dir(node).join("eunoed.log"))
             .expect("open the node's log");
-        let child = Command::new(programs::eunoed())
+        let child = eunoed
             .arg("--config")
             .arg(self.config(node))
             .stdin(Stdio::null())
@@ -350,7 +408,7 @@ impl Cluster {
 
     /// Builds an `eunoe` command that targets this cluster.
     pub fn eunoe(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(programs::eunoe());
+        let mut command = Command::new(&self.eunoe);
         command
             .args(["--output", "json"])
             .args(arguments)
@@ -427,7 +485,7 @@ impl Cluster {
         let ready = files::ready(&self.dir());
         for (id, pid) in ready.ids.into_iter().zip(ready.pids) {
             // Keep the old process entry for a node that has exited.
-            if let Some(process) = Process::of(pid, self.temp_dir.path()) {
+            if let Some(process) = Process::of(pid, &self.dir) {
                 self.processes.insert(id, process);
             }
         }
@@ -439,15 +497,16 @@ impl Drop for Cluster {
         if std::thread::panicking() {
             self.show_logs();
         }
-        // The test already has its result, so do not wait for the nodes to transfer leadership.
-        for process in self.processes.values() {
-            process.signal(Signal::KILL);
+        if self.kill_on_drop {
+            // The test already has its result, so do not wait for the nodes to transfer leadership.
+            for process in self.processes.values() {
+                process.signal(Signal::KILL);
+            }
         }
-        let dir = self.dir();
-        if dir.join("cluster.toml").exists() {
-            let _stopped = std::process::Command::new(programs::eunoe())
+        if self.is_created() {
+            let _stopped = std::process::Command::new(&self.eunoe)
                 .args(["dev", "stop", "--dir"])
-                .arg(&dir)
+                .arg(&self.dir)
                 .stdin(Stdio::null())
                 .stdout(Stdio::null())
                 .status();
