@@ -17,13 +17,13 @@ const EACH: u64 = 3_000;
 pub(crate) async fn run(cluster: &mut Cluster) -> Result<Value, Box<dyn Error>> {
     println!("\n| bytes of text | messages | bytes of state per message and node |\n|---|---|---|");
     let mut rows = Vec::new();
-    let mut before = cluster.while_stopped(state_bytes)?;
+    let mut before = cluster.while_stopped(state_bytes).await?;
     for bytes in [50, VALUE_BYTES] {
-        let client = Client::connect(cluster.context()?).await?;
+        let client = Client::connect(cluster.context()).await?;
         let ids = conversations(&client).await?;
         cases::fill(&client, &ids, &cases::text(0)[..bytes], EACH).await?;
         drop(client);
-        let (after, messages) = (cluster.while_stopped(state_bytes)?, EACH * ids.len() as u64);
+        let (after, messages) = (cluster.while_stopped(state_bytes).await?, EACH * ids.len() as u64);
         let each = after.saturating_sub(before) as f64 / NODES as f64 / messages as f64;
         println!("| {bytes} | {messages} | {each:.0} |");
         rows.push(json!({ "text_bytes": bytes, "messages": messages, "state_bytes": each }));

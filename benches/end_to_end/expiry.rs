@@ -59,7 +59,7 @@ pub(crate) async fn run(
             // Expire the previous load's day unmeasured, so that the next day holds only the messages written
             // for it.
             expired += 1;
-            clocks.set_days_ahead(expired * DAYS)?;
+            clocks.set_days_ahead(expired * DAYS);
             newest(client, expired as usize, is_purged).await?;
         }
         write(client, expired, messages).await?;
@@ -83,7 +83,7 @@ async fn expire_day(
     tokio::time::sleep(BASELINE).await;
     let idle = cluster.idle(BASELINE).await?;
     let before = cluster.reading().await?;
-    clocks.set_days_ahead(expired * DAYS)?;
+    clocks.set_days_ahead(expired * DAYS);
     let fenced = newest(client, expired as usize, |_| true).await?;
     client
         .erasures()

@@ -25,7 +25,7 @@ const CONVERSATIONS: usize = 10;
 const TEXT: &str = "Could you look whether my parcel has been sent?";
 const TENANT: &str = "bench";
 /// The smallest block cache and memtables, so that they cannot hide what the export uses.
-const SETTINGS: &str = "[limits]\nblock_cache_bytes = 16777216\nmemtable_bytes = 16777216\n";
+const SETTINGS: &str = "block_cache_bytes = 16777216\nmemtable_bytes = 16777216\n";
 /// Time for a restarted node to finish its recovery and release that memory.
 const SETTLE: Duration = Duration::from_secs(5);
 const SAMPLE_PERIOD: Duration = Duration::from_millis(10);
@@ -48,7 +48,7 @@ struct Row {
 pub(crate) async fn run(record: &mut Record) -> Result<(), Box<dyn Error>> {
     let each = (setting("EUNOE_BENCH_MESSAGES", MESSAGES) / CONVERSATIONS / 10).max(1);
     let (few, many) = (each * CONVERSATIONS, each * CONVERSATIONS * 10);
-    let node = SingleNode::create(SETTINGS)?;
+    let node = SingleNode::create(SETTINGS).await;
     let process = node.start().await?;
     let client = process.client("platform", TENANT).await?;
     for messages in [many, few] {
@@ -56,11 +56,11 @@ pub(crate) async fn run(record: &mut Record) -> Result<(), Box<dyn Error>> {
         eprintln!("{messages} messages of one person are stored");
     }
     drop(client);
-    process.stop()?;
+    process.stop();
     // The first restart applies the log again and compacts, which the measured ones must not include.
     let process = node.start().await?;
     tokio::time::sleep(SETTLE).await;
-    process.stop()?;
+    process.stop();
     let (small, large) = (measure(&node, few).await?, measure(&node, many).await?);
     print(&small, &large);
     record.add("export", json!([small.figures(), large.figures()]))?;
@@ -95,7 +95,7 @@ async fn measure(node: &SingleNode, messages: usize) -> Result<Row, Box<dyn Erro
     let (cli_peak, node_peak) = export(&process, messages)?;
     let per_second = messages as f64 / started.elapsed().as_secs_f64();
     let cache_growth = process.block_cache_bytes().await?.saturating_sub(cache_before);
-    process.stop()?;
+    process.stop();
     let mb = |bytes: u64| bytes as f64 / 1e6;
     Ok(Row {
         messages,
@@ -110,7 +110,7 @@ async fn measure(node: &SingleNode, messages: usize) -> Result<Row, Box<dyn Erro
 /// Runs the command, and returns the peak bytes of it and of the node.
 fn export(process: &NodeProcess<'_>, messages: usize) -> Result<(u64, u64), Box<dyn Error>> {
     let directory = tempfile::tempdir()?;
-    let mut cli = Command::new(binaries()?.join("eunoe"))
+    let mut cli = Command::new(binaries().join("eunoe"))
         .args(["subject", "export", subject(messages).as_str(), "-o"])
         .arg(directory.path().join("export"))
         .args(["--tenant", TENANT, "--output", "json", "--context"])

@@ -100,7 +100,7 @@ pub(crate) async fn run(
     let steps = std::iter::successors(Some(FIRST), |messages| messages.checked_mul(10));
     let (mut rows, mut people, mut pages) = (Vec::new(), 0, Vec::new());
     for messages in steps.take_while(|messages| *messages <= last) {
-        let client = Client::connect(cluster.context()?).await?;
+        let client = Client::connect(cluster.context()).await?;
         let (started, before) = (Instant::now(), people);
         people = people.max(messages / each);
         pages.extend(fill(&client, before..people, each).await?);
@@ -164,7 +164,7 @@ async fn measure(
     erased: &[String],
     size: Size,
 ) -> Result<Row, Box<dyn Error>> {
-    let client = Client::connect(cluster.context()?).await?;
+    let client = Client::connect(cluster.context()).await?;
     let read = sample(pages);
     let median = async |case: Case, ids: &[String]| {
         let mut load = case.run(&client, ids, LENGTH).await?;
@@ -185,9 +185,9 @@ async fn measure(
     let memory_mb_later = self::memory_mb(cluster).await?;
     drop(client);
     let started = Instant::now();
-    cluster.kill_and_start()?;
+    cluster.kill_and_start().await;
     // The cluster counts as serving once it returns a page.
-    let client = Client::connect(cluster.context()?).await?;
+    let client = Client::connect(cluster.context()).await?;
     Case::Page(1)
         .run(&client, &read, Duration::from_millis(1))
         .await?;

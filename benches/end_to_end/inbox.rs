@@ -31,9 +31,9 @@ const SETTLE: Duration = Duration::from_secs(10);
 /// Fills and measures both inboxes.
 pub(crate) async fn run(record: &mut Record) -> Outcome<()> {
     let large = setting("EUNOE_BENCH_CONVERSATIONS", LARGE).max(ACTIVE);
-    let small_node = SingleNode::create("")?;
+    let small_node = SingleNode::create("").await;
     let small_process = small_node.start().await?;
-    let large_node = SingleNode::create("")?;
+    let large_node = SingleNode::create("").await;
     let large_process = large_node.start().await?;
     let (small_client, small_build) = fill(&small_process, SMALL).await?;
     let (large_client, large_build) = fill(&large_process, large).await?;

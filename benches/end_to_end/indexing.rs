@@ -21,9 +21,9 @@ const CALLS: usize = 100;
 
 /// Measures a conversation without an agent and one with an agent, under whom it is listed too.
 pub(crate) async fn run(record: &mut Record) -> Outcome<()> {
-    let plain_node = SingleNode::create("")?;
+    let plain_node = SingleNode::create("").await;
     let plain = plain_node.start_counted().await?;
-    let indexed_node = SingleNode::create("")?;
+    let indexed_node = SingleNode::create("").await;
     let mut processes = [plain, indexed_node.start_counted().await?];
     let (mut figures, mut is_within_limit) = (Vec::new(), true);
     print(

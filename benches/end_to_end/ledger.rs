@@ -5,7 +5,7 @@ use std::error::Error;
 use std::time::{Duration, Instant};
 
 use eunoe_benches::cases::{self, Case, PAGE, PURPOSE};
-use eunoe_benches::cluster::Cluster;
+use eunoe_benches::cluster::{Cluster, reusable_setup};
 use eunoe_benches::record::Record;
 use eunoe_benches::{median, setting};
 use eunoe_client::accountability_types::{BreachScope, ListUnusualReadersRequest, OpenBreachRequest};
@@ -37,7 +37,7 @@ fn purpose(number: usize) -> String {
 
 /// Returns a tenant's clients with the roles platform and dpo.
 async fn tenant(cluster: &Cluster, name: &str, has_policy: bool) -> Outcome<(Client, Client)> {
-    let dpo = Client::connect(cluster.context_of("dpo", name)?).await?;
+    let dpo = Client::connect(cluster.context_of("dpo", name)).await?;
     let declared = |number| Purpose {
         name: purpose(number),
         description: "A purpose of the benchmark".into(),
@@ -61,7 +61,7 @@ async fn tenant(cluster: &Cluster, name: &str, has_policy: bool) -> Outcome<(Cli
         };
         dpo.put_processing_policy(request).await?;
     }
-    Ok((Client::connect(cluster.context_of("platform", name)?).await?, dpo))
+    Ok((Client::connect(cluster.context_of("platform", name)).await?, dpo))
 }
 
 /// Creates conversations of different visitors with one agent, each with this many messages.
@@ -103,7 +103,7 @@ async fn read_each(client: &Client, ids: &[String], purpose: &str) -> Result<u64
 
 /// Runs all parts.
 pub(crate) async fn run(record: &mut Record, length: Duration) -> Outcome<()> {
-    let cluster = Cluster::start(&[])?;
+    let cluster = Cluster::start(reusable_setup()).await;
     let tenants = [
         tenant(&cluster, "plain", false).await?,
         tenant(&cluster, "recorded", true).await?,

@@ -36,11 +36,12 @@ use std::time::Duration;
 
 use eunoe_benches::cases::{self, Case, conversations};
 use eunoe_benches::clocks::Clocks;
-use eunoe_benches::cluster::Cluster;
+use eunoe_benches::cluster::{Cluster, reusable_setup};
 use eunoe_benches::measure::{Figures, Table};
 use eunoe_benches::record::Record;
 use eunoe_benches::{fences, setting, uploads};
 use eunoe_client::Client;
+use eunoe_harness::cluster::Setup;
 use serde_json::Value;
 
 /// The parts that start their own nodes.
@@ -75,8 +76,12 @@ async fn main() -> Result<(), Box<dyn Error>> {
     if !named.is_empty() && named.iter().all(|name| SEPARATE.contains(&name.as_str())) {
         return Ok(());
     }
-    let mut cluster = Cluster::start(arguments)?;
-    let client = Client::connect(cluster.context()?).await?;
+    let mut cluster = Cluster::start(Setup {
+        arguments,
+        ..reusable_setup()
+    })
+    .await;
+    let client = Client::connect(cluster.context()).await?;
     let conversations = conversations(&client).await?;
     if is_selected("calls") {
         record.add("calls", calls(&cluster, &client, &conversations, length).await?)?;

@@ -44,7 +44,7 @@ struct Tenant {
 
 /// Measures both calls.
 pub(crate) async fn run(record: &mut Record) -> Result<(), Box<dyn Error>> {
-    let node = SingleNode::create("")?;
+    let node = SingleNode::create("").await;
     let mut process = node.start_counted().await?;
     let mut tenants = Vec::new();
     for (name, basis) in TENANTS {

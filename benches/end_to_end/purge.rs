@@ -4,12 +4,13 @@
 use std::error::Error;
 use std::time::{Duration, Instant};
 
-use eunoe_benches::cluster::{Cluster, NODES};
+use eunoe_benches::cluster::{Cluster, NODES, reusable_setup};
 use eunoe_benches::erasures::{erase, is_purged, wait_for};
 use eunoe_benches::population::{fill, name};
 use eunoe_benches::record::Record;
 use eunoe_benches::{processes, setting};
 use eunoe_client::Client;
+use eunoe_harness::cluster::Setup;
 use serde_json::{Value, json};
 
 /// `EUNOE_BENCH_MESSAGES` overrides it.
@@ -24,8 +25,12 @@ const SETTLE: Duration = Duration::from_secs(10);
 
 #[expect(clippy::print_stdout, reason = "the program's purpose is to print the table")]
 pub(crate) async fn run(record: &mut Record) -> Result<(), Box<dyn Error>> {
-    let cluster = Cluster::start(&["--purge-deadline", DEADLINE_S])?;
-    let client = Client::connect(cluster.context()?).await?;
+    let setup = Setup {
+        arguments: &["--purge-deadline", DEADLINE_S],
+        ..reusable_setup()
+    };
+    let cluster = Cluster::start(setup).await;
+    let client = Client::connect(cluster.context()).await?;
     let messages = setting("EUNOE_BENCH_MESSAGES", MESSAGES);
     fill(&client, 0..(messages / EACH).max(ERASURES), EACH).await?;
     println!(

@@ -38,7 +38,7 @@ pub(crate) async fn run(record: &mut Record) -> Outcome<()> {
          | lowest and highest round |\n|--:|--:|--:|--:|--:|--:|--:|",
     );
     for conversations in [LONG_CONVERSATIONS, messages / SHORT] {
-        let node = SingleNode::create("")?;
+        let node = SingleNode::create("").await;
         let process = node.start().await?;
         figures.push(measure(&process, conversations, messages / conversations).await?);
         record.add("search", figures.clone().into())?;

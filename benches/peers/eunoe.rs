@@ -7,11 +7,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use eunoe_benches::cases::{Case, PURPOSE, conversations};
-use eunoe_benches::cluster::Cluster;
+use eunoe_benches::cluster::{Cluster, reusable_setup};
 use eunoe_benches::measure::Load;
 use eunoe_benches::to_failure;
 use eunoe_client::types::{Message, Order};
 use eunoe_client::{Client, MessageQuery, MessageStart, input};
+use eunoe_harness::cluster::Setup;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use prost::Message as _;
 use serde_json::{Value, json};
@@ -56,8 +57,12 @@ pub(crate) struct EunoeVariant<'a>(&'a Eunoe, Calls);
 
 impl Eunoe {
     pub(crate) async fn start(data_groups: usize) -> Result<Self, Failure> {
-        let cluster = Cluster::start(&["--data-groups", &data_groups.to_string()]).map_err(to_failure)?;
-        let client = Client::connect(cluster.context().map_err(to_failure)?).await?;
+        let setup = Setup {
+            data_groups: Some(data_groups),
+            ..reusable_setup()
+        };
+        let cluster = Cluster::start(setup).await;
+        let client = Client::connect(cluster.context()).await?;
         let conversations = conversations(&client).await.map_err(to_failure)?;
         Ok(Self {
             cluster,
@@ -80,8 +85,8 @@ impl Eunoe {
     #[expect(clippy::print_stdout, reason = "the output is part of the report")]
     pub(crate) async fn survives_kill(&mut self) -> Result<KillOutcome, Failure> {
         let before = contents(&self.client, &self.conversations).await?;
-        self.cluster.kill_and_start().map_err(to_failure)?;
-        let client = Client::connect(self.cluster.context().map_err(to_failure)?).await?;
+        self.cluster.kill_and_start().await;
+        let client = Client::connect(self.cluster.context()).await?;
         let after = contents(&client, &self.conversations).await?;
         let killed = KillOutcome {
             acknowledged: self.acknowledged.load(Ordering::Relaxed),

@@ -7,7 +7,7 @@ use std::process::Command;
 use std::time::Instant;
 
 use eunoe_benches::cases::{self, Case};
-use eunoe_benches::cluster::{Cluster, binaries};
+use eunoe_benches::cluster::{Cluster, binaries, setup};
 use eunoe_benches::live_chat::deliveries::text;
 use eunoe_benches::measure::{ms, percentile};
 use eunoe_benches::population::{self, EACH};
@@ -46,7 +46,7 @@ type Outcome = Result<Measured, Box<dyn Error>>;
 pub(crate) async fn run(plan: &Plan, record: &mut Record) -> Result<Ratios, Failure> {
     let mut ratios = Ratios::default();
     if plan.includes(Part::Import) {
-        ratios.import = Some(import(plan, record).map_err(to_failure)?);
+        ratios.import = Some(import(plan, record).await.map_err(to_failure)?);
     }
     if plan.includes(Part::Growth) && plan.messages > GROWTH_BASE {
         ratios.growth = Some(growth(plan, record).await.map_err(to_failure)?);
@@ -60,11 +60,11 @@ pub(crate) async fn run(plan: &Plan, record: &mut Record) -> Result<Ratios, Fail
     Ok(ratios)
 }
 
-fn import(plan: &Plan, record: &mut Record) -> Outcome {
+async fn import(plan: &Plan, record: &mut Record) -> Outcome {
     let many = plan.conversations.div_ceil(2);
     let messages = many * 4;
-    let spread = import_seconds(messages, many)?;
-    let dense = import_seconds(messages, cases::CONVERSATIONS.min(many))?;
+    let spread = import_seconds(messages, many).await?;
+    let dense = import_seconds(messages, cases::CONVERSATIONS.min(many)).await?;
     let figures = json!({ "messages": messages, "conversations": many, "many_s": spread, "few_s": dense });
     record.add("import", figures)?;
     Ok(Measured {
@@ -75,8 +75,8 @@ fn import(plan: &Plan, record: &mut Record) -> Outcome {
 }
 
 /// The time of one `eunoe import`.
-fn import_seconds(messages: usize, conversations: usize) -> Result<f64, Box<dyn Error>> {
-    let cluster = Cluster::start_empty()?;
+async fn import_seconds(messages: usize, conversations: usize) -> Result<f64, Box<dyn Error>> {
+    let cluster = Cluster::start(setup()).await;
     let path = cluster.dir().join("import.jsonl");
     let mut file = BufWriter::new(File::create(&path)?);
     for conversation in 0..conversations {
@@ -86,7 +86,7 @@ fn import_seconds(messages: usize, conversations: usize) -> Result<f64, Box<dyn 
         writeln!(file, "{line}")?;
     }
     file.flush()?;
-    let mut import = Command::new(binaries()?.join("eunoe"));
+    let mut import = Command::new(binaries().join("eunoe"));
     import
         .arg("import")
         .arg(path)
@@ -100,8 +100,8 @@ fn import_seconds(messages: usize, conversations: usize) -> Result<f64, Box<dyn 
 }
 
 async fn start() -> Result<(Cluster, Client), Box<dyn Error>> {
-    let cluster = Cluster::start_empty()?;
-    let client = Client::connect(cluster.context()?).await?;
+    let cluster = Cluster::start(setup()).await;
+    let client = Client::connect(cluster.context()).await?;
     Ok((cluster, client))
 }
 

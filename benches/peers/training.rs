@@ -4,7 +4,6 @@
 use std::time::Duration;
 
 use eunoe_benches::cluster::Cluster;
-use eunoe_benches::to_failure;
 
 use crate::eunoe::{Calls, Eunoe};
 use crate::live::{LiveChat, SETTINGS};
@@ -19,13 +18,12 @@ const CASE_LENGTH: Duration = Duration::from_secs(1);
 
 pub(crate) async fn run(plan: &Plan) -> Result<(), Failure> {
     let cluster = Cluster::start_configured(plan.data_groups, SETTINGS).await;
-    let mut cluster = cluster.map_err(to_failure)?;
     let steps = LiveChat::start(&cluster, plan).await?.around_epoch(RATE).await?;
     if let Some(fault) = steps.into_iter().find_map(|step| step.fault) {
         return Err(fault.into());
     }
     // A killed process writes no profile.
-    cluster.terminate().map_err(to_failure)?;
+    cluster.terminate();
 
     let (eunoe, mut report) = (Eunoe::start(plan.data_groups).await?, Report::default());
     for calls in [Calls::Streamed, Calls::Unary, Calls::Batched] {

@@ -3,6 +3,8 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
+use eunoe_harness::cluster::instrumented::set_clocks_ahead;
+
 /// Error message for when no instrumented nodes are configured.
 const SETUP_HINT: &str = "advancing the date requires instrumented nodes. Build them with `. scripts/env.sh && \
      cargo build --release -p eunoe-tests --features instrumented --bin \
@@ -29,11 +31,8 @@ impl Clocks {
     }
 
     /// Sets the clocks `days` days ahead of the machine's.
-    pub fn set_days_ahead(&self, days: u32) -> std::io::Result<()> {
-        let new = self.0.join("days-ahead.new");
-        // Write atomically, because the nodes read the file continuously.
-        std::fs::write(&new, days.to_string())?;
-        std::fs::rename(&new, self.0.join("days-ahead"))
+    pub fn set_days_ahead(&self, days: u32) {
+        set_clocks_ahead(&self.0, days);
     }
 }
 

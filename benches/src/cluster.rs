@@ -1,35 +1,26 @@
-//! A development cluster of real processes, and their resource usage.
+//! The harness's cluster as the benchmarks set it up, and its resource usage.
 
 use std::error::Error;
 use std::ops::Sub;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command};
 use std::time::{Duration, Instant};
 
-use eunoe_client::{Context, Pem};
-use rustix::process::{Pid, Signal, kill_process};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
+use eunoe_client::{Context, Timeouts};
+use eunoe_harness::cluster::{self as harness, Process, Setup, programs};
+use rustix::process::Signal;
 
 use crate::processes;
 
 /// Number of nodes in the cluster.
 pub const NODES: usize = 3;
-/// Longest wait for nodes to become ready.
-const START_TIMEOUT: Duration = Duration::from_secs(120);
+/// Interval between checks whether processes have exited. It is short because restarts are timed.
+const EXIT_POLL: Duration = Duration::from_millis(10);
 
-/// A development cluster, which is stopped on drop.
+/// A development cluster, which is stopped gracefully on drop.
 pub struct Cluster {
+    pub(crate) harness: harness::Cluster,
     dir: PathBuf,
-    /// Deletes the cluster's directory on drop. `None` if the directory is kept.
-    _temp_dir: Option<tempfile::TempDir>,
-    eunoe: PathBuf,
-    nodes: usize,
-    arguments: Vec<String>,
     pids: Vec<u32>,
-    endpoints: Vec<String>,
-    /// The nodes, if `eunoe dev` did not start them.
-    children: Vec<Child>,
 }
 
 /// Cumulative resource usage of all nodes.
@@ -100,151 +91,77 @@ impl IntervalUsage {
     }
 }
 
+/// The setup that all benchmarks start from. `EUNOE_EUNOED` overrides the nodes' program.
+pub fn setup() -> Setup {
+    let dir = binaries();
+    let eunoed = std::env::var_os("EUNOE_EUNOED").map_or_else(|| dir.join("eunoed"), PathBuf::from);
+    Setup {
+        nodes: NODES as u64,
+        // Some benchmarks alternate between two clusters.
+        exclusive: false,
+        // A killed process writes no profile for the compiler.
+        kill_on_drop: false,
+        ..Setup::with_programs(dir.join("eunoe"), eunoed)
+    }
+}
+
+/// Like [`setup`]. If `EUNOE_BENCH_DIR` is set, uses the cluster in that directory and keeps its data.
+pub fn reusable_setup() -> Setup {
+    Setup {
+        kept_dir: std::env::var_os("EUNOE_BENCH_DIR").map(PathBuf::from),
+        ..setup()
+    }
+}
+
 impl Cluster {
-    /// Starts a cluster, passing extra `arguments` to `eunoe dev`. If `EUNOE_BENCH_DIR` is set, uses the
-    /// cluster in that directory and keeps its data afterwards.
-    pub fn start(arguments: &[&str]) -> Result<Self, Box<dyn Error>> {
-        Self::start_in(
-            std::env::var_os("EUNOE_BENCH_DIR").map(PathBuf::from),
-            NODES,
-            arguments,
-        )
-    }
-
-    /// Starts an empty cluster in a temporary directory.
-    pub fn start_empty() -> Result<Self, Box<dyn Error>> {
-        Self::start_in(None, NODES, &[])
-    }
-
-    /// Starts an empty cluster with `settings` appended to the nodes' configuration files. It cannot be
-    /// restarted, because `eunoe dev` would overwrite them.
-    pub async fn start_configured(data_groups: usize, settings: &str) -> Result<Self, Box<dyn Error>> {
-        let mut cluster = Self::start_in(None, NODES, &["--data-groups", &data_groups.to_string()])?;
-        cluster.stop()?;
-        for node in 1..=NODES {
-            let file = cluster.configure(node, settings)?;
-            let log = std::fs::File::create(cluster.dir.join(format!("process-{node}.log")))?;
-            let mut command = Command::new(binaries()?.join("eunoed"));
-            command
-                .arg("--config")
-                .arg(file)
-                .stdout(log.try_clone()?)
-                .stderr(log);
-            cluster.children.push(command.spawn()?);
+    /// Starts the nodes and waits until all of them serve.
+    pub async fn start(setup: Setup) -> Self {
+        let harness = Box::pin(harness::Cluster::start_with(setup)).await;
+        Self {
+            dir: harness.dir(),
+            pids: pids_of(&harness),
+            harness,
         }
-        cluster.pids = cluster.children.iter().map(Child::id).collect();
-        let started = Instant::now();
-        for node in 1..=NODES {
-            while !cluster.is_ready(node).await {
-                if started.elapsed() > START_TIMEOUT {
-                    let log = std::fs::read_to_string(cluster.dir.join(format!("process-{node}.log")))?;
-                    return Err(format!("node {node} did not become ready:\n{log}").into());
-                }
-                tokio::time::sleep(Duration::from_millis(100)).await;
-            }
-        }
-        Ok(cluster)
     }
 
-    /// Appends `settings` to a node's configuration file, and returns its path.
-    pub(crate) fn configure(&self, node: usize, settings: &str) -> std::io::Result<PathBuf> {
-        let file = self.dir.join(format!("conf/node-{node}.toml"));
-        std::fs::write(&file, format!("{}\n{settings}", std::fs::read_to_string(&file)?))?;
-        Ok(file)
-    }
-
-    pub(crate) async fn is_ready(&self, node: usize) -> bool {
-        let response = self.get(node, "/readyz").await.unwrap_or_default();
-        response.starts_with("HTTP/1.1 200")
-    }
-
-    /// Starts a cluster of one node in a temporary directory.
-    pub(crate) fn start_single() -> Result<Self, Box<dyn Error>> {
-        Self::start_in(None, 1, &[])
-    }
-
-    fn start_in(kept_dir: Option<PathBuf>, nodes: usize, arguments: &[&str]) -> Result<Self, Box<dyn Error>> {
-        let (dir, temp_dir) = match kept_dir {
-            Some(kept_dir) => (kept_dir, None),
-            None => {
-                let temp_dir = tempfile::tempdir()?;
-                (temp_dir.path().to_owned(), Some(temp_dir))
-            }
+    /// Starts an empty cluster with these lines in the `[limits]` table of the nodes' configuration.
+    pub async fn start_configured(data_groups: usize, limits: &'static str) -> Self {
+        let configured = Setup {
+            data_groups: Some(data_groups),
+            limits,
+            ..setup()
         };
-        let mut cluster = Self {
-            dir,
-            _temp_dir: temp_dir,
-            eunoe: binaries()?.join("eunoe"),
-            nodes,
-            arguments: arguments.iter().map(|argument| (*argument).to_owned()).collect(),
-            pids: Vec::new(),
-            endpoints: Vec::new(),
-            children: Vec::new(),
-        };
-        cluster.run()?;
-        Ok(cluster)
-    }
-
-    fn run(&mut self) -> Result<(), Box<dyn Error>> {
-        succeed(
-            Command::new(&self.eunoe)
-                .args(["dev", "--nodes", &self.nodes.to_string(), "--detach", "--dir"])
-                .arg(&self.dir)
-                .args(&self.arguments),
-        )?;
-        let ready: serde_json::Value = serde_json::from_slice(&std::fs::read(self.dir.join("ready.json"))?)?;
-        let list = |key: &str| ready[key].as_array().cloned().unwrap_or_default();
-        let pids = list("pids").into_iter().filter_map(|pid| pid.as_u64());
-        self.pids = pids.map(u32::try_from).collect::<Result<_, _>>()?;
-        let endpoints = list("endpoints").into_iter();
-        self.endpoints = endpoints
-            .filter_map(|value| value.as_str().map(str::to_owned))
-            .collect();
-        Ok(())
+        Self::start(configured).await
     }
 
     /// Kills all nodes simultaneously, as `kill -9` does, and restarts them.
-    pub fn kill_and_start(&mut self) -> Result<(), Box<dyn Error>> {
-        for pid in &self.pids {
-            let pid = i32::try_from(*pid).ok().and_then(Pid::from_raw);
-            kill_process(pid.ok_or("invalid process id")?, Signal::KILL)?;
-        }
-        // A node holds its directory and its ports until its process is gone.
-        while self.pids.iter().any(|pid| processes::is_running(*pid)) {
-            std::thread::sleep(Duration::from_millis(10));
-        }
-        self.run()
+    pub async fn kill_and_start(&mut self) {
+        self.end_all(Signal::KILL);
+        self.start_again().await;
     }
 
     /// Stops all nodes gracefully, calls `inspect` to examine their files, and restarts them.
-    pub fn while_stopped<T>(
-        &mut self,
-        inspect: impl FnOnce(&Self) -> Result<T, Box<dyn Error>>,
-    ) -> Result<T, Box<dyn Error>> {
-        self.stop()?;
-        let result = inspect(self)?;
-        self.run()?;
-        Ok(result)
+    pub async fn while_stopped<T>(&mut self, inspect: impl FnOnce(&Self) -> T) -> T {
+        self.harness.stop().await;
+        let result = inspect(self);
+        self.start_again().await;
+        result
     }
 
-    /// Gracefully stops the nodes of [`Self::start_configured`], which a drop would kill.
-    pub fn terminate(&mut self) -> Result<(), Box<dyn Error>> {
-        for child in &self.children {
-            kill_process(Pid::from_child(child), Signal::TERM)?;
-        }
-        for child in &mut self.children {
-            child.wait()?;
-        }
-        self.children.clear();
-        Ok(())
+    /// Stops all nodes gracefully, however long that takes. A drop kills the nodes that are slow to stop.
+    pub fn terminate(&self) {
+        self.end_all(Signal::TERM);
     }
 
-    pub(crate) fn stop(&self) -> Result<(), Box<dyn Error>> {
-        succeed(
-            Command::new(&self.eunoe)
-                .args(["dev", "stop", "--dir"])
-                .arg(&self.dir),
-        )
+    fn end_all(&self, signal: Signal) {
+        let nodes = self.harness.nodes().into_iter();
+        let all: Vec<&Process> = nodes.map(|node| self.harness.process(node)).collect();
+        end(&all, signal);
+    }
+
+    async fn start_again(&mut self) {
+        self.harness.start_again().await;
+        self.pids = pids_of(&self.harness);
     }
 
     /// The nodes' processes.
@@ -258,33 +175,15 @@ impl Cluster {
     }
 
     /// The client context for the cluster.
-    pub fn context(&self) -> Result<Context, Box<dyn Error>> {
+    pub fn context(&self) -> Context {
         self.context_of("platform", "bench")
     }
 
-    /// Returns the context of a role that acts for a tenant.
-    pub fn context_of(&self, role_name: &str, tenant: &str) -> Result<Context, Box<dyn Error>> {
-        let text = std::fs::read_to_string(self.dir.join("context.toml"))?;
-        let context: toml::Table = toml::from_str(&text)?;
-        let path = |value: Option<&toml::Value>| {
-            let value = value
-                .and_then(toml::Value::as_str)
-                .ok_or("context.toml has an unexpected format")?;
-            Ok::<_, Box<dyn Error>>(Pem::Path(self.dir.join(value)))
-        };
-        let role = |key: &str| {
-            context
-                .get("roles")
-                .and_then(|roles| roles.get(role_name))
-                .and_then(|r| r.get(key))
-        };
-        Ok(Context::new(
-            self.endpoints.clone(),
-            path(context.get("ca"))?,
-            path(role("cert"))?,
-            path(role("key"))?,
-            tenant,
-        ))
+    /// Returns the context of a role that acts for a tenant, with the SDK's default timeouts.
+    pub fn context_of(&self, role: &str, tenant: &str) -> Context {
+        let mut context = self.harness.context(role, tenant, None);
+        context.timeouts = Timeouts::default();
+        context
     }
 
     /// The current counters, with a timestamp.
@@ -323,8 +222,9 @@ impl Cluster {
     /// Reads unlabelled metrics, each summed over the nodes.
     pub async fn metrics<const N: usize>(&self, names: [&str; N]) -> Result<[u64; N], Box<dyn Error>> {
         let mut sums = [0; N];
-        for node in 1..=self.nodes {
-            let all = self.get(node, "/metrics").await?;
+        for node in self.harness.nodes() {
+            let (_, body) = self.harness.try_admin_get(node, "/metrics").await?;
+            let all = String::from_utf8(body)?;
             for (sum, name) in sums.iter_mut().zip(names) {
                 let value = all
                     .lines()
@@ -334,54 +234,28 @@ impl Cluster {
         }
         Ok(sums)
     }
-
-    /// Returns the whole HTTP response of a node's admin listener.
-    pub(crate) async fn get(&self, node: usize, path: &str) -> Result<String, Box<dyn Error>> {
-        let config = std::fs::read_to_string(self.dir.join(format!("conf/node-{node}.toml")))?;
-        let config: toml::Table = toml::from_str(&config)?;
-        let admin = config["listen"]["admin"].as_str().ok_or("no admin address")?;
-        let mut stream = TcpStream::connect(admin).await?;
-        let request = format!("GET {path} HTTP/1.1\r\nHost: {admin}\r\nConnection: close\r\n\r\n");
-        stream.write_all(request.as_bytes()).await?;
-        let mut response = String::new();
-        stream.read_to_string(&mut response).await?;
-        Ok(response)
-    }
 }
 
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        for child in &mut self.children {
-            if let Err(error) = child.kill().and_then(|()| child.wait()) {
-                eprintln!("failed to stop a node: {error}");
-            }
-        }
-        if let Err(error) = self.stop() {
-            eprintln!("failed to stop the cluster: {error}");
-        }
-    }
+fn pids_of(cluster: &harness::Cluster) -> Vec<u32> {
+    let nodes = cluster.nodes().into_iter();
+    nodes
+        .map(|node| cluster.process(node).id().unsigned_abs())
+        .collect()
 }
 
-fn succeed(dev: &mut Command) -> Result<(), Box<dyn Error>> {
-    let output = dev.output()?;
-    if !output.status.success() {
-        return Err(format!("eunoe dev failed: {}", String::from_utf8_lossy(&output.stderr)).into());
+/// Signals all processes, and then blocks until they are gone and have released their files and ports.
+pub(crate) fn end(all: &[&Process], signal: Signal) {
+    for process in all {
+        process.signal(signal);
     }
-    Ok(())
+    while !all.iter().all(|process| process.is_gone()) {
+        std::thread::sleep(EXIT_POLL);
+    }
 }
 
 /// The directory of `eunoe` and `eunoed`.
-pub fn binaries() -> Result<PathBuf, Box<dyn Error>> {
-    if let Some(dir) = std::env::var_os("EUNOE_BENCH_BIN") {
-        return Ok(dir.into());
-    }
-    // target/release/deps/end_to_end-… → target/release
-    let own = std::env::current_exe()?;
-    Ok(own
-        .parent()
-        .and_then(|deps| deps.parent())
-        .ok_or("no target directory")?
-        .to_owned())
+pub fn binaries() -> PathBuf {
+    std::env::var_os("EUNOE_BENCH_BIN").map_or_else(programs::build_dir, PathBuf::from)
 }
 
 #[cfg(test)]

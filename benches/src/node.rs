@@ -1,16 +1,19 @@
 //! A cluster of one node whose process the benchmark starts itself, optionally under Callgrind.
 
 use std::error::Error;
-use std::fs::{self, File};
+use std::fs;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use eunoe_client::Client;
-use rustix::process::{Pid, Signal, kill_process};
+use eunoe_harness::cluster::{Process, Setup};
+use rustix::process::Signal;
 
-use crate::cluster::{Cluster, binaries};
+use crate::cluster::{Cluster, binaries, end, setup};
 
+/// The id of the only node.
+const NODE: u64 = 1;
 /// Longest wait for a node to become ready. Callgrind slows it down about fifty times.
 const START_TIMEOUT: Duration = Duration::from_secs(180);
 /// How long the idle work of a node is counted.
@@ -24,22 +27,27 @@ pub struct SingleNode {
 /// The process of a [`SingleNode`], which is killed on drop.
 pub struct NodeProcess<'a> {
     cluster: &'a Cluster,
-    child: Child,
+    process: Process,
+    _child: tokio::process::Child,
     dumps: u32,
 }
 
 impl SingleNode {
-    /// Creates the node in a temporary directory, and appends `settings` to its configuration file.
-    pub fn create(settings: &str) -> Result<Self, Box<dyn Error>> {
-        let cluster = Cluster::start_single()?;
-        cluster.stop()?;
-        cluster.configure(1, settings)?;
-        Ok(Self { cluster })
+    /// Creates the node in a temporary directory, with these lines in its configuration's `[limits]` table.
+    pub async fn create(limits: &'static str) -> Self {
+        let single = Setup {
+            nodes: 1,
+            limits,
+            ..setup()
+        };
+        let cluster = Cluster::start(single).await;
+        cluster.harness.stop().await;
+        Self { cluster }
     }
 
     /// Starts the node and waits until it is ready.
     pub async fn start(&self) -> Result<NodeProcess<'_>, Box<dyn Error>> {
-        self.spawn(Command::new(binaries()?.join("eunoed"))).await
+        self.spawn(Command::new(binaries().join("eunoed"))).await
     }
 
     /// Starts the node under Callgrind, for [`NodeProcess::instructions`].
@@ -49,30 +57,26 @@ impl SingleNode {
         valgrind
             .args(["--tool=callgrind", "--fair-sched=yes", "--dump-line=no"])
             .arg(format!("--callgrind-out-file={}", counts.display()))
-            .arg(binaries()?.join("eunoed"));
+            .arg(binaries().join("eunoed"));
         self.spawn(valgrind).await
     }
 
-    async fn spawn(&self, mut command: Command) -> Result<NodeProcess<'_>, Box<dyn Error>> {
-        let cluster = &self.cluster;
-        let log_path = cluster.dir().join("process.log");
-        let log = File::create(&log_path)?;
-        command
-            .arg("--config")
-            .arg(cluster.dir().join("conf/node-1.toml"));
-        let child = command.stdout(log.try_clone()?).stderr(log).spawn()?;
-        let mut process = NodeProcess {
-            cluster,
-            child,
+    async fn spawn(&self, command: Command) -> Result<NodeProcess<'_>, Box<dyn Error>> {
+        let harness = &self.cluster.harness;
+        let (child, process) = harness.spawn(NODE, command.into());
+        let node = NodeProcess {
+            cluster: &self.cluster,
+            process,
+            _child: child,
             dumps: 0,
         };
         let started = Instant::now();
         loop {
-            if cluster.is_ready(1).await {
-                return Ok(process);
+            if matches!(harness.try_admin_get(NODE, "/readyz").await, Ok((200, _))) {
+                return Ok(node);
             }
-            if process.child.try_wait()?.is_some() || started.elapsed() > START_TIMEOUT {
-                eprintln!("{}", fs::read_to_string(&log_path)?);
+            if !node.process.is_alive() || started.elapsed() > START_TIMEOUT {
+                eprintln!("{}", harness.log(NODE));
                 return Err("the node did not become ready".into());
             }
             tokio::time::sleep(Duration::from_millis(200)).await;
@@ -83,7 +87,7 @@ impl SingleNode {
 impl NodeProcess<'_> {
     /// The process id.
     pub fn pid(&self) -> u32 {
-        self.child.id()
+        self.process.id().unsigned_abs()
     }
 
     /// The cluster's directory.
@@ -93,7 +97,7 @@ impl NodeProcess<'_> {
 
     /// Connects a client with a role's certificate.
     pub async fn client(&self, role: &str, tenant: &str) -> Result<Client, Box<dyn Error>> {
-        let mut context = self.cluster.context_of(role, tenant)?;
+        let mut context = self.cluster.context_of(role, tenant);
         // A retry would be counted as part of the call.
         context.timeouts.connect = Duration::from_secs(30);
         context.timeouts.attempt = Duration::from_secs(60);
@@ -149,17 +153,13 @@ impl NodeProcess<'_> {
     }
 
     /// Stops the node gracefully.
-    pub fn stop(mut self) -> Result<(), Box<dyn Error>> {
-        kill_process(Pid::from_child(&self.child), Signal::TERM)?;
-        self.child.wait()?;
-        Ok(())
+    pub fn stop(self) {
+        end(&[&self.process], Signal::TERM);
     }
 }
 
 impl Drop for NodeProcess<'_> {
     fn drop(&mut self) {
-        if let Err(error) = self.child.kill().and_then(|()| self.child.wait()) {
-            eprintln!("failed to stop the node: {error}");
-        }
+        end(&[&self.process], Signal::KILL);
     }
 }

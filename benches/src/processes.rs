@@ -80,17 +80,6 @@ pub fn io_count(pid: u32, name: &str) -> std::io::Result<u64> {
     number.ok_or_else(|| std::io::Error::other(format!("/proc/{pid}/io has no {name}")))
 }
 
-/// Whether any thread of a process is still running. Other threads may still hold its files after the main
-/// thread has exited. A zombie counts as exited.
-pub fn is_running(pid: u32) -> bool {
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-    let Some((_, fields)) = stat.rsplit_once(") ") else {
-        return false;
-    };
-    let threads = fields.split_whitespace().nth(17);
-    !fields.starts_with(['Z', 'X']) || threads.is_some_and(|threads| !matches!(threads, "0" | "1"))
-}
-
 fn children(pid: u32) -> Vec<u32> {
     let list = fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).unwrap_or_default();
     list.split_whitespace()

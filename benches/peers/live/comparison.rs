@@ -8,7 +8,6 @@ use eunoe_benches::live_chat::load::{P99_MS_MAX, Step};
 use eunoe_benches::live_chat::ramp::{FIRST_RATE, Ramp};
 use eunoe_benches::plot::{self, Axes, Curve};
 use eunoe_benches::record::Record;
-use eunoe_benches::to_failure;
 use serde_json::{Value, json};
 
 use super::tls::Certificates;
@@ -33,9 +32,7 @@ pub(crate) async fn run(plan: &Plan, record: &mut Record) -> Result<Option<Compa
     if !plan.includes(Part::Live) {
         return Ok(None);
     }
-    let cluster = Cluster::start_configured(plan.data_groups, eunoe::SETTINGS)
-        .await
-        .map_err(to_failure)?;
+    let cluster = Cluster::start_configured(plan.data_groups, eunoe::SETTINGS).await;
     let certificates = Certificates::of_node(cluster.dir())?;
     let (eunoe, epoch) = measure_eunoe(&cluster, plan).await;
     drop(cluster);

@@ -22,7 +22,7 @@ use crate::plan::Plan;
 use crate::system::{Failure, NODES, PAGE};
 
 /// The settings for a busy chat: shared rounds, and limits that allow the whole population.
-pub(crate) const SETTINGS: &str = "[limits]
+pub(crate) const SETTINGS: &str = "\
 tenant_messages_per_second = 10000000
 round_interval_ms = 12
 cached_conversations = 131072
@@ -84,7 +84,7 @@ impl<'a> LiveChat<'a> {
 }
 
 async fn connect(cluster: &Cluster, role: &str) -> Result<Client, Failure> {
-    let context = cluster.context_of(role, "bench").map_err(to_failure)?;
+    let context = cluster.context_of(role, "bench");
     Ok(Client::connect(context).await?)
 }
 
