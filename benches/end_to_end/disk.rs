@@ -5,8 +5,8 @@ use std::error::Error;
 
 use eunoe_benches::cases::{self, VALUE_BYTES, conversations};
 use eunoe_benches::cluster::{Cluster, NODES};
-use eunoe_benches::processes::disk_bytes;
 use eunoe_client::Client;
+use eunoe_harness::processes::disk_bytes;
 use serde_json::{Value, json};
 
 /// Number of messages per conversation.

@@ -10,11 +10,11 @@ use std::time::{Duration, Instant};
 use eunoe_benches::cases::{self, PURPOSE};
 use eunoe_benches::cluster::binaries;
 use eunoe_benches::node::{NodeProcess, SingleNode};
-use eunoe_benches::processes::status_bytes;
 use eunoe_benches::record::Record;
 use eunoe_benches::setting;
 use eunoe_client::types::ParticipantKind;
 use eunoe_client::{Client, ClientError, input};
+use eunoe_harness::processes::status_bytes;
 use futures::future::try_join_all;
 use serde_json::{Value, json};
 

@@ -19,7 +19,8 @@ use eunoe_benches::measure::{ms, percentile};
 use eunoe_benches::plot::{self, Axes, Curve};
 use eunoe_benches::population::{CREATE_CONCURRENCY, EACH, TALKATIVE, create_person, fill, name, sample};
 use eunoe_benches::record::Record;
-use eunoe_benches::{erasures, fences, processes, setting};
+use eunoe_benches::{erasures, fences, setting};
+use eunoe_harness::processes;
 
 /// Number of messages at the first measurement. Each later measurement has ten times as many.
 const FIRST: usize = 100_000;

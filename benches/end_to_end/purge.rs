@@ -8,9 +8,10 @@ use eunoe_benches::cluster::{Cluster, NODES, reusable_setup};
 use eunoe_benches::erasures::{erase, is_purged, wait_for};
 use eunoe_benches::population::{fill, name};
 use eunoe_benches::record::Record;
-use eunoe_benches::{processes, setting};
+use eunoe_benches::setting;
 use eunoe_client::Client;
 use eunoe_harness::cluster::Setup;
+use eunoe_harness::processes;
 use serde_json::{Value, json};
 
 /// `EUNOE_BENCH_MESSAGES` overrides it.

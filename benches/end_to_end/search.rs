@@ -5,11 +5,11 @@ use std::time::{Duration, Instant};
 
 use eunoe_benches::cases::PURPOSE;
 use eunoe_benches::node::{NodeProcess, SingleNode};
-use eunoe_benches::processes::cpu;
 use eunoe_benches::record::Record;
 use eunoe_benches::{median, range, setting};
 use eunoe_client::desk_types::SearchMessagesRequest;
 use eunoe_client::{Client, input};
+use eunoe_harness::processes::cpu;
 use serde_json::{Value, json};
 
 use crate::desk::{self, Outcome, TENANT};

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use eunoe_benches::processes::disk_bytes;
+use eunoe_harness::processes::disk_bytes;
 
 use crate::system::{Failure, NODES};
 

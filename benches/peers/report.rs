@@ -7,9 +7,9 @@ use std::time::Duration;
 use eunoe_benches::cases::VALUE_BYTES;
 use eunoe_benches::measure::{ms, percentile};
 use eunoe_benches::plot::{self, Axes, Curve};
-use eunoe_benches::processes::{total_cpu, total_memory_bytes};
 use eunoe_benches::record::Record;
 use eunoe_benches::{median, own_cpu};
+use eunoe_harness::processes::{total_cpu, total_memory_bytes};
 use serde_json::json;
 
 use crate::disk::Files;

@@ -7,9 +7,8 @@ use std::time::{Duration, Instant};
 
 use eunoe_client::{Context, Timeouts};
 use eunoe_harness::cluster::{self as harness, Process, Setup, programs};
+use eunoe_harness::processes;
 use rustix::process::Signal;
-
-use crate::processes;
 
 /// Number of nodes in the cluster.
 pub const NODES: usize = 3;

@@ -12,7 +12,6 @@ pub mod measure;
 pub mod node;
 pub mod plot;
 pub mod population;
-pub mod processes;
 pub mod record;
 pub mod uploads;
 

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use eunoe_harness::processes::{total_cpu, total_memory_bytes};
 use tokio::task::JoinSet;
 
 use super::deliveries::Deliveries;
 use crate::cases::PAGE;
 use crate::cluster::NODES;
 use crate::measure::{ms, percentile};
-use crate::processes::{total_cpu, total_memory_bytes};
 use crate::{Failure, own_cpu};
 
 /// A rate passes if the 99th percentile from send to delivery is below this.

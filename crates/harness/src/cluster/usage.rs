@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 
 use super::{Cluster, links};
+use crate::processes::size_in;
 
 /// A node's current resource usage.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -56,11 +57,7 @@ impl Meter {
 
 /// Resident memory of the process with this `/proc` directory, or `None` if it has exited.
 fn memory(process: &Path) -> Option<u64> {
-    let status = fs::read_to_string(process.join("status")).ok()?;
-    let mut lines = status.lines();
-    let kib = lines.find_map(|line| line.strip_prefix("VmRSS:"))?;
-    let kib: u64 = kib.trim_end_matches("kB").trim().parse().ok()?;
-    Some(kib << 10)
+    size_in(&process.join("status"), "VmRSS").ok()
 }
 
 /// Total size of the files under a directory. Files may appear and disappear during the scan.

@@ -7,7 +7,8 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::time::Duration;
 
-use crate::{Failure, to_failure};
+/// An error that can pass between tasks.
+type Failure = Box<dyn Error + Send + Sync>;
 
 /// User and system time of a process and its children, including children that have exited.
 pub fn cpu(pid: u32) -> Result<Duration, Box<dyn Error>> {
@@ -38,34 +39,37 @@ pub fn memory_bytes(pid: u32) -> Result<u64, Box<dyn Error>> {
 
 /// The sum of [`cpu`] over processes.
 pub fn total_cpu(pids: &[u32]) -> Result<Duration, Failure> {
-    pids.iter().map(|pid| cpu(*pid).map_err(to_failure)).sum()
+    pids.iter()
+        .map(|pid| cpu(*pid).map_err(|error| Failure::from(error.to_string())))
+        .sum()
 }
 
 /// The sum of [`memory_bytes`] over processes.
 pub fn total_memory_bytes(pids: &[u32]) -> Result<u64, Failure> {
     pids.iter()
-        .map(|pid| memory_bytes(*pid).map_err(to_failure))
+        .map(|pid| memory_bytes(*pid).map_err(|error| Failure::from(error.to_string())))
         .sum()
 }
 
 /// The memory that the machine can still give to processes, in bytes.
 pub fn available_bytes() -> Result<u64, Box<dyn Error>> {
-    size_in("/proc/meminfo", "MemAvailable")
+    size_in(Path::new("/proc/meminfo"), "MemAvailable")
 }
 
 /// Reads one of a process's memory sizes, by its name in proc_pid_status(5).
 pub fn status_bytes(pid: u32, name: &str) -> Result<u64, Box<dyn Error>> {
-    size_in(&format!("/proc/{pid}/status"), name)
+    size_in(Path::new(&format!("/proc/{pid}/status")), name)
 }
 
-fn size_in(file: &str, name: &str) -> Result<u64, Box<dyn Error>> {
+/// Reads a line of the form `name: 12 kB` from a file in `/proc`, and returns bytes.
+pub(crate) fn size_in(file: &Path, name: &str) -> Result<u64, Box<dyn Error>> {
     let status = fs::read_to_string(file)?;
     let line = status
         .lines()
         .find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
     let kib = line.and_then(|line| line.trim().strip_suffix(" kB"));
     Ok(kib
-        .ok_or_else(|| format!("{file} has no {name}"))?
+        .ok_or_else(|| format!("{} has no {name}", file.display()))?
         .parse::<u64>()?
         * 1024)
 }
