@@ -108,17 +108,5 @@ pub fn write(target: &Target, into: &Path) {
 
 fn unhex(text: &str) -> Vec<u8> {
     let digits: Vec<u8> = text.bytes().filter(|byte| !byte.is_ascii_whitespace()).collect();
-    let value = |digit: u8| {
-        char::from(digit)
-            .to_digit(16)
-            .and_then(|value| u8::try_from(value).ok())
-    };
-    digits
-        .chunks(2)
-        .map(|pair| match *pair {
-            [high, low] => Some(value(high)? << 4 | value(low)?),
-            _ => None,
-        })
-        .collect::<Option<_>>()
-        .unwrap_or_else(|| panic!("{text} is not hex"))
+    hex::decode(digits).unwrap_or_else(|_| panic!("{text} is not hex"))
 }

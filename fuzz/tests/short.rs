@@ -6,14 +6,17 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use eunoe_fuzz::random::Random;
 use eunoe_fuzz::{Case, TARGETS, Target, mutate, seeds};
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 /// Runs a case. A failure reports the input.
 fn run(target: &Target, case: &Case, input: &[u8]) -> bool {
     let outcome = catch_unwind(AssertUnwindSafe(|| case.run(input)));
-    outcome.unwrap_or_else(|_| panic!("{}, {}: failed on input {}", target.name, case.name, hex(input)))
+    outcome.unwrap_or_else(|_| {
+        panic!(
+            "{}, {}: failed on input {}",
+            target.name,
+            case.name,
+            hex::encode(input)
+        )
+    })
 }
 
 fn check(name: &str) {

@@ -110,7 +110,9 @@ impl Collector {
     /// The received spans of the trace with this id (32 hex digits).
     pub fn trace(&self, id: &str) -> Vec<SentSpan> {
         let spans = self.spans().into_iter();
-        spans.filter(|sent| hex(&sent.span.trace_id) == id).collect()
+        spans
+            .filter(|sent| hex::encode(&sent.span.trace_id) == id)
+            .collect()
     }
 
     /// All received spans.
@@ -256,9 +258,4 @@ fn node_of(resource: Option<&Resource>) -> String {
         .into_iter()
         .find(|(key, _)| key == "service.instance.id");
     id.expect("the resource has a service.instance.id").1
-}
-
-/// Lower-case hex digits.
-pub fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }

@@ -110,7 +110,7 @@ pub fn files_below(dir: &Path) -> Vec<PathBuf> {
 }
 
 fn encodings(needle: &[u8]) -> Vec<(&'static str, Vec<u8>)> {
-    let lower: String = needle.iter().map(|byte| format!("{byte:02x}")).collect();
+    let lower = hex::encode(needle);
     let mut encodings = vec![
         ("raw", needle.to_vec()),
         ("hex", lower.clone().into_bytes()),

@@ -160,7 +160,7 @@ impl Report {
             let epoch = evidence.root_commitments.get(&commitment).copied().flatten();
             self.roots.push(Root {
                 epoch,
-                commitment: commitment.iter().map(|byte| format!("{byte:02x}")).collect(),
+                commitment: hex::encode(commitment),
                 from,
             });
         }

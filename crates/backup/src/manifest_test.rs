@@ -8,10 +8,6 @@ use super::*;
 /// The start of the stored manifest of a backup set with two files.
 const GOLDEN: &str = "0102a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a00204072a80d095ffbc3103010029";
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 fn keys() -> SetManifest {
     SetManifest {
         header: Header {
@@ -47,7 +43,7 @@ fn part(group: u32, index: u64) -> Part {
 #[test]
 fn manifest_matches_golden_bytes() {
     let bytes = keys().encode();
-    assert!(hex(&bytes).starts_with(GOLDEN), "{}", hex(&bytes));
+    assert!(hex::encode(&bytes).starts_with(GOLDEN), "{}", hex::encode(&bytes));
     assert_eq!(SetManifest::decode(&bytes).unwrap(), keys());
     assert_eq!(keys().header.name(), "001700000000000-3");
     assert_eq!(keys().bytes(), 316);

@@ -7,15 +7,9 @@ use std::{fs, io};
 /// The most attempts to read a directory that keeps changing.
 const ATTEMPTS_MAX: usize = 1_000;
 
-/// Encodes bytes as lower-case hex, for comparison with independently computed golden bytes.
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 /// Decodes hex.
 pub(crate) fn unhex(text: &str) -> Vec<u8> {
-    let digits = |at: usize| u8::from_str_radix(&text[at..at + 2], 16).unwrap();
-    (0..text.len()).step_by(2).map(digits).collect()
+    hex::decode(text).unwrap()
 }
 
 /// Copies the files below `from`, as a crash of the process would leave them.

@@ -8,10 +8,6 @@ use eunoe_crypto::{
 };
 use eunoe_types::{Encoder, Kid, TenantId, TimeMs};
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 #[test]
 fn key_record_encoding_is_stable() {
     let generation = |generation, byte| KeyGeneration {
@@ -39,7 +35,10 @@ fn key_record_encoding_is_stable() {
         format!("03{}ac02", "33".repeat(32)),
         format!("01{}", "77".repeat(32)),
     ];
-    assert_eq!(hex(record.encode().expose()), format!("{}00", expected.concat()));
+    assert_eq!(
+        hex::encode(record.encode().expose()),
+        format!("{}00", expected.concat())
+    );
 
     let locators = LocatorKey::root(&arena(), &key(1)).expect("memory");
     let tenant = TenantId::new("acme").expect("a name");
@@ -47,7 +46,7 @@ fn key_record_encoding_is_stable() {
     record.locator = Some(locator);
     let encoded = record.encode();
     let (before, locator_bytes) = encoded.expose().split_at(encoded.len() - 33);
-    assert_eq!(hex(before), expected.concat());
+    assert_eq!(hex::encode(before), expected.concat());
     assert_eq!(locator_bytes[0], 1, "the locator's own test pins its bytes");
     let decoded = KeyRecord::decode(&encoded).expect("its own encoding");
     assert_eq!(
@@ -105,8 +104,8 @@ fn index_record_encoding_is_stable() {
     let encoded = record.encode();
     let bytes = encoded.expose();
     // Version, kid, locator (pinned by its own test), no blind, and the length-prefixed payload.
-    assert_eq!(hex(&bytes[..17]), format!("01{}", "0c".repeat(16)));
-    assert_eq!(hex(&bytes[17 + 32..]), "0002eeff");
+    assert_eq!(hex::encode(&bytes[..17]), format!("01{}", "0c".repeat(16)));
+    assert_eq!(hex::encode(&bytes[17 + 32..]), "0002eeff");
 }
 
 #[test]
@@ -115,12 +114,12 @@ fn key_list_and_root_encodings_are_stable() {
     let mut e = Encoder::new();
     KeyRefs::new(refs).expect("a list").encode(&mut e);
     let expected = format!("0201{}c80104{}01", "01".repeat(16), "04".repeat(16));
-    assert_eq!(hex(e.as_slice()), expected);
+    assert_eq!(hex::encode(e.as_slice()), expected);
 
     let root = format!("0100{}", "5a".repeat(32));
     let bytes = SecretBytes::new([&[1, 0][..], &[0x5a; 32]].concat());
     let decoded = RootKey::decode(&arena(), &bytes).expect("a root");
-    assert_eq!(hex(decoded.encode().expose()), root);
+    assert_eq!(hex::encode(decoded.encode().expose()), root);
 }
 
 /// Sealed pages depend on their nonce, so a seeded source makes them deterministic.

@@ -114,7 +114,7 @@ fn debug_prints_no_key_bytes() {
     for secret in [raw, &kid] {
         let list = format!("{:?}", &secret[..4]);
         let list = list.trim_matches(['[', ']']);
-        let hex: String = secret[..4].iter().map(|byte| format!("{byte:02x}")).collect();
+        let hex = hex::encode(&secret[..4]);
         assert!(!printed.contains(list) && !printed.contains(&hex), "{printed}");
     }
 }

@@ -96,10 +96,7 @@ const CONSISTENCY: [(u64, u64, &[&str]); 4] = [
 ];
 
 fn bytes(hex: &str) -> Vec<u8> {
-    (0..hex.len())
-        .step_by(2)
-        .map(|at| u8::from_str_radix(&hex[at..at + 2], 16).expect("hex"))
-        .collect()
+    hex::decode(hex).expect("valid hex")
 }
 
 fn hash(hex: &str) -> Hash {

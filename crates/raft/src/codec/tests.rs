@@ -234,14 +234,10 @@ fn snapshot_forms() -> Vec<Golden> {
     ]
 }
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 #[test]
 fn every_encoding_matches_its_golden_bytes_and_round_trips() {
     for (form, encoded, expected) in golden() {
-        assert_eq!(hex(&encoded), expected.replace(' ', ""), "{form}");
+        assert_eq!(hex::encode(&encoded[..]), expected.replace(' ', ""), "{form}");
         let again = recode(form)(&encoded).expect(form);
         assert_eq!(again, encoded, "{form} does not round-trip");
     }

@@ -209,8 +209,7 @@ impl Node {
     /// certificates.
     pub(crate) fn config(&self, dir: &Path, id: u64) -> Config {
         let dir = dir.display();
-        let spki = self.entry().1.spki_sha256;
-        let spki: String = spki.iter().map(|byte| format!("{byte:02x}")).collect();
+        let spki = hex::encode(self.entry().1.spki_sha256);
         let text = format!(
             r#"
             node_id = {id}

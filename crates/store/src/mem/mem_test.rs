@@ -12,7 +12,6 @@ use crate::conformance::{
     LogFaults, LogHarness, StateFaults, StateHarness, log_fault_suite, log_suite, state_fault_suite,
     state_suite,
 };
-use crate::test_support::hex;
 use crate::{LogEngine, LogRecord, StateEngine, StateFactory};
 
 const A: GroupId = GroupId(1);
@@ -329,7 +328,7 @@ fn the_snapshot_encoding_is_stable() {
     let into = root.path().join("state");
     engine.checkpoint(&into).unwrap();
     assert_eq!(
-        hex(&std::fs::read(into.join("rows")).unwrap()),
+        hex::encode(std::fs::read(into.join("rows")).unwrap()),
         "010208006170706c69656401370161036f6e65"
     );
 }

@@ -15,7 +15,7 @@ use super::swap::{STEPS, Swap};
 use super::*;
 use crate::conformance::{StateFaults, StateHarness, state_fault_suite, state_suite};
 use crate::fsck::{self, Condition};
-use crate::test_support::{copy_files, hex};
+use crate::test_support::copy_files;
 use crate::{StateEngine, StateFactory, disk, snapshot};
 
 const A: GroupId = GroupId(1);
@@ -307,12 +307,12 @@ fn the_on_disk_rows_and_file_names_are_stable() {
     drop(engine);
     let group = storage.dir().join("group-1");
     let format = fs::read(group.join("FORMAT")).unwrap();
-    assert_eq!(hex(&format), "65756e6f6520737461746520310a");
+    assert_eq!(hex::encode(format), "65756e6f6520737461746520310a");
     let db = DB::open_for_read_only(&Options::default(), group.join("state"), false).unwrap();
     let rows: Vec<(String, String)> = db
         .iterator(rocksdb::IteratorMode::Start)
         .map(Result::unwrap)
-        .map(|(key, value)| (hex(&key), hex(&value)))
+        .map(|(key, value)| (hex::encode(key), hex::encode(value)))
         .collect();
     let golden = [("006170706c696564", "706f736974696f6e"), ("6b6579", "76616c7565")];
     assert_eq!(

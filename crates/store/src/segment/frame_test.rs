@@ -3,20 +3,19 @@
 use eunoe_types::GroupId;
 
 use super::*;
-use crate::test_support::hex;
 
 fn frame(kind: Kind, index: u64, data: &[u8]) -> String {
     let mut out = Vec::new();
     let mut batch = BatchEncoder::new(7, 4096, &mut out);
     batch.push(kind, GroupId(3), index, data);
     batch.finish(9);
-    hex(&out[BATCH_HEAD_BYTES..])
+    hex::encode(&out[BATCH_HEAD_BYTES..])
 }
 
 #[test]
 fn the_header_never_changes() {
     assert_eq!(
-        hex(&header(7)),
+        hex::encode(header(7)),
         "45554e4f454c4f47010000000700000000000000cfdd8f8b"
     );
 }
@@ -27,7 +26,10 @@ fn the_batch_head_never_changes() {
     let mut batch = BatchEncoder::new(7, 4096, &mut out);
     batch.push(Kind::Vote, GroupId(3), 0, b"vote");
     batch.finish(9);
-    assert_eq!(hex(&out[..BATCH_HEAD_BYTES]), "190000000900000000000000b2ad4b88");
+    assert_eq!(
+        hex::encode(&out[..BATCH_HEAD_BYTES]),
+        "190000000900000000000000b2ad4b88"
+    );
 }
 
 #[test]

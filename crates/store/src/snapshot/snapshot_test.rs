@@ -7,7 +7,7 @@ use eunoe_core::Changes;
 use eunoe_types::GroupId;
 
 use super::*;
-use crate::test_support::{hex, unhex};
+use crate::test_support::unhex;
 use crate::{MemState, MemStates, StateFactory};
 
 const NAME: &str = "00000000000000000007-1";
@@ -245,6 +245,6 @@ fn the_manifest_never_changes() {
         meta: b"meta".to_vec(),
         files: vec![file],
     };
-    assert_eq!(hex(&manifest.encode()), golden);
+    assert_eq!(hex::encode(manifest.encode()), golden);
     assert_eq!(Manifest::decode(&unhex(golden)).unwrap(), manifest);
 }

@@ -3,10 +3,6 @@
 use eunoe_types::{DecodeError, Decoder, Encoder};
 use proptest::prelude::*;
 
-fn hex(e: &Encoder) -> String {
-    e.as_slice().iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 #[test]
 fn values_match_golden_bytes() {
     let numbers = [
@@ -22,7 +18,7 @@ fn values_match_golden_bytes() {
     for (value, golden) in numbers {
         let mut e = Encoder::new();
         e.varint(value);
-        assert_eq!(hex(&e), golden, "{value}");
+        assert_eq!(hex::encode(e.as_slice()), golden, "{value}");
     }
     let mut e = Encoder::new();
     e.u8(0xfe)
@@ -32,7 +28,7 @@ fn values_match_golden_bytes() {
         .text("é")
         .bytes(&[6; 128]);
     assert_eq!(
-        hex(&e),
+        hex::encode(e.as_slice()),
         format!("fe010203030405{}{}8001{}", "00", "02c3a9", "06".repeat(128))
     );
 }

@@ -4,16 +4,12 @@
 use super::layout::{FILE_BYTES, HEADER_OFFSETS, Header, Record, blob_offset, record_offset};
 use crate::Slot;
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 /// Asserts that a block consists of `prefix`, zeros and `checksum`.
 fn assert_block(block: &[u8], prefix: &str, checksum: &str) {
     assert_eq!(block.len(), 4096);
-    assert_eq!(hex(&block[..prefix.len() / 2]), prefix);
+    assert_eq!(hex::encode(&block[..prefix.len() / 2]), prefix);
     assert!(block[prefix.len() / 2..4064].iter().all(|byte| *byte == 0));
-    assert_eq!(hex(&block[4064..]), checksum);
+    assert_eq!(hex::encode(&block[4064..]), checksum);
 }
 
 #[test]

@@ -102,8 +102,7 @@ fn class() -> Attribute {
 
 /// All keys of a vault share one label, because a token can search by label.
 fn label(vault: &[u8; 16]) -> Attribute {
-    let hex: String = vault.iter().map(|byte| format!("{byte:02x}")).collect();
-    Attribute::Label(format!("eunoe-{hex}").into_bytes())
+    Attribute::Label(format!("eunoe-{}", hex::encode(vault)).into_bytes())
 }
 
 fn id(name: &KeyName) -> Vec<u8> {

@@ -7,10 +7,6 @@ use super::catalog::State;
 use super::{Catalog, KeyName};
 use crate::Slot;
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 #[test]
 fn the_catalog_never_changes() {
     let mut catalog = Catalog {
@@ -29,7 +25,7 @@ fn the_catalog_never_changes() {
     catalog.set(Slot { epoch: 3, attempt: 1 }, Some(held));
     let body = "45554e4f4557525001077472616e73697401010101010101010101010101010101820202030101ac020309080702060504000280b89929";
     let checksum = "d5f83413790e346ed897d5205b718ec03a9d84372d3b5d482d0d2b65206c3a7d";
-    assert_eq!(hex(&catalog.encode()), [body, checksum].concat());
+    assert_eq!(hex::encode(catalog.encode()), [body, checksum].concat());
     assert_eq!(Catalog::decode(&catalog.encode()), Some(catalog));
 }
 
@@ -45,5 +41,5 @@ fn the_associated_data_never_changes() {
         "01".repeat(16),
         "2c01000000000000"
     );
-    assert_eq!(hex(&name.context(b"x")), bound);
+    assert_eq!(hex::encode(name.context(b"x")), bound);
 }

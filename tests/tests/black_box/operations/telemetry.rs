@@ -8,7 +8,7 @@ use eunoe_client::types::{Participant, ParticipantKind};
 use eunoe_client::{Client, ErrorCode, input};
 use eunoe_tests::chats;
 use eunoe_tests::cluster::{Cluster, Setup};
-use eunoe_tests::collector::{Collector, SentSpan, hex, text};
+use eunoe_tests::collector::{Collector, SentSpan, text};
 use eunoe_tests::exposition;
 use eunoe_tests::wait::{until, until_true};
 
@@ -93,7 +93,7 @@ async fn traces_cross_nodes_and_metrics_are_as_documented() {
         collector
             .spans()
             .iter()
-            .all(|sent| hex(&sent.span.trace_id).starts_with("0af765")),
+            .all(|sent| hex::encode(&sent.span.trace_id).starts_with("0af765")),
         "a trace was exported although no caller requested it"
     );
 
@@ -119,7 +119,7 @@ async fn assert_trace_is_complete(collector: &Collector, node: u64) -> bool {
         (&call.node, &propose.node),
         (&node.to_string(), &node.to_string())
     );
-    assert_eq!(hex(&call.span.parent_span_id), CLIENT_SPAN);
+    assert_eq!(hex::encode(&call.span.parent_span_id), CLIENT_SPAN);
     assert_eq!(propose.span.parent_span_id, call.span.span_id);
     let labels = text(&call.span.attributes);
     let expected = [("role", "platform"), ("code", "OK")];

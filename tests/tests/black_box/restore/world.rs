@@ -398,6 +398,5 @@ fn issue(tls: &Path, id: u64, uri: &str) -> String {
     let cert = params.signed_by(&key, &authority).unwrap();
     fs::write(tls.join(format!("node-{id}.pem")), cert.pem()).unwrap();
     fs::write(tls.join(format!("node-{id}.key")), key.serialize_pem()).unwrap();
-    let digest = Sha256::digest(key.subject_public_key_info());
-    digest.iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(Sha256::digest(key.subject_public_key_info()))
 }

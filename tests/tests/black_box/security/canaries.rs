@@ -343,10 +343,7 @@ fn assert_telemetry_is_clean(
     keys: &[[u8; keys::KEY_BYTES]],
     conversation: &str,
 ) {
-    let id: Vec<u8> = (0..conversation.len())
-        .step_by(2)
-        .map(|at| u8::from_str_radix(&conversation[at..at + 2], 16).unwrap())
-        .collect();
+    let id = hex::decode(conversation).unwrap();
     let (strings, keys, ids) = (
         Needles::new(strings),
         Needles::new(keys),

@@ -40,9 +40,7 @@ struct World {
 
 /// The key id of a conversation.
 pub(crate) fn kid(id: &str) -> Kid {
-    let byte = |at| u8::from_str_radix(&id[at..at + 2], 16).unwrap();
-    let bytes: Vec<u8> = (0..id.len()).step_by(2).map(byte).collect();
-    Kid(bytes.try_into().unwrap())
+    Kid(hex::decode(id).unwrap().try_into().unwrap())
 }
 
 fn page(id: &str) -> u16 {

@@ -8,7 +8,6 @@ use eunoe_merkle::{Frontier, leaf_hash};
 use proptest::prelude::*;
 
 use super::generate::{encoded, history};
-use crate::support::table::hex;
 use crate::support::{Rows, run};
 
 fn leaves(rows: &Rows) -> Vec<Vec<u8>> {
@@ -58,7 +57,7 @@ proptest! {
             prop_assert_eq!(read.as_deref(), Ok(text), "not canonical");
             prop_assert!(text.contains("\"t\":\"eunoe/"), "no type: {text}");
             for kid in 0x41u8..0x49 {
-                let encodings = [format!("\"{}\"", STANDARD.encode([kid; 16])), hex(&[kid; 16])];
+                let encodings = [format!("\"{}\"", STANDARD.encode([kid; 16])), hex::encode([kid; 16])];
                 prop_assert!(encodings.iter().all(|encoding| !text.contains(encoding)), "a leaf names a key: {text}");
             }
         }

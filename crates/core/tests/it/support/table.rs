@@ -4,28 +4,16 @@ use std::fmt::Write as _;
 
 use super::Rows;
 
-/// Encodes bytes as hex.
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("writing to a string cannot fail");
-        text
-    })
-}
-
 /// Decodes hex.
 pub(crate) fn unhex(text: &str) -> Vec<u8> {
-    let digit = |c: u8| (c as char).to_digit(16).expect("hex") as u8;
-    text.as_bytes()
-        .chunks(2)
-        .map(|pair| digit(pair[0]) << 4 | digit(pair[1]))
-        .collect()
+    hex::decode(text).expect("valid hex")
 }
 
 /// Panics unless `actual` equals the table.
 pub(crate) fn assert_golden(table: &[(&str, &str)], actual: &[(String, Vec<u8>)]) {
     let actual: Vec<(String, String)> = actual
         .iter()
-        .map(|(name, bytes)| (name.clone(), hex(bytes)))
+        .map(|(name, bytes)| (name.clone(), hex::encode(bytes)))
         .collect();
     let same = table.len() == actual.len()
         && table
@@ -56,6 +44,6 @@ pub(crate) fn assert_golden(table: &[(&str, &str)], actual: &[(String, Vec<u8>)]
 pub(crate) fn rows_of(rows: &Rows) -> Vec<(String, Vec<u8>)> {
     rows.0
         .iter()
-        .map(|(key, value)| (hex(key), value.clone()))
+        .map(|(key, value)| (hex::encode(key), value.clone()))
         .collect()
 }

@@ -15,7 +15,7 @@ use crate::receipts::destruction::forgeries;
 fn by_hand(name: &str, receipt: &str) -> Child {
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
     fs::create_dir_all(&dir).unwrap();
-    let nonce: String = NONCE.iter().map(|byte| format!("{byte:02x}")).collect();
+    let nonce = hex::encode(NONCE);
     for (name, content) in [
         ("r", receipt),
         ("policy", &policy_text()),

@@ -4,7 +4,7 @@
 use super::*;
 use crate::segment::frame::Location;
 use crate::segment::recovery::RecoveredLog;
-use crate::test_support::{hex, unhex};
+use crate::test_support::unhex;
 
 const EMPTY_LOG: &str = "45554e4f454c4f47010000000100000000000000eca5ea38\
     1d00000001000000000000003291e5ba\
@@ -29,7 +29,7 @@ fn a_new_log_and_an_append_never_change() {
     call(|done| log.append(GroupId(3), records.to_vec(), done)).unwrap();
     let bytes = fs::read(file::path(&storage.dir(), 1)).unwrap();
     let golden = format!("{EMPTY_LOG}{TWO_RECORDS}");
-    assert_eq!(hex(&bytes[..golden.len() / 2]), golden);
+    assert_eq!(hex::encode(&bytes[..golden.len() / 2]), golden);
     assert!(bytes[golden.len() / 2..].iter().all(|byte| *byte == 0));
     assert_eq!(bytes.len(), 4096);
 }
@@ -51,7 +51,7 @@ fn a_checkpoint_never_changes() {
     }
     let mut bytes = Vec::new();
     writer::first_bytes(7, 9, &state, &mut bytes);
-    assert_eq!(hex(&bytes), CHECKPOINT);
+    assert_eq!(hex::encode(bytes), CHECKPOINT);
 }
 
 #[test]

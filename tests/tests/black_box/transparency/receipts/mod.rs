@@ -402,11 +402,10 @@ async fn p5_no_file_links_to_an_erased_person_and_p7_ticket_is_not_reissued() {
 
 /// Whether a file contains these bytes, either raw or encoded as hex or base64.
 pub(crate) fn file_contains(file: &Path, bytes: &[u8]) -> bool {
-    let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
     let content = fs::read(file).unwrap();
     let encodings = [
         bytes.to_vec(),
-        hex.into_bytes(),
+        hex::encode(bytes).into_bytes(),
         STANDARD.encode(bytes).into_bytes(),
     ];
     let mut encodings = encodings.iter();
