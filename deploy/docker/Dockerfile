@@ -1,5 +1,5 @@
 # docker build -f deploy/docker/Dockerfile -t eunoe:0.1.0 .
-# `--target prebuilt` copies eunoed and eunoe from target/release instead of building them.
+# `--target prebuilt` copies the three programs from target/release instead of building them.
 ARG BUILD_IMAGE=rust:1.95-bookworm
 ARG RUNTIME_IMAGE=debian:bookworm-slim
 
@@ -9,8 +9,8 @@ WORKDIR /eunoe
 COPY . .
 ENV CARGO_PROFILE_RELEASE_DEBUG=false
 RUN scripts/setup.sh build && . scripts/env.sh && scripts/rocksdb.sh && \
-    cargo build --locked --release -p eunoe-server -p eunoe-cli --bins && \
-    strip --strip-debug target/release/eunoed target/release/eunoe
+    cargo build --locked --release -p eunoe-server -p eunoe-cli -p eunoe-kubernetes --bins && \
+    strip --strip-debug target/release/eunoed target/release/eunoe target/release/eunoe-kubernetes
 
 FROM ${RUNTIME_IMAGE} AS runtime
 # Public CA certificates are for S3, key servers and identity providers. RocksDB needs libstdc++.
@@ -21,7 +21,8 @@ USER 65532:65532
 ENTRYPOINT ["/usr/local/bin/eunoed"]
 
 FROM runtime AS prebuilt
-COPY target/release/eunoed target/release/eunoe /usr/local/bin/
+COPY target/release/eunoed target/release/eunoe target/release/eunoe-kubernetes /usr/local/bin/
 
 FROM runtime
-COPY --from=build /eunoe/target/release/eunoed /eunoe/target/release/eunoe /usr/local/bin/
+COPY --from=build /eunoe/target/release/eunoed /eunoe/target/release/eunoe \
+    /eunoe/target/release/eunoe-kubernetes /usr/local/bin/

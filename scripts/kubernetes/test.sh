@@ -58,11 +58,11 @@ make_rootfs() {
     mv "$rootfs.tmp" "$rootfs"
 }
 
-load_image() { # NAMES PROGRAMS LAYER
+load_image() { # NAMES DIRECTORY LAYER PROGRAM...
     local program
     make_rootfs
     install -d -m 755 "$3"/{,usr,usr/local,usr/local/bin}
-    for program in eunoed eunoe; do
+    for program in "${@:4}"; do
         strip --strip-debug -o "$3/usr/local/bin/$program" "$2/$program"
         chmod 755 "$3/usr/local/bin/$program"
     done
@@ -72,8 +72,12 @@ load_image() { # NAMES PROGRAMS LAYER
 
 # The image has two tags, so that an upgrade can change the tag.
 load_current_image() {
-    [ -n "${EUNOE_BINARIES:-}" ] || scripts/build.sh
-    load_image localhost/eunoe:a,localhost/eunoe:b "${EUNOE_BINARIES:-$CARGO_TARGET_DIR/debug}" "$work/current"
+    if [ -z "${EUNOE_BINARIES:-}" ]; then
+        scripts/build.sh
+        cargo build --locked --workspace --bin eunoe-kubernetes --examples
+    fi
+    load_image localhost/eunoe:a,localhost/eunoe:b "${EUNOE_BINARIES:-$CARGO_TARGET_DIR/debug}" "$work/current" \
+        eunoed eunoe eunoe-kubernetes
 }
 
 # Building the old programs is slow, so this runs only if a step needs them.
@@ -81,7 +85,7 @@ load_old_release() { # STEP...
     local programs
     [[ $# -eq 0 || " $*" == *" old-"* ]] && [ ! -d "$work/old/source" ] || return 0
     programs=${EUNOE_RELEASE:-$(scripts/compat/build-release.sh "$old_commit")}
-    load_image localhost/eunoe:0.1.0 "$programs" "$work/old/layer"
+    load_image localhost/eunoe:0.1.0 "$programs" "$work/old/layer" eunoed eunoe
     git archive --prefix=source/ "$old_commit" deploy docs/operations | tar -x -C "$work/old"
 }
 

@@ -114,6 +114,11 @@ pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "eunoe-console",
         ],
     ),
+    // A program of its own, so that `eunoe` links nothing that only the Helm chart's jobs need.
+    (
+        "eunoe-kubernetes",
+        &["eunoe-types", "eunoe-client", "eunoe-cli-common"],
+    ),
     // Depends on the formats but not on serving code, so that what it recovers is independent of what a node
     // would return.
     (
@@ -261,7 +266,7 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     ("governor", &["eunoe-node", "eunoe-server"]),
     ("tracing-subscriber", &["eunoe-server"]),
     ("jsonwebtoken", &["eunoe-server", "eunoe-cli"]),
-    ("x509-parser", &["eunoe-server", "eunoe-cli"]),
+    ("x509-parser", &["eunoe-server", "eunoe-kubernetes"]),
     (
         "rustls",
         &[
@@ -286,7 +291,7 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     ("fuser", &[]),
 ];
 
-/// Stands, as an owner, for the crates of the `eunoe` program.
+/// Stands, as an owner, for the crates of the programs `eunoe` and `eunoe-kubernetes`.
 const COMMAND_LINE: &str = "the command line";
 
 const COMMAND_LINE_CRATES: &[&str] = &[
@@ -296,6 +301,7 @@ const COMMAND_LINE_CRATES: &[&str] = &[
     "eunoe-relay",
     "eunoe-console",
     "eunoe-cli",
+    "eunoe-kubernetes",
 ];
 
 /// Crates with no clock, randomness, I/O or threads of their own. Their code runs unchanged in the simulator.

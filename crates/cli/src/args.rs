@@ -3,6 +3,7 @@
 use clap::{Parser, Subcommand};
 use clap_complete::Shell;
 use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::kubernetes::KubernetesCommand;
 use eunoe_cli_common::options::Global;
 use eunoe_console::ConsoleArgs;
 use eunoe_import::ImportArgs;
@@ -23,7 +24,6 @@ use crate::commands::chat::search::SearchArgs;
 use crate::commands::cluster::ClusterCommand;
 use crate::commands::dev::DevArgs;
 use crate::commands::erasure::args::{ErasureCommand, SubjectCommand, TenantCommand};
-use crate::commands::kubernetes::KubernetesCommand;
 use crate::commands::residency::ResidencyCommand;
 use crate::commands::retention::RetentionCommand;
 use crate::commands::rights::case::CaseCommand;

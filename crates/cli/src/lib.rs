@@ -89,7 +89,7 @@ async fn dispatch(arguments: Arguments) -> Result<(), Failure> {
         Command::Witness(arguments) => Box::pin(commands::witness::run(global, arguments)).await,
         Command::Dev(command) => Box::pin(commands::dev::run(global, command)).await,
         Command::Setup(command) => commands::setup::run(global, command),
-        Command::Kubernetes(command) => Box::pin(commands::kubernetes::run(command)).await,
+        Command::Kubernetes(_) => Err(commands::kubernetes::exec()),
         // Already handled before the runtime was started.
         Command::Completions { .. } => Ok(()),
     }

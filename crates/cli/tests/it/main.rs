@@ -4,6 +4,7 @@
 mod dev;
 mod erasure;
 mod import;
+mod kubernetes;
 mod monitor;
 mod references;
 mod support;

@@ -8,9 +8,9 @@ use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::Path;
 use std::time::Duration;
 
-use clap::Args;
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::files::{self, Access};
+use eunoe_cli_common::kubernetes::ConfigureArgs;
 use toml::{Table, Value};
 
 use super::api::{Api, MACHINES};
@@ -25,20 +25,6 @@ const CONFIG: &str = "eunoed.toml";
 /// The configuration of the node to which this one hands its share over.
 const RECIPIENT_CONFIG: &str = "to.toml";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// `eunoe kubernetes configure`
-#[derive(Args)]
-pub(crate) struct ConfigureArgs {
-    /// Kubernetes node whose region must not contradict the site
-    #[arg(long, value_name = "NAME")]
-    machine: Option<String>,
-    /// Label that holds the machine's region
-    #[arg(long, value_name = "LABEL", default_value = "topology.kubernetes.io/region")]
-    region_label: String,
-    /// Peer address of an old node that hands its share over to this one; may be repeated
-    #[arg(long, value_name = "HOST:PORT")]
-    restore_from: Vec<String>,
-}
 
 /// The chart's table of regions.
 #[derive(serde::Deserialize)]
