@@ -287,6 +287,8 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     ("indicatif", &[COMMAND_LINE]),
     ("rcgen", &[COMMAND_LINE]),
     ("flate2", &["eunoe-import"]),
+    ("kube", &["eunoe-kubernetes"]),
+    ("k8s-openapi", &["eunoe-kubernetes"]),
     ("libfuzzer-sys", &[FUZZ]),
     ("fuser", &[]),
 ];

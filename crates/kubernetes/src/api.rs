@@ -1,189 +1,254 @@
-//! JSON requests to the Kubernetes API, with the pod's service account. No error quotes a request's body.
+//! Requests to the Kubernetes API, with the pod's service account.
+//!
+//! kube's errors and log events can quote a Secret. Its errors therefore leave this module only through
+//! [`describe`], and the program installs no logger.
 
+use std::error::Error;
+use std::fmt::Debug;
 use std::path::Path;
 use std::time::Duration;
 
 use eunoe_cli_common::failure::Failure;
-use eunoe_cli_common::{files, https};
-use serde_json::{Value, json};
-use ureq::Agent;
-use ureq::http::{Method, Request};
+use eunoe_cli_common::https;
+use k8s_openapi::NamespaceResourceScope;
+use k8s_openapi::api::core::v1::Node;
+use kube::api::{
+    ApiResource, DeleteParams, DynamicObject, GroupVersionKind, ListParams, Patch, PatchParams, PostParams,
+};
+use kube::{Client, Config, Resource};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
 
 const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 const TIMEOUT: Duration = Duration::from_secs(15);
-const RESPONSE_BYTES_MAX: u64 = 16 << 20;
 const ATTEMPTS: u32 = 5;
 
-/// A kind of object: the path of its API group, and its plural name.
-#[derive(Clone, Copy)]
-pub(super) struct Kind(&'static str, &'static str);
-
-pub(super) const CERTIFICATES: Kind = Kind("apis/cert-manager.io/v1", "certificates");
-pub(super) const CLAIMS: Kind = Kind("api/v1", "persistentvolumeclaims");
-pub(super) const CONFIG_MAPS: Kind = Kind("api/v1", "configmaps");
-pub(super) const JOBS: Kind = Kind("apis/batch/v1", "jobs");
-pub(super) const MACHINES: Kind = Kind("api/v1", "nodes");
-pub(super) const PODS: Kind = Kind("api/v1", "pods");
-pub(super) const SECRETS: Kind = Kind("api/v1", "secrets");
-pub(super) const SERVICES: Kind = Kind("api/v1", "services");
-pub(super) const STATEFUL_SETS: Kind = Kind("apis/apps/v1", "statefulsets");
-
-/// A client for one namespace, or for the objects that have none. Its calls block.
+/// A client for one namespace.
 pub(super) struct Api {
-    agent: Agent,
-    server: String,
-    scope: String,
+    client: Client,
+    namespace: String,
+}
+
+/// The objects of one kind.
+pub(super) struct Objects<K> {
+    api: kube::Api<K>,
+    /// The path of the API group and the plural name, such as `/api/v1/pods`.
+    path: String,
 }
 
 impl Api {
-    pub(super) fn in_pod(namespace: Option<&str>) -> Result<Self, Failure> {
-        let variable = |name| {
-            std::env::var(name).map_err(|_| Failure::usage("this command runs only in the Helm chart's pods"))
-        };
-        let (host, port) = (
-            variable("KUBERNETES_SERVICE_HOST")?,
-            variable("KUBERNETES_SERVICE_PORT")?,
-        );
-        let host = if host.contains(':') {
-            format!("[{host}]")
-        } else {
-            host
-        };
-        let roots = https::file_roots(&Path::new(ACCOUNT).join("ca.crt"))?;
+    pub(super) fn in_pod(namespace: &str) -> Result<Self, Failure> {
         Ok(Self {
-            agent: https::agent(roots, TIMEOUT).proxy(None).build().into(),
-            server: format!("https://{host}:{port}"),
-            scope: namespace
-                .map(|name| format!("/namespaces/{name}"))
-                .unwrap_or_default(),
+            client: connect()?,
+            namespace: namespace.to_owned(),
         })
     }
 
-    pub(super) fn get(&self, kind: Kind, name: &str) -> Result<Option<Value>, Failure> {
-        self.call(&Method::GET, kind, &format!("/{name}"), None)
+    pub(super) fn of<K: Resource<DynamicType = (), Scope = NamespaceResourceScope>>(&self) -> Objects<K> {
+        Objects {
+            api: kube::Api::namespaced(self.client.clone(), &self.namespace),
+            path: K::url_path(&(), None),
+        }
     }
 
-    pub(super) fn list(&self, kind: Kind, labels: &str) -> Result<Vec<Value>, Failure> {
-        let labels: String = url::form_urlencoded::byte_serialize(labels.as_bytes()).collect();
-        let list = self.call(&Method::GET, kind, &format!("?labelSelector={labels}"), None)?;
-        Ok(list
-            .and_then(|list| list["items"].as_array().cloned())
-            .unwrap_or_default())
-    }
-
-    /// Creates an object. It fails if one with that name exists.
-    pub(super) fn create(&self, kind: Kind, object: &Value) -> Result<Value, Failure> {
-        let created = self.call(&Method::POST, kind, "", Some(object))?;
-        created.ok_or_else(|| Failure::local(format!("this Kubernetes cluster has no {}/{}", kind.0, kind.1)))
-    }
-
-    /// Merges `changes` into an object. If they name a `resourceVersion`, the object must still have it.
-    pub(super) fn patch(&self, kind: Kind, name: &str, changes: &Value) -> Result<Value, Failure> {
-        let patched = self.call(&Method::PATCH, kind, &format!("/{name}"), Some(changes))?;
-        patched.ok_or_else(|| Failure::local(format!("{}/{name} does not exist", kind.1)))
-    }
-
-    /// Returns what [`Api::patch`] would store, or `None` if the object does not exist.
-    pub(super) fn try_patch(
-        &self,
-        kind: Kind,
-        name: &str,
-        changes: &Value,
-    ) -> Result<Option<Value>, Failure> {
-        self.call(
-            &Method::PATCH,
-            kind,
-            &format!("/{name}?dryRun=All"),
-            Some(changes),
-        )
-    }
-
-    /// Deletes an object, if it exists, with its dependents.
-    pub(super) fn delete(&self, kind: Kind, name: &str) -> Result<(), Failure> {
-        self.delete_with(kind, name, "Background")
-    }
-
-    /// Deletes an object, if it exists, and keeps its dependents.
-    pub(super) fn orphan(&self, kind: Kind, name: &str) -> Result<(), Failure> {
-        self.delete_with(kind, name, "Orphan")
-    }
-
-    fn delete_with(&self, kind: Kind, name: &str, policy: &str) -> Result<(), Failure> {
-        let options = json!({"propagationPolicy": policy});
-        self.call(&Method::DELETE, kind, &format!("/{name}"), Some(&options))
-            .map(drop)
-    }
-
-    /// Returns the response, or `None` for "not found". It retries while the server is unavailable.
-    fn call(
-        &self,
-        method: &Method,
-        kind: Kind,
-        rest: &str,
-        body: Option<&Value>,
-    ) -> Result<Option<Value>, Failure> {
-        let Kind(group, plural) = kind;
-        let url = format!("{}/{group}{}/{plural}{rest}", self.server, self.scope);
-        let mut attempt = 1;
-        let problem = loop {
-            // The kubelet replaces the token periodically.
-            let token = files::read(&Path::new(ACCOUNT).join("token"))?;
-            let (is_transient, problem) = match self.send(method, &url, token.trim(), body) {
-                Ok((200..300, response)) => return Ok(Some(response)),
-                Ok((404, _)) => return Ok(None),
-                // A role that was just created takes a moment to apply.
-                Ok((code, status)) => (
-                    matches!(code, 401 | 403 | 429 | 500..),
-                    format!("{code} {}", status["message"].as_str().unwrap_or_default()),
-                ),
-                Err(error) => (true, error.to_string()),
-            };
-            if !is_transient || attempt == ATTEMPTS {
-                break problem;
-            }
-            std::thread::sleep(Duration::from_millis(250 << attempt));
-            attempt += 1;
-        };
-        let name = rest.split('?').next().unwrap_or_default();
-        Err(Failure::local(format!(
-            "Kubernetes: {method} {plural}{name}: {problem}"
-        )))
-    }
-
-    fn send(
-        &self,
-        method: &Method,
-        url: &str,
-        token: &str,
-        body: Option<&Value>,
-    ) -> Result<(u16, Value), ureq::Error> {
-        let content_type = match method == Method::PATCH {
-            true => "application/merge-patch+json",
-            false => "application/json",
-        };
-        let request = Request::builder()
-            .method(method)
-            .uri(url)
-            .header("authorization", format!("Bearer {token}"))
-            .header("content-type", content_type);
-        let mut response = match body {
-            Some(body) => self.agent.run(request.body(body.to_string())?)?,
-            None => self.agent.run(request.body(())?)?,
-        };
-        let bytes = response
-            .body_mut()
-            .with_config()
-            .limit(RESPONSE_BYTES_MAX)
-            .read_to_vec()?;
-        let code = response.status().as_u16();
-        match serde_json::from_slice(&bytes) {
-            Err(_) if code < 300 => Err(std::io::Error::other("the response is not JSON").into()),
-            parsed => Ok((code, parsed.unwrap_or_default())),
+    pub(super) fn certificates(&self) -> Objects<DynamicObject> {
+        let kind = certificate_kind();
+        Objects {
+            api: kube::Api::namespaced_with(self.client.clone(), &self.namespace, &kind),
+            path: DynamicObject::url_path(&kind, None),
         }
     }
 }
 
-/// Returns the elements of an array, which the API omits if it is empty.
-pub(super) fn items(array: &Value) -> impl Iterator<Item = &Value> {
-    array.as_array().into_iter().flatten()
+/// Returns the kind of cert-manager's Certificates.
+pub(super) fn certificate_kind() -> ApiResource {
+    ApiResource::from_gvk(&GroupVersionKind::gvk("cert-manager.io", "v1", "Certificate"))
+}
+
+/// Returns Kubernetes' nodes, which have no namespace.
+pub(super) fn machines() -> Result<Objects<Node>, Failure> {
+    Ok(Objects {
+        api: kube::Api::all(connect()?),
+        path: Node::url_path(&(), None),
+    })
+}
+
+/// `Config::incluster` needs the account's file `namespace`, which a node's init container does not have.
+fn connect() -> Result<Client, Failure> {
+    let outside = || Failure::usage("this command runs only in the Helm chart's pods");
+    let host = std::env::var("KUBERNETES_SERVICE_HOST").map_err(|_| outside())?;
+    let port = std::env::var("KUBERNETES_SERVICE_PORT").map_err(|_| outside())?;
+    let server = match host.contains(':') {
+        true => format!("https://[{host}]:{port}"),
+        false => format!("https://{host}:{port}"),
+    };
+    let roots = https::file_roots(&Path::new(ACCOUNT).join("ca.crt"))?;
+    let mut config = Config::new(server.parse().map_err(|_| outside())?);
+    config.root_cert = Some(roots.iter().map(|root| root.der().to_vec()).collect());
+    // The kubelet replaces the token periodically, and kube reads the file again every minute.
+    config.auth_info.token_file = Some(format!("{ACCOUNT}/token"));
+    // `Objects::call` retries.
+    config.default_retry = false;
+    Client::try_from(config).map_err(|error| Failure::io("use the pod's service account", &error))
+}
+
+impl<K: Clone + Debug + Serialize + DeserializeOwned> Objects<K> {
+    pub(super) async fn get(&self, name: &str) -> Result<Option<K>, Failure> {
+        self.call("GET", Some(name), || self.api.get(name)).await
+    }
+
+    pub(super) async fn list(&self, labels: &str) -> Result<Vec<K>, Failure> {
+        let options = ListParams::default().labels(labels);
+        let list = self.call("GET", None, || self.api.list(&options)).await?;
+        Ok(list.map(|list| list.items).unwrap_or_default())
+    }
+
+    /// Creates an object. It fails if one with that name exists.
+    pub(super) async fn create(&self, object: &K) -> Result<K, Failure> {
+        let options = PostParams::default();
+        let created = self
+            .call("POST", None, || self.api.create(&options, object))
+            .await?;
+        let kind = self.path.trim_start_matches('/');
+        created.ok_or_else(|| Failure::local(format!("this Kubernetes cluster has no {kind}")))
+    }
+
+    /// Merges `changes` into an object. If they name a `resourceVersion`, the object must still have it.
+    pub(super) async fn patch(&self, name: &str, changes: &Value) -> Result<K, Failure> {
+        let patched = self.merge(name, changes, &PatchParams::default()).await?;
+        patched.ok_or_else(|| Failure::local(format!("{}/{name} does not exist", self.plural())))
+    }
+
+    /// Returns what [`Objects::patch`] would store, or `None` if the object does not exist.
+    pub(super) async fn try_patch(&self, name: &str, changes: &Value) -> Result<Option<K>, Failure> {
+        self.merge(name, changes, &PatchParams::default().dry_run()).await
+    }
+
+    async fn merge(&self, name: &str, changes: &Value, options: &PatchParams) -> Result<Option<K>, Failure> {
+        let patch = Patch::Merge(changes);
+        self.call("PATCH", Some(name), || self.api.patch(name, options, &patch))
+            .await
+    }
+
+    /// Deletes an object, if it exists, with its dependents.
+    pub(super) async fn delete(&self, name: &str) -> Result<(), Failure> {
+        self.delete_with(name, &DeleteParams::background()).await
+    }
+
+    /// Deletes an object, if it exists, and keeps its dependents.
+    pub(super) async fn orphan(&self, name: &str) -> Result<(), Failure> {
+        self.delete_with(name, &DeleteParams::orphan()).await
+    }
+
+    async fn delete_with(&self, name: &str, options: &DeleteParams) -> Result<(), Failure> {
+        self.call("DELETE", Some(name), || self.api.delete(name, options))
+            .await
+            .map(drop)
+    }
+
+    fn plural(&self) -> &str {
+        self.path.rsplit('/').next().unwrap_or_default()
+    }
+
+    /// Returns the response, or `None` for "not found". It retries while the server is unavailable.
+    async fn call<T, F: Future<Output = kube::Result<T>>>(
+        &self,
+        method: &str,
+        name: Option<&str>,
+        request: impl Fn() -> F,
+    ) -> Result<Option<T>, Failure> {
+        let plural = self.plural();
+        let mut attempt = 1;
+        let problem = loop {
+            let (is_transient, problem) = match tokio::time::timeout(TIMEOUT, Box::pin(request())).await {
+                Ok(Ok(response)) => return Ok(Some(response)),
+                Ok(Err(kube::Error::Api(status))) if status.code == 404 => return Ok(None),
+                Ok(Err(error)) => (is_transient(&error), describe(&error, plural == "secrets")),
+                Err(_) => (true, format!("no response within {} s", TIMEOUT.as_secs())),
+            };
+            if !is_transient || attempt == ATTEMPTS {
+                break problem;
+            }
+            tokio::time::sleep(Duration::from_millis(250 << attempt)).await;
+            attempt += 1;
+        };
+        let name = name.map(|name| format!("/{name}")).unwrap_or_default();
+        Err(Failure::local(format!(
+            "Kubernetes: {method} {plural}{name}: {problem}"
+        )))
+    }
+}
+
+fn is_transient(error: &kube::Error) -> bool {
+    let kube::Error::Api(status) = error else {
+        return true;
+    };
+    // A role that was just created takes a moment to apply. A proxy's JSON may have no code.
+    matches!(status.code, 0 | 401 | 403 | 429 | 500..)
+}
+
+/// Describes an error without quoting the body of the response, or a Secret in the request.
+fn describe(error: &kube::Error, is_secret: bool) -> String {
+    if let kube::Error::Api(status) = error {
+        // kube makes a body that it cannot parse the message. The server quotes a patch that it cannot decode.
+        let may_quote =
+            status.reason == "Failed to parse error data" || (is_secret && matches!(status.code, 400 | 422));
+        let text = if may_quote {
+            &status.reason
+        } else {
+            &status.message
+        };
+        return format!("{} {text}", status.code);
+    }
+    if !matches!(
+        error,
+        kube::Error::HyperError(_) | kube::Error::Service(_) | kube::Error::Auth(_)
+    ) {
+        return "the response is not the expected JSON".to_owned();
+    }
+    let mut cause: &dyn Error = error;
+    while let Some(source) = cause.source() {
+        cause = source;
+    }
+    cause.to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use kube::core::Status;
+
+    use super::*;
+
+    fn refusal(code: u16, reason: &str, message: &str) -> kube::Error {
+        kube::Error::Api(Status::failure(message, reason).with_code(code).boxed())
+    }
+
+    #[test]
+    fn only_a_refusal_that_may_end_by_itself_is_retried() {
+        let is_retried = |code| is_transient(&refusal(code, "", ""));
+        assert!([401, 403, 429, 500, 503].into_iter().all(is_retried));
+        assert!(![400, 409, 422].into_iter().any(is_retried));
+    }
+
+    #[test]
+    fn no_error_quotes_a_secret() {
+        let errors = [
+            refusal(422, "Invalid", "patch: Invalid value: hunter2"),
+            refusal(502, "Failed to parse error data", "hunter2"),
+            kube::Error::SerdeError(serde_json::from_str::<u8>("\"hunter2\"").unwrap_err()),
+        ];
+        for error in errors {
+            assert!(error.to_string().contains("hunter2"));
+            assert!(!describe(&error, true).contains("hunter2"));
+        }
+        assert_eq!(
+            describe(&refusal(422, "Invalid", "too small"), false),
+            "422 too small"
+        );
+        assert_eq!(
+            describe(&refusal(403, "Forbidden", "no role"), true),
+            "403 no role"
+        );
+    }
 }

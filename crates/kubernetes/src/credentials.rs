@@ -18,9 +18,10 @@ pub(super) async fn provide(manager: &mut Manager) -> Result<(), Failure> {
     let release = manager.release.clone();
     // An invalid client is refused before anything is created.
     clients(&release)?;
-    let issuer = (!release.has_own_certificates())
-        .then(|| Issuer::open(manager, Renewal::IfDue))
-        .transpose()?;
+    let issuer = match release.has_own_certificates() {
+        true => None,
+        false => Some(Issuer::open(manager, Renewal::IfDue).await?),
+    };
     for node in release.nodes.iter().chain(&release.restore_from) {
         let key = match &issuer {
             Some(issuer) => certify_node(manager, issuer, node).await?,
@@ -37,12 +38,12 @@ pub(super) async fn provide(manager: &mut Manager) -> Result<(), Failure> {
         certify_clients(manager, issuer).await?;
     }
     // A pod may mount a Secret as soon as Helm creates it. An existing context changes only with the members.
-    write_contexts(manager, |existing| existing.is_none())
+    write_contexts(manager, |existing| existing.is_none()).await
 }
 
 /// `eunoe kubernetes renew`. One node's broken Secret must not let the other certificates expire.
 pub(super) async fn renew(manager: &Manager) -> Result<(), Failure> {
-    let issuer = Issuer::open(manager, Renewal::Always)?;
+    let issuer = Issuer::open(manager, Renewal::Always).await?;
     let mut results = Vec::new();
     for node in &manager.release.nodes {
         if manager.record.nodes.contains_key(&node.id) {
@@ -64,7 +65,7 @@ pub(super) async fn renew(manager: &Manager) -> Result<(), Failure> {
 /// Returns the pin of the node's key. A member's certificate is renewed only for the key on record.
 async fn certify_node(manager: &Manager, issuer: &Issuer, node: &Node) -> Result<String, Failure> {
     let name = manager.release.object(node.id);
-    let existing = Secret::read(&manager.api, &name)?;
+    let existing = Secret::read(&manager.api, &name).await?;
     if let Some(member) = manager.record.member(node.id) {
         let key = existing
             .as_ref()
@@ -120,7 +121,7 @@ fn clients(release: &Release) -> Result<Vec<(String, Role, String)>, Failure> {
 
 async fn certify_clients(manager: &Manager, issuer: &Issuer) -> Result<(), Failure> {
     for (name, role, identity) in clients(&manager.release)? {
-        let existing = Secret::read(&manager.api, &name)?;
+        let existing = Secret::read(&manager.api, &name).await?;
         issuer
             .issue(manager, &name, existing, Holder::Client(role, &identity))
             .await?;
@@ -130,16 +131,16 @@ async fn certify_clients(manager: &Manager, issuer: &Issuer) -> Result<(), Failu
 
 /// Gives each client's Secret the context file with which `eunoe` and the SDKs use it, if `is_replaced` accepts
 /// the present one.
-pub(super) fn write_contexts(
+pub(super) async fn write_contexts(
     manager: &Manager,
     is_replaced: fn(Option<&str>) -> bool,
 ) -> Result<(), Failure> {
     for (name, role, _) in clients(&manager.release)? {
-        let mut secret = Secret::require(&manager.api, &name)?;
+        let mut secret = Secret::require(&manager.api, &name).await?;
         if is_replaced(secret.file(CONTEXT).ok().as_deref()) {
             let text = toml::to_string(&context(&manager.release, role));
             let text = text.map_err(|error| Failure::io("write the context", &error))?;
-            secret.update(&manager.api, &[(CONTEXT, &text)])?;
+            secret.update(&manager.api, &[(CONTEXT, &text)]).await?;
         }
     }
     Ok(())

@@ -6,13 +6,14 @@ use eunoe_cli_common::certificates::{
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::output;
 use eunoe_types::Role;
+use kube::api::DynamicObject;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use serde_json::{Value, json};
 use x509_parser::extensions::GeneralName;
 use x509_parser::pem::parse_x509_pem;
 
-use super::api::{CERTIFICATES, items};
+use super::api::certificate_kind;
 use super::manager::Manager;
 use super::secrets::{CA, CERT, KEY, Secret};
 use super::wait::{self, Poll};
@@ -57,7 +58,7 @@ pub(super) enum Issuer {
 
 impl Issuer {
     /// Creates the built-in authority only for a cluster without members, which would not trust a new one.
-    pub(super) fn open(manager: &Manager, renewal: Renewal) -> Result<Self, Failure> {
+    pub(super) async fn open(manager: &Manager, renewal: Renewal) -> Result<Self, Failure> {
         let Manager {
             api, release, record, ..
         } = manager;
@@ -65,7 +66,7 @@ impl Issuer {
             return Ok(Self::CertManager(issuer.clone()));
         }
         let name = release.object("ca");
-        let secret = match Secret::read(api, &name)? {
+        let secret = match Secret::read(api, &name).await? {
             Some(secret) => secret,
             None if record.bootstrapped || record.nodes.values().any(|node| node.admitted) => {
                 return Err(Failure::local(format!(
@@ -78,7 +79,7 @@ impl Issuer {
                     "creating the certificate authority in the Secret {name}"
                 ));
                 let (cert, key) = Signer::generate("Eunoe authority", AUTHORITY_VALIDITY)?;
-                Secret::create(api, release, &name, &[(CERT, &cert), (KEY, &key)])?
+                Secret::create(api, release, &name, &[(CERT, &cert), (KEY, &key)]).await?
             }
         };
         let cert = secret.file(CERT)?;
@@ -129,7 +130,9 @@ impl Issuer {
             Some(secret) if is_kept(&secret) => Ok(secret),
             Some(mut secret) => {
                 let cert = sign(signer, &secret.public_key()?, &holder)?;
-                secret.update(&manager.api, &[(CA, trusted), (CERT, &cert)])?;
+                secret
+                    .update(&manager.api, &[(CA, trusted), (CERT, &cert)])
+                    .await?;
                 Ok(secret)
             }
             None => {
@@ -141,6 +144,7 @@ impl Issuer {
                     name,
                     &[(CA, trusted), (CERT, &cert), (KEY, &key)],
                 )
+                .await
             }
         }
     }
@@ -182,22 +186,25 @@ async fn request(
         api, release, record, ..
     } = manager;
     let spec = certificate_spec(issuer, &record.realm, name, holder);
-    match api.get(CERTIFICATES, name)? {
-        Some(_) => api.patch(CERTIFICATES, name, &json!({"spec": spec}))?,
-        None => {
-            let metadata = release.metadata(name);
-            let object = json!({"apiVersion": "cert-manager.io/v1", "kind": "Certificate", "metadata": metadata, "spec": spec});
-            api.create(CERTIFICATES, &object)?
-        }
-    };
+    let (certificates, changes) = (api.certificates(), json!({"spec": spec}));
+    if certificates.get(name).await?.is_some() {
+        certificates.patch(name, &changes).await?;
+    } else {
+        let mut object = DynamicObject::new(name, &certificate_kind()).data(changes);
+        object.metadata = release.metadata(name);
+        certificates.create(&object).await?;
+    }
     wait::until(release.step_timeout(), async || {
-        let certificate = api.get(CERTIFICATES, name)?.unwrap_or_default();
-        let mut conditions = items(&certificate["status"]["conditions"]);
+        let certificate = certificates.get(name).await?;
+        let (generation, data) = certificate
+            .map(|each| (each.metadata.generation, each.data))
+            .unwrap_or_default();
+        let conditions = data["status"]["conditions"].as_array();
         let ready = conditions
-            .find(|each| each["type"] == "Ready")
+            .and_then(|all| all.iter().find(|each| each["type"] == "Ready"))
             .unwrap_or(&Value::Null);
-        if ready["status"] == "True" && ready["observedGeneration"] == certificate["metadata"]["generation"] {
-            return Secret::require(api, name).map(Poll::Done);
+        if ready["status"] == "True" && ready["observedGeneration"].as_i64() == generation {
+            return Secret::require(api, name).await.map(Poll::Done);
         }
         let why = ready["message"].as_str().unwrap_or("no status");
         Ok(Poll::Waiting(format!(

@@ -3,9 +3,9 @@
 use eunoe_cli_common::certificates::pin;
 use eunoe_cli_common::failure::Failure;
 use eunoe_client::Cluster;
+use k8s_openapi::api::core::v1::Pod;
 use serde_json::json;
 
-use super::api::PODS;
 use super::issuer::{Holder, Issuer, Renewal};
 use super::manager::Manager;
 use super::membership;
@@ -29,8 +29,9 @@ async fn change_key(manager: &mut Manager, cluster: &Cluster<'_>, node: &Node) -
     let name = manager
         .release
         .object(format!("{id}-key-{}", node.key_generation));
-    let existing = Secret::read(&manager.api, &name)?;
-    let next = Issuer::open(manager, Renewal::IfDue)?
+    let existing = Secret::read(&manager.api, &name).await?;
+    let next = Issuer::open(manager, Renewal::IfDue)
+        .await?
         .issue(manager, &name, existing, Holder::Node(id, &node.site))
         .await?;
     let (files, key) = (next.identity()?, pin(&next.public_key()?));
@@ -40,13 +41,13 @@ async fn change_key(manager: &mut Manager, cluster: &Cluster<'_>, node: &Node) -
         cluster.change_node_key(files.cert.clone()).await
     })
     .await?;
-    let current = Secret::require(&manager.api, &manager.release.object(id))?;
+    let current = Secret::require(&manager.api, &manager.release.object(id)).await?;
     let entry = manager.record.node_mut(id);
     entry.spki_sha256 = pin(&current.public_key()?);
     entry.next_spki_sha256 = Some(key.clone());
-    manager.save()?;
+    manager.save().await?;
 
-    install(manager, current, &files, (id, &key))?;
+    install(manager, current, &files, (id, &key)).await?;
     wait::until(manager.release.step_timeout(), async || {
         let is_used = cluster
             .nodes()
@@ -63,24 +64,28 @@ async fn change_key(manager: &mut Manager, cluster: &Cluster<'_>, node: &Node) -
 
     let entry = manager.record.node_mut(id);
     (entry.spki_sha256, entry.next_spki_sha256, entry.key_generation) = (key, None, node.key_generation);
-    manager.save()?;
-    membership::delete_certificate(manager, &name)
+    manager.save().await?;
+    membership::delete_certificate(manager, &name).await
 }
 
-fn install(
+async fn install(
     manager: &Manager,
     mut current: Secret,
     files: &super::secrets::Identity,
     (id, key): (u64, &str),
 ) -> Result<(), Failure> {
-    current.update(
-        &manager.api,
-        &[(CA, &files.ca), (CERT, &files.cert), (KEY, &files.key)],
-    )?;
+    current
+        .update(
+            &manager.api,
+            &[(CA, &files.ca), (CERT, &files.cert), (KEY, &files.key)],
+        )
+        .await?;
     // A change to the pod makes the kubelet update its volumes now, instead of within two minutes.
     let annotation = json!({"metadata": {"annotations": {"eunoe/key": key}}});
     manager
         .api
-        .patch(PODS, &manager.release.pod(id), &annotation)
+        .of::<Pod>()
+        .patch(&manager.release.pod(id), &annotation)
+        .await
         .map(drop)
 }

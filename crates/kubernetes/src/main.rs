@@ -62,12 +62,12 @@ fn main() -> ExitCode {
 }
 
 async fn run(command: KubernetesCommand) -> Result<(), Failure> {
-    let open = |arguments: ReleaseArgs| manager::Manager::open(&arguments.release);
+    let open = async |arguments: ReleaseArgs| manager::Manager::open(&arguments.release).await;
     match command {
-        KubernetesCommand::Prepare(arguments) => steps::prepare(open(arguments)?).await,
-        KubernetesCommand::Resize(arguments) => Box::pin(steps::resize(open(arguments)?)).await,
-        KubernetesCommand::Finish(arguments) => Box::pin(steps::finish(open(arguments)?)).await,
-        KubernetesCommand::Renew(arguments) => credentials::renew(&open(arguments)?).await,
+        KubernetesCommand::Prepare(arguments) => Box::pin(steps::prepare(open(arguments).await?)).await,
+        KubernetesCommand::Resize(arguments) => Box::pin(steps::resize(open(arguments).await?)).await,
+        KubernetesCommand::Finish(arguments) => Box::pin(steps::finish(open(arguments).await?)).await,
+        KubernetesCommand::Renew(arguments) => Box::pin(credentials::renew(&open(arguments).await?)).await,
         KubernetesCommand::Configure(arguments) => pod_files::configure(&arguments).await,
     }
 }

@@ -1,11 +1,14 @@
 //! The context of a job: the requested release, the record, and the connections to Kubernetes and to Eunoe.
 
+use std::collections::BTreeMap;
+
 use eunoe_cli_common::certificates::SERVER_NAME;
 use eunoe_cli_common::failure::Failure;
 use eunoe_client::{Client, Context, Pem};
-use serde_json::{Value, json};
+use k8s_openapi::api::core::v1::ConfigMap;
+use serde_json::json;
 
-use super::api::{Api, CONFIG_MAPS};
+use super::api::Api;
 use super::record::{self, Record};
 use super::release::{CLIENT_PORT, Release};
 use super::secrets::Secret;
@@ -15,40 +18,46 @@ pub(super) struct Manager {
     pub(super) release: Release,
     pub(super) record: Record,
     /// The version of the record's ConfigMap, so that a concurrent job's write is not overwritten.
-    version: Option<Value>,
+    version: Option<String>,
 }
 
 impl Manager {
-    pub(super) fn open(release: &str) -> Result<Self, Failure> {
+    pub(super) async fn open(release: &str) -> Result<Self, Failure> {
         let release: Release =
             serde_json::from_str(release).map_err(|error| Failure::usage(format!("--release: {error}")))?;
-        let api = Api::in_pod(Some(&release.namespace))?;
-        let stored = api.get(CONFIG_MAPS, &release.object("cluster"))?;
-        let text = stored
-            .as_ref()
-            .map(|map| map["data"][record::FILE].as_str().unwrap_or_default());
+        let api = Api::in_pod(&release.namespace)?;
+        let stored = api.of::<ConfigMap>().get(&release.object("cluster")).await?;
+        let text = stored.as_ref().map(|map| {
+            let file = map.data.as_ref().and_then(|data| data.get(record::FILE));
+            file.map_or("", String::as_str)
+        });
         Ok(Self {
             record: text.map(Record::parse).transpose()?.unwrap_or_default(),
-            version: stored.map(|map| map["metadata"]["resourceVersion"].clone()),
+            version: stored.and_then(|map| map.metadata.resource_version),
             api,
             release,
         })
     }
 
-    pub(super) fn save(&mut self) -> Result<(), Failure> {
+    pub(super) async fn save(&mut self) -> Result<(), Failure> {
         let name = self.release.object("cluster");
-        let data = json!({record::FILE: format!("{:#}\n", json!(self.record))});
+        let data = BTreeMap::from([(record::FILE.to_owned(), format!("{:#}\n", json!(self.record)))]);
+        let maps = self.api.of::<ConfigMap>();
         let stored = match &self.version {
             Some(version) => {
                 let changes = json!({"metadata": {"resourceVersion": version}, "data": data});
-                self.api.patch(CONFIG_MAPS, &name, &changes)?
+                maps.patch(&name, &changes).await?
             }
             None => {
-                let map = json!({"metadata": self.release.metadata(&name), "data": data});
-                self.api.create(CONFIG_MAPS, &map)?
+                let map = ConfigMap {
+                    metadata: self.release.metadata(&name),
+                    data: Some(data),
+                    ..ConfigMap::default()
+                };
+                maps.create(&map).await?
             }
         };
-        self.version = Some(stored["metadata"]["resourceVersion"].clone());
+        self.version = stored.metadata.resource_version;
         Ok(())
     }
 
@@ -56,7 +65,7 @@ impl Manager {
     pub(super) async fn operator(&self, ids: &[u64]) -> Result<Client, Failure> {
         let name = self.release.operator_secret.as_deref();
         let name = name.ok_or_else(|| Failure::usage("automation.operatorSecret is not set"))?;
-        let identity = Secret::require(&self.api, name)?.identity()?;
+        let identity = Secret::require(&self.api, name).await?.identity()?;
         let pem = |text: String| Pem::Bytes(text.into_bytes());
         let endpoints = ids.iter().map(|id| self.release.address(*id, CLIENT_PORT));
         let mut context = Context::new(

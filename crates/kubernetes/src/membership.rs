@@ -7,7 +7,6 @@ use eunoe_cli_common::output;
 use eunoe_client::cluster_types::{AddNodeRequest, Node, NodeState, RemoveNodeRequest};
 use eunoe_client::{ClientError, Cluster};
 
-use super::api::{CERTIFICATES, SECRETS};
 use super::health;
 use super::manager::Manager;
 use super::release::{CLIENT_PORT, PEER_PORT};
@@ -59,11 +58,11 @@ pub(super) async fn shrink(manager: &mut Manager, workloads: &Workloads) -> Resu
         let is_managed = manager.record.member(id).is_some() && manager.release.operator_secret.is_some();
         if is_managed && remove(manager, id).await? {
             manager.record.removed.insert(id);
-            delete_certificate(manager, &manager.release.object(id))?;
+            delete_certificate(manager, &manager.release.object(id)).await?;
         }
-        workloads::delete(manager, id)?;
+        workloads::delete(manager, id).await?;
         manager.record.nodes.remove(&id);
-        manager.save()?;
+        manager.save().await?;
     }
     Ok(())
 }
@@ -71,7 +70,7 @@ pub(super) async fn shrink(manager: &mut Manager, workloads: &Workloads) -> Resu
 /// Returns whether the node was ever a member.
 async fn remove(manager: &Manager, id: u64) -> Result<bool, Failure> {
     let release = &manager.release;
-    let workloads = workloads::list(manager)?;
+    let workloads = workloads::list(manager).await?;
     let ready = workloads::ready(manager, &workloads);
     if ready.is_empty() {
         return Err(Failure::local(format!(
@@ -88,7 +87,7 @@ async fn remove(manager: &Manager, id: u64) -> Result<bool, Failure> {
     }
     let lost = release.lost_nodes.contains(&id);
     if lost {
-        workloads::stop(manager, id)?;
+        workloads::stop(manager, id).await?;
     } else if !workloads.get(&id).is_some_and(|workload| workload.is_running()) {
         return Err(Failure::local(format!(
             "node {id} does not run, so it cannot attest that it destroyed its keys. Start it or, if it will never \
@@ -110,14 +109,14 @@ async fn remove(manager: &Manager, id: u64) -> Result<bool, Failure> {
 }
 
 /// Deletes a Secret that the chart issued, and its Certificate.
-pub(super) fn delete_certificate(manager: &Manager, name: &str) -> Result<(), Failure> {
+pub(super) async fn delete_certificate(manager: &Manager, name: &str) -> Result<(), Failure> {
     if manager.release.has_own_certificates() {
         return Ok(());
     }
     if manager.release.issuer_ref.is_some() {
-        manager.api.delete(CERTIFICATES, name)?;
+        manager.api.certificates().delete(name).await?;
     }
-    manager.api.delete(SECRETS, name)
+    Secret::delete(&manager.api, name).await
 }
 
 /// Admits and promotes the listed nodes that are not voters, one at a time.
@@ -152,7 +151,7 @@ pub(super) async fn grow(manager: &mut Manager, cluster: &Cluster<'_>) -> Result
 async fn admit(manager: &mut Manager, cluster: &Cluster<'_>, id: u64) -> Result<(), Failure> {
     // A member that never ran could be removed only as lost.
     wait::until(manager.release.step_timeout(), async || {
-        Ok(match workloads::list(manager)?.get(&id) {
+        Ok(match workloads::list(manager).await?.get(&id) {
             Some(workload) if workload.is_running() && !workload.is_terminating() => Poll::Done(()),
             Some(workload) => Poll::Waiting(format!("node {id}: {}", workload.obstacle())),
             None => Poll::Waiting(format!("node {id} has no StatefulSet")),
@@ -160,13 +159,15 @@ async fn admit(manager: &mut Manager, cluster: &Cluster<'_>, id: u64) -> Result<
     })
     .await?;
     manager.record.node_mut(id).admitted = true;
-    manager.save()?;
+    manager.save().await?;
     let release = &manager.release;
     let request = AddNodeRequest {
         client_address: release.address(id, CLIENT_PORT),
         peer_address: release.address(id, PEER_PORT),
         recovery: false,
-        certificate: Secret::require(&manager.api, &release.object(id))?.file(CERT)?,
+        certificate: Secret::require(&manager.api, &release.object(id))
+            .await?
+            .file(CERT)?,
     };
     change(manager, &format!("adding node {id}"), async || {
         cluster.add_node(request.clone()).await
@@ -178,7 +179,7 @@ async fn admit(manager: &mut Manager, cluster: &Cluster<'_>, id: u64) -> Result<
 /// Waits until these nodes can be relied on.
 pub(super) async fn settle(manager: &Manager, ids: &[u64]) -> Result<(), Failure> {
     wait::until(manager.release.step_timeout(), async || {
-        let obstacle = health::obstacle(manager, &workloads::list(manager)?, ids, usize::MAX);
+        let obstacle = health::obstacle(manager, &workloads::list(manager).await?, ids, usize::MAX);
         Ok(obstacle.map_or(Poll::Done(()), Poll::Waiting))
     })
     .await

@@ -13,7 +13,7 @@ use eunoe_cli_common::files::{self, Access};
 use eunoe_cli_common::kubernetes::ConfigureArgs;
 use toml::{Table, Value};
 
-use super::api::{Api, MACHINES};
+use super::api;
 use super::record::{self, Record};
 use super::secrets::{CA, CERT, KEY};
 use super::wait::{self, Poll};
@@ -42,7 +42,7 @@ pub(super) async fn configure(arguments: &ConfigureArgs) -> Result<(), Failure> 
     let config = complete(&files::read(&input.join(CONFIG))?, &record, is_restore)?;
     if let Some(machine) = &arguments.machine {
         let site = config.get("site").and_then(Value::as_str).unwrap_or_default();
-        check_machine(machine, &arguments.region_label, site)?;
+        check_machine(machine, &arguments.region_label, site).await?;
     }
     files::write(&output.join(CONFIG), &config.to_string(), Access::Public)?;
     if input.join(RECIPIENT_CONFIG).exists() {
@@ -99,7 +99,7 @@ fn complete(template: &str, record: &Record, is_restore: bool) -> Result<Table, 
     Ok(config)
 }
 
-fn check_machine(machine: &str, label: &str, site: &str) -> Result<(), Failure> {
+async fn check_machine(machine: &str, label: &str, site: &str) -> Result<(), Failure> {
     let path = Path::new(INPUT).join("regions.json");
     let regions: Regions =
         serde_json::from_str(&files::read(&path)?).map_err(|error| Failure::file("read", &path, &error))?;
@@ -107,8 +107,11 @@ fn check_machine(machine: &str, label: &str, site: &str) -> Result<(), Failure> 
     if regions.regions.is_empty() {
         return Ok(());
     }
-    let object = Api::in_pod(None)?.get(MACHINES, machine)?.unwrap_or_default();
-    let region = object["metadata"]["labels"][label].as_str().unwrap_or_default();
+    let object = api::machines()?.get(machine).await?;
+    let labels = object
+        .and_then(|object| object.metadata.labels)
+        .unwrap_or_default();
+    let region = labels.get(label).map_or("", String::as_str);
     match regions.contradiction(region, site) {
         Some(country) => Err(Failure::local(format!(
             "the node's site is {site}, but the machine {machine} is in the region {region}, in the country \

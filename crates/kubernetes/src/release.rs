@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use kube::api::ObjectMeta;
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 pub(super) const CLIENT_PORT: u16 = 7400;
 pub(super) const PEER_PORT: u16 = 7401;
@@ -72,9 +73,20 @@ impl Release {
 
     /// Returns the metadata of an object that a job creates. Helm does not own it, so it outlives
     /// `helm uninstall`, as the volumes do.
-    pub(super) fn metadata(&self, name: &str) -> Value {
-        let labels = json!({"app.kubernetes.io/name": "eunoe", "app.kubernetes.io/instance": self.name});
-        json!({"name": name, "labels": labels})
+    pub(super) fn metadata(&self, name: &str) -> ObjectMeta {
+        let labels = [
+            ("app.kubernetes.io/name", "eunoe"),
+            ("app.kubernetes.io/instance", self.name.as_str()),
+        ];
+        ObjectMeta {
+            name: Some(name.to_owned()),
+            labels: Some(
+                labels
+                    .map(|(key, value)| (key.to_owned(), value.to_owned()))
+                    .into(),
+            ),
+            ..ObjectMeta::default()
+        }
     }
 
     pub(super) fn has_own_certificates(&self) -> bool {

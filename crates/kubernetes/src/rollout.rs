@@ -2,8 +2,8 @@
 
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::output;
+use k8s_openapi::api::core::v1::Pod;
 
-use super::api::PODS;
 use super::health;
 use super::manager::Manager;
 use super::wait::{self, Poll};
@@ -14,13 +14,13 @@ pub(super) async fn repair(manager: &Manager) -> Result<(), Failure> {
     let Manager { release, record, .. } = manager;
     // The nodes of a cluster that never served may be waiting for one that is no longer listed.
     let repeats_bootstrap = release.is_upgrade && !record.bootstrapped;
-    for (id, workload) in observed(manager).await? {
+    for (&id, workload) in &observed(manager).await? {
         // With the user's own certificates, the record may lack a member.
         let is_new = !release.has_own_certificates() && record.member(id).is_none();
         let is_stale = workload.is_outdated() || (is_new && repeats_bootstrap);
         let is_dispensable = !workload.is_running() || is_new || release.nodes.len() == 1;
         if is_stale && is_dispensable && !workload.is_ready() {
-            replace(manager, id)?;
+            replace(manager, id).await?;
         }
     }
     Ok(())
@@ -44,21 +44,21 @@ pub(super) async fn roll(manager: &Manager, members: &[u64]) -> Result<(), Failu
                 .map_or(Poll::Done(next), Poll::Waiting))
         });
         match next.await? {
-            Some(id) => replace(manager, id)?,
+            Some(id) => replace(manager, id).await?,
             None => return Ok(()),
         }
     }
 }
 
-fn replace(manager: &Manager, id: u64) -> Result<(), Failure> {
+async fn replace(manager: &Manager, id: u64) -> Result<(), Failure> {
     output::note(&format!("replacing the pod of node {id}"));
-    manager.api.delete(PODS, &manager.release.pod(id))
+    manager.api.of::<Pod>().delete(&manager.release.pod(id)).await
 }
 
 /// Returns the listed nodes' workloads, once Kubernetes has seen their templates.
 async fn observed(manager: &Manager) -> Result<Workloads, Failure> {
     wait::until(manager.release.step_timeout(), async || {
-        let mut workloads = workloads::list(manager)?;
+        let mut workloads = workloads::list(manager).await?;
         workloads.retain(|id, _| manager.release.lists(*id));
         Ok(match workloads.values().all(|workload| workload.is_observed()) {
             true => Poll::Done(workloads),

@@ -1,14 +1,16 @@
 //! Secrets with a certificate and its key, in the layout that cert-manager uses.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use std::collections::BTreeMap;
+
 use eunoe_cli_common::certificates::public_key_in;
 use eunoe_cli_common::failure::Failure;
 use eunoe_types::text_file;
+use k8s_openapi::ByteString;
+use k8s_openapi::api::core::v1::Secret as Object;
 use rcgen::SubjectPublicKeyInfo;
-use serde_json::{Map, Value, json};
+use serde_json::json;
 
-use super::api::{Api, SECRETS};
+use super::api::Api;
 use super::release::Release;
 
 pub(super) const CA: &str = "ca.crt";
@@ -18,7 +20,7 @@ pub(super) const KEY: &str = "tls.key";
 /// A Secret as it was read. It has no `Debug`, because it contains a key.
 pub(super) struct Secret {
     name: String,
-    object: Value,
+    object: Object,
 }
 
 /// The PEM files of a node or client.
@@ -29,42 +31,54 @@ pub(super) struct Identity {
 }
 
 impl Secret {
-    pub(super) fn read(api: &Api, name: &str) -> Result<Option<Self>, Failure> {
+    pub(super) async fn read(api: &Api, name: &str) -> Result<Option<Self>, Failure> {
         let name = name.to_owned();
-        Ok(api.get(SECRETS, &name)?.map(|object| Self { name, object }))
+        Ok(api
+            .of::<Object>()
+            .get(&name)
+            .await?
+            .map(|object| Self { name, object }))
     }
 
-    pub(super) fn require(api: &Api, name: &str) -> Result<Self, Failure> {
-        Self::read(api, name)?.ok_or_else(|| Failure::local(format!("the Secret {name} does not exist")))
+    pub(super) async fn require(api: &Api, name: &str) -> Result<Self, Failure> {
+        Self::read(api, name)
+            .await?
+            .ok_or_else(|| Failure::local(format!("the Secret {name} does not exist")))
     }
 
-    pub(super) fn create(
+    pub(super) async fn create(
         api: &Api,
         release: &Release,
         name: &str,
         files: &[(&str, &str)],
     ) -> Result<Self, Failure> {
-        let object = json!({"metadata": release.metadata(name), "data": encode(files)});
+        let object = Object {
+            metadata: release.metadata(name),
+            data: Some(encode(files)),
+            ..Object::default()
+        };
         Ok(Self {
             name: name.to_owned(),
-            object: api.create(SECRETS, &object)?,
+            object: api.of::<Object>().create(&object).await?,
         })
     }
 
     /// Replaces some files together. It fails if the Secret changed after it was read, because a certificate
     /// could otherwise end up with another key.
-    pub(super) fn update(&mut self, api: &Api, files: &[(&str, &str)]) -> Result<(), Failure> {
-        let version = &self.object["metadata"]["resourceVersion"];
+    pub(super) async fn update(&mut self, api: &Api, files: &[(&str, &str)]) -> Result<(), Failure> {
+        let version = &self.object.metadata.resource_version;
         let changes = json!({"metadata": {"resourceVersion": version}, "data": encode(files)});
-        self.object = api.patch(SECRETS, &self.name, &changes)?;
+        self.object = api.of::<Object>().patch(&self.name, &changes).await?;
         Ok(())
     }
 
+    pub(super) async fn delete(api: &Api, name: &str) -> Result<(), Failure> {
+        api.of::<Object>().delete(name).await
+    }
+
     pub(super) fn file(&self, key: &str) -> Result<String, Failure> {
-        let bytes = self.object["data"][key]
-            .as_str()
-            .and_then(|text| STANDARD.decode(text).ok());
-        let text = bytes.and_then(|bytes| text_file::decode(&bytes).ok());
+        let bytes = self.object.data.as_ref().and_then(|data| data.get(key));
+        let text = bytes.and_then(|bytes| text_file::decode(&bytes.0).ok());
         text.filter(|text| !text.is_empty())
             .ok_or_else(|| Failure::local(format!("the Secret {} has no usable {key}", self.name)))
     }
@@ -83,9 +97,9 @@ impl Secret {
     }
 }
 
-fn encode(files: &[(&str, &str)]) -> Map<String, Value> {
+fn encode(files: &[(&str, &str)]) -> BTreeMap<String, ByteString> {
     files
         .iter()
-        .map(|(key, text)| ((*key).to_owned(), STANDARD.encode(text).into()))
+        .map(|(key, text)| ((*key).to_owned(), ByteString(text.as_bytes().to_vec())))
         .collect()
 }

@@ -6,8 +6,9 @@ use std::collections::BTreeSet;
 use eunoe_cli_common::encoding::{hex, random};
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::output::{self, list};
+use k8s_openapi::api::batch::v1::Job;
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 
-use super::api::{CLAIMS, JOBS};
 use super::manager::Manager;
 use super::wait::{self, Poll};
 use super::workloads::{self, Workloads};
@@ -15,7 +16,7 @@ use super::{credentials, health, key_change, membership, plan, rollout, volumes}
 
 /// Changes no running node, except that it renews certificates that are due.
 pub(super) async fn prepare(mut manager: Manager) -> Result<(), Failure> {
-    let workloads = workloads::list(&manager)?;
+    let workloads = workloads::list(&manager).await?;
     note_members(&mut manager, &workloads);
     let ready = workloads.iter().filter(|(_, workload)| workload.is_ready());
     plan::check(
@@ -24,15 +25,19 @@ pub(super) async fn prepare(mut manager: Manager) -> Result<(), Failure> {
         &ready.map(|(id, _)| *id).collect::<BTreeSet<_>>(),
     )?;
     if workloads.is_empty() && !manager.release.is_restore() {
-        require_volumes(&manager)?;
+        require_volumes(&manager).await?;
     }
-    volumes::to_grow(&manager, &workloads)?;
+    volumes::to_grow(&manager, &workloads).await?;
     // The job of an upgrade that Helm stopped waiting for must not go on changing the cluster.
-    manager.api.delete(JOBS, &manager.release.object("finish"))?;
+    manager
+        .api
+        .of::<Job>()
+        .delete(&manager.release.object("finish"))
+        .await?;
     if manager.record.realm.is_empty() {
         let nodes = manager.release.nodes.iter().chain(&manager.release.restore_from);
         manager.record.realm = match manager.release.realm.as_str() {
-            "" if has_volumes(&manager, nodes.map(|node| node.id))? => {
+            "" if has_volumes(&manager, nodes.map(|node| node.id)).await? => {
                 return Err(Failure::usage(
                     "the nodes have volumes already, so set the value realm to theirs",
                 ));
@@ -45,15 +50,15 @@ pub(super) async fn prepare(mut manager: Manager) -> Result<(), Failure> {
     credentials::provide(&mut manager).await?;
     // Only the first node of a restore may start by itself.
     manager.record.bootstrapped |= manager.release.is_restore();
-    manager.save()
+    manager.save().await
 }
 
 pub(super) async fn resize(mut manager: Manager) -> Result<(), Failure> {
-    let workloads = workloads::list(&manager)?;
-    workloads::end_hand_overs(&manager)?;
+    let workloads = workloads::list(&manager).await?;
+    workloads::end_hand_overs(&manager).await?;
     if manager.release.is_restore() {
         for id in workloads.keys().filter(|id| !manager.release.lists(**id)) {
-            workloads::stop(&manager, *id)?;
+            workloads::stop(&manager, *id).await?;
         }
         // The other old nodes may be on lost machines, which never confirm that a pod has ended.
         for node in &manager.release.restore_from {
@@ -62,7 +67,7 @@ pub(super) async fn resize(mut manager: Manager) -> Result<(), Failure> {
         return Ok(());
     }
     membership::shrink(&mut manager, &workloads).await?;
-    for id in volumes::to_grow(&manager, &workloads)? {
+    for id in volumes::to_grow(&manager, &workloads).await? {
         volumes::grow(&manager, id).await?;
     }
     Ok(())
@@ -72,7 +77,7 @@ pub(super) async fn finish(mut manager: Manager) -> Result<(), Failure> {
     rollout::repair(&manager).await?;
     let listed: Vec<u64> = manager.release.nodes.iter().map(|node| node.id).collect();
     let workloads = wait::until(manager.release.step_timeout(), async || {
-        let workloads = workloads::list(&manager)?;
+        let workloads = workloads::list(&manager).await?;
         if !workloads::ready(&manager, &workloads).is_empty() {
             return Ok(Poll::Done(workloads));
         }
@@ -83,7 +88,7 @@ pub(super) async fn finish(mut manager: Manager) -> Result<(), Failure> {
     })
     .await?;
     note_members(&mut manager, &workloads);
-    manager.save()?;
+    manager.save().await?;
 
     let members = if manager.release.operator_secret.is_some() {
         let client = manager.operator(&workloads::ready(&manager, &workloads)).await?;
@@ -96,7 +101,7 @@ pub(super) async fn finish(mut manager: Manager) -> Result<(), Failure> {
             .filter(|id| manager.record.member(*id).is_some())
             .collect()
     };
-    credentials::write_contexts(&manager, |_| true)?;
+    credentials::write_contexts(&manager, |_| true).await?;
     rollout::roll(&manager, &members).await?;
     if !manager.release.has_own_certificates() {
         let client = manager.operator(&members).await?;
@@ -127,9 +132,9 @@ fn note_members(manager: &mut Manager, workloads: &Workloads) {
 
 /// After `helm uninstall` the record stays. Without their volumes, its members would wait for each other
 /// indefinitely.
-fn require_volumes(manager: &Manager) -> Result<(), Failure> {
+async fn require_volumes(manager: &Manager) -> Result<(), Failure> {
     let Manager { release, record, .. } = manager;
-    if !record.bootstrapped || has_volumes(manager, record.nodes.keys().copied())? {
+    if !record.bootstrapped || has_volumes(manager, record.nodes.keys().copied()).await? {
         return Ok(());
     }
     Err(Failure::local(format!(
@@ -139,9 +144,10 @@ fn require_volumes(manager: &Manager) -> Result<(), Failure> {
     )))
 }
 
-fn has_volumes(manager: &Manager, ids: impl Iterator<Item = u64>) -> Result<bool, Failure> {
+async fn has_volumes(manager: &Manager, ids: impl Iterator<Item = u64>) -> Result<bool, Failure> {
+    let claims = manager.api.of::<PersistentVolumeClaim>();
     for id in ids {
-        if manager.api.get(CLAIMS, &manager.release.claim(id))?.is_some() {
+        if claims.get(&manager.release.claim(id)).await?.is_some() {
             return Ok(true);
         }
     }

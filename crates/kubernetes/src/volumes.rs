@@ -2,9 +2,10 @@
 
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::output;
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use serde_json::json;
 
-use super::api::{CLAIMS, STATEFUL_SETS};
 use super::manager::Manager;
 use super::wait::{self, Poll};
 use super::workloads::Workloads;
@@ -13,21 +14,28 @@ fn request(manager: &Manager) -> serde_json::Value {
     json!({"spec": {"resources": {"requests": {"storage": manager.release.storage_size}}}})
 }
 
+fn size_of_claim(claim: &PersistentVolumeClaim) -> Option<&str> {
+    let requests = claim.spec.as_ref()?.resources.as_ref()?.requests.as_ref()?;
+    Some(requests.get("storage")?.0.as_str())
+}
+
+fn size_in_template(set: &StatefulSet) -> Option<&str> {
+    size_of_claim(set.spec.as_ref()?.volume_claim_templates.as_ref()?.first()?)
+}
+
 /// Returns the nodes whose volumes must grow. It changes nothing, and fails if Kubernetes would refuse.
-pub(super) fn to_grow(manager: &Manager, workloads: &Workloads) -> Result<Vec<u64>, Failure> {
+pub(super) async fn to_grow(manager: &Manager, workloads: &Workloads) -> Result<Vec<u64>, Failure> {
     let (release, mut ids) = (&manager.release, Vec::new());
+    let claims = manager.api.of::<PersistentVolumeClaim>();
     for (id, workload) in workloads.iter().filter(|(id, _)| release.lists(**id)) {
-        let size =
-            &workload.set["spec"]["volumeClaimTemplates"][0]["spec"]["resources"]["requests"]["storage"];
-        if *size == release.storage_size {
+        let size = size_in_template(&workload.set);
+        if size == Some(release.storage_size.as_str()) {
             continue;
         }
-        let claim = manager
-            .api
-            .try_patch(CLAIMS, &release.claim(*id), &request(manager));
+        let claim = claims.try_patch(&release.claim(*id), &request(manager)).await;
         let claim = claim.map_err(|error| Failure::io("change storage.size", &error))?;
         // Kubernetes stores 1024Gi as 1Ti.
-        if claim.is_none_or(|claim| claim["spec"]["resources"]["requests"]["storage"] != *size) {
+        if claim.is_none_or(|claim| size_of_claim(&claim) != size) {
             ids.push(*id);
         }
     }
@@ -38,16 +46,17 @@ pub(super) fn to_grow(manager: &Manager, workloads: &Workloads) -> Result<Vec<u6
 /// creates the set again, which adopts the pod.
 pub(super) async fn grow(manager: &Manager, id: u64) -> Result<(), Failure> {
     let (api, release) = (&manager.api, &manager.release);
+    let (claims, sets) = (api.of::<PersistentVolumeClaim>(), api.of::<StatefulSet>());
     output::note(&format!(
         "requesting {} for the volume of node {id}",
         release.storage_size
     ));
-    if api.get(CLAIMS, &release.claim(id))?.is_some() {
-        api.patch(CLAIMS, &release.claim(id), &request(manager))?;
+    if claims.get(&release.claim(id)).await?.is_some() {
+        claims.patch(&release.claim(id), &request(manager)).await?;
     }
-    api.orphan(STATEFUL_SETS, &release.object(id))?;
+    sets.orphan(&release.object(id)).await?;
     wait::until(release.step_timeout(), async || {
-        let set = api.get(STATEFUL_SETS, &release.object(id))?;
+        let set = sets.get(&release.object(id)).await?;
         Ok(set.map_or(Poll::Done(()), |_| {
             Poll::Waiting(format!("the StatefulSet of node {id} still exists"))
         }))
