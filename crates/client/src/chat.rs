@@ -3,15 +3,17 @@
 use std::ops::ControlFlow;
 use std::sync::atomic::Ordering;
 
+use eunoe_proto::chat as proto;
+use eunoe_proto::chat::chat_service_client::ChatServiceClient;
 use eunoe_proto::chat::get_message_request::Message as Which;
 use eunoe_proto::chat::{
     Ack, AppendMessageRequest, CloseConversationRequest, Conversation, ConversationName,
-    CreateConversationRequest, EditMessageRequest, EditMessageResponse, GetConversationRequest,
-    GetMessageRequest, Message, MessageInput, Participant, RedactMessageRequest, RedactMessageResponse,
+    CreateConversationRequest, GetConversationRequest, GetMessageRequest, Message, MessageInput, Participant,
     TypingRequest,
 };
 use prost_types::Timestamp;
 
+use crate::calls::calls;
 use crate::client::chat;
 use crate::hints::HintKey;
 use crate::retry::{CallState, Repeat, ensure_request_id};
@@ -175,36 +177,6 @@ impl Client {
         present(reply.message)
     }
 
-    /// Replaces the content of a message on behalf of its author. Generates a random request id if it is
-    /// empty.
-    pub async fn edit_message(
-        &self,
-        mut request: EditMessageRequest,
-    ) -> Result<EditMessageResponse, ClientError> {
-        request.tenant = self.tenant().to_owned();
-        ensure_request_id(&mut request.request_id);
-        self.call(Repeat::Safe, request, |channel, request| async move {
-            chat(channel).edit_message(request).await
-        })
-        .await
-    }
-
-    /// Permanently removes the content of a message. Idempotent.
-    ///
-    /// Redaction is not erasure: the ciphertext remains in Raft logs, files and backups until it is purged,
-    /// and its keys are not destroyed.
-    pub async fn redact_message(
-        &self,
-        mut request: RedactMessageRequest,
-    ) -> Result<RedactMessageResponse, ClientError> {
-        request.tenant = self.tenant().to_owned();
-        ensure_request_id(&mut request.request_id);
-        self.call(Repeat::Safe, request, |channel, request| async move {
-            chat(channel).redact_message(request).await
-        })
-        .await
-    }
-
     /// Notifies a conversation's tails that a participant started or stopped typing.
     pub async fn typing(
         &self,
@@ -223,6 +195,19 @@ impl Client {
         })
         .await?;
         Ok(())
+    }
+}
+
+calls! {
+    ChatServiceClient {
+        /// Replaces the content of a message on behalf of its author. Generates a random request id if it is
+        /// empty.
+        edit_message(EditMessageRequest.request_id) -> EditMessageResponse;
+        /// Permanently removes the content of a message. Idempotent.
+        ///
+        /// Redaction is not erasure: the ciphertext remains in Raft logs, files and backups until it is
+        /// purged, and its keys are not destroyed.
+        redact_message(RedactMessageRequest.request_id) -> RedactMessageResponse;
     }
 }
 

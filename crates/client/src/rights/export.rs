@@ -1,12 +1,18 @@
 //! The export of everything that is stored about a person.
 
 use eunoe_proto::rights::export_subject_response::Item;
+use eunoe_proto::rights::subject_service_client::SubjectServiceClient;
 use eunoe_proto::rights::{ExportSubjectRequest, ExportSubjectResponse};
 use futures::stream::{self, Stream};
 
-use super::subject::stub;
+use crate::channels::Connection;
+use crate::client::RESPONSE_BYTES_MAX;
 use crate::resumable_stream::ResumableStream;
 use crate::{Client, ClientError};
+
+fn stub(channel: Connection) -> SubjectServiceClient<Connection> {
+    SubjectServiceClient::new(channel).max_decoding_message_size(RESPONSE_BYTES_MAX)
+}
 
 /// The items of an export. See [`Client::export_subject`].
 pub struct ExportStream {
