@@ -11,12 +11,13 @@ pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("eunoe-types", &[]),
     ("eunoe-merkle", &[]),
     ("eunoe-proto", &[]),
+    ("eunoe-http", &[]),
     // An auditor builds this crate on its own. It uses `eunoe-types` only for the fuzzers' encodings.
     ("eunoe-evidence", &["eunoe-types", "eunoe-merkle"]),
     // Also compiled to WebAssembly for the console, so it needs no client.
     ("eunoe-verifier", &["eunoe-types", "eunoe-evidence"]),
     // A witness operator trusts no node and should not have to build one.
-    ("eunoe-witness", &["eunoe-evidence"]),
+    ("eunoe-witness", &["eunoe-evidence", "eunoe-http"]),
     // A node's attestation counts only if the node signed it, and auditors verify the same bytes in the same
     // way.
     ("eunoe-core", &["eunoe-types", "eunoe-merkle", "eunoe-evidence"]),
@@ -25,7 +26,7 @@ pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("eunoe-store", &["eunoe-types", "eunoe-core"]),
     // Backups are snapshots stored outside the cluster. The backup code handles no keys.
     ("eunoe-backup", &["eunoe-types", "eunoe-core", "eunoe-store"]),
-    ("eunoe-vault", &["eunoe-types", "eunoe-crypto"]),
+    ("eunoe-vault", &["eunoe-types", "eunoe-crypto", "eunoe-http"]),
     ("eunoe-raft", &["eunoe-types", "eunoe-core", "eunoe-store"]),
     (
         "eunoe-node",
@@ -63,7 +64,13 @@ pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("eunoe-client", &["eunoe-types", "eunoe-proto"]),
     (
         "eunoe-cli-common",
-        &["eunoe-types", "eunoe-evidence", "eunoe-verifier", "eunoe-client"],
+        &[
+            "eunoe-types",
+            "eunoe-evidence",
+            "eunoe-verifier",
+            "eunoe-http",
+            "eunoe-client",
+        ],
     ),
     (
         "eunoe-views",
@@ -165,6 +172,7 @@ const EVERY_LIBRARY: &[&str] = &[
     "eunoe-types",
     "eunoe-merkle",
     "eunoe-evidence",
+    "eunoe-http",
     "eunoe-witness",
     "eunoe-proto",
     "eunoe-core",
@@ -206,7 +214,13 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     // HTTP calls to a key server, to witnesses, to webhooks and to the admin listeners of test clusters.
     (
         "ureq",
-        &["eunoe-vault", "eunoe-witness", COMMAND_LINE, "eunoe-harness"],
+        &[
+            "eunoe-http",
+            "eunoe-vault",
+            "eunoe-witness",
+            COMMAND_LINE,
+            "eunoe-harness",
+        ],
     ),
     // The transparency log's tree and key ids, and fingerprints of the public keys that nodes must present.
     (
@@ -269,13 +283,7 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     ("x509-parser", &["eunoe-server", "eunoe-kubernetes"]),
     (
         "rustls",
-        &[
-            "eunoe-server",
-            "eunoe-client",
-            "eunoe-vault",
-            "eunoe-witness",
-            COMMAND_LINE,
-        ],
+        &["eunoe-server", "eunoe-client", "eunoe-http", COMMAND_LINE],
     ),
     ("tokio-rustls", &["eunoe-server", "eunoe-client"]),
     ("backon", &["eunoe-client", "eunoe-relay"]),

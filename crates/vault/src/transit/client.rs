@@ -3,12 +3,11 @@
 use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 use ureq::http::HeaderValue;
-use ureq::tls::{Certificate, PemItem, RootCerts, TlsConfig, parse_pem};
+use ureq::tls::Certificate;
 use ureq::{Agent, Body};
 use zeroize::Zeroizing;
 
@@ -118,7 +117,6 @@ impl Client {
         ca_file: Option<&Path>,
         token_file: PathBuf,
     ) -> Result<Self, VaultError> {
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let roots = match ca_file {
             Some(path) => certificates(path)?,
             None if address.is_https() => {
@@ -129,18 +127,8 @@ impl Client {
             }
             None => Vec::new(),
         };
-        let tls = TlsConfig::builder()
-            .unversioned_rustls_crypto_provider(provider)
-            .root_certs(RootCerts::from(roots))
-            .build();
-        let agent = Agent::config_builder()
-            .tls_config(tls)
+        let agent = eunoe_http::agent(roots, CALL_TIMEOUT)
             .https_only(address.is_https())
-            .timeout_global(Some(CALL_TIMEOUT))
-            .http_status_as_error(false)
-            // Send the token only to this server, and never through a proxy.
-            .max_redirects(0)
-            .proxy(None)
             // A connection that was idle for an epoch is usually dead, and nothing here retries.
             .max_idle_connections(0)
             .max_idle_connections_per_host(0)
@@ -248,13 +236,7 @@ fn certificates(path: &Path) -> Result<Vec<Certificate<'static>>, VaultError> {
         .and_then(|file| file.take(CA_BYTES_MAX).read_to_end(&mut pem))
         .map_err(VaultError::io("reading the CA file"))?;
     let pem = eunoe_types::text_file::normalize(&pem);
-    let items: Result<Vec<PemItem<'static>>, _> = parse_pem(&pem).collect();
-    let mut certificates = Vec::new();
-    for item in items.map_err(|_| bad("is not valid PEM"))? {
-        if let PemItem::Certificate(certificate) = item {
-            certificates.push(certificate);
-        }
-    }
+    let certificates = eunoe_http::parse_certificates(&pem).map_err(|_| bad("is not valid PEM"))?;
     if certificates.is_empty() {
         return Err(bad("contains no certificate"));
     }

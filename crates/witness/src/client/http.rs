@@ -3,12 +3,11 @@
 use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_evidence::{AddCheckpoint, NOTE_BYTES_MAX, WitnessAnswer};
 use ureq::Agent;
-use ureq::tls::{Certificate, PemItem, RootCerts, TlsConfig, parse_pem};
+use ureq::tls::Certificate;
 
 use super::{ClientError, CosignRequestError, WitnessUrl};
 
@@ -29,19 +28,8 @@ impl Http {
             None if url.is_https() => return Err(ClientError::NoAuthorities),
             None => Vec::new(),
         };
-        let tls = TlsConfig::builder()
-            .unversioned_rustls_crypto_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()))
-            .root_certs(RootCerts::from(roots))
-            .build();
-        let agent = Agent::config_builder()
-            .tls_config(tls)
+        let agent = eunoe_http::agent(roots, TIMEOUT)
             .https_only(url.is_https())
-            .timeout_global(Some(TIMEOUT))
-            .http_status_as_error(false)
-            // A redirect leads to a different witness at best. It is returned as a status that the protocol
-            // does not allow.
-            .max_redirects(0)
-            .proxy(None)
             // A log sends a request every few seconds. A connection idle for that long is usually closed, and
             // this client does not retry.
             .max_idle_connections(0)
@@ -97,13 +85,7 @@ fn certificates(path: &Path) -> Result<Vec<Certificate<'static>>, ClientError> {
     file.take(AUTHORITIES_BYTES_MAX)
         .read_to_end(&mut pem)
         .map_err(io)?;
-    let items: Result<Vec<PemItem<'static>>, _> = parse_pem(&pem).collect();
-    let mut certificates = Vec::new();
-    for item in items.map_err(|_| no_certificate())? {
-        if let PemItem::Certificate(certificate) = item {
-            certificates.push(certificate);
-        }
-    }
+    let certificates = eunoe_http::parse_certificates(&pem).map_err(|_| no_certificate())?;
     if certificates.is_empty() {
         return Err(no_certificate());
     }
