@@ -2,13 +2,10 @@
 
 use std::time::Duration;
 
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
+use eunoe_cli_common::https;
+use ureq::Agent;
 
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
-const STATUS_OK: &[u8] = b" 200";
-/// Length of `HTTP/1.1 200`, the part of the status line that is read.
-const STATUS_LINE_BYTES: usize = 12;
 
 /// The kind of health probe.
 #[derive(Clone, Copy, Debug)]
@@ -25,21 +22,20 @@ pub(super) async fn passes(admin: &str, probe: Probe) -> bool {
         Probe::Live => "/livez",
         Probe::Ready => "/readyz",
     };
-    let result = tokio::time::timeout(PROBE_TIMEOUT, get_is_ok(admin, path)).await;
-    matches!(result, Ok(Ok(true)))
-}
-
-async fn get_is_ok(admin: &str, path: &str) -> std::io::Result<bool> {
-    let mut stream = TcpStream::connect(admin).await?;
-    let request = format!("GET {path} HTTP/1.1\r\nHost: {admin}\r\nConnection: close\r\n\r\n");
-    stream.write_all(request.as_bytes()).await?;
-    let mut status_line = [0; STATUS_LINE_BYTES];
-    stream.read_exact(&mut status_line).await?;
-    Ok(status_line.starts_with(b"HTTP/1.") && status_line.ends_with(STATUS_OK))
+    let url = format!("http://{admin}{path}");
+    let agent: Agent = https::agent(Vec::new(), PROBE_TIMEOUT).build().into();
+    let is_ok = move || {
+        agent
+            .get(url)
+            .call()
+            .is_ok_and(|response| response.status().as_u16() == 200)
+    };
+    tokio::task::spawn_blocking(is_ok).await.unwrap_or(false)
 }
 
 #[cfg(test)]
 mod tests {
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     use tokio::net::TcpListener;
 
     use super::*;
