@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
-use chrono::DateTime;
+use jiff::Timestamp;
 use object_store::aws::AwsCredential;
 use object_store::client::HttpClient;
 use object_store::signer::{Method, Url};
@@ -133,9 +133,9 @@ fn from_fields(
         secret_key: required("SecretAccessKey")?,
         token: field(token_field).filter(|token| !token.is_empty()),
     };
-    let expiry = field("Expiration").and_then(|time| DateTime::parse_from_rfc3339(&time).ok());
+    let expiry = field("Expiration").and_then(|time| time.parse::<Timestamp>().ok());
     let lifetime = expiry.map_or(LIFETIME_DEFAULT, |expiry| {
-        let expiry = Duration::from_secs(u64::try_from(expiry.timestamp()).unwrap_or(0));
+        let expiry = Duration::from_secs(u64::try_from(expiry.as_second()).unwrap_or(0));
         expiry.saturating_sub(SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default())
     });
     Ok((credential, lifetime.min(LIFETIME_MAX)))

@@ -1,22 +1,16 @@
 //! Formats dates, counts and lists for the English texts of reports.
 
-use chrono::{DateTime, Datelike as _, Month, Timelike as _};
 use eunoe_types::TimeMs;
+use jiff::SignedDuration;
+use jiff::civil::DateTime;
 
 /// Formats a time such as "26 December 2026, 07:30 UTC".
 pub(super) fn date(time: TimeMs) -> String {
-    let time = DateTime::from_timestamp_millis(i64::try_from(time.0).unwrap_or(0)).unwrap_or_default();
-    let month = u8::try_from(time.month())
-        .ok()
-        .and_then(|month| Month::try_from(month).ok());
-    let month = month.map_or("", |month| month.name());
-    format!(
-        "{} {month} {}, {:02}:{:02} UTC",
-        time.day(),
-        time.year(),
-        time.hour(),
-        time.minute()
-    )
+    // A `jiff::Timestamp` ends before 31 December 9999, which is a common way to write "never".
+    const EPOCH: DateTime = DateTime::constant(1970, 1, 1, 0, 0, 0, 0);
+    let elapsed = SignedDuration::from_millis(i64::try_from(time.0).unwrap_or(0));
+    let time = EPOCH.saturating_add(elapsed);
+    time.strftime("%-d %B %Y, %H:%M UTC").to_string()
 }
 
 /// Formats a number with the singular or plural of what it counts.
@@ -41,5 +35,7 @@ mod tests {
     #[test]
     fn a_date_is_written_out_in_utc() {
         assert_eq!(date(TimeMs(1_798_270_200_000)), "26 December 2026, 07:30 UTC");
+        assert_eq!(date(TimeMs(0)), "1 January 1970, 00:00 UTC");
+        assert_eq!(date(TimeMs(253_402_300_799_000)), "31 December 9999, 23:59 UTC");
     }
 }

@@ -1,9 +1,10 @@
 //! The deadlines of cases (GDPR Art. 12(3)).
 
-use chrono::{DateTime, Months};
 use eunoe_core::StateView;
 use eunoe_core::record::{self, Collection, RecordName};
 use eunoe_types::{Fault, Kid, TimeMs};
+use jiff::tz::TimeZone;
+use jiff::{Span, Timestamp};
 
 /// Number of deadlines read per batch.
 const PAGE: usize = 1_024;
@@ -12,9 +13,10 @@ const BATCHES_MAX: usize = 10_000;
 
 /// Returns the same time of day some calendar months later, on the last day of a month that is too short.
 pub(super) fn months_after(time: TimeMs, months: u32) -> Option<TimeMs> {
-    let time = DateTime::from_timestamp_millis(i64::try_from(time.0).ok()?)?;
-    let later = time.checked_add_months(Months::new(months))?;
-    u64::try_from(later.timestamp_millis()).ok().map(TimeMs)
+    let time = Timestamp::from_millisecond(i64::try_from(time.0).ok()?).ok()?;
+    let months = Span::new().try_months(months).ok()?;
+    let later = time.to_zoned(TimeZone::UTC).checked_add(months).ok()?;
+    u64::try_from(later.timestamp().as_millisecond()).ok().map(TimeMs)
 }
 
 /// The name of the record that lists an open case.
@@ -56,7 +58,7 @@ mod tests {
     use super::*;
 
     fn at(text: &str) -> TimeMs {
-        TimeMs(u64::try_from(DateTime::parse_from_rfc3339(text).unwrap().timestamp_millis()).unwrap())
+        TimeMs(u64::try_from(text.parse::<Timestamp>().unwrap().as_millisecond()).unwrap())
     }
 
     #[test]
