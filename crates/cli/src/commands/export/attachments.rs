@@ -61,9 +61,14 @@ impl Attachments {
         directory: &Directory,
         piece: &AttachmentPiece,
     ) -> io::Result<Option<Named>> {
-        let attachment = piece.attachment.as_ref().ok_or_else(incomplete)?;
+        let AttachmentPiece {
+            attachment,
+            offset,
+            chunk,
+        } = piece;
+        let attachment = attachment.as_ref().ok_or_else(incomplete)?;
         let mut upload = None;
-        if piece.offset == 0 {
+        if *offset == 0 {
             self.close()?;
             let at = self
                 .expected
@@ -82,10 +87,10 @@ impl Attachments {
             upload = at.is_none().then_some(named);
         }
         let open = self.open.as_mut();
-        let open = open.filter(|open| open.id == attachment.id && open.written == piece.offset);
+        let open = open.filter(|open| open.id == attachment.id && open.written == *offset);
         let open = open.ok_or_else(incomplete)?;
-        open.file.write_all(&piece.chunk)?;
-        open.written += piece.chunk.len() as u64;
+        open.file.write_all(chunk)?;
+        open.written += chunk.len() as u64;
         Ok(upload)
     }
 

@@ -1,13 +1,18 @@
 //! Formats the items of an export as the objects of `data.jsonl`. This is a stable interface: keys may be
 //! added, but never changed.
+//!
+//! Messages with personal data are destructured without `..`, so that a new field does not compile until it
+//! is exported or left out with a reason.
 
 use eunoe_cli_common::encoding::hex;
 use eunoe_cli_common::json::short;
-use eunoe_client::accountability_types::Access;
+use eunoe_client::accountability_types::{Access, AccessKind, Accessor};
 use eunoe_client::types::part::Content;
 use eunoe_client::types::{
-    Attachment, Attribute, AutomatedDecision, Case, ContentState, Conversation, ExportHeader, Message,
-    NoticeShown, Part, Participant, ProcessingFacts, PurposeDecision, Restriction, SubjectStatus, Timestamp,
+    Attachment, Attribute, AutomatedDecision, Case, CaseKind, CaseOutcome, ConsentMethod, ContentState,
+    Conversation, ConversationState, Data, ExportHeader, LegalBasis, Message, NoticeShown, Part, Participant,
+    ParticipantKind, ProcessingFacts, Profile, PurposeDecision, PurposeState, Redaction, RedactionReason,
+    Restriction, RestrictionGround, SubjectStatus, Timestamp,
 };
 use serde_json::{Value, json};
 
@@ -29,25 +34,38 @@ fn present(mut object: Value) -> Value {
 }
 
 /// Formats a time according to RFC 3339.
-fn time(time: Option<Timestamp>) -> Option<String> {
+fn format_time(time: Option<Timestamp>) -> Option<String> {
     time.map(|time| time.to_string())
 }
 
-fn name<'a>(value: &'a str, prefix: &str) -> Option<&'a str> {
-    Some(short(value, prefix)).filter(|name| *name != "UNSPECIFIED")
+/// Returns the name of an enum value without its prefix, unless the value is unspecified or unknown.
+pub(super) fn name_value<E: TryFrom<i32>>(
+    value: i32,
+    name_of: fn(&E) -> &'static str,
+    prefix: &str,
+) -> Option<&'static str> {
+    let value = E::try_from(value).ok()?;
+    Some(short(name_of(&value), prefix)).filter(|name| *name != "UNSPECIFIED")
 }
 
-fn state(state: ContentState) -> Option<&'static str> {
-    name(state.as_str_name(), "CONTENT_STATE_")
+fn name_state(state: i32) -> Option<&'static str> {
+    name_value(state, ContentState::as_str_name, "CONTENT_STATE_")
 }
 
 pub(super) fn header(header: &ExportHeader) -> Value {
+    let ExportHeader {
+        subject,
+        portable,
+        time,
+        facts: processing,
+        status: current,
+    } = header;
     present(json!({
-        "subject": header.subject,
-        "portable": header.portable,
-        "time": time(header.time),
-        "facts": header.facts.as_ref().map(facts),
-        "status": header.status.as_ref().map(status),
+        "subject": subject,
+        "portable": portable,
+        "time": format_time(*time),
+        "facts": processing.as_ref().map(facts),
+        "status": current.as_ref().map(status),
     }))
 }
 
@@ -65,7 +83,7 @@ fn facts(facts: &ProcessingFacts) -> Value {
         present(json!({
             "name": purpose.name,
             "description": purpose.description,
-            "basis": name(purpose.basis().as_str_name(), "LEGAL_BASIS_"),
+            "basis": name_value(purpose.basis, LegalBasis::as_str_name, "LEGAL_BASIS_"),
             "categories": purpose.categories,
             "subject_categories": purpose.subject_categories,
             "attributes": purpose.attributes,
@@ -104,152 +122,272 @@ fn facts(facts: &ProcessingFacts) -> Value {
 }
 
 fn status(status: &SubjectStatus) -> Value {
+    let SubjectStatus {
+        decisions,
+        restriction: current,
+        erasure_deferred,
+        review_case_id,
+        linked,
+        linked_visitors,
+        // Describes the cluster's backups.
+        backed_up: _,
+    } = status;
     present(json!({
-        "decisions": status.decisions.iter().map(decision).collect::<Value>(),
-        "restriction": status.restriction.as_ref().map(restriction),
-        "erasure_deferred": status.erasure_deferred,
-        "review_case_id": status.review_case_id,
-        "linked": status.linked,
-        "linked_visitors": status.linked_visitors,
+        "decisions": decisions.iter().map(decision).collect::<Value>(),
+        "restriction": current.as_ref().map(restriction),
+        "erasure_deferred": erasure_deferred,
+        "review_case_id": review_case_id,
+        "linked": linked,
+        "linked_visitors": linked_visitors,
     }))
 }
 
 pub(super) fn notice_shown(shown: &NoticeShown) -> Value {
+    let NoticeShown {
+        notice,
+        version,
+        time,
+        purposes,
+    } = shown;
     present(json!({
-        "notice": shown.notice,
-        "version": shown.version,
-        "time": time(shown.time),
-        "purposes": shown.purposes,
+        "notice": notice,
+        "version": version,
+        "time": format_time(*time),
+        "purposes": purposes,
     }))
 }
 
 pub(super) fn decision(decision: &PurposeDecision) -> Value {
+    let PurposeDecision {
+        purpose,
+        state,
+        time,
+        notice,
+        notice_version,
+        method,
+        evidence,
+        case_id,
+    } = decision;
     present(json!({
-        "purpose": decision.purpose,
-        "state": name(decision.state().as_str_name(), "PURPOSE_STATE_"),
-        "time": time(decision.time),
-        "notice": decision.notice,
-        "notice_version": (decision.notice_version > 0).then_some(decision.notice_version),
-        "method": name(decision.method().as_str_name(), "CONSENT_METHOD_"),
-        "evidence": decision.evidence,
-        "case_id": decision.case_id,
+        "purpose": purpose,
+        "state": name_value(*state, PurposeState::as_str_name, "PURPOSE_STATE_"),
+        "time": format_time(*time),
+        "notice": notice,
+        "notice_version": (*notice_version > 0).then_some(notice_version),
+        "method": name_value(*method, ConsentMethod::as_str_name, "CONSENT_METHOD_"),
+        "evidence": evidence,
+        "case_id": case_id,
     }))
 }
 
 pub(super) fn restriction(restriction: &Restriction) -> Value {
+    let Restriction {
+        ground,
+        time,
+        lift_time,
+    } = restriction;
     present(json!({
-        "ground": name(restriction.ground().as_str_name(), "RESTRICTION_GROUND_"),
-        "time": time(restriction.time),
-        "lift_time": time(restriction.lift_time),
+        "ground": name_value(*ground, RestrictionGround::as_str_name, "RESTRICTION_GROUND_"),
+        "time": format_time(*time),
+        "lift_time": format_time(*lift_time),
     }))
 }
 
 pub(super) fn automated_decision(decision: &AutomatedDecision) -> Value {
+    let AutomatedDecision {
+        purpose,
+        outcome,
+        logic,
+        time,
+    } = decision;
     present(json!({
-        "purpose": decision.purpose,
-        "outcome": decision.outcome,
-        "logic": decision.logic,
-        "time": time(decision.time),
+        "purpose": purpose,
+        "outcome": outcome,
+        "logic": logic,
+        "time": format_time(*time),
     }))
 }
 
 pub(super) fn attribute(attribute: &Attribute) -> Value {
+    let Attribute {
+        name,
+        value,
+        purpose,
+        time,
+        // Set only in requests.
+        form_text: _,
+        submitted: _,
+    } = attribute;
     present(json!({
-        "name": attribute.name,
-        "value": attribute.value,
-        "purpose": attribute.purpose,
-        "time": time(attribute.time),
+        "name": name,
+        "value": value,
+        "purpose": purpose,
+        "time": format_time(*time),
     }))
 }
 
 pub(super) fn case(case: &Case) -> Value {
+    let Case {
+        id,
+        kind,
+        receive_time,
+        due_time,
+        extend_time,
+        close_time,
+        outcome,
+        overdue,
+        purpose,
+        note,
+        extension_reason,
+        ground,
+        reviewer,
+        action_time,
+        // The header names the person.
+        subject: _,
+    } = case;
     present(json!({
-        "id": case.id,
-        "kind": name(case.kind().as_str_name(), "CASE_KIND_"),
-        "receive_time": time(case.receive_time),
-        "due_time": time(case.due_time),
-        "extend_time": time(case.extend_time),
-        "close_time": time(case.close_time),
-        "action_time": time(case.action_time),
-        "outcome": name(case.outcome().as_str_name(), "CASE_OUTCOME_"),
-        "overdue": case.overdue,
-        "purpose": case.purpose,
-        "note": case.note,
-        "extension_reason": case.extension_reason,
-        "ground": case.ground,
-        "reviewer": case.reviewer,
+        "id": id,
+        "kind": name_value(*kind, CaseKind::as_str_name, "CASE_KIND_"),
+        "receive_time": format_time(*receive_time),
+        "due_time": format_time(*due_time),
+        "extend_time": format_time(*extend_time),
+        "close_time": format_time(*close_time),
+        "action_time": format_time(*action_time),
+        "outcome": name_value(*outcome, CaseOutcome::as_str_name, "CASE_OUTCOME_"),
+        "overdue": overdue,
+        "purpose": purpose,
+        "note": note,
+        "extension_reason": extension_reason,
+        "ground": ground,
+        "reviewer": reviewer,
     }))
 }
 
 pub(super) fn access(access: &Access) -> Value {
-    let reader = access.reader.clone().unwrap_or_default();
+    let Access {
+        kind,
+        reader,
+        first_time,
+        last_time,
+        reads,
+        purpose,
+        country,
+        conversation_id,
+        recipient,
+    } = access;
+    let Accessor {
+        role,
+        pseudonym,
+        is_owner,
+        // Another person's data, which the cluster does not export.
+        subject: _,
+    } = reader.clone().unwrap_or_default();
     present(json!({
-        "kind": name(access.kind().as_str_name(), "ACCESS_KIND_"),
-        "role": reader.role,
-        "pseudonym": reader.pseudonym,
-        "self": reader.is_owner,
-        "purpose": access.purpose,
-        "country": access.country,
-        "conversation_id": access.conversation_id,
-        "recipient": access.recipient,
-        "reads": access.reads,
-        "first_time": time(access.first_time),
-        "last_time": time(access.last_time),
+        "kind": name_value(*kind, AccessKind::as_str_name, "ACCESS_KIND_"),
+        "role": role,
+        "pseudonym": pseudonym,
+        "self": is_owner,
+        "purpose": purpose,
+        "country": country,
+        "conversation_id": conversation_id,
+        "recipient": recipient,
+        "reads": reads,
+        "first_time": format_time(*first_time),
+        "last_time": format_time(*last_time),
     }))
 }
 
-fn role(participant: &Participant) -> Option<String> {
-    name(participant.kind().as_str_name(), "PARTICIPANT_KIND_").map(str::to_lowercase)
+fn person(participant: &Participant) -> Value {
+    let Participant {
+        subject,
+        kind,
+        // Only tells why the reference is empty.
+        state: _,
+    } = participant;
+    let role = name_value(*kind, ParticipantKind::as_str_name, "PARTICIPANT_KIND_");
+    present(json!({"subject": subject, "kind": role.map(str::to_lowercase)}))
 }
 
 pub(super) fn conversation(conversation: &Conversation) -> Value {
-    let people = |people: &[Participant]| -> Value {
-        let each = |person: &Participant| present(json!({"subject": person.subject, "kind": role(person)}));
-        people.iter().map(each).collect()
-    };
-    let (former, labels, fields) = (
-        &conversation.former_participants,
-        &conversation.labels,
-        &conversation.fields,
-    );
+    let Conversation {
+        id,
+        profile,
+        external_ref,
+        title,
+        participants,
+        state,
+        purposes,
+        create_time,
+        close_time,
+        retention_class,
+        former_participants: former,
+        labels,
+        fields,
+        // Counts other people's messages too.
+        head_seq: _,
+        // Only tells why the title and the reference are empty.
+        content_state: _,
+        // Not exported.
+        assignee: _,
+        read_markers: _,
+    } = conversation;
+    let people = |people: &[Participant]| people.iter().map(person).collect::<Value>();
     present(json!({
-        "id": conversation.id,
-        "ref": conversation.external_ref,
-        "title": conversation.title,
-        "profile": name(conversation.profile().as_str_name(), "PROFILE_"),
-        "state": name(conversation.state().as_str_name(), "CONVERSATION_STATE_"),
-        "participants": people(&conversation.participants),
+        "id": id,
+        "ref": external_ref,
+        "title": title,
+        "profile": name_value(*profile, Profile::as_str_name, "PROFILE_"),
+        "state": name_value(*state, ConversationState::as_str_name, "CONVERSATION_STATE_"),
+        "participants": people(participants),
         "former_participants": (!former.is_empty()).then(|| people(former)),
         "labels": (!labels.is_empty()).then_some(labels),
         "fields": (!fields.is_empty()).then_some(fields),
-        "purposes": conversation.purposes,
-        "retention_class": conversation.retention_class,
-        "create_time": time(conversation.create_time),
-        "close_time": time(conversation.close_time),
+        "purposes": purposes,
+        "retention_class": retention_class,
+        "create_time": format_time(*create_time),
+        "close_time": format_time(*close_time),
     }))
 }
 
 pub(super) fn message(conversation_id: &str, message: &Message, files: &[Named]) -> Value {
-    let redaction = message.redaction.as_ref();
+    let Message {
+        id,
+        seq,
+        time,
+        author,
+        parts,
+        state,
+        edits,
+        edit_time,
+        redaction,
+        private,
+        // Not exported.
+        purpose_index: _,
+    } = message;
+    let Redaction {
+        reason,
+        time: redact_time,
+    } = redaction.unwrap_or_default();
+    let author = author.as_ref().map(person).unwrap_or_default();
     let mut object = present(json!({
         "conversation_id": conversation_id,
-        "id": message.id,
-        "seq": message.seq,
-        "time": time(message.time),
-        "from": message.author.as_ref().and_then(role),
-        "author": message.author.as_ref().map(|author| &author.subject),
-        "state": state(message.state()),
-        "private": message.private.then_some(true),
-        "edits": message.edits,
-        "edit_time": time(message.edit_time),
-        "reason": redaction.and_then(|redaction| name(redaction.reason().as_str_name(), "REDACTION_REASON_")),
-        "redact_time": time(redaction.and_then(|redaction| redaction.time)),
-        "parts": message.parts.iter().map(|each| part(each, files)).collect::<Value>(),
+        "id": id,
+        "seq": seq,
+        "time": format_time(*time),
+        "from": author["kind"],
+        "author": author["subject"],
+        "state": name_state(*state),
+        "private": private.then_some(true),
+        "edits": edits,
+        "edit_time": format_time(*edit_time),
+        "reason": name_value(reason, RedactionReason::as_str_name, "REDACTION_REASON_"),
+        "redact_time": format_time(redact_time),
+        "parts": parts.iter().map(|each| part(each, files)).collect::<Value>(),
     }));
     if message.state() == ContentState::Ok {
-        let texts = message.parts.iter().filter_map(|part| match &part.content {
-            Some(Content::Text(text)) => Some(text.as_str()),
-            _ => None,
+        let texts = parts.iter().filter_map(|part| match part.content.as_ref()? {
+            Content::Text(text) => Some(text.as_str()),
+            Content::Data(_) | Content::QuotedMessageId(_) | Content::Attachment(_) => None,
         });
         object["text"] = texts.collect::<Vec<_>>().join("\n").into();
     }
@@ -257,31 +395,42 @@ pub(super) fn message(conversation_id: &str, message: &Message, files: &[Named])
 }
 
 fn part(part: &Part, files: &[Named]) -> Value {
-    let mut object = present(json!({"state": state(part.state())}));
-    match &part.content {
+    let Part {
+        content,
+        about,
+        state,
+    } = part;
+    let mut object = present(json!({"state": name_state(*state)}));
+    match content {
         None => {}
         Some(Content::Text(text)) => object["text"] = text.as_str().into(),
-        Some(Content::Data(data)) => {
-            object["data"] = match std::str::from_utf8(&data.value) {
-                Ok(text) => json!({"content_type": data.content_type, "text": text}),
-                Err(_) => json!({"content_type": data.content_type, "hex": hex(&data.value)}),
+        Some(Content::Data(Data { content_type, value })) => {
+            object["data"] = match std::str::from_utf8(value) {
+                Ok(text) => json!({"content_type": content_type, "text": text}),
+                Err(_) => json!({"content_type": content_type, "hex": hex(value)}),
             };
         }
         Some(Content::QuotedMessageId(id)) => object["quoted_message_id"] = id.as_str().into(),
         Some(Content::Attachment(each)) => object["attachment"] = attachment(each, file_of(files, each)),
     }
-    if !part.about.is_empty() {
-        object["about"] = part.about.clone().into();
+    if !about.is_empty() {
+        object["about"] = about.clone().into();
     }
     object
 }
 
 pub(super) fn attachment(attachment: &Attachment, file: Option<&str>) -> Value {
+    let Attachment {
+        id,
+        name,
+        content_type,
+        size,
+    } = attachment;
     present(json!({
-        "id": attachment.id,
-        "name": attachment.name,
-        "content_type": attachment.content_type,
-        "bytes": attachment.size,
+        "id": id,
+        "name": name,
+        "content_type": content_type,
+        "bytes": size,
         "file": file.map(|file| format!("{ATTACHMENTS}/{file}")),
     }))
 }

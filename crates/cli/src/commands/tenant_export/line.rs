@@ -1,4 +1,7 @@
 //! Builds one conversation's line in the native import format.
+//!
+//! Messages with personal data are destructured without `..`, so that a new field does not compile until it
+//! is exported or left out with a reason.
 
 use std::collections::HashMap;
 
@@ -8,7 +11,7 @@ use eunoe_cli_common::json::{insert_text, object, short, time_text};
 use eunoe_cli_common::output::json_line;
 use eunoe_client::types::part::Content;
 use eunoe_client::types::{
-    ContentState, Conversation, ConversationState, Message, Part, Participant, ParticipantKind, Profile,
+    ContentState, Conversation, ConversationState, Data, Message, Part, Participant, ParticipantKind, Profile,
 };
 use eunoe_import::RECORD_BYTES_MAX;
 use serde_json::{Value, json};
@@ -30,55 +33,64 @@ pub(super) struct Line {
 impl Line {
     /// Returns `None` if the people to whom the conversation belongs are erased or withheld.
     pub(super) fn new(conversation: &Conversation) -> Option<Self> {
-        let participants = people(&conversation.participants);
-        let former = people(&conversation.former_participants);
-        let is_peer = conversation.profile() == Profile::Peer;
-        let has_principal = conversation
-            .participants
-            .first()
-            .is_some_and(|who| !who.subject.is_empty());
-        let listed = participants.len() + former.len();
-        if conversation.content_state() != ContentState::Ok || listed == 0 || !(is_peer || has_principal) {
+        let Conversation {
+            id,
+            profile,
+            external_ref,
+            title,
+            participants,
+            state,
+            purposes,
+            create_time,
+            close_time,
+            content_state,
+            retention_class,
+            assignee,
+            former_participants,
+            labels,
+            fields,
+            // An import numbers the messages anew, and its format has no read markers.
+            head_seq: _,
+            read_markers: _,
+        } = conversation;
+        let (current, former) = (people(participants), people(former_participants));
+        let is_peer = *profile == i32::from(Profile::Peer);
+        let is_readable = *content_state == i32::from(ContentState::Ok);
+        let has_principal = participants.first().is_some_and(|who| !who.subject.is_empty());
+        let listed = current.len() + former.len();
+        if !is_readable || listed == 0 || !(is_peer || has_principal) {
             return None;
         }
-        let id = match conversation.external_ref.as_str() {
-            "" => format!("eunoe/{}", conversation.id),
+        let id = match external_ref.as_str() {
+            "" => format!("eunoe/{id}"),
             reference => reference.to_owned(),
         };
-        let is_closed = conversation.state() == ConversationState::Closed;
+        let is_closed = *state == i32::from(ConversationState::Closed);
         let mut head = object([
             ("id", json!(id)),
             ("profile", json!(if is_peer { "peer" } else { "support" })),
             ("status", json!(if is_closed { "closed" } else { "open" })),
-            ("purposes", json!(conversation.purposes)),
-            ("participants", json!(participants)),
+            ("purposes", json!(purposes)),
+            ("participants", json!(current)),
             ("former_participants", json!(former)),
-            ("labels", json!(conversation.labels)),
-            ("fields", json!(conversation.fields)),
+            ("labels", json!(labels)),
+            ("fields", json!(fields)),
         ]);
         head.retain(|_, value| *value != json!([]) && *value != json!({}));
-        insert_text(&mut head, "title", &conversation.title);
-        insert_text(&mut head, "retention_class", &conversation.retention_class);
-        insert_text(
-            &mut head,
-            "created_at",
-            &time_text(conversation.create_time.as_ref()),
-        );
-        insert_text(
-            &mut head,
-            "closed_at",
-            &time_text(conversation.close_time.as_ref()),
-        );
-        if let Some(assignee) = &conversation.assignee {
+        insert_text(&mut head, "title", title);
+        insert_text(&mut head, "retention_class", retention_class);
+        insert_text(&mut head, "created_at", &time_text(create_time.as_ref()));
+        insert_text(&mut head, "closed_at", &time_text(close_time.as_ref()));
+        if let Some(assignee) = assignee {
             insert_text(&mut head, "assignee", &assignee.subject);
         }
         let mut text = json_line(&head.into());
         text.pop();
         text.push_str(r#","turns":["#);
-        let everyone = conversation.participants.len() + conversation.former_participants.len();
+        let everyone = participants.len() + former_participants.len();
         Some(Self {
             text,
-            purposes: conversation.purposes.clone(),
+            purposes: purposes.clone(),
             indexes: HashMap::new(),
             counts: Counts {
                 lost_participants: (everyone - listed) as u64,
@@ -89,26 +101,43 @@ impl Line {
 
     /// Adds a message, or counts it as left out. `files` has the attachments by the index of their parts.
     pub(super) fn add(&mut self, message: &Message, mut files: HashMap<usize, Value>) {
+        let Message {
+            id,
+            time,
+            author,
+            parts: stored,
+            state,
+            private,
+            purpose_index,
+            // An import numbers the messages anew.
+            seq: _,
+            // The format has only the current content.
+            edits: _,
+            edit_time: _,
+            redaction: _,
+        } = message;
         if !has_content(message) {
-            return self.counts.leave_out(message.state());
+            return self
+                .counts
+                .leave_out(ContentState::try_from(*state).unwrap_or_default());
         }
         self.counts.attachments += files.len() as u64;
-        let parts = message.parts.iter().enumerate();
+        let parts = stored.iter().enumerate();
         let parts: Vec<Value> = parts
             .filter_map(|(index, part)| self.part(part, files.remove(&index)))
             .collect();
-        self.counts.lost_parts += (message.parts.len() - parts.len()) as u64;
+        self.counts.lost_parts += (stored.len() - parts.len()) as u64;
         if parts.is_empty() {
             return self.counts.leave_out(ContentState::Erased);
         }
-        let author = message.author.clone().unwrap_or_default();
-        let mut turn = object([("from", json!(role(&author)))]);
+        let author = author.clone().unwrap_or_default();
+        let mut turn = object([("from", json!(role(author.kind)))]);
         insert_text(&mut turn, "author", &author.subject);
-        insert_text(&mut turn, "time", &time_text(message.time.as_ref()));
-        if let Some(purpose) = self.purposes.get(message.purpose_index as usize) {
+        insert_text(&mut turn, "time", &time_text(time.as_ref()));
+        if let Some(purpose) = self.purposes.get(*purpose_index as usize) {
             insert_text(&mut turn, "purpose", purpose);
         }
-        if message.private {
+        if *private {
             turn.insert("private".to_owned(), true.into());
         }
         let is_plain = parts.len() == 1 && parts[0]["text"].is_string() && parts[0]["about"].is_null();
@@ -121,22 +150,28 @@ impl Line {
             self.text.push(',');
         }
         self.text.push_str(&json_line(&turn.into()));
-        self.indexes.insert(message.id.clone(), index);
+        self.indexes.insert(id.clone(), index);
         self.counts.messages += 1;
         self.counts.lost_authors += u64::from(author.subject.is_empty());
     }
 
     fn part(&self, part: &Part, file: Option<Value>) -> Option<Value> {
-        let mut json = match part.content.as_ref()? {
+        let Part {
+            content,
+            about,
+            // Only tells why the content is absent.
+            state: _,
+        } = part;
+        let mut json = match content.as_ref()? {
             Content::Text(text) => json!({"text": text}),
-            Content::Data(data) => {
-                json!({"data": STANDARD.encode(&data.value), "media_type": data.content_type})
+            Content::Data(Data { content_type, value }) => {
+                json!({"data": STANDARD.encode(value), "media_type": content_type})
             }
             Content::QuotedMessageId(id) => self.indexes.get(id).map(|index| json!({"quote": index}))?,
             Content::Attachment(_) => Value::from(object([("attachment", file?)])),
         };
-        if !part.about.is_empty() {
-            json["about"] = json!(part.about);
+        if !about.is_empty() {
+            json["about"] = json!(about);
         }
         Some(json)
     }
@@ -163,15 +198,22 @@ pub(super) fn has_content(message: &Message) -> bool {
         && message.author.as_ref().is_some_and(is_attributable)
 }
 
-fn role(who: &Participant) -> String {
-    short(who.kind().as_str_name(), "PARTICIPANT_KIND_").to_lowercase()
+fn role(kind: i32) -> String {
+    let kind = ParticipantKind::try_from(kind).unwrap_or_default();
+    short(kind.as_str_name(), "PARTICIPANT_KIND_").to_lowercase()
 }
 
 fn people(participants: &[Participant]) -> Vec<Value> {
-    let readable = participants.iter().filter(|who| !who.subject.is_empty());
-    readable
-        .map(|who| json!({"subject": who.subject, "kind": role(who)}))
-        .collect()
+    let readable = participants.iter().filter_map(|who| {
+        let Participant {
+            subject,
+            kind,
+            // Only tells why the reference is empty.
+            state: _,
+        } = who;
+        (!subject.is_empty()).then(|| json!({"subject": subject, "kind": role(*kind)}))
+    });
+    readable.collect()
 }
 
 #[cfg(test)]

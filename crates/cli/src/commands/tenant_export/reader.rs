@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 
 use eunoe_cli_common::failure::Failure;
-use eunoe_client::types::Message;
 use eunoe_client::types::part::Content;
+use eunoe_client::types::{Attachment, Message};
 use eunoe_client::{Client, ClientError, ErrorCode, MessageQuery, input};
 use eunoe_types::limits;
 use serde_json::{Value, json};
@@ -110,13 +110,20 @@ impl Reader<'_> {
             let Some(Content::Attachment(attachment)) = &part.content else {
                 continue;
             };
-            let content = match self.download(&attachment.id).await {
+            let Attachment {
+                id,
+                name,
+                content_type,
+                // The content has this length.
+                size: _,
+            } = attachment;
+            let content = match self.download(id).await {
                 Err(error) if is_unreadable(&error) => continue,
                 content => content?,
             };
-            let name = format!("{}-{index}", message.seq);
-            let (key, value) = self.destination.attach(self.id, &name, &content)?;
-            let mut file = json!({"name": attachment.name, "media_type": attachment.content_type});
+            let file_name = format!("{}-{index}", message.seq);
+            let (key, value) = self.destination.attach(self.id, &file_name, &content)?;
+            let mut file = json!({"name": name, "media_type": content_type});
             file[key] = value.into();
             files.insert(index, file);
         }
