@@ -9,30 +9,41 @@ const STYLE: &str = include_str!("page.css");
 const CONTENT_SECURITY_POLICY: &str =
     "default-src 'none'; style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'";
 
-/// Replaces the characters that could reverse the text around them, and those that XML forbids. It does not
-/// escape markup, which `maud` does.
-pub fn inert(text: &str) -> String {
-    let is_unsafe = |c: char| {
-        (c.is_control() && !matches!(c, '\n' | '\t'))
-            || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{fffe}' | '\u{ffff}')
-    };
+/// Replaces control characters and those that XML forbids. It does not escape markup, which `maud` does.
+pub fn replace_controls(text: &str) -> String {
+    let is_unsafe =
+        |c: char| (c.is_control() && !matches!(c, '\n' | '\t')) || matches!(c, '\u{fffe}' | '\u{ffff}');
     text.replace("\r\n", "\n").replace(is_unsafe, "\u{fffd}")
+}
+
+/// Like [`replace_controls`], and also replaces the characters that could reverse the text around them.
+pub fn inert(text: &str) -> String {
+    let directs = |c: char| matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    replace_controls(text).replace(directs, "\u{fffd}")
+}
+
+/// Returns the head of a page that runs no script and loads nothing. `style` is not escaped.
+pub fn render_head(title: &str, style: &'static str) -> Markup {
+    html! {
+        head {
+            meta charset="utf-8";
+            meta http-equiv="Content-Security-Policy" content=(CONTENT_SECURITY_POLICY);
+            meta name="referrer" content="no-referrer";
+            meta name="viewport" content="width=device-width, initial-scale=1";
+            title { (title) }
+            style { (PreEscaped(style)) }
+        }
+    }
 }
 
 /// Returns the whole page.
 pub fn render(outline: &Outline) -> String {
     let subtitle = inert(&outline.subtitle);
+    let title = format!("{}: {subtitle}", outline.title);
     let page = html! {
         (DOCTYPE)
         html lang="en" {
-            head {
-                meta charset="utf-8";
-                meta http-equiv="Content-Security-Policy" content=(CONTENT_SECURITY_POLICY);
-                meta name="referrer" content="no-referrer";
-                meta name="viewport" content="width=device-width, initial-scale=1";
-                title { (outline.title) ": " (subtitle) }
-                style { (PreEscaped(STYLE)) }
-            }
+            (render_head(&title, STYLE))
             body {
                 header {
                     h1 { (outline.title) }

@@ -5,21 +5,14 @@ use std::fs::File;
 use std::io::{self, BufWriter, Seek as _, Write as _};
 
 use eunoe_client::types::{ExportHeader, ExportSummary};
+use eunoe_views::page::html::render_head;
+use maud::{DOCTYPE, Markup, html};
 
 use super::directory::Directory;
 use super::facts;
 use super::html::{details, inline, time};
 
-const HEAD: &str = concat!(
-    "<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n",
-    "<meta http-equiv=\"Content-Security-Policy\" ",
-    "content=\"default-src 'none'; style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'\">\n",
-    "<meta name=\"referrer\" content=\"no-referrer\">\n",
-    "<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n",
-    "<title>Your personal data</title>\n<style>\n",
-    include_str!("page.css"),
-    "</style>\n</head>\n<body>\n",
-);
+const STYLE: &str = include_str!("page.css");
 
 /// A section whose length has no limit.
 #[derive(Clone, Copy)]
@@ -51,22 +44,23 @@ pub(super) struct Page {
 }
 
 enum Body {
-    Html(String),
+    Html(Markup),
     Collected(BufWriter<File>),
 }
 
 impl Page {
     /// Appends to a section.
-    pub(super) fn add(&mut self, directory: &Directory, section: Section, html: &str) -> io::Result<()> {
+    pub(super) fn add(&mut self, directory: &Directory, section: Section, html: &Markup) -> io::Result<()> {
         let slot = &mut self.sections[section as usize];
         if slot.is_none() {
             *slot = Some(directory.scratch()?);
         }
         slot.as_mut()
-            .map_or(Ok(()), |file| file.write_all(html.as_bytes()))
+            .map_or(Ok(()), |file| file.write_all(html.0.as_bytes()))
     }
 
-    /// Writes the whole page.
+    /// Writes the whole page. The elements that enclose a collected section are opened and closed by hand,
+    /// because it is copied from its file.
     pub(super) fn write(
         self,
         out: &mut BufWriter<File>,
@@ -74,16 +68,23 @@ impl Page {
         counts: &ExportSummary,
     ) -> io::Result<()> {
         let sections = self.into_sections(header, counts);
-        write!(out, "{HEAD}{}", introduction(header, counts))?;
-        writeln!(out, "<nav aria-label=\"Contents\"><ol>")?;
-        for (number, (title, _)) in sections.iter().enumerate() {
-            writeln!(out, "<li><a href=\"#s{number}\">{title}</a></li>")?;
-        }
-        writeln!(out, "</ol></nav>\n<main>")?;
+        let contents = html! {
+            nav aria-label="Contents" {
+                ol {
+                    @for (number, (title, _)) in sections.iter().enumerate() {
+                        li { a href={ "#s" (number) } { (title) } }
+                    }
+                }
+            }
+        };
+        let head = render_head("Your personal data", STYLE);
+        writeln!(out, "{}\n<html lang=\"en\">\n{}\n<body>", DOCTYPE.0, head.0)?;
+        writeln!(out, "{}\n{}\n<main>", introduction(header, counts).0, contents.0)?;
         for (number, (title, body)) in sections.into_iter().enumerate() {
-            writeln!(out, "<section id=\"s{number}\"><h2>{title}</h2>")?;
+            let heading = html! { h2 { (title) } };
+            writeln!(out, "<section id=\"s{number}\">{}", heading.0)?;
             match body {
-                Body::Html(html) => out.write_all(html.as_bytes())?,
+                Body::Html(html) => out.write_all(html.0.as_bytes())?,
                 Body::Collected(collected) => {
                     let mut file = collected.into_inner().map_err(io::IntoInnerError::into_error)?;
                     file.rewind()?;
@@ -109,10 +110,10 @@ impl Page {
             ("Your rights", facts::rights(&known)),
             ("What applies to you now", status),
         ];
-        let fixed = fixed.into_iter().filter(|(_, html)| !html.is_empty());
+        let fixed = fixed.into_iter().filter(|(_, html)| !html.0.is_empty());
         let mut sections: Vec<_> = fixed.map(|(title, html)| (title, Body::Html(html))).collect();
         for (title, collected) in TITLES.into_iter().zip(self.sections) {
-            let none = || Body::Html("<p class=\"note\">This copy contains none.</p>".to_owned());
+            let none = || Body::Html(html! { p class="note" { "This copy contains none." } });
             sections.push((title, collected.map_or_else(none, Body::Collected)));
         }
         sections.push(("What is left out, and why", Body::Html(omissions(header, counts))));
@@ -120,7 +121,7 @@ impl Page {
     }
 }
 
-fn introduction(header: &ExportHeader, counts: &ExportSummary) -> String {
+fn introduction(header: &ExportHeader, counts: &ExportSummary) -> Markup {
     let scope = if header.portable {
         "the data that you provided to this chat system under a consent or a contract (GDPR Art. 20)"
     } else {
@@ -129,30 +130,38 @@ fn introduction(header: &ExportHeader, counts: &ExportSummary) -> String {
     let rows = [
         ("Your reference", inline(&header.subject)),
         ("Created", time(header.time)),
-        ("Conversations", counts.conversations.to_string()),
-        ("Messages", counts.messages.to_string()),
-        ("Files", counts.attachments.to_string()),
+        ("Conversations", html! { (counts.conversations) }),
+        ("Messages", html! { (counts.messages) }),
+        ("Files", html! { (counts.attachments) }),
     ];
-    format!(
-        "<header><h1>Your personal data</h1>\n<p>This is a copy of {scope}. The file data.jsonl has the \
-         same data in a form that programs can read, and your files are in the directory \
-         attachments.</p>\n{}</header>\n",
-        details(&rows)
-    )
+    html! {
+        header {
+            h1 { "Your personal data" }
+            p {
+                "This is a copy of " (scope) ". The file data.jsonl has the same data in a form that "
+                "programs can read, and your files are in the directory attachments."
+            }
+            (details(&rows))
+        }
+    }
 }
 
-fn omissions(header: &ExportHeader, counts: &ExportSummary) -> String {
-    let portable = if header.portable {
-        "<li>This copy has only what you provided under a consent or a contract. For the rest, ask for \
-         access to all your data.</li>\n"
-    } else {
-        ""
-    };
-    format!(
-        "<ul>{portable}<li>Parts of messages that are left out because they are also another person's data \
-         (GDPR Art. 15(4)): {}.</li>\n<li>Other people appear as a role and a number, to protect their \
-         privacy.</li>\n<li>Content that was erased, removed or has expired cannot be shown.</li>\n<li>Data \
-         in the company's other systems is not part of this copy.</li></ul>\n",
-        counts.omitted_parts
-    )
+fn omissions(header: &ExportHeader, counts: &ExportSummary) -> Markup {
+    html! {
+        ul {
+            @if header.portable {
+                li {
+                    "This copy has only what you provided under a consent or a contract. For the rest, ask "
+                    "for access to all your data."
+                }
+            }
+            li {
+                "Parts of messages that are left out because they are also another person's data "
+                "(GDPR Art. 15(4)): " (counts.omitted_parts) "."
+            }
+            li { "Other people appear as a role and a number, to protect their privacy." }
+            li { "Content that was erased, removed or has expired cannot be shown." }
+            li { "Data in the company's other systems is not part of this copy." }
+        }
+    }
 }

@@ -1,234 +1,341 @@
-//! Words a person's records, conversations and messages as HTML.
+//! Words a person's records, conversations and messages as HTML. As in `lines`, messages are destructured
+//! without `..`.
 
-use eunoe_client::accountability_types::{Access, AccessKind};
+use eunoe_client::accountability_types::{Access, AccessKind, Accessor};
 use eunoe_client::types::part::Content;
 use eunoe_client::types::{
-    Attribute, AutomatedDecision, Case, ContentState, Conversation, Message, NoticeShown, Part, Participant,
-    PurposeDecision, Restriction,
+    Attachment, Attribute, AutomatedDecision, Case, CaseKind, CaseOutcome, ConsentMethod, ContentState,
+    Conversation, Data, Message, NoticeShown, Part, Participant, ParticipantKind, PurposeDecision,
+    PurposeState, Restriction, RestrictionGround,
 };
+use maud::{Markup, html};
 
 use super::attachments::{Named, file_of};
-use super::html::{self, block, card, details, inline, list, time, words};
+use super::html::{attachment, block, card, details, inline, join, list, time, words};
 
-pub(super) fn notice_shown(shown: &NoticeShown) -> String {
-    let heading = format!(
-        "Privacy notice {}, version {}",
-        inline(&shown.notice),
-        shown.version
-    );
+pub(super) fn notice_shown(shown: &NoticeShown) -> Markup {
+    let NoticeShown {
+        notice,
+        version,
+        time: at,
+        purposes,
+    } = shown;
+    let heading = html! { "Privacy notice " (inline(notice)) ", version " (version) };
     card(
-        &heading,
-        &[
-            ("Shown to you", time(shown.time)),
-            ("Purposes", list(&shown.purposes)),
-        ],
+        heading,
+        &[("Shown to you", time(*at)), ("Purposes", list(purposes))],
     )
 }
 
-pub(super) fn decision(decision: &PurposeDecision) -> String {
-    let state = words(decision.state().as_str_name(), "PURPOSE_STATE_");
-    let notice = match decision.notice.as_str() {
-        "" => String::new(),
-        notice => format!("{}, version {}", inline(notice), decision.notice_version),
+pub(super) fn decision(decision: &PurposeDecision) -> Markup {
+    let PurposeDecision {
+        purpose,
+        state,
+        time: at,
+        notice,
+        notice_version,
+        method,
+        evidence,
+        case_id,
+    } = decision;
+    let state = words(*state, PurposeState::as_str_name, "PURPOSE_STATE_");
+    let notice = html! { @if !notice.is_empty() { (inline(notice)) ", version " (notice_version) } };
+    let rows = [
+        ("When", time(*at)),
+        (
+            "How",
+            words(*method, ConsentMethod::as_str_name, "CONSENT_METHOD_"),
+        ),
+        ("Privacy notice", notice),
+        ("Evidence", block(evidence)),
+        ("Request number", inline(case_id)),
+    ];
+    card(html! { "Purpose " (inline(purpose)) ": " (state) }, &rows)
+}
+
+pub(super) fn restriction(restriction: &Restriction) -> Markup {
+    let Restriction {
+        ground,
+        time: at,
+        lift_time,
+    } = restriction;
+    let ground = words(*ground, RestrictionGround::as_str_name, "RESTRICTION_GROUND_");
+    let rows = [
+        ("Ground", ground),
+        ("From", time(*at)),
+        ("Until", time(*lift_time)),
+    ];
+    card(html! { "Restriction of use" }, &rows)
+}
+
+pub(super) fn automated_decision(decision: &AutomatedDecision) -> Markup {
+    let AutomatedDecision {
+        purpose,
+        outcome,
+        logic,
+        time: at,
+    } = decision;
+    let rows = [
+        ("When", time(*at)),
+        ("Result", block(outcome)),
+        ("How it was decided", block(logic)),
+    ];
+    card(html! { "Decision for the purpose " (inline(purpose)) }, &rows)
+}
+
+pub(super) fn attribute(attribute: &Attribute) -> Markup {
+    let Attribute {
+        name,
+        value,
+        purpose,
+        time: at,
+        // Set only in requests.
+        form_text: _,
+        submitted: _,
+    } = attribute;
+    let rows = [
+        ("Value", block(value)),
+        ("Purpose", inline(purpose)),
+        ("Stored", time(*at)),
+    ];
+    card(inline(name), &rows)
+}
+
+pub(super) fn case(case: &Case) -> Markup {
+    let Case {
+        id,
+        kind,
+        receive_time,
+        due_time,
+        extend_time,
+        close_time,
+        outcome,
+        overdue,
+        purpose,
+        note,
+        extension_reason,
+        ground,
+        reviewer,
+        // The introduction names the person.
+        subject: _,
+        // Only in data.jsonl.
+        action_time: _,
+    } = case;
+    let outcome = words(*outcome, CaseOutcome::as_str_name, "CASE_OUTCOME_");
+    let status = html! {
+        @if outcome.0.is_empty() { "open" } @else { (outcome) }
+        @if *overdue { ", after the deadline" }
     };
     let rows = [
-        ("When", time(decision.time)),
-        ("How", words(decision.method().as_str_name(), "CONSENT_METHOD_")),
-        ("Privacy notice", notice),
-        ("Evidence", block(&decision.evidence)),
-        ("Request number", inline(&decision.case_id)),
+        ("Request number", inline(id)),
+        ("Status", status),
+        ("Purpose", inline(purpose)),
+        ("Description", block(note)),
+        ("Received", time(*receive_time)),
+        ("Deadline", time(*due_time)),
+        ("Extended", time(*extend_time)),
+        ("Reason for the extension", block(extension_reason)),
+        ("Closed", time(*close_time)),
+        ("Explanation", block(ground)),
+        ("Reviewed by", inline(reviewer)),
     ];
-    card(&format!("Purpose {}: {state}", inline(&decision.purpose)), &rows)
+    let kind = words(*kind, CaseKind::as_str_name, "CASE_KIND_");
+    card(html! { "Request: " (kind) }, &rows)
 }
 
-pub(super) fn restriction(restriction: &Restriction) -> String {
-    let rows = [
-        (
-            "Ground",
-            words(restriction.ground().as_str_name(), "RESTRICTION_GROUND_"),
-        ),
-        ("From", time(restriction.time)),
-        ("Until", time(restriction.lift_time)),
-    ];
-    card("Restriction of use", &rows)
-}
-
-pub(super) fn automated_decision(decision: &AutomatedDecision) -> String {
-    let rows = [
-        ("When", time(decision.time)),
-        ("Result", block(&decision.outcome)),
-        ("How it was decided", block(&decision.logic)),
-    ];
-    card(
-        &format!("Decision for the purpose {}", inline(&decision.purpose)),
-        &rows,
-    )
-}
-
-pub(super) fn attribute(attribute: &Attribute) -> String {
-    let rows = [
-        ("Value", block(&attribute.value)),
-        ("Purpose", inline(&attribute.purpose)),
-        ("Stored", time(attribute.time)),
-    ];
-    card(&inline(&attribute.name), &rows)
-}
-
-pub(super) fn case(case: &Case) -> String {
-    let mut outcome = words(case.outcome().as_str_name(), "CASE_OUTCOME_");
-    if outcome.is_empty() {
-        outcome.push_str("open");
-    }
-    if case.overdue {
-        outcome.push_str(", after the deadline");
-    }
-    let rows = [
-        ("Request number", inline(&case.id)),
-        ("Status", outcome),
-        ("Purpose", inline(&case.purpose)),
-        ("Description", block(&case.note)),
-        ("Received", time(case.receive_time)),
-        ("Deadline", time(case.due_time)),
-        ("Extended", time(case.extend_time)),
-        ("Reason for the extension", block(&case.extension_reason)),
-        ("Closed", time(case.close_time)),
-        ("Explanation", block(&case.ground)),
-        ("Reviewed by", inline(&case.reviewer)),
-    ];
-    card(
-        &format!("Request: {}", words(case.kind().as_str_name(), "CASE_KIND_")),
-        &rows,
-    )
-}
-
-pub(super) fn access(access: &Access) -> String {
-    let heading = match access.kind() {
+pub(super) fn access(access: &Access) -> Markup {
+    let Access {
+        kind,
+        reader,
+        first_time,
+        last_time,
+        reads,
+        purpose,
+        country,
+        conversation_id,
+        recipient,
+    } = access;
+    let heading = match AccessKind::try_from(*kind).unwrap_or_default() {
         AccessKind::Conversation => "A conversation was read",
         AccessKind::Attributes => "Details about you were read",
         AccessKind::Export => "A copy of your data was made",
         AccessKind::Disclosure => "Details about you were shared",
         AccessKind::Unspecified => "Your data was read",
     };
-    let reader = access.reader.clone().unwrap_or_default();
-    let who = match (reader.is_owner, reader.pseudonym.as_str()) {
-        (true, _) => "You".to_owned(),
-        (false, "") => format!("Role {}", inline(&reader.role)),
-        (false, pseudonym) => format!("Role {}, number {}", inline(&reader.role), inline(pseudonym)),
+    let Accessor {
+        role,
+        pseudonym,
+        is_owner,
+        // Another person's data, which the cluster does not export.
+        subject: _,
+    } = reader.clone().unwrap_or_default();
+    let who = match (is_owner, pseudonym.as_str()) {
+        (true, _) => html! { "You" },
+        (false, "") => html! { "Role " (inline(&role)) },
+        (false, number) => html! { "Role " (inline(&role)) ", number " (inline(number)) },
     };
     let rows = [
         ("By", who),
-        ("Shared with", inline(&access.recipient)),
-        ("Purpose", inline(&access.purpose)),
-        ("Country code", inline(&access.country)),
-        ("Conversation id", inline(&access.conversation_id)),
-        ("First", time(access.first_time)),
-        ("Last", time(access.last_time)),
-        ("Times", access.reads.to_string()),
+        ("Shared with", inline(recipient)),
+        ("Purpose", inline(purpose)),
+        ("Country code", inline(country)),
+        ("Conversation id", inline(conversation_id)),
+        ("First", time(*first_time)),
+        ("Last", time(*last_time)),
+        ("Times", html! { (reads) }),
     ];
-    card(heading, &rows)
+    card(html! { (heading) }, &rows)
 }
 
 /// Formats the heading of a conversation. `subject` is the person's reference.
-pub(super) fn conversation(number: u64, conversation: &Conversation, subject: &str) -> String {
-    let people =
-        |people: &[Participant]| Vec::from_iter(people.iter().map(|each| person(each, subject))).join(", ");
-    let fields = conversation.fields.iter();
-    let fields = Vec::from_iter(fields.map(|(name, value)| format!("{name}: {value}")));
+pub(super) fn conversation(number: u64, conversation: &Conversation, subject: &str) -> Markup {
+    let Conversation {
+        id,
+        external_ref,
+        title,
+        participants,
+        purposes,
+        create_time,
+        close_time,
+        retention_class,
+        former_participants,
+        labels,
+        fields,
+        // Only in data.jsonl.
+        profile: _,
+        state: _,
+        // Counts other people's messages too.
+        head_seq: _,
+        // Only tells why the title and the reference are empty.
+        content_state: _,
+        // Not exported.
+        assignee: _,
+        read_markers: _,
+    } = conversation;
+    let people = |people: &[Participant]| join(people.iter().map(|each| person(each, subject)));
+    let fields = fields
+        .iter()
+        .map(|(name, value)| inline(&format!("{name}: {value}")));
     let rows = [
-        ("Title", inline(&conversation.title)),
-        ("Reference", inline(&conversation.external_ref)),
-        ("Conversation id", inline(&conversation.id)),
-        ("Participants", people(&conversation.participants)),
-        ("Former participants", people(&conversation.former_participants)),
-        ("Labels", list(&conversation.labels)),
-        ("Further details", list(&fields)),
-        ("Started", time(conversation.create_time)),
-        ("Closed", time(conversation.close_time)),
-        ("Purposes", list(&conversation.purposes)),
-        ("Retention rule", inline(&conversation.retention_class)),
+        ("Title", inline(title)),
+        ("Reference", inline(external_ref)),
+        ("Conversation id", inline(id)),
+        ("Participants", people(participants)),
+        ("Former participants", people(former_participants)),
+        ("Labels", list(labels)),
+        ("Further details", join(fields)),
+        ("Started", time(*create_time)),
+        ("Closed", time(*close_time)),
+        ("Purposes", list(purposes)),
+        ("Retention rule", inline(retention_class)),
     ];
-    format!(
-        "<h3 class=\"conversation\">Conversation {number}</h3>{}",
-        details(&rows)
-    )
+    html! { h3 class="conversation" { "Conversation " (number) } (details(&rows)) }
 }
 
-fn person(participant: &Participant, subject: &str) -> String {
-    match participant.subject.as_str() {
-        "" => format!(
-            "Unnamed {}",
-            words(participant.kind().as_str_name(), "PARTICIPANT_KIND_")
-        ),
-        reference if reference == subject => "You".to_owned(),
+fn person(participant: &Participant, subject: &str) -> Markup {
+    let Participant {
+        subject: reference,
+        kind,
+        // Only tells why the reference is empty.
+        state: _,
+    } = participant;
+    match reference.as_str() {
+        "" => html! { "Unnamed " (words(*kind, ParticipantKind::as_str_name, "PARTICIPANT_KIND_")) },
+        reference if reference == subject => html! { "You" },
         reference => inline(reference),
     }
 }
 
-pub(super) fn message(message: &Message, subject: &str, files: &[Named]) -> String {
-    let author = message.author.clone().unwrap_or_default();
+pub(super) fn message(message: &Message, subject: &str, files: &[Named]) -> Markup {
+    let Message {
+        id,
+        time: at,
+        author,
+        parts,
+        state,
+        edits,
+        private,
+        // Only in data.jsonl.
+        seq: _,
+        edit_time: _,
+        redaction: _,
+        // Not exported.
+        purpose_index: _,
+    } = message;
+    let author = author.clone().unwrap_or_default();
     let class = if author.subject == subject {
         "message own"
     } else {
         "message"
     };
-    let edited = if message.edits > 0 { " (edited)" } else { "" };
-    let note = if message.private {
-        " (private note, not shown in the chat)"
-    } else {
-        ""
-    };
-    let marks = format!("{note}{edited}");
-    let content = if message.parts.iter().any(|part| part.content.is_some()) {
-        message.parts.iter().map(|each| part(each, files)).collect()
-    } else {
-        absent(message.state())
-    };
-    format!(
-        "<div class=\"{class}\" id=\"m-{}\"><p class=\"by\"><strong>{}</strong> {}{marks}</p>{content}</div>\n",
-        anchor(&message.id),
-        person(&author, subject),
-        time(message.time)
-    )
-}
-
-fn anchor(id: &str) -> String {
-    id.chars().filter(char::is_ascii_hexdigit).collect()
-}
-
-fn part(part: &Part, files: &[Named]) -> String {
-    match &part.content {
-        None => absent(part.state()),
-        Some(Content::Text(text)) => block(text),
-        Some(Content::Data(data)) => format!(
-            "<p class=\"note\">Data of type {}, {} bytes. It is also in data.jsonl.</p>{}",
-            inline(&data.content_type),
-            data.value.len(),
-            block(std::str::from_utf8(&data.value).unwrap_or_default())
-        ),
-        Some(Content::QuotedMessageId(id)) => {
-            format!(
-                "<p class=\"note\">Quotes <a href=\"#m-{}\">an earlier message</a>.</p>",
-                anchor(id)
-            )
+    let has_content = parts.iter().any(|part| part.content.is_some());
+    html! {
+        div class=(class) id=(anchor(id)) {
+            p class="by" {
+                strong { (person(&author, subject)) } " " (time(*at))
+                @if *private { " (private note, not shown in the chat)" }
+                @if *edits > 0 { " (edited)" }
+            }
+            @if has_content {
+                @for each in parts { (part(each, files)) }
+            } @else {
+                (absent(*state))
+            }
         }
-        Some(Content::Attachment(attachment)) => format!(
-            "<p>File {}, {} bytes: {}</p>",
-            inline(&attachment.name),
-            attachment.size,
-            file_of(files, attachment)
-                .map(html::attachment)
-                .unwrap_or_default()
-        ),
+        "\n"
     }
 }
 
-fn absent(state: ContentState) -> String {
-    let reason = match state {
+fn anchor(id: &str) -> String {
+    let digits: String = id.chars().filter(char::is_ascii_hexdigit).collect();
+    format!("m-{digits}")
+}
+
+fn part(part: &Part, files: &[Named]) -> Markup {
+    let Part {
+        content,
+        state,
+        // Only in data.jsonl.
+        about: _,
+    } = part;
+    match content {
+        None => absent(*state),
+        Some(Content::Text(text)) => block(text),
+        Some(Content::Data(Data { content_type, value })) => html! {
+            p class="note" {
+                "Data of type " (inline(content_type)) ", " (value.len()) " bytes. It is also in data.jsonl."
+            }
+            (block(std::str::from_utf8(value).unwrap_or_default()))
+        },
+        Some(Content::QuotedMessageId(id)) => html! {
+            p class="note" { "Quotes " a href={ "#" (anchor(id)) } { "an earlier message" } "." }
+        },
+        Some(Content::Attachment(each)) => {
+            let Attachment {
+                name,
+                size,
+                // Only in data.jsonl.
+                id: _,
+                content_type: _,
+            } = each;
+            let link = file_of(files, each).map(attachment).unwrap_or_default();
+            html! { p { "File " (inline(name)) ", " (size) " bytes: " (link) } }
+        }
+    }
+}
+
+/// Formats an upload that no message refers to.
+pub(super) fn upload(file: &str) -> Markup {
+    html! { p { (attachment(file)) } "\n" }
+}
+
+fn absent(state: i32) -> Markup {
+    let reason = match ContentState::try_from(state).unwrap_or_default() {
         ContentState::Withheld => "Left out of this copy.",
         ContentState::Erased => "Erased or expired.",
         ContentState::Redacted => "Removed from the conversation.",
         ContentState::PartlyErased => "Erased or left out of this copy.",
         ContentState::Unspecified | ContentState::Ok => "No content.",
     };
-    format!("<p class=\"note\">{reason}</p>")
+    html! { p class="note" { (reason) } }
 }

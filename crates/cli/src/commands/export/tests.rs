@@ -210,7 +210,7 @@ fn text_stays_text() {
     let (lines, page) = export(dir.path(), &everything(text)).unwrap();
     assert_eq!(lines[8]["text"], text);
     assert!(!page.contains("<script") && !page.contains('\0'));
-    assert!(page.contains("<bdi>&quot;&#39;&gt;&lt;script&gt;&amp;\u{fffd}\u{fffd}\u{fffd}\n</bdi>"));
+    assert!(page.contains("<bdi>&quot;'&gt;&lt;script&gt;&amp;\u{fffd}\u{fffd}\u{fffd}\n</bdi>"));
     assert!(page.contains("content=\"default-src 'none';"));
 }
 

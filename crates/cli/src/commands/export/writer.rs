@@ -9,12 +9,13 @@ use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::output::json_line;
 use eunoe_client::types::export_subject_response::Item;
 use eunoe_client::types::{AttachmentPiece, ExportHeader, ExportSummary, Message};
+use maud::Markup;
 use serde_json::{Value, json};
 
 use super::attachments::Attachments;
 use super::directory::{self, Directory};
 use super::page::{Page, Section};
-use super::{html, lines, records};
+use super::{lines, records};
 
 /// The files have these names until they are complete, because a killed process cannot remove them.
 const PARTIAL_DATA: &str = "data.jsonl.partial";
@@ -152,10 +153,7 @@ impl Writer {
             "upload",
             lines::attachment(&upload.attachment, Some(upload.file.as_str())),
         )?;
-        self.show(
-            Section::Uploads,
-            &format!("<p>{}</p>\n", html::attachment(&upload.file)),
-        )
+        self.show(Section::Uploads, &records::upload(&upload.file))
     }
 
     fn summary(&mut self, omitted_parts: u64) -> io::Result<()> {
@@ -175,7 +173,7 @@ impl Writer {
         writeln!(self.data, "{}", json_line(&lines::typed(kind, object)))
     }
 
-    fn show(&mut self, section: Section, html: &str) -> io::Result<()> {
+    fn show(&mut self, section: Section, html: &Markup) -> io::Result<()> {
         self.page.add(&self.directory, section, html)
     }
 }
