@@ -11,8 +11,8 @@ use eunoe_client::types::part::Content;
 use eunoe_client::types::{
     Attachment, Attribute, AutomatedDecision, Case, CaseKind, CaseOutcome, ConsentMethod, ContentState,
     Conversation, ConversationState, Data, ExportHeader, LegalBasis, Message, NoticeShown, Part, Participant,
-    ParticipantKind, ProcessingFacts, Profile, PurposeDecision, PurposeState, Redaction, RedactionReason,
-    Restriction, RestrictionGround, SubjectStatus, Timestamp,
+    ParticipantKind, ProcessingFacts, Profile, PurposeDecision, PurposeState, ReadMarker, Redaction,
+    RedactionReason, Restriction, RestrictionGround, SubjectStatus, Timestamp,
 };
 use serde_json::{Value, json};
 
@@ -323,15 +323,17 @@ pub(super) fn conversation(conversation: &Conversation) -> Value {
         former_participants: former,
         labels,
         fields,
+        assignee,
+        read_markers,
         // Counts other people's messages too.
         head_seq: _,
         // Only tells why the title and the reference are empty.
         content_state: _,
-        // Not exported.
-        assignee: _,
-        read_markers: _,
     } = conversation;
     let people = |people: &[Participant]| people.iter().map(person).collect::<Value>();
+    let markers = read_markers.iter().map(|ReadMarker { participant, seq }| {
+        present(json!({"participant": participant.as_ref().map(person), "seq": seq}))
+    });
     present(json!({
         "id": id,
         "ref": external_ref,
@@ -340,6 +342,8 @@ pub(super) fn conversation(conversation: &Conversation) -> Value {
         "state": name_value(*state, ConversationState::as_str_name, "CONVERSATION_STATE_"),
         "participants": people(participants),
         "former_participants": (!former.is_empty()).then(|| people(former)),
+        "assignee": assignee.as_ref().map(person),
+        "read_markers": (!read_markers.is_empty()).then(|| markers.collect::<Value>()),
         "labels": (!labels.is_empty()).then_some(labels),
         "fields": (!fields.is_empty()).then_some(fields),
         "purposes": purposes,
@@ -349,7 +353,7 @@ pub(super) fn conversation(conversation: &Conversation) -> Value {
     }))
 }
 
-pub(super) fn message(conversation_id: &str, message: &Message, files: &[Named]) -> Value {
+pub(super) fn message(conversation: &Conversation, message: &Message, files: &[Named]) -> Value {
     let Message {
         id,
         seq,
@@ -361,8 +365,7 @@ pub(super) fn message(conversation_id: &str, message: &Message, files: &[Named])
         edit_time,
         redaction,
         private,
-        // Not exported.
-        purpose_index: _,
+        purpose_index,
     } = message;
     let Redaction {
         reason,
@@ -370,13 +373,14 @@ pub(super) fn message(conversation_id: &str, message: &Message, files: &[Named])
     } = redaction.unwrap_or_default();
     let author = author.as_ref().map(person).unwrap_or_default();
     let mut object = present(json!({
-        "conversation_id": conversation_id,
+        "conversation_id": conversation.id,
         "id": id,
         "seq": seq,
         "time": format_time(*time),
         "from": author["kind"],
         "author": author["subject"],
         "state": name_state(*state),
+        "purpose": conversation.purposes.get(*purpose_index as usize),
         "private": private.then_some(true),
         "edits": edits,
         "edit_time": format_time(*edit_time),

@@ -201,16 +201,15 @@ pub(super) fn conversation(number: u64, conversation: &Conversation, subject: &s
         former_participants,
         labels,
         fields,
-        // Only in data.jsonl.
+        assignee,
+        // Only in data.jsonl. The page does not number the messages.
+        read_markers: _,
         profile: _,
         state: _,
         // Counts other people's messages too.
         head_seq: _,
         // Only tells why the title and the reference are empty.
         content_state: _,
-        // Not exported.
-        assignee: _,
-        read_markers: _,
     } = conversation;
     let people = |people: &[Participant]| join(people.iter().map(|each| person(each, subject)));
     let fields = fields
@@ -222,6 +221,7 @@ pub(super) fn conversation(number: u64, conversation: &Conversation, subject: &s
         ("Conversation id", inline(id)),
         ("Participants", people(participants)),
         ("Former participants", people(former_participants)),
+        ("Assigned to", people(assignee.as_slice())),
         ("Labels", list(labels)),
         ("Further details", join(fields)),
         ("Started", time(*create_time)),
@@ -259,7 +259,6 @@ pub(super) fn message(message: &Message, subject: &str, files: &[Named]) -> Mark
         seq: _,
         edit_time: _,
         redaction: _,
-        // Not exported.
         purpose_index: _,
     } = message;
     let author = author.clone().unwrap_or_default();

@@ -6,7 +6,9 @@ use std::path::Path;
 
 use eunoe_client::input;
 use eunoe_proto::accountability::{Access, AccessKind, Accessor};
-use eunoe_proto::chat::{Attachment, ContentState, Conversation, Message, Part, ParticipantKind, part};
+use eunoe_proto::chat::{
+    Attachment, ContentState, Conversation, Message, Part, ParticipantKind, ReadMarker, part,
+};
 use eunoe_proto::policy::{Controller, LegalBasis, Purpose, Recipient, Retention};
 use eunoe_proto::rights::export_subject_response::Item;
 use eunoe_proto::rights::{
@@ -201,6 +203,35 @@ fn every_item_is_saved_in_private_files() {
         ["data.jsonl", "index.html", "attachments/0002-file"].map(mode),
         [0o600; 3]
     );
+}
+
+#[test]
+fn the_assignee_the_read_marker_and_the_purpose_of_a_message_are_exported() {
+    let dir = tempfile::tempdir().unwrap();
+    let conversation = Item::Conversation(Conversation {
+        purposes: vec!["support".into(), "training".into()],
+        assignee: Some(input::participant(ParticipantKind::Agent, "agent 2")),
+        read_markers: vec![ReadMarker {
+            participant: Some(input::participant(ParticipantKind::Visitor, "anna")),
+            seq: 3,
+        }],
+        ..Default::default()
+    });
+    let message = Item::Message(Message {
+        purpose_index: 1,
+        ..Default::default()
+    });
+    let (lines, page) = export(dir.path(), &[header("x"), conversation, message, summary()]).unwrap();
+    assert_eq!(
+        lines[1]["assignee"],
+        json!({"subject": "agent 2", "kind": "agent"})
+    );
+    assert_eq!(
+        lines[1]["read_markers"],
+        json!([{"participant": {"subject": "anna", "kind": "visitor"}, "seq": 3}])
+    );
+    assert_eq!(lines[2]["purpose"], "training");
+    assert!(page.contains("<dt>Assigned to</dt><dd><bdi>agent 2</bdi></dd>"));
 }
 
 #[test]

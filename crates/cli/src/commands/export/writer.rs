@@ -8,7 +8,7 @@ use std::path::Path;
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::output::json_line;
 use eunoe_client::types::export_subject_response::Item;
-use eunoe_client::types::{AttachmentPiece, ExportHeader, ExportSummary, Message};
+use eunoe_client::types::{AttachmentPiece, Conversation, ExportHeader, ExportSummary, Message};
 use maud::Markup;
 use serde_json::{Value, json};
 
@@ -28,7 +28,7 @@ pub(super) struct Writer {
     attachments: Attachments,
     header: Option<ExportHeader>,
     /// The conversation that the next messages belong to.
-    conversation_id: String,
+    conversation: Conversation,
     counts: ExportSummary,
     has_summary: bool,
     /// Last, so that the files are closed before they are removed.
@@ -45,7 +45,7 @@ impl Writer {
             page: Page::default(),
             attachments: Attachments::default(),
             header: None,
-            conversation_id: String::new(),
+            conversation: Conversation::default(),
             counts: ExportSummary::default(),
             has_summary: false,
             directory,
@@ -123,7 +123,7 @@ impl Writer {
             }
             Item::Conversation(conversation) => {
                 self.counts.conversations += 1;
-                self.conversation_id.clone_from(&conversation.id);
+                self.conversation.clone_from(conversation);
                 self.line("conversation", lines::conversation(conversation))?;
                 let subject = subject(self.header.as_ref());
                 let shown = records::conversation(self.counts.conversations, conversation, subject);
@@ -139,7 +139,7 @@ impl Writer {
     fn message(&mut self, message: &Message) -> io::Result<()> {
         self.counts.messages += 1;
         let files = self.attachments.announce(message);
-        let line = lines::message(&self.conversation_id, message, files);
+        let line = lines::message(&self.conversation, message, files);
         let shown = records::message(message, subject(self.header.as_ref()), files);
         self.line("message", line)?;
         self.show(Section::Conversations, &shown)
