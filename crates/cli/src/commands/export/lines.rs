@@ -230,6 +230,7 @@ pub(super) fn case(case: &Case) -> Value {
     let Case {
         id,
         kind,
+        subject,
         receive_time,
         due_time,
         extend_time,
@@ -242,12 +243,11 @@ pub(super) fn case(case: &Case) -> Value {
         ground,
         reviewer,
         action_time,
-        // The header names the person.
-        subject: _,
     } = case;
     present(json!({
         "id": id,
         "kind": name_value(*kind, CaseKind::as_str_name, "CASE_KIND_"),
+        "subject": subject,
         "receive_time": format_time(*receive_time),
         "due_time": format_time(*due_time),
         "extend_time": format_time(*extend_time),

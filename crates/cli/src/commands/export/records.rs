@@ -116,9 +116,8 @@ pub(super) fn case(case: &Case) -> Markup {
         extension_reason,
         ground,
         reviewer,
-        // The introduction names the person.
-        subject: _,
         // Only in data.jsonl.
+        subject: _,
         action_time: _,
     } = case;
     let outcome = words(*outcome, CaseOutcome::as_str_name, "CASE_OUTCOME_");

@@ -116,6 +116,7 @@ fn everything(text: &str) -> Vec<Item> {
             ..Default::default()
         }),
         Item::Case(Case {
+            subject: text.into(),
             note: text.into(),
             ..Default::default()
         }),
@@ -174,6 +175,7 @@ fn every_item_is_saved_in_private_files() {
          message upload access summary"
     );
     assert_eq!(lines[0]["facts"]["purposes"][0]["basis"], "CONTRACT");
+    assert_eq!(lines[6]["subject"], "Grüße");
     assert_eq!(lines[8]["conversation_id"], "c1");
     assert_eq!(
         lines[10],
