@@ -27,7 +27,6 @@ pub mod failpoint;
 mod gate;
 pub mod groups;
 pub mod health;
-pub mod hex;
 pub mod identity;
 pub mod membership;
 pub mod node;

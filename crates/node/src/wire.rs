@@ -4,7 +4,6 @@ use eunoe_types::{TimeMs, limits};
 use prost_types::Timestamp;
 
 use crate::api_error::{ApiError, ApiResult};
-use crate::hex;
 
 /// Checks that a string has `min` to `max` bytes.
 pub fn bounded(field: &str, value: &str, min: usize, max: usize) -> ApiResult<()> {
@@ -26,9 +25,16 @@ pub(crate) fn required(field: &str, value: &str, max: usize) -> ApiResult<()> {
     }
 }
 
+/// Parses `N` bytes from exactly `2 N` hex digits.
+pub fn parse_hex<const N: usize>(text: &str) -> Option<[u8; N]> {
+    let mut bytes = [0; N];
+    hex::decode_to_slice(text, &mut bytes).ok()?;
+    Some(bytes)
+}
+
 /// 32 lower-case hex digits.
 pub fn id16(field: &str, value: &str) -> ApiResult<[u8; 16]> {
-    let id = hex::bytes(value).filter(|_| !value.bytes().any(|digit| digit.is_ascii_uppercase()));
+    let id = parse_hex(value).filter(|_| !value.bytes().any(|digit| digit.is_ascii_uppercase()));
     id.ok_or_else(|| ApiError::invalid(field, "must be 32 hex digits"))
 }
 
@@ -74,5 +80,18 @@ pub fn timestamp(at: TimeMs) -> Timestamp {
     Timestamp {
         seconds: i64::try_from(at.0 / 1_000).unwrap_or(i64::MAX),
         nanos: i32::try_from(at.0 % 1_000).unwrap_or_default() * 1_000_000,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn accepts_only_the_exact_number_of_hex_digits() {
+        assert_eq!(parse_hex("0aF0"), Some([0x0a, 0xf0]));
+        for bad in ["", "0a", "0aF", "0aF00", "0aF0 ", "+aF0", "0agg", "éa", "0aé"] {
+            assert_eq!(parse_hex::<2>(bad), None, "{bad}");
+        }
     }
 }

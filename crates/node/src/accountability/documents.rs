@@ -16,7 +16,6 @@ use super::AccountabilityService;
 use super::recipients::transfer::is_instrument;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::idempotency::random_id;
-use crate::hex;
 use crate::records::{self, retry_conflicts, unchanged};
 use crate::wire::{bounded, id16, optional_time, required, stored_time};
 
@@ -178,7 +177,7 @@ impl AccountabilityService {
             RecordName::new(Collection::Document, tenant, id),
             self.documents(tenant)?,
         );
-        if let Some(known) = existing.iter().find(|it| it.id == hex::text(&id)) {
+        if let Some(known) = existing.iter().find(|it| it.id == hex::encode(id)) {
             let is_retry = (known.kind, &known.sha256, &known.party) == (new.kind, &new.sha256, &new.party);
             return is_retry
                 .then(|| known.clone())
@@ -194,7 +193,7 @@ impl AccountabilityService {
         }
         let now = self.context.now();
         let document = Document {
-            id: hex::text(&id),
+            id: hex::encode(id),
             issue_time: new.issue_time.or(now),
             record_time: now,
             policy_version: policy.map_or(0, |policy| policy.version),

@@ -239,10 +239,6 @@ pub(super) fn split_row(encrypted: &[u8]) -> Result<(KeyRefs, &[u8]), DecodeErro
 mod tests {
     use super::*;
 
-    fn hex(bytes: &[u8]) -> String {
-        bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-    }
-
     /// Golden bytes: content encrypted today must remain readable for as long as its keys exist.
     #[test]
     fn content_encodings_match_golden_bytes() {
@@ -272,7 +268,7 @@ mod tests {
         };
         let section = encode_section(&[(0, &text), (1, &data), (2, &quote), (3, &attachment)]);
         assert_eq!(
-            hex(section.expose()),
+            hex::encode(section.expose()),
             "0104\
              00010368c3a90103626f62\
              010203612f6202090800\
@@ -286,8 +282,8 @@ mod tests {
             title: "t".into(),
             external_ref: "r-1".into(),
         };
-        assert_eq!(hex(&naming.encode()), "01017403722d31");
-        assert_eq!(hex(&encode_reference("v/1")), "0103762f31");
+        assert_eq!(hex::encode(naming.encode()), "01017403722d31");
+        assert_eq!(hex::encode(encode_reference("v/1")), "0103762f31");
     }
 
     #[test]

@@ -17,7 +17,7 @@ use super::tls::TlsFile;
 use super::vault::VaultFile;
 use super::web::WebFile;
 use super::{Config, ConfigError, Erasure, Limits, Listen, LogConfig, Member};
-use crate::hex;
+use crate::wire::parse_hex;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -184,7 +184,7 @@ fn default_data_groups() -> u32 {
 impl File {
     pub(super) fn read(self) -> Result<Config, ConfigError> {
         let realm =
-            hex::bytes(&self.realm).ok_or_else(|| ConfigError::field("realm", "must be 32 hex digits"))?;
+            parse_hex(&self.realm).ok_or_else(|| ConfigError::field("realm", "must be 32 hex digits"))?;
         let members = self.members.into_iter().enumerate();
         let members = members
             .map(|(index, member)| member.read(index))
@@ -218,7 +218,7 @@ impl File {
 
 impl MemberFile {
     fn read(self, index: usize) -> Result<Member, ConfigError> {
-        let Some(spki_sha256) = hex::bytes(&self.spki_sha256) else {
+        let Some(spki_sha256) = parse_hex(&self.spki_sha256) else {
             return Err(ConfigError::field(
                 &format!("members[{index}].spki_sha256"),
                 "must be 64 hex digits",

@@ -99,7 +99,7 @@ impl Holder {
     fn open(config: &Config, to: &Member, destroyed: CancellationToken) -> Result<Self, NodeError> {
         data_files::check_identity(config)?;
         let mark = config.data_dir.join(MARK_FILE);
-        let key: String = to.spki_sha256.iter().map(|byte| format!("{byte:02x}")).collect();
+        let key = hex::encode(to.spki_sha256);
         let line = format!("eunoe hand-over 1: to node {} with key {key}\n", to.node_id);
         match fs::read_to_string(&mark) {
             Ok(given) if given != line => return Err(NodeError::HandedOver(mark)),

@@ -17,7 +17,6 @@ use crate::accountability::ledger::buffer::HOUR_MS;
 use crate::accountability::ledger::entry::hour;
 use crate::accountability::rows::Rows;
 use crate::api_error::{ApiError, ApiResult};
-use crate::hex;
 use crate::page_token::{decode_cursor, encode_cursor};
 use crate::wire::stored_time;
 
@@ -188,7 +187,7 @@ impl AccountabilityService {
                 }
                 let open = found.last_mut().filter(|(_, ids)| ids.len() < CONVERSATIONS_MAX);
                 if let Some((_, ids)) = open.filter(|_| !entry.conversation.is_empty()) {
-                    ids.insert(hex::text(&entry.conversation));
+                    ids.insert(hex::encode(&entry.conversation));
                 }
             }
             if let Some(last) = rows

@@ -15,7 +15,6 @@ use crate::accountability::AccountabilityService;
 use crate::accountability::ledger::names::accessor;
 use crate::api_error::{ApiError, ApiResult};
 use crate::gate::subject::{ID_BYTES, TEXT_BYTES_MAX};
-use crate::hex;
 use crate::page_token::{decode_token, encode_token};
 use crate::records::{Opened, retry_conflicts, unchanged};
 use crate::wire::{bounded, id16, optional_time, stored_time, timestamp};
@@ -126,7 +125,7 @@ impl AccountabilityService {
         let aware =
             optional_time("aware_time", request.aware_time)?.unwrap_or(stored_time(self.context.now()));
         let mut breach = Breach {
-            id: hex::text(&id),
+            id: hex::encode(id),
             scope: request.scope,
             since_time: request.since_time,
             until_time: request.until_time,

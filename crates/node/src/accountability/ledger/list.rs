@@ -13,7 +13,6 @@ use super::names::accessor;
 use crate::api_error::ApiResult;
 use crate::chat::Caller;
 use crate::gate::subject::Subject;
-use crate::hex;
 use crate::page_token::{decode_cursor, encode_cursor};
 use crate::wire::{page_size, timestamp};
 
@@ -50,7 +49,7 @@ impl AccessLedger {
                 reads: entry.reads,
                 purpose: entry.purpose,
                 country: entry.country,
-                conversation_id: hex::text(&entry.conversation),
+                conversation_id: hex::encode(&entry.conversation),
                 recipient: entry.recipient,
             });
         }

@@ -12,7 +12,6 @@ use crate::accountability::keyed::keyed;
 use crate::api_error::ApiResult;
 use crate::chat::scan::Conversations;
 use crate::gate::subject::Subject;
-use crate::hex;
 
 /// Number of conversations that are searched for a person's reference.
 const CONVERSATIONS_MAX: usize = 64;
@@ -100,7 +99,7 @@ impl AccessLedger {
 
 /// Describes a reader without their reference.
 pub(in crate::accountability) fn accessor(tenant: &Tenant, role: &str, person: Option<Kid>) -> Accessor {
-    let pseudonym = person.map(|kid| hex::text(&keyed(tenant, "reader", &[&kid.0])[..6]));
+    let pseudonym = person.map(|kid| hex::encode(&keyed(tenant, "reader", &[&kid.0])[..6]));
     Accessor {
         role: role.to_owned(),
         pseudonym: pseudonym.unwrap_or_default(),

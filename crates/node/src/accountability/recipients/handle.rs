@@ -14,7 +14,6 @@ use crate::accountability::keyed::keyed;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Caller;
 use crate::gate::subject::Subject;
-use crate::hex;
 use crate::rights::attributes::check_count;
 use crate::wire::parse_hex;
 
@@ -31,7 +30,7 @@ fn seal(tenant: &Tenant, recipient: &str, kid: &[u8]) -> Vec<u8> {
 
 /// Returns a recipient's handle for a key id.
 pub(super) fn handle(tenant: &Tenant, recipient: &str, kid: &[u8]) -> String {
-    hex::text(&seal(tenant, recipient, kid))
+    hex::encode(seal(tenant, recipient, kid))
 }
 
 /// Returns the key id in a handle that was made for this recipient.

@@ -20,7 +20,6 @@ use crate::accountability::AccountabilityService;
 use crate::accountability::ledger::buffer::{Object, Visit};
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Caller;
-use crate::hex;
 use crate::page_token::{decode_cursor, encode_cursor};
 use crate::records::{Opened, conflict, rows_in};
 use crate::rights::family::stored_kid;
@@ -192,9 +191,9 @@ impl Pull<'_> {
             kind: item.kind,
             time: Some(timestamp(TimeMs(item.time_ms))),
             purposes: item.purposes.clone(),
-            conversation_id: hex::text(&item.conversation),
+            conversation_id: hex::encode(&item.conversation),
             seq: item.seq,
-            erasure_id: hex::text(&item.erasure),
+            erasure_id: hex::encode(&item.erasure),
             ..Notification::default()
         };
         if item.kind() == Kind::Erasure {

@@ -168,7 +168,6 @@ impl Cluster {
         let pending = self
             .control()
             .with_view(|view| control::pending_tls_key(view, row.id))??;
-        let hex = |key: [u8; 32]| key.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
         Ok(proto::Node {
             id: row.id.0,
             suspension: self.suspension(row.id)?,
@@ -180,8 +179,8 @@ impl Cluster {
                 .collect(),
             client_address: row.client_address,
             peer_address: row.peer_address,
-            spki_sha256: hex(row.spki_sha256),
-            pending_spki_sha256: pending.filter(|_| row.state.is_admitted()).map(hex),
+            spki_sha256: hex::encode(row.spki_sha256),
+            pending_spki_sha256: pending.filter(|_| row.state.is_admitted()).map(hex::encode),
             site: row.site,
             state: node_state.into(),
             reachable: state.is_some(),
