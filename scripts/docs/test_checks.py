@@ -52,6 +52,7 @@ class LinksTest(unittest.TestCase):
 class WordingTest(unittest.TestCase):
     def problems(self, path: str, text: str) -> list[str]:
         glossary = "# Glossary\n\n## Public names\n\n| `JudgeNode`, `silent`, `--patience` | Meaning |\n"
+        glossary += "\n## Former names\n\n| `dark_after_ms` | `keys_wiped_after_ms` |\n"
         return list(wording.problems({wording.GLOSSARY: glossary, path: text}))
 
     def test_accepts_standard_usage_and_public_names(self) -> None:
@@ -76,6 +77,7 @@ class WordingTest(unittest.TestCase):
             ("a.rs", "const IS_UNDER_WAY: bool = true;", '"UNDER_WAY"'),
             ("a.rs", "// It stops at\n// once.", "immediately"),
             ("a.rs", "fn judge_certificate() {}", '"judge"'),
+            ("a.rs", "dark_after_ms(1);", '"dark"'),
             ("a.rs", "let silent = 1;", '"silent"'),
             ("a.rs", "let silent_nodes = verdict.silent;", '"silent"'),
             ("a.sh", "# wording: fixed\n\nfolder=1", "a.sh:3"),

@@ -7,6 +7,8 @@ Usage: wording.py [ROOT]. A refused term passes in two cases:
   to prose.
 * Its line or the line before contains the marker below, for frozen text and test data. In Markdown, a marker on the
   line before a code block covers the block.
+
+The glossary's last section, which lists former names, is not checked and admits no name elsewhere.
 """
 
 import re
@@ -105,6 +107,8 @@ class Checker:
 def problems(files: Files) -> Iterator[str]:
     checker = Checker(public_names(files.get(GLOSSARY, "")))
     for path, text in files.items():
+        if path == GLOSSARY:
+            text = text.partition("\n## Former names")[0]
         if not SKIPPED.search(path):
             yield from checker.problems(path, text)
 

@@ -8,7 +8,7 @@ use crate::leaf::Leaf;
 
 /// The kind of key that leaked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Surfaced {
+pub enum LeakedKind {
     /// The key of a subject, a conversation, a day or a tenant.
     Key,
     /// The root key of an epoch.
@@ -16,7 +16,7 @@ pub enum Surfaced {
 }
 
 /// Parses a file of 32 bytes: raw, or as hexadecimal or base64 with optional surrounding whitespace.
-pub fn surfaced_bytes(file: &[u8]) -> Option<[u8; 32]> {
+pub fn parse_secret(file: &[u8]) -> Option<[u8; 32]> {
     if let Ok(bytes) = file.try_into() {
         return Some(bytes);
     }
@@ -33,9 +33,9 @@ fn decode_hex(text: &str) -> Option<[u8; 32]> {
 
 /// Proof that the log claimed the destruction of a key that has leaked.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Conviction {
+pub struct Disproof {
     /// The kind of key.
-    pub surfaced: Surfaced,
+    pub surfaced: LeakedKind,
     /// The last epoch in which the key was in use.
     pub epoch: u64,
     /// The index of the entry that commits to the key.
@@ -48,14 +48,14 @@ pub struct Conviction {
 
 /// Scans entries for a destruction claim that 32 leaked bytes disprove. Give it, in order, the entries of a
 /// log with a verified checkpoint or of a valid receipt.
-pub struct Suspicion {
+pub struct LeakScanner {
     kc: [u8; 32],
     root_commit: [u8; 32],
-    found: Option<(Surfaced, u64, u64, Vec<u8>)>,
+    found: Option<(LeakedKind, u64, u64, Vec<u8>)>,
     destroyed: Option<u64>,
 }
 
-impl Suspicion {
+impl LeakScanner {
     /// Creates a scanner for the leaked bytes.
     pub fn new(bytes: &[u8; 32]) -> Self {
         Self {
@@ -67,15 +67,15 @@ impl Suspicion {
     }
 
     /// Scans the next entry.
-    pub fn look_at(&mut self, index: u64, entry: &[u8]) -> Result<(), JsonError> {
+    pub fn scan(&mut self, index: u64, entry: &[u8]) -> Result<(), JsonError> {
         match Leaf::parse(entry)? {
             Leaf::KeyErased { key, .. } if key.kc == self.kc => {
-                self.find(Surfaced::Key, key.epoch, index, entry);
+                self.find(LeakedKind::Key, key.epoch, index, entry);
             }
             Leaf::Genesis { root, .. } | Leaf::EpochSwitch { root, .. }
                 if root.root_commit == self.root_commit =>
             {
-                self.find(Surfaced::Root, root.epoch, index, entry);
+                self.find(LeakedKind::Root, root.epoch, index, entry);
             }
             Leaf::EpochDestroyed { destroyed_before, .. } => {
                 // Keep the first entry that makes the claim.
@@ -115,7 +115,14 @@ impl Suspicion {
         Ok(())
     }
 
-    fn find(&mut self, surfaced: Surfaced, epoch: u64, index: u64, entry: &[u8]) {
+    /// The former name of [`Self::scan`].
+    #[doc(hidden)]
+    // wording: fixed
+    pub fn look_at(&mut self, index: u64, entry: &[u8]) -> Result<(), JsonError> {
+        self.scan(index, entry)
+    }
+
+    fn find(&mut self, surfaced: LeakedKind, epoch: u64, index: u64, entry: &[u8]) {
         if self.found.is_none() {
             self.found = Some((surfaced, epoch, index, entry.to_vec()));
         }
@@ -127,10 +134,10 @@ impl Suspicion {
     }
 
     /// Returns the disproof, if an entry commits to the bytes and a later one claims their destruction.
-    pub fn finish(self) -> Option<Conviction> {
+    pub fn finish(self) -> Option<Disproof> {
         let (surfaced, epoch, index, leaf) = self.found?;
         let destroyed_index = self.destroyed?;
-        Some(Conviction {
+        Some(Disproof {
             surfaced,
             epoch,
             index,

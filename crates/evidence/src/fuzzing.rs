@@ -6,9 +6,9 @@ use eunoe_types::DecodeError;
 use eunoe_types::fuzzing::{Bytes, Form, Reader, text};
 
 use crate::{
-    AddCheckpoint, Checkpoint, Monitor, Note, Object, Policy, Proof, Receipt, ResidencyReport,
-    SignedCheckpoint, Suspicion, Ticket, TileId, TileKind, VerifierKey, WitnessAnswer, decode_entries,
-    decode_hashes, encode_entries, encode_hashes,
+    AddCheckpoint, Checkpoint, LeakScanner, Monitor, Note, Object, Policy, Proof, Receipt, ResidencyReport,
+    SignedCheckpoint, Ticket, TileId, TileKind, VerifierKey, WitnessAnswer, decode_entries, decode_hashes,
+    encode_entries, encode_hashes,
 };
 
 /// Formats in which each value has exactly one encoding.
@@ -75,10 +75,10 @@ fn monitor_lines(lines: &[u8]) -> bool {
     let Ok(mut monitor) = Monitor::new("eunoe/07070707070707070707070707070707") else {
         return false;
     };
-    let mut scanner = Suspicion::new(&[0; 32]);
+    let mut scanner = LeakScanner::new(&[0; 32]);
     let mut invalid = 0;
     for (index, line) in (0..).zip(lines.split(|byte| *byte == b'\n')) {
-        let is_read = scanner.look_at(index, line).is_ok();
+        let is_read = scanner.scan(index, line).is_ok();
         let is_quiet = monitor.feed(index, line).is_ok_and(|alarms| alarms.is_empty());
         invalid += usize::from(!is_read || !is_quiet);
     }

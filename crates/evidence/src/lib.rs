@@ -31,7 +31,7 @@ pub use checkpoint::{
     Checkpoint, CheckpointError, ConsistencyError, ORIGIN_BYTES_MAX, SignedCheckpoint, prove_consistency,
     verify_consistency,
 };
-pub use disproof::{Conviction, Surfaced, Suspicion, surfaced_bytes};
+pub use disproof::{Disproof, LeakScanner, LeakedKind, parse_secret};
 pub use distance::{Coordinates, CoordinatesError, reach_km};
 pub use encoding::SIZE_MAX;
 /// Merkle trees, leaf hashes and raw proofs.
@@ -39,8 +39,8 @@ pub use eunoe_merkle as merkle;
 pub use json::{JSON_BYTES_MAX, JSON_DEPTH_MAX, JSON_NUMBER_MAX, JsonError, Object, Value};
 pub use key::{KEY_NAME_BYTES_MAX, KeyError, KeyId, KeyName, SignatureError, SignatureType, VerifierKey};
 pub use leaf::{
-    AttestationError, Evidence, Kind, Process, Statement, VERDICT_MS, VaultClass, attested_message,
-    dark_after_ms,
+    APPROVAL_VALIDITY_MS, AttestationError, Evidence, Kind, Process, Statement, VaultClass, attested_message,
+    keys_wiped_after_ms,
 };
 pub use log_keys::{LOG_KEYS_MAX, LogKeyError, LogKeys};
 pub use logged::{
@@ -54,19 +54,19 @@ pub use monitor::{
 };
 pub use note::{NOTE_BYTES_MAX, Note, NoteError, SIGNATURES_MAX, SignatureLine, Signed, UntrustedNote};
 pub use policy::{
-    Agreement, Cosigned, GROUPS_MAX, LOGS_MAX, OWN_WORDS_LINE, POLICY_BYTES_MAX, Policy, PolicyError,
+    ATTESTATIONS_ONLY_LINE, Agreement, Cosigned, GROUPS_MAX, LOGS_MAX, POLICY_BYTES_MAX, Policy, PolicyError,
     PolicyLineError, Refused, WITNESSES_MAX,
 };
 pub use proof::{PROOF_HASHES_MAX, Proof, ProofError, Unproved};
 pub use receipt::{
-    ASSUMPTIONS, AssembleError, Assumption, Clause, Failed, Grade, Kept, RECEIPT_BYTES_MAX,
-    RECEIPT_ENTRIES_MAX, Receipt, ReceiptEntry, ReceiptError, ReceiptFacts, TICKET_BYTES_MAX, Ticket,
-    TicketError, Verdict, nonce_commitment, subject_commitment, verify,
+    ASSUMPTIONS, AssembleError, Assumption, Clause, Failed, Grade, RECEIPT_BYTES_MAX, RECEIPT_ENTRIES_MAX,
+    Receipt, ReceiptEntry, ReceiptError, ReceiptFacts, RequesterProof, TICKET_BYTES_MAX, Ticket, TicketError,
+    Verdict, nonce_commitment, subject_commitment, verify,
 };
 pub use residency::{
-    Claims, Contradiction, DataDistance, Distance, Document, KeyChange, LAYERS, Layer, NodeHistory, NotShown,
-    RESIDENCY_BYTES_MAX, RESIDENCY_ENTRIES_MAX, Residency, ResidencyError, ResidencyReport, Sink, SiteRecord,
-    Suspended, Transfer, Verdicts,
+    Approvals, Claims, Contradiction, DataDistance, Distance, Document, KeyChange, LAYERS, Layer,
+    NodeHistory, NotShown, RESIDENCY_BYTES_MAX, RESIDENCY_ENTRIES_MAX, Residency, ResidencyError,
+    ResidencyReport, Sink, SiteRecord, Suspended, Transfer,
 };
 pub use signer::{Cosigner, LogKey, SignError};
 pub use tile::{
@@ -77,4 +77,18 @@ pub use tile::{
 pub use witness::{
     ADD_CHECKPOINT_BYTES_MAX, AddCheckpoint, AddCheckpointError, AnswerError, Refusal, SIZE_CONTENT_TYPE,
     TreeHead, Witness, WitnessAnswer, Witnessed,
+};
+
+// Former names, which programs written for earlier releases use.
+#[doc(hidden)]
+pub use self::{
+    APPROVAL_VALIDITY_MS as VERDICT_MS,
+    ATTESTATIONS_ONLY_LINE as OWN_WORDS_LINE, // wording: fixed
+    Approvals as Verdicts,
+    Disproof as Conviction, // wording: fixed
+    LeakScanner as Suspicion,
+    LeakedKind as Surfaced,
+    RequesterProof as Kept,
+    keys_wiped_after_ms as dark_after_ms, // wording: fixed
+    parse_secret as surfaced_bytes,
 };

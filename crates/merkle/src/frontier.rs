@@ -37,13 +37,13 @@ impl Frontier {
 
     /// Appends a leaf hash. Each subtree that it completes is merged into one hash.
     pub fn append(&mut self, leaf: Hash) {
-        self.append_and_tell(leaf, |_, _, _| {});
+        self.append_with(leaf, |_, _, _| {});
     }
 
     /// Appends a leaf hash and calls `on_subtree` for each subtree of two or more leaves that it completes.
     /// The arguments are the subtree's level (the base-2 logarithm of its leaf count), its index within that
     /// level, and its hash.
-    pub fn append_and_tell(&mut self, leaf: Hash, mut on_subtree: impl FnMut(u32, u64, &Hash)) {
+    pub fn append_with(&mut self, leaf: Hash, mut on_subtree: impl FnMut(u32, u64, &Hash)) {
         let mut hash = leaf;
         for level in 1..=self.size.trailing_ones() {
             if let Some(left) = self.subtrees.pop() {
@@ -54,6 +54,13 @@ impl Frontier {
         self.subtrees.push(hash);
         // 2^64 leaves are unreachable in practice.
         self.size = self.size.saturating_add(1);
+    }
+
+    /// The former name of [`Self::append_with`].
+    #[doc(hidden)]
+    // wording: fixed
+    pub fn append_and_tell(&mut self, leaf: Hash, on_subtree: impl FnMut(u32, u64, &Hash)) {
+        self.append_with(leaf, on_subtree);
     }
 
     /// The root of the tree.

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use eunoe_evidence::{Failed, Kept, Kind, Policy, Receipt, Ticket, Verdict};
+use eunoe_evidence::{Failed, Kind, Policy, Receipt, RequesterProof, Ticket, Verdict};
 use serde_json::{Value, json};
 
 use crate::annex::{self, AnnexReport};
@@ -43,7 +43,7 @@ impl VerifiedReceipt {
         let unproved = |failed: Failed| Unproved::new(failed.clause().name(), failed);
         let receipt = Receipt::parse(&saved::document(receipt));
         let receipt = receipt.map_err(|error| Unproved::new("receipt", error))?;
-        let requester_proof = Kept {
+        let requester_proof = RequesterProof {
             ticket: checks.ticket.as_ref(),
             nonce: checks.nonce.as_ref(),
         };

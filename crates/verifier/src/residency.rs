@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use eunoe_evidence::{
-    Agreement, Claims, Distance, Document, KeyChange, LAYERS, NodeHistory, Policy, Residency,
-    ResidencyReport, SiteRecord, Suspended, Transfer, Verdicts,
+    Agreement, Approvals, Claims, Distance, Document, KeyChange, LAYERS, NodeHistory, Policy, Residency,
+    ResidencyReport, SiteRecord, Suspended, Transfer,
 };
 use serde_json::{Value, json};
 
@@ -142,7 +142,7 @@ fn key_change_json(one: &KeyChange) -> Value {
 
 fn key_change_text(one: &KeyChange) -> String {
     let (key, announced) = (hex(&one.spki_sha256), time(one.announced_ms));
-    let Verdicts { by, of } = &one.verdicts;
+    let Approvals { by, of } = &one.verdicts;
     let used = match one.used_ms {
         Some(used) => format!("used from {}", time(used)),
         None => "no use recorded".to_owned(),
@@ -247,7 +247,7 @@ fn node_text((id, node): (&u64, &NodeHistory)) -> Vec<String> {
         printable(&node.site),
         time(node.admitted_ms)
     )];
-    lines.extend(node.verdicts.as_ref().map(|Verdicts { by, of }| {
+    lines.extend(node.verdicts.as_ref().map(|Approvals { by, of }| {
         let (count, by) = (by.len(), list(by));
         format!("  {count} of {of} nodes approved its certificate: {by}")
     }));

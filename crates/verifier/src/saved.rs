@@ -1,6 +1,6 @@
 //! Reads files as they were before an editor or a shell saved them.
 
-use eunoe_evidence::{Policy, Ticket, surfaced_bytes};
+use eunoe_evidence::{Policy, Ticket, parse_secret};
 use eunoe_types::text_file;
 
 use crate::unproved::Unproved;
@@ -22,7 +22,7 @@ pub fn document(saved: &[u8]) -> Vec<u8> {
 pub fn secret(saved: &[u8]) -> Option<[u8; 32]> {
     // Only the unchanged file can be the raw form.
     let text = Some(text_file::normalize(saved)).filter(|text| text.len() != 32);
-    surfaced_bytes(saved).or_else(|| surfaced_bytes(&text?))
+    parse_secret(saved).or_else(|| parse_secret(&text?))
 }
 
 /// Reads an erasure ticket.

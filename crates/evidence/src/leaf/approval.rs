@@ -4,7 +4,7 @@ use super::{Signed, Statement};
 use crate::json::{JsonError, Object};
 
 /// How long an approval is valid, in milliseconds. The candidate must be admitted within one day.
-pub const VERDICT_MS: u64 = 24 * 3_600_000;
+pub const APPROVAL_VALIDITY_MS: u64 = 24 * 3_600_000;
 
 /// A node's attestation that a certificate with this key names the candidate at this site and chains to the
 /// node's trusted CAs.

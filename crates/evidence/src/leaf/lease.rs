@@ -10,7 +10,7 @@ const WIPE_MS: u64 = 2_000;
 
 /// Returns the milliseconds after which a process holds no keys in memory, if its leases last at most
 /// `lease_ms` and none was granted in the meantime.
-pub fn dark_after_ms(lease_ms: u64) -> u64 {
+pub fn keys_wiped_after_ms(lease_ms: u64) -> u64 {
     let drift_ms = lease_ms / DRIFT_DIVISOR;
     lease_ms.saturating_add(drift_ms).saturating_add(WIPE_MS)
 }
@@ -38,6 +38,6 @@ impl LeasedProcess {
         } else {
             0
         };
-        waited_for.node == self.process.node && waited_ms >= dark_after_ms(required_ms)
+        waited_for.node == self.process.node && waited_ms >= keys_wiped_after_ms(required_ms)
     }
 }

@@ -8,11 +8,11 @@ mod read;
 mod round_trips;
 mod signature;
 
+pub use approval::APPROVAL_VALIDITY_MS;
 pub(crate) use approval::Approval;
-pub use approval::VERDICT_MS;
 pub(crate) use attestation::Attestation;
 pub(crate) use lease::LeasedProcess;
-pub use lease::dark_after_ms;
+pub use lease::keys_wiped_after_ms;
 pub(crate) use next_log_key::NextLogKey;
 pub(crate) use read::role_of;
 use read::{process, type_error};

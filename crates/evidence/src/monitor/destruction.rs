@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::commitments::Commitments;
 use super::{MonitorError, Problem};
 use crate::json::JSON_NUMBER_MAX;
-use crate::leaf::{LeasedProcess, Process, Root, Sharing, dark_after_ms};
+use crate::leaf::{LeasedProcess, Process, Root, Sharing, keys_wiped_after_ms};
 
 /// Maximum number of nodes, including removed ones.
 pub const MONITOR_NODES_MAX: usize = 100_000;
@@ -292,7 +292,7 @@ impl DestructionStatus {
     /// leases.
     pub(super) fn expire(&mut self, epoch: u64, process: Process, waited_ms: u64) -> bool {
         match self.nodes.get_mut(&process.node) {
-            Some(node) if node.boot == process.boot && waited_ms >= dark_after_ms(node.lease_ms) => {
+            Some(node) if node.boot == process.boot && waited_ms >= keys_wiped_after_ms(node.lease_ms) => {
                 node.lease_expiry = node.lease_expiry.max(epoch);
                 true
             }

@@ -23,7 +23,7 @@ pub const GROUPS_MAX: usize = 32;
 
 /// The line that makes a policy reject an operator's evidence in place of a node's attestation. Other
 /// programs, which do not handle receipts, treat it as a comment.
-pub const OWN_WORDS_LINE: &str = "# eunoe: own words only";
+pub const ATTESTATIONS_ONLY_LINE: &str = "# eunoe: own words only";
 
 /// Why a policy file is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -187,9 +187,16 @@ impl Policy {
         &self.sha256
     }
 
-    /// Whether the policy contains [`OWN_WORDS_LINE`].
-    pub fn takes_own_words_only(&self) -> bool {
+    /// Whether the policy contains [`ATTESTATIONS_ONLY_LINE`].
+    pub fn accepts_attestations_only(&self) -> bool {
         self.attestations_only
+    }
+
+    /// The former name of [`Self::accepts_attestations_only`].
+    #[doc(hidden)]
+    // wording: fixed
+    pub fn takes_own_words_only(&self) -> bool {
+        self.accepts_attestations_only()
     }
 
     /// The keys and URLs of the logs.

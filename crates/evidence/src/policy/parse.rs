@@ -1,7 +1,7 @@
 //! Parses a policy file line by line (tlog-policy, *Policy file syntax and structure*).
 
 use super::{
-    Definition, DefinitionKind, GROUPS_MAX, LOGS_MAX, Log, OWN_WORDS_LINE, POLICY_BYTES_MAX, Policy,
+    ATTESTATIONS_ONLY_LINE, Definition, DefinitionKind, GROUPS_MAX, LOGS_MAX, Log, POLICY_BYTES_MAX, Policy,
     PolicyError, PolicyLineError, WITNESSES_MAX, WitnessKey,
 };
 use crate::encoding::decimal;
@@ -49,7 +49,7 @@ struct PolicyParser {
 
 impl PolicyParser {
     fn line(&mut self, line: &str) -> LineResult {
-        self.attestations_only |= line == OWN_WORDS_LINE;
+        self.attestations_only |= line == ATTESTATIONS_ONLY_LINE;
         let mut tokens = line.split([' ', '\t']).filter(|token| !token.is_empty());
         let Some(keyword) = tokens.next().filter(|token| !token.starts_with('#')) else {
             return Ok(());

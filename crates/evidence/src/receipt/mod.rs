@@ -19,7 +19,7 @@ use crate::proof::{Proof, ProofError};
 pub use assumptions::{ASSUMPTIONS, Assumption};
 pub use failure::{Clause, Failed};
 pub use ticket::{TICKET_BYTES_MAX, Ticket, TicketError, subject_commitment};
-pub use verdict::{Kept, Verdict, nonce_commitment, verify};
+pub use verdict::{RequesterProof, Verdict, nonce_commitment, verify};
 
 /// Maximum size of a receipt in bytes.
 pub const RECEIPT_BYTES_MAX: usize = 1024 * 1024;

@@ -2,11 +2,11 @@
 
 use super::history::{Contradiction, EntryError, Residency};
 use crate::json::Object;
-use crate::leaf::{Approval, VERDICT_MS};
+use crate::leaf::{APPROVAL_VALIDITY_MS, Approval};
 
 /// The nodes that approved a node before its admission.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Verdicts {
+pub struct Approvals {
     /// The approvers, ordered by id.
     pub by: Vec<u64>,
     /// The number of eligible approvers according to the log: all nodes except those that only hold root key
@@ -34,9 +34,9 @@ impl Residency {
         id: u64,
         (site, spki_sha256, time_ms): (&str, [u8; 32], u64),
         approvers: Option<u64>,
-    ) -> Result<Option<Verdicts>, Contradiction> {
+    ) -> Result<Option<Approvals>, Contradiction> {
         let applies_to_new = |approval: &Approval| {
-            let is_fresh = time_ms.abs_diff(approval.time_ms) <= VERDICT_MS;
+            let is_fresh = time_ms.abs_diff(approval.time_ms) <= APPROVAL_VALIDITY_MS;
             is_fresh && (&*approval.site, approval.spki_sha256) == (site, spki_sha256)
         };
         let approvals = self
@@ -47,7 +47,7 @@ impl Residency {
         let by: Vec<u64> = by.map(|(approver, _)| approver).collect();
         let starts_incarnation = self.restored > 0 && self.nodes.values().all(|node| node.is_removed);
         match approvers {
-            Some(of) if 2 * by.len() as u64 > of => Ok(Some(Verdicts { by, of })),
+            Some(of) if 2 * by.len() as u64 > of => Ok(Some(Approvals { by, of })),
             None if starts_incarnation || !self.requires_approvals => Ok(None),
             Some(_) | None => Err(Contradiction::NotJudged(id)),
         }

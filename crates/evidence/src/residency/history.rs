@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Distance, KeyChange, ResidencyError, Verdicts};
+use super::{Approvals, Distance, KeyChange, ResidencyError};
 use crate::distance::Coordinates;
 use crate::json::{JsonError, Object};
 use crate::leaf::{Approval, role_of};
@@ -64,7 +64,7 @@ pub struct NodeHistory {
     pub admitted_ms: u64,
     /// The approvals for its admission. `None` if none were required: it bootstrapped the cluster or a new
     /// incarnation, or joined before approvals were required.
-    pub verdicts: Option<Verdicts>,
+    pub verdicts: Option<Approvals>,
     /// Whether it was permanently removed. The log records the order of removals, but not their time.
     pub is_removed: bool,
     /// Jurisdiction claims about it, oldest first.

@@ -1,6 +1,6 @@
 //! Changes to a node's TLS key. A node may change only to the last key that a majority approved for it.
 
-use super::Verdicts;
+use super::Approvals;
 use super::history::{Contradiction, EntryError, Residency};
 use crate::json::Object;
 
@@ -15,7 +15,7 @@ pub struct KeyChange {
     /// When it was announced, in milliseconds since the Unix epoch.
     pub announced_ms: u64,
     /// The approvals of its certificate.
-    pub verdicts: Verdicts,
+    pub verdicts: Approvals,
     /// When the node started to use it, which retired the previous key. `None` if it has not.
     pub used_ms: Option<u64>,
 }

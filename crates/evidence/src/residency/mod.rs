@@ -22,7 +22,7 @@ use crate::leaf::{AttestationError, role_of};
 use crate::policy::{Agreement, Policy, Refused};
 use crate::proof::{Proof, ProofError};
 
-pub use approvals::Verdicts;
+pub use approvals::Approvals;
 pub use history::{
     Claims, Contradiction, Document, NodeHistory, Residency, Sink, SiteRecord, Suspended, Transfer,
 };

@@ -1,7 +1,9 @@
 //! A node is admitted with approvals from a majority of the others. A report lists the approvers, and is
 //! valid only if there are enough.
 
-use eunoe_evidence::{AttestationError, Contradiction, Problem, ResidencyError, VERDICT_MS, Verdicts};
+use eunoe_evidence::{
+    APPROVAL_VALIDITY_MS, Approvals, AttestationError, Contradiction, Problem, ResidencyError,
+};
 
 use crate::log_fixture::{LogFixture, attest_key, base64, node_keys, restored, signed};
 use crate::monitors::run_monitor;
@@ -50,7 +52,7 @@ fn refusal(later_entries: Vec<String>) -> ResidencyError {
 fn report_lists_the_approvers_of_a_node() {
     let later_entries = vec![approval(1), approval(3), admitted_of(3, 4)];
     let residency = shown(&report(&after(later_entries)).unwrap());
-    let verdicts = Verdicts {
+    let verdicts = Approvals {
         by: vec![1, 3],
         of: 3,
     };
@@ -65,7 +67,7 @@ fn report_lists_the_approvers_of_a_node() {
 fn too_few_approvals_fail_the_report() {
     let admission = || admitted_of(3, 4);
     let other = |what| vec![approval(1), approval_signed_by(2, 2, what), admission()];
-    let late = ADMITTED + VERDICT_MS;
+    let late = ADMITTED + APPROVAL_VALIDITY_MS;
     assert!(report(&after(other((4, SITE, late)))).is_ok());
     for (name, later_entries) in [
         ("one of three", vec![approval(1), admission()]),

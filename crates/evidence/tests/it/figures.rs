@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use eunoe_evidence::{Attester, Kept, Receipt, Statement, verify};
+use eunoe_evidence::{Attester, Receipt, RequesterProof, Statement, verify};
 
 use crate::log_fixture::{LogFixture, REALM, policy};
 
@@ -68,7 +68,7 @@ fn print_verification_time() {
     let policy = policy();
     let receipt = time(|| {
         let receipt = Receipt::parse(text.as_bytes()).unwrap();
-        assert!(verify(&receipt, &policy, Kept::default()).is_ok());
+        assert!(verify(&receipt, &policy, RequesterProof::default()).is_ok());
     });
     println!(
         "a signature: {} µs; a receipt: {} µs, {:.0} times as long",

@@ -1,7 +1,9 @@
 //! Golden files that other teams can test against and that no release may change. Ed25519 is deterministic,
 //! so the seeds (`world.rs`) and timestamps determine every byte.
 
-use eunoe_evidence::{AddCheckpoint, Kept, Object, Policy, Proof, Receipt, SignedCheckpoint, Ticket, verify};
+use eunoe_evidence::{
+    AddCheckpoint, Object, Policy, Proof, Receipt, RequesterProof, SignedCheckpoint, Ticket, verify,
+};
 
 use crate::log_fixture::{self, LogFixture};
 use crate::world::{
@@ -71,7 +73,7 @@ fn golden_receipt_verifies() {
     let receipt = Receipt::parse(include_bytes!("golden/threshold.eunoe-receipt")).unwrap();
     let policy = Policy::parse(include_bytes!("golden/receipt-policy")).unwrap();
     let ticket = Ticket::parse(include_bytes!("golden/erasure-ticket")).unwrap();
-    let requester_proof = Kept {
+    let requester_proof = RequesterProof {
         ticket: Some(&ticket),
         nonce: Some(&log_fixture::NONCE),
     };

@@ -2,7 +2,7 @@
 //! destruction claim.
 
 use eunoe_evidence::{
-    AttestationError, Checkpoint, Monitor, MonitorError, Problem, Surfaced, Suspicion, surfaced_bytes,
+    AttestationError, Checkpoint, LeakScanner, LeakedKind, Monitor, MonitorError, Problem, parse_secret,
 };
 
 use crate::log_fixture::{
@@ -437,10 +437,10 @@ fn monitor_follows_the_log_into_the_next_incarnation() {
     );
 }
 
-fn scan_for_leak(fixture: &LogFixture, bytes: &[u8; 32]) -> (bool, Option<(Surfaced, u64, String)>) {
-    let mut scanner = Suspicion::new(bytes);
+fn scan_for_leak(fixture: &LogFixture, bytes: &[u8; 32]) -> (bool, Option<(LeakedKind, u64, String)>) {
+    let mut scanner = LeakScanner::new(bytes);
     for (index, leaf) in (0..).zip(fixture.leaves()) {
-        scanner.look_at(index, &leaf).unwrap();
+        scanner.scan(index, &leaf).unwrap();
     }
     let is_known = scanner.is_known();
     let result = scanner.finish().map(|disproof| {
@@ -468,11 +468,11 @@ fn p6_leaked_key_or_root_disproves_destruction() {
     };
     assert_eq!(
         scan_for_leak(&fixture, &KEY),
-        (true, Some((Surfaced::Key, 0, leaf("erased"))))
+        (true, Some((LeakedKind::Key, 0, leaf("erased"))))
     );
     assert_eq!(
         scan_for_leak(&fixture, &OLD_ROOT),
-        (true, Some((Surfaced::Root, 0, leaf("genesis"))))
+        (true, Some((LeakedKind::Root, 0, leaf("genesis"))))
     );
 }
 
@@ -494,7 +494,7 @@ fn p6_leaked_key_parses_as_raw_hex_or_base64() {
         format!("{}\n", "AB".repeat(32)).into_bytes(),
         format!("{}\n", base64(&key)).into_bytes(),
     ] {
-        assert_eq!(surfaced_bytes(&file), Some(key));
+        assert_eq!(parse_secret(&file), Some(key));
     }
     for file in [
         &b"ab"[..],
@@ -502,6 +502,6 @@ fn p6_leaked_key_parses_as_raw_hex_or_base64() {
         "ä".repeat(32).as_bytes(),
         "+a".repeat(32).as_bytes(),
     ] {
-        assert_eq!(surfaced_bytes(file), None);
+        assert_eq!(parse_secret(file), None);
     }
 }

@@ -12,7 +12,7 @@ use axum::routing::get;
 use eunoe_core::StateView;
 use eunoe_core::control::{self, Command, LogTree, Reply};
 use eunoe_evidence::{
-    Checkpoint, Failed, Kept, Policy, Proof, ResidencyError, SignedCheckpoint, TileId, TileKind,
+    Checkpoint, Failed, Policy, Proof, RequesterProof, ResidencyError, SignedCheckpoint, TileId, TileKind,
     encode_entries, encode_hashes, tile_hashes,
 };
 use eunoe_node::context::NodeContext;
@@ -204,7 +204,7 @@ impl Audit for TransparencyLog {
         let sha256 = *policy.sha256();
         let receipt = self.read(move |view| receipts::assemble(view, (&erasure, &entries), &signed, sha256));
         match receipt.await? {
-            Ok(receipt) => match eunoe_evidence::verify(&receipt, &policy, Kept::default()) {
+            Ok(receipt) => match eunoe_evidence::verify(&receipt, &policy, RequesterProof::default()) {
                 // Under this policy, a node without an attestation has destroyed nothing, whatever evidence
                 // an operator holds.
                 Err(Failed::OnEvidence { .. }) => Err(AuditError::NotDestroyed),

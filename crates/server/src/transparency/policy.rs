@@ -1,7 +1,7 @@
 //! The verification policy that this cluster publishes (C2SP tlog-policy).
 
 use eunoe_core::control::{GenesisRow, NodeKeys};
-use eunoe_evidence::{OWN_WORDS_LINE, SignatureType, VerifierKey};
+use eunoe_evidence::{ATTESTATIONS_ONLY_LINE, SignatureType, VerifierKey};
 use eunoe_node::config::AuditConfig;
 use eunoe_node::custody::attester::{cosigner, origin};
 use eunoe_types::Fault;
@@ -18,7 +18,7 @@ pub(super) fn policy(
     let key = key.map_err(|_| Fault::broken("the transparency log's public key is invalid"))?;
     let mut policy = String::new();
     if audit.own_words_only {
-        policy += &format!("{OWN_WORDS_LINE}\n");
+        policy += &format!("{ATTESTATIONS_ONLY_LINE}\n");
     }
     policy += &format!("log {key}\n");
     if signers.is_empty() {

@@ -7,7 +7,7 @@ use eunoe_cli_common::evidence::{read_checkpoint, read_log, read_policy, unprove
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::options::Global;
 use eunoe_cli_common::{files, output};
-use eunoe_evidence::{Conviction, Surfaced, Suspicion};
+use eunoe_evidence::{Disproof, LeakScanner, LeakedKind};
 use eunoe_verifier::receipt::{ReceiptChecks, VerifiedReceipt};
 use serde_json::json;
 
@@ -38,9 +38,9 @@ struct ClaimSource {
 /// Searches for the destruction claim that a leaked key disproves.
 pub(crate) fn run(global: &Global, args: &DisproofArgs) -> Result<(), Failure> {
     let leaked = files::read_secret(&args.surfaced)?;
-    let mut scanner = Suspicion::new(&leaked);
-    let scan_entry = |scanner: &mut Suspicion, index: u64, entry: &[u8]| {
-        let result = scanner.look_at(index, entry);
+    let mut scanner = LeakScanner::new(&leaked);
+    let scan_entry = |scanner: &mut LeakScanner, index: u64, entry: &[u8]| {
+        let result = scanner.scan(index, entry);
         result.map_err(|error| unproved("entries", &format!("entry {index}: {error}")))
     };
     if let Some(path) = &args.against.receipt {
@@ -68,10 +68,10 @@ pub(crate) fn run(global: &Global, args: &DisproofArgs) -> Result<(), Failure> {
     }
 }
 
-fn print_disproof(global: &Global, disproof: &Conviction) -> Result<(), Failure> {
+fn print_disproof(global: &Global, disproof: &Disproof) -> Result<(), Failure> {
     let what = match disproof.surfaced {
-        Surfaced::Key => "key",
-        Surfaced::Root => "root",
+        LeakedKind::Key => "key",
+        LeakedKind::Root => "root",
     };
     // An entry that parsed successfully is ASCII.
     let leaf = String::from_utf8_lossy(&disproof.leaf);

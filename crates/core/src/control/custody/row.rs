@@ -284,7 +284,7 @@ impl HolderRow {
 
     /// Returns how long after its last possible lease grant the process certainly holds no keys.
     pub fn lease_expiry_ms(&self) -> u64 {
-        eunoe_evidence::dark_after_ms(self.lease_ms)
+        eunoe_evidence::keys_wiped_after_ms(self.lease_ms)
     }
 
     pub(crate) fn key(node: NodeId) -> Vec<u8> {

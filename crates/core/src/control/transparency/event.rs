@@ -196,7 +196,7 @@ pub(crate) fn is_stored_level(level: u32) -> bool {
 /// Appends a leaf to the tree and calls `store` with the row of each subtree hash to store. These hashes let
 /// a large log serve tiles and build proofs without scanning its leaves.
 pub(crate) fn append_leaf(tree: &mut Frontier, leaf: &[u8], mut store: impl FnMut(Vec<u8>, &Hash)) {
-    tree.append_and_tell(leaf_hash(leaf), |level, index, hash| {
+    tree.append_with(leaf_hash(leaf), |level, index, hash| {
         if is_stored_level(level) {
             store(log_tree_key(level, index), hash);
         }

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use eunoe_evidence::{Clause, Kept, Receipt, verify};
+use eunoe_evidence::{Clause, Receipt, RequesterProof, verify};
 
 use crate::log_fixture::{
     LogFixture, NONCE, ORIGIN, attest_key, attested, base64, boot, policy, policy_text, signed, ticket_text,
@@ -123,7 +123,10 @@ fn p3_by_hand_a_forged_receipt_is_refused_at_the_clause_that_it_fails() {
 
     let children = forged.iter().enumerate().map(|(number, (clause, receipt))| {
         let read = Receipt::parse(receipt.as_bytes()).unwrap();
-        assert!(verify(&read, &policy(), Kept::default()).is_err(), "{number}");
+        assert!(
+            verify(&read, &policy(), RequesterProof::default()).is_err(),
+            "{number}"
+        );
         (clause, by_hand(&format!("by-hand-forged-{number}"), receipt))
     });
     for (number, (clause, checked)) in children.collect::<Vec<_>>().into_iter().enumerate() {

@@ -1,6 +1,8 @@
 //! A receipt with insufficient evidence of destruction is rejected.
 
-use eunoe_evidence::{Clause, Failed, Grade, Kept, OWN_WORDS_LINE, Policy, Receipt, Verdict, verify};
+use eunoe_evidence::{
+    ATTESTATIONS_ONLY_LINE, Clause, Failed, Grade, Policy, Receipt, RequesterProof, Verdict, verify,
+};
 
 use super::{failed_clause, verdict};
 use crate::log_fixture::{
@@ -228,9 +230,9 @@ fn evidence_for_a_holder_of_an_older_root_is_reported_separately() {
 
 /// Verifies with a policy that accepts only attestations, not an operator's evidence.
 fn verify_attestations_only(fixture: &LogFixture) -> Result<Verdict, Failed> {
-    let strict = format!("{OWN_WORDS_LINE}\n{}", policy_text());
+    let strict = format!("{ATTESTATIONS_ONLY_LINE}\n{}", policy_text());
     let strict = Policy::parse(strict.as_bytes()).unwrap();
     let entries = fixture.entries(&fixture.signed(&["n1", "n3", "w"]));
     let receipt = Receipt::assemble(ORIGIN, *strict.sha256(), REQUEST, entries).unwrap();
-    verify(&receipt, &strict, Kept::default())
+    verify(&receipt, &strict, RequesterProof::default())
 }

@@ -1,7 +1,7 @@
 //! A valid receipt states no more than its entries support.
 
 use eunoe_evidence::{
-    ASSUMPTIONS, Failed, Grade, Kept, Kind, Object, Receipt, VaultClass, attested_message, verify,
+    ASSUMPTIONS, Failed, Grade, Kind, Object, Receipt, RequesterProof, VaultClass, attested_message, verify,
 };
 
 use super::{assembled, verdict};
@@ -85,7 +85,10 @@ fn every_kind_of_key_has_receipts() {
             assert_eq!(receipt.facts().kind, kind);
             let read = Receipt::parse(receipt.to_string().as_bytes()).unwrap();
             assert_eq!(
-                verify(&read, &policy(), Kept::default()).unwrap().facts.kind,
+                verify(&read, &policy(), RequesterProof::default())
+                    .unwrap()
+                    .facts
+                    .kind,
                 kind
             );
         }
@@ -130,7 +133,7 @@ fn p2_stated_facts_are_checked_against_the_entries() {
         };
         let receipt = Receipt::parse(bad.as_bytes()).unwrap();
         assert_eq!(
-            verify(&receipt, &policy(), Kept::default()),
+            verify(&receipt, &policy(), RequesterProof::default()),
             Err(Failed::Overstated(field))
         );
     }

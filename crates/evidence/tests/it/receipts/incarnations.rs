@@ -1,8 +1,8 @@
 //! Receipts for restored data: attestations from before the restore have limited effect.
 
 use eunoe_evidence::{
-    AssembleError, AttestationError, Checkpoint, Clause, Failed, Grade, Kept, LogKey, Policy, Proof, Receipt,
-    SignedCheckpoint, verify,
+    AssembleError, AttestationError, Checkpoint, Clause, Failed, Grade, LogKey, Policy, Proof, Receipt,
+    RequesterProof, SignedCheckpoint, verify,
 };
 
 use crate::log_fixture::{
@@ -40,7 +40,7 @@ fn entries(fixture: &LogFixture) -> Vec<(Vec<u8>, Proof)> {
 fn assembled(entries: Vec<(Vec<u8>, Proof)>) -> Result<Receipt, AssembleError> {
     let receipt = Receipt::assemble(&next_origin(), *next_policy().sha256(), REQUEST, entries)?;
     let read = Receipt::parse(receipt.to_string().as_bytes()).unwrap();
-    let verdict = verify(&read, &next_policy(), Kept::default()).unwrap();
+    let verdict = verify(&read, &next_policy(), RequesterProof::default()).unwrap();
     assert_eq!(verdict.facts, *receipt.facts());
     Ok(receipt)
 }

@@ -8,12 +8,12 @@ mod proofs;
 mod purge;
 mod requester;
 
-use eunoe_evidence::{AssembleError, Clause, Failed, Kept, Receipt, Ticket, Verdict, verify};
+use eunoe_evidence::{AssembleError, Clause, Failed, Receipt, RequesterProof, Ticket, Verdict, verify};
 
 use crate::log_fixture::{LogFixture, ORIGIN, REQUEST, policy};
 
-fn with_ticket(ticket: &Ticket) -> Kept<'_> {
-    Kept {
+fn with_ticket(ticket: &Ticket) -> RequesterProof<'_> {
+    RequesterProof {
         ticket: Some(ticket),
         nonce: None,
     }
@@ -23,7 +23,7 @@ fn verdict(fixture: &LogFixture, grade: &str) -> Result<Verdict, Failed> {
     let text = fixture.receipt(grade);
     let receipt = Receipt::parse(text.as_bytes()).unwrap();
     assert_eq!(receipt.to_string(), text);
-    verify(&receipt, &policy(), Kept::default())
+    verify(&receipt, &policy(), RequesterProof::default())
 }
 
 fn assembled(fixture: &LogFixture) -> Result<Receipt, AssembleError> {

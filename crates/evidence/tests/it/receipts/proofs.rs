@@ -1,6 +1,6 @@
 //! A receipt refers to one checkpoint, which the policy must trust.
 
-use eunoe_evidence::{Clause, Kept, Policy, Receipt, verify};
+use eunoe_evidence::{Clause, Policy, Receipt, RequesterProof, verify};
 
 use crate::log_fixture::{LogFixture, expired, log_key, policy, policy_text, receipt};
 use crate::world::{TIME_S, cosigner};
@@ -12,7 +12,9 @@ fn p2_proofs_must_match_their_leaves_and_share_a_checkpoint() {
     let entries = fixture.entries(&signed);
     let clause = |entries: &[_]| {
         let receipt = Receipt::parse(receipt("threshold", entries).as_bytes()).unwrap();
-        verify(&receipt, &policy(), Kept::default()).unwrap_err().clause()
+        verify(&receipt, &policy(), RequesterProof::default())
+            .unwrap_err()
+            .clause()
     };
     // The leaf of a different entry.
     let mut other_leaf = entries.clone();
@@ -35,7 +37,9 @@ fn p2_the_policy_decides() {
     let clause_of = |signed| {
         let entries = fixture.entries(&signed);
         let receipt = Receipt::parse(receipt("threshold", &entries).as_bytes()).unwrap();
-        verify(&receipt, &policy(), Kept::default()).unwrap_err().clause()
+        verify(&receipt, &policy(), RequesterProof::default())
+            .unwrap_err()
+            .clause()
     };
     // Without the witness, and with one node too few.
     assert_eq!(clause_of(fixture.signed(&["n1", "n2", "n3"])), Clause::P4);
@@ -53,7 +57,9 @@ fn p2_the_policy_decides() {
     let receipt = Receipt::parse(fixture.receipt("threshold").as_bytes()).unwrap();
     let trusting = Policy::parse(trusting.as_bytes()).unwrap();
     assert_eq!(
-        verify(&receipt, &trusting, Kept::default()).unwrap_err().clause(),
+        verify(&receipt, &trusting, RequesterProof::default())
+            .unwrap_err()
+            .clause(),
         Clause::V1
     );
 }

@@ -1,13 +1,13 @@
 //! A receipt states a purge only if every node attested it for its own files.
 
-use eunoe_evidence::{Clause, Failed, Kept, Receipt, verify};
+use eunoe_evidence::{Clause, Failed, Receipt, RequesterProof, verify};
 
 use super::assembled;
 use crate::log_fixture::{LogFixture, attest_key, clean, clean_by, policy, purged, receipt_of};
 
 fn is_purged(fixture: &LogFixture) -> bool {
     let receipt = assembled(fixture).unwrap();
-    let verdict = verify(&receipt, &policy(), Kept::default()).unwrap();
+    let verdict = verify(&receipt, &policy(), RequesterProof::default()).unwrap();
     assert_eq!(verdict.require_purged().is_ok(), verdict.facts.is_purged);
     assert_eq!(
         verdict.facts.is_purged,
@@ -20,7 +20,7 @@ fn is_purged(fixture: &LogFixture) -> bool {
 fn purged_requires_attestations_from_all_nodes() {
     let fixture = LogFixture::until_purged;
     let receipt = assembled(&fixture()).unwrap();
-    let verdict = verify(&receipt, &policy(), Kept::default()).unwrap();
+    let verdict = verify(&receipt, &policy(), RequesterProof::default()).unwrap();
     assert_eq!(verdict.purged, [1, 2, 3, 4].into());
     assert!(is_purged(&fixture()));
     // More keys were erased since, and all files are purged of those too.
@@ -43,7 +43,7 @@ fn purged_requires_attestations_from_all_nodes() {
     let destroyed = verify(
         &assembled(&LogFixture::in_full()).unwrap(),
         &policy(),
-        Kept::default(),
+        RequesterProof::default(),
     );
     let refused = destroyed.unwrap().require_purged().unwrap_err();
     assert_eq!(
@@ -59,7 +59,7 @@ fn overstated_or_forged_purge_is_rejected() {
     let overstated = receipt_of("PURGED", "full", &entries);
     let receipt = Receipt::parse(overstated.as_bytes()).unwrap();
     assert_eq!(
-        verify(&receipt, &policy(), Kept::default()),
+        verify(&receipt, &policy(), RequesterProof::default()),
         Err(Failed::Overstated("status"))
     );
     let forged = LogFixture::until_purged().put("clean2", clean_by(&attest_key(1), 2, 1));

@@ -1,6 +1,6 @@
 //! The requester's proof: a ticket identifies whose data was erased, and a nonce identifies the requester.
 
-use eunoe_evidence::{Clause, Failed, Kept, Receipt, Ticket, TicketError, verify};
+use eunoe_evidence::{Clause, Failed, Receipt, RequesterProof, Ticket, TicketError, verify};
 
 use super::{assembled, with_ticket};
 use crate::log_fixture::{
@@ -11,7 +11,7 @@ use crate::log_fixture::{
 fn nonce_identifies_the_requester() {
     let claimed = |fixture: &LogFixture, nonce: &[u8; 32]| {
         let receipt = assembled(fixture).unwrap();
-        let requester_proof = Kept {
+        let requester_proof = RequesterProof {
             ticket: None,
             nonce: Some(nonce),
         };

@@ -1,6 +1,6 @@
 //! Records and counts admission approvals.
 
-use eunoe_evidence::VERDICT_MS;
+use eunoe_evidence::APPROVAL_VALIDITY_MS;
 use eunoe_types::{Fault, NodeId, TimeMs};
 
 use crate::control::custody::apply::node_keys::{self, record_attestation};
@@ -42,7 +42,7 @@ pub(crate) fn record_approval(txn: &mut Txn<'_>, approval: &NodeApproval) -> Res
     let key = ApprovalRow::key(approval.node, approval.candidate);
     let known = txn.decoded(&key, ApprovalRow::decode)?;
     // Repeated requests must not fill the transparency log.
-    if known.is_some_and(|known| known.matches(claims, approval.time, VERDICT_MS / 2)) {
+    if known.is_some_and(|known| known.matches(claims, approval.time, APPROVAL_VALIDITY_MS / 2)) {
         return Ok(Ok(Reply::Done));
     }
     let mut others = approvals_by(txn, approval.node)?;
@@ -101,7 +101,9 @@ pub(super) fn consume_majority(
     let mut agreeing = 0;
     for approver in approvers {
         let approval = txn.decoded(&ApprovalRow::key(*approver, candidate), ApprovalRow::decode)?;
-        agreeing += usize::from(approval.is_some_and(|approval| approval.matches(claims, time, VERDICT_MS)));
+        agreeing += usize::from(
+            approval.is_some_and(|approval| approval.matches(claims, time, APPROVAL_VALIDITY_MS)),
+        );
     }
     if 2 * agreeing <= approvers.len() {
         return Ok(false);
