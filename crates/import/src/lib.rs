@@ -60,7 +60,7 @@ pub async fn run(global: &Global, arguments: ImportArgs) -> Result<(), Failure> 
     let source = Source::open(&arguments.file, settings)?;
     let client = match context {
         Some(mut context) => {
-            context.timeouts.call = arguments.patience;
+            context.timeouts.call = arguments.timeout;
             Some(Client::connect(context).await?)
         }
         None => None,
@@ -147,8 +147,9 @@ pub struct ImportArgs {
     #[arg(long, value_name = "N")]
     pub(crate) conversations: Option<u64>,
     /// Give up after this many seconds without progress, for example during a leader election
-    #[arg(long, value_name = "SECONDS", default_value = "60", value_parser = seconds)]
-    pub(crate) patience: Duration,
+    // wording: fixed
+    #[arg(long, alias = "patience", value_name = "SECONDS", default_value = "60", value_parser = seconds)]
+    pub(crate) timeout: Duration,
     /// Read the file and report what it contains, without connecting to a cluster
     #[arg(long)]
     pub(crate) dry_run: bool,

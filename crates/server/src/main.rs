@@ -50,12 +50,13 @@ enum Command {
     /// Changes nothing and prints no secrets.
     Fsck(File),
     /// Restore a realm into this node's empty data directory. Reads from the configured backup destination
-    /// and uses the shares that old-cluster nodes offer with `hand-over`. If it stops for any reason, run it
-    /// again until it reports that it is complete. The node then starts as a single-node cluster.
+    /// and uses the shares that old-cluster nodes offer with `release-share`. If it stops for any reason, run
+    /// it again until it reports that it is complete. The node then starts as a single-node cluster.
     Restore(Restore),
     /// Hand this stopped node's share of the root key over to the first node of a restored realm, and destroy
     /// what remains. The node can never run again.
-    HandOver(HandOver),
+    #[command(alias = "hand-over")]
+    ReleaseShare(ReleaseShare),
 }
 
 #[derive(Args)]
@@ -75,7 +76,7 @@ struct Restore {
 }
 
 #[derive(Args)]
-struct HandOver {
+struct ReleaseShare {
     #[command(flatten)]
     file: File,
     /// The configuration file of the node that restores the realm.
@@ -97,7 +98,7 @@ fn main() {
         Some(Command::CheckConfig(file)) => check_config(&file.config),
         Some(Command::Fsck(file)) => check_files(&file.config),
         Some(Command::Restore(restore)) => self::restore(restore),
-        Some(Command::HandOver(hand_over)) => self::hand_over(hand_over),
+        Some(Command::ReleaseShare(args)) => release_share(args),
     };
     let code = result.unwrap_or_else(|error| {
         eprintln!("eunoed: {error}");
@@ -212,7 +213,7 @@ fn restore(args: &Restore) -> Outcome {
     Ok(SUCCESS)
 }
 
-fn hand_over(args: &HandOver) -> Outcome {
+fn release_share(args: &ReleaseShare) -> Outcome {
     let bootstrap_config = load(&args.to)?;
     let (config, runtime) = prepare(&args.file.config)?;
     runtime.block_on(hand_over::hand_over(config, &bootstrap_config))?;

@@ -30,7 +30,7 @@ spec:
             - {name: data, mountPath: /var/lib/eunoe}
       containers:
         - name: hand-over
-          args: [hand-over, --to, /etc/eunoe/to.toml]
+          args: [release-share, --to, /etc/eunoe/to.toml]
           ports: [{name: peer, containerPort: 7401}]
           resources: {{- include "eunoe.jobResources" $ | nindent 12 }}
           {{- include "eunoe.nodeContainer" $ | nindent 10 }}

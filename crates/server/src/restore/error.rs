@@ -68,7 +68,7 @@ pub enum RestoreError {
     /// Too few shares are available to reconstruct the root.
     #[error(
         "reconstructing the root requires the shares of {needed} old-cluster nodes; {} offer theirs{}. Run \
-         `eunoed hand-over` on more of them; without enough vaults the data is permanently unreadable",
+         `eunoed release-share` on more of them; without enough vaults the data is permanently unreadable",
         list(present),
         named(unreachable)
     )]

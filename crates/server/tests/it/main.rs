@@ -3,6 +3,7 @@
 
 mod candidates;
 mod clients;
+mod command_line;
 mod lifetimes;
 mod pair;
 mod peers;

@@ -47,10 +47,13 @@ async fn unsafe_removal_is_refused_and_a_removed_node_learns_of_its_removal() {
     assert_eq!(refused(&cluster, "2", &[]).await, "NO_SPARE");
     cluster.kill(3).await;
     // Nodes 1 and 3 would have no responsive majority, whatever the operator allows.
-    assert_eq!(refused(&cluster, "2", &["--allow-no-spare"]).await, "NO_MAJORITY");
+    assert_eq!(
+        refused(&cluster, "2", &["--allow-no-fault-tolerance"]).await,
+        "NO_MAJORITY"
+    );
     assert_eq!(refused(&cluster, "3", &[]).await, "NODE_SILENT");
     assert_eq!(
-        refused(&cluster, "1", &["--lost", "--allow-no-spare"]).await,
+        refused(&cluster, "1", &["--lost", "--allow-no-fault-tolerance"]).await,
         "NODE_ANSWERS"
     );
     assert_eq!(
@@ -85,7 +88,10 @@ async fn unsafe_removal_is_refused_and_a_removed_node_learns_of_its_removal() {
 
     // One of two responsive voters may be removed. The remaining one may not.
     assert_eq!(state(&cluster.cli(&removal("2", &[])).await), "REMOVED");
-    assert_eq!(refused(&cluster, "1", &["--allow-no-spare"]).await, "LAST_VOTER");
+    assert_eq!(
+        refused(&cluster, "1", &["--allow-no-fault-tolerance"]).await,
+        "LAST_VOTER"
+    );
     assert_intact(&cluster.client_of(1, TENANT).await, &id).await;
 }
 
@@ -123,7 +129,7 @@ async fn interrupted_removal_blocks_other_removals_until_it_is_finished() {
         .into_iter()
         .find(|node| ![leaving, queried].contains(node));
     let other = other.expect("the cluster has four nodes").to_string();
-    let reason = refused(&cluster, &other, &["--allow-no-spare"]).await;
+    let reason = refused(&cluster, &other, &["--allow-no-fault-tolerance"]).await;
     assert_eq!(reason, "REMOVAL_UNDER_WAY");
     append_text(&client, &id, "anna", "still here").await.unwrap();
 

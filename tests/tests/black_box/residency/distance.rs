@@ -148,7 +148,7 @@ async fn r3_moved_node_is_suspended_after_three_probes_and_can_be_readmitted() {
     ] {
         record(&cluster, site, at).await;
     }
-    let limit = ["cluster", "within", WITHIN[1], "--role", "operator"];
+    let limit = ["cluster", "distance-limit", WITHIN[1], "--role", "operator"];
     until_true("the cluster version supports distance limits", async || {
         cluster.status_of(1).await.cluster_version > 1
     })

@@ -123,7 +123,14 @@ async fn r7_nodes_are_connected_to_exactly_those_that_the_log_admitted() {
     let scenario = async {
         until_connected_as_admitted(&cluster, 6).await;
         assert_forged_certificates_are_refused(&cluster).await;
-        let removal = ["cluster", "remove", "3", "--role", "operator", "--allow-no-spare"];
+        let removal = [
+            "cluster",
+            "remove",
+            "3",
+            "--role",
+            "operator",
+            "--allow-no-fault-tolerance",
+        ];
         cluster.cli(&removal).await;
         nodes.borrow_mut().remove(&3);
         until_true("the removed node exits", async || !cluster.process(3).is_alive()).await;
@@ -180,7 +187,13 @@ async fn record(cluster: &Cluster, instrument: &str) {
     let evidence = cluster.dir().join("clauses.txt");
     fs::write(&evidence, "signed by both").unwrap();
     let arguments = [
-        "cluster", "readers", "us", "--role", "operator", "--on", instrument,
+        "cluster",
+        "transfer-instrument",
+        "us",
+        "--role",
+        "operator",
+        "--on",
+        instrument,
     ];
     let evidence = ["--evidence", evidence.to_str().unwrap()];
     cluster.cli(&[&arguments[..], &evidence].concat()).await;

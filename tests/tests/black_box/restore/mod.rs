@@ -199,7 +199,7 @@ impl Auditor {
             &copy,
             "--policy",
             &policy,
-            "--remember",
+            "--state",
             &monitor_state,
         ];
         offline(&world.cluster, &[&watch[..], more].concat()).await

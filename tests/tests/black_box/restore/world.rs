@@ -245,14 +245,14 @@ impl NewNode {
     }
 }
 
-/// An `eunoed hand-over` process, which waits to release a stopped node's share. It is killed on drop.
+/// An `eunoed release-share` process, which waits to release a stopped node's share. It is killed on drop.
 pub(crate) struct HandOverProcess {
     process: Child,
     pub(crate) log: PathBuf,
 }
 
 impl HandOverProcess {
-    /// Runs `eunoed hand-over` on a stopped node of `cluster` and waits until it listens.
+    /// Runs `eunoed release-share` on a stopped node of `cluster` and waits until it listens.
     pub(crate) async fn start(cluster: &Cluster, node: u64, to: &NewNode) -> Self {
         let config = cluster.config(node);
         let address = peer_address(&config);
@@ -282,7 +282,7 @@ impl HandOverProcess {
         let file = fs::File::create(&log).unwrap();
         let mut command = Command::new(programs::eunoed());
         command
-            .args(["hand-over", "--config"])
+            .args(["release-share", "--config"])
             .arg(config)
             .arg("--to")
             .arg(&to.config)

@@ -98,7 +98,7 @@ async fn watch(cluster: &Cluster, dirs: &[PathBuf], policy: &Path) {
     let monitor_state = policy.with_extension("seen");
     for dir in dirs {
         let watch = ["audit", "monitor", path(dir), "--policy", path(policy)];
-        let watch = [&watch[..], &["--remember", path(&monitor_state)]].concat();
+        let watch = [&watch[..], &["--state", path(&monitor_state)]].concat();
         let (code, output) = offline(cluster, &watch).await;
         assert_eq!(code, Some(0), "{output}");
         let output: serde_json::Value = serde_json::from_str(&output).unwrap();
@@ -117,7 +117,7 @@ async fn watch(cluster: &Cluster, dirs: &[PathBuf], policy: &Path) {
     let watch = ["audit", "monitor", path(&dirs[0]), "--policy", path(policy)];
     let (code, output) = offline(
         cluster,
-        &[&watch[..], &["--remember", path(&monitor_state)]].concat(),
+        &[&watch[..], &["--state", path(&monitor_state)]].concat(),
     )
     .await;
     assert!(code == Some(3) && output.contains("forked"), "{output}");

@@ -1,4 +1,4 @@
-//! `eunoe audit convict`: uses a leaked key to disprove the log's claim that the key was destroyed.
+//! `eunoe audit disprove`: uses a leaked key to disprove the log's claim that the key was destroyed.
 
 use std::path::PathBuf;
 
@@ -11,11 +11,11 @@ use eunoe_evidence::{Disproof, LeakScanner, LeakedKind};
 use eunoe_verifier::receipt::{ReceiptChecks, VerifiedReceipt};
 use serde_json::json;
 
-/// `eunoe audit convict`
+/// `eunoe audit disprove`
 #[derive(Args)]
 pub(crate) struct DisproofArgs {
     /// File with the leaked key or root key: 32 bytes, raw or in hex or base64
-    surfaced: PathBuf,
+    key_file: PathBuf,
     /// Verification policy file
     #[arg(long, value_name = "FILE")]
     policy: PathBuf,
@@ -37,7 +37,7 @@ struct ClaimSource {
 
 /// Searches for the destruction claim that a leaked key disproves.
 pub(crate) fn run(global: &Global, args: &DisproofArgs) -> Result<(), Failure> {
-    let leaked = files::read_secret(&args.surfaced)?;
+    let leaked = files::read_secret(&args.key_file)?;
     let mut scanner = LeakScanner::new(&leaked);
     let scan_entry = |scanner: &mut LeakScanner, index: u64, entry: &[u8]| {
         let result = scanner.scan(index, entry);

@@ -65,7 +65,7 @@ pub(crate) enum ClusterCommand {
         lost: bool,
         /// Remove the node even if the next voter failure would then stop the cluster. This risks
         /// availability, not data
-        #[arg(long)]
+        #[arg(long = "allow-no-fault-tolerance", alias = "allow-no-spare")]
         allow_no_spare: bool,
     },
     /// Change the addresses at which a member is reached. Its id, key and site stay the same
@@ -105,9 +105,11 @@ pub(crate) enum ClusterCommand {
     Site(controls::SiteArgs),
     /// Set a distance limit. A node is suspended if a majority of nodes can no longer measure it to be within
     /// the limit; 0 removes the limit
-    Within(controls::WithinArgs),
+    #[command(alias = "within")]
+    DistanceLimit(controls::DistanceLimitArgs),
     /// Allow or disallow clients in a country that is covered neither by EEA law nor by an adequacy decision
-    Readers(controls::ReadersArgs),
+    #[command(alias = "readers")]
+    TransferInstrument(controls::TransferInstrumentArgs),
     /// Make every node drop the root key until `unseal`. No data is lost, but nothing can be read or written
     Seal,
     /// Let nodes reconstruct the root key from the shares in their vaults
@@ -287,8 +289,8 @@ pub(crate) async fn run(global: &Global, command: ClusterCommand) -> Result<(), 
         ClusterCommand::Declare(args) => controls::declare(global, &cluster, args).await,
         ClusterCommand::Document(args) => controls::record_document(global, &cluster, &args).await,
         ClusterCommand::Site(args) => controls::record_site(global, &cluster, args).await,
-        ClusterCommand::Within(limit) => controls::limit_distance(global, &cluster, &limit).await,
-        ClusterCommand::Readers(args) => controls::record_transfer(global, &cluster, args).await,
+        ClusterCommand::DistanceLimit(limit) => controls::limit_distance(global, &cluster, &limit).await,
+        ClusterCommand::TransferInstrument(args) => controls::record_transfer(global, &cluster, args).await,
         ClusterCommand::Seal => {
             cluster.seal().await?;
             output::result(global.output, &json!({"sealed": true}), || {

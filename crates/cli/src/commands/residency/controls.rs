@@ -104,17 +104,17 @@ pub(crate) struct SiteArgs {
     evidence: PathBuf,
 }
 
-/// `eunoe cluster within`
+/// `eunoe cluster distance-limit`
 #[derive(Args)]
-pub(crate) struct WithinArgs {
+pub(crate) struct DistanceLimitArgs {
     /// Maximum distance from a majority of the other nodes in kilometres, or 0 for no limit. Use twice the
     /// distance that `eunoe verify residency` currently reports
     km: u32,
 }
 
-/// `eunoe cluster readers`
+/// `eunoe cluster transfer-instrument`
 #[derive(Args)]
-pub(crate) struct ReadersArgs {
+pub(crate) struct TransferInstrumentArgs {
     /// Country code, for example us
     country: String,
     /// Transfer instrument under which data may be sent there
@@ -247,7 +247,7 @@ fn site_text(site: &str, nodes: &[u64]) -> String {
 pub(crate) async fn limit_distance(
     global: &Global,
     cluster: &Cluster<'_>,
-    limit: &WithinArgs,
+    limit: &DistanceLimitArgs,
 ) -> Result<(), Failure> {
     cluster.limit_distance(limit.km).await?;
     output::result(global.output, &json!({"within_km": limit.km}), || {
@@ -266,7 +266,7 @@ pub(crate) async fn limit_distance(
 pub(crate) async fn record_transfer(
     global: &Global,
     cluster: &Cluster<'_>,
-    args: ReadersArgs,
+    args: TransferInstrumentArgs,
 ) -> Result<(), Failure> {
     let request = RecordTransferRequest {
         country: args.country.clone(),

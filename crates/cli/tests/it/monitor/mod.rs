@@ -57,7 +57,7 @@ impl AuditorDir {
     /// Runs the monitor on the existing copy.
     fn monitor(&self, more: &[&str]) -> (Option<i32>, String) {
         let watch = ["audit", "monitor", "copy", "--policy", "policy"];
-        self.run(&[&watch[..], &["--remember", "memory"], more].concat())
+        self.run(&[&watch[..], &["--state", "memory"], more].concat())
     }
 
     fn run(&self, arguments: &[&str]) -> (Option<i32>, String) {

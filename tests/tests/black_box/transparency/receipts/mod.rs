@@ -289,7 +289,7 @@ async fn diverged_node_signs_nothing_and_p6_leaked_root_disproves_destruction() 
     let disproof_args = |against: &'static str, evidence: &Path| {
         let all = [
             "audit",
-            "convict",
+            "disprove",
             path(&leaked_root),
             "--policy",
             path(&files.policy),

@@ -1,5 +1,5 @@
-//! `eunoe audit monitor` and `eunoe audit convict`: scan a copy of the transparency log, entry by entry, for
-//! contradictions. Neither contacts a server.
+//! `eunoe audit monitor`: scans a copy of the transparency log, entry by entry, for contradictions. It
+//! contacts no server.
 
 pub(crate) mod saved_checkpoints;
 mod state;
@@ -27,10 +27,10 @@ pub(crate) struct MonitorArgs {
     policy: PathBuf,
     /// Directory for the monitor's state: every tree seen, which the log must contain from then on, and every
     /// alarm, which is reported until it is acknowledged
-    #[arg(long, value_name = "DIR")]
-    remember: Option<PathBuf>,
+    #[arg(long, alias = "remember", value_name = "DIR")]
+    state: Option<PathBuf>,
     /// Acknowledge the alarms reported so far. They stay stored but are not reported again
-    #[arg(long, requires = "remember")]
+    #[arg(long, requires = "state")]
     acknowledge: bool,
     #[command(flatten)]
     age: MaxAge,
@@ -41,7 +41,7 @@ pub(crate) fn monitor(global: &Global, args: &MonitorArgs) -> Result<(), Failure
     let signed = read_checkpoint(&args.directory)?;
     let checkpoint = signed.checkpoint();
     let mut monitor = Monitor::new(checkpoint.origin()).map_err(|error| unproved("origin", &error))?;
-    let mut state = MonitorState::open(args.remember.as_deref())?;
+    let mut state = MonitorState::open(args.state.as_deref())?;
     if args.acknowledge {
         state.acknowledge();
     }
