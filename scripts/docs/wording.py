@@ -27,8 +27,8 @@ SKIPPED = re.compile(
     r"^(compat/src/gen/|Cargo\.lock$|LICENSE$|docs/plots/|fuzz/(corpus|seeds/)|proto/google/)"
     r"|^scripts/docs/(wording|wording_terms|test_checks)\.py$"
     r"|\.(jsonl|gz|svg)$|/proptest-regressions/|/golden/"
-    # Monitors store alarms and match acknowledgements by their text.
-    r"|^crates/evidence/src/monitor/alarm\.rs$"
+    # The texts by which earlier releases stored alarms.
+    r"|^crates/cli/src/commands/audit/monitor/old_texts\.rs$"
 )
 # Where an identifier is split into words without an underscore: fooBar, HTTPServer.
 HUMP = r"(?<=[a-z0-9])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])"

@@ -50,6 +50,14 @@ pub enum Failure {
         /// Why it failed.
         problem: String,
     },
+    /// A monitor has alarms that are not acknowledged.
+    #[error("not valid: alarm: {message}")]
+    Alarms {
+        /// The alarms as text, one per line.
+        message: String,
+        /// The alarms as JSON objects.
+        alarms: Vec<Value>,
+    },
     /// A receipt is valid only if the operator's evidence is trusted. The verdict has already been printed.
     #[error("the receipt relies on an operator's evidence for nodes that gave no attestation")]
     OnEvidence,
@@ -104,7 +112,7 @@ impl Failure {
     pub fn exit_code(&self) -> u8 {
         match self {
             Self::Usage(_) => 2,
-            Self::Unproved { .. } => 3,
+            Self::Unproved { .. } | Self::Alarms { .. } => 3,
             Self::OnEvidence => 4,
             // What a shell reports for a process that SIGPIPE ended. The command may be incomplete.
             Self::OutputClosed => 141,
@@ -149,6 +157,9 @@ impl Failure {
             }
             Self::Unproved { clause, problem } => {
                 json!({"code": "NOT_VALID", "clause": clause, "message": problem})
+            }
+            Self::Alarms { message, alarms } => {
+                json!({"code": "NOT_VALID", "clause": "alarm", "message": message, "alarms": alarms})
             }
             Self::OnEvidence => json!({"code": "ON_EVIDENCE", "message": self.to_string()}),
             Self::OutputClosed => json!({"code": "FAILED", "message": self.to_string()}),

@@ -17,10 +17,10 @@ pub const LOG_KEYS_MAX: usize = 100_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LogKeyError {
     /// The previous key did not sign the entry.
-    #[error("it names a key of the log that the one before did not: {0}")]
+    #[error("the previous key did not sign the new key of the log: {0}")]
     Unsigned(#[from] AttestationError),
     /// More than [`LOG_KEYS_MAX`].
-    #[error("it names one more key of the log than the limit")]
+    #[error("the new key of the log exceeds the limit on the number of keys")]
     TooMany,
 }
 

@@ -30,7 +30,7 @@ pub enum JsonError {
     #[error("JSON longer than the limit")]
     TooLong,
     /// An unexpected token, such as whitespace, `null` or a sign.
-    #[error("byte {at} of the JSON is not what canonical JSON has there")]
+    #[error("byte {at} of the JSON is not allowed there in canonical JSON")]
     Syntax {
         /// The zero-based byte offset.
         at: usize,
@@ -42,7 +42,7 @@ pub enum JsonError {
         at: usize,
     },
     /// A string or field name contains an escape or a character that is not printable ASCII.
-    #[error("byte {at} of the JSON is not printable ASCII that stands for itself")]
+    #[error("byte {at} of the JSON is an escape or is not printable ASCII")]
     Text {
         /// The zero-based byte offset.
         at: usize,

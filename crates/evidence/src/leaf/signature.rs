@@ -89,24 +89,22 @@ impl Statement {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AttestationError {
     /// The signer's key is unknown.
-    // Part of stored alarms; wording: fixed
-    #[error("no earlier entry says what the key is")]
+    #[error("no earlier entry records the signer's key")]
     NoKey,
     /// The key is not a curve point, or is one for which a signature proves nothing.
-    #[error("the key is none")]
+    #[error("the signer's key is not a valid public key")]
     Key,
     /// The signature was not made by this key over this entry.
-    #[error("the signature is not of the key")]
+    #[error("the signature does not match the signer's key")]
     Signature,
     /// The node already has a different key, and its key never changes.
-    #[error("the node has another key already")]
+    #[error("the node already has a different key")]
     OtherKey,
     /// Another node has this key.
     #[error("another node has the same key")]
     SharedKey,
     /// The attestation may date from an earlier incarnation, whose epochs and keys had the same numbers.
-    // Part of stored alarms; wording: fixed
-    #[error("the node is one of a former life of the data")]
+    #[error("the node belongs to an earlier incarnation")]
     FormerLife,
 }
 

@@ -217,15 +217,12 @@ impl Auditor {
         self.fetch(world, &from, "copy-2", "policy-2").await;
         let (code, output) = self.watch(world, "copy-2", "policy-2", &[]).await;
         // Carl was created after the key trees were backed up.
-        assert!(
-            code == Some(3) && output.contains("life 2 of the data goes on"),
-            "{output}"
-        );
-        assert_eq!(
-            output.matches("entry ").count(),
-            2,
-            "unexpected additional alarm: {output}"
-        );
+        assert_eq!(code, Some(3), "{output}");
+        let failure: serde_json::Value = serde_json::from_str(&output).unwrap();
+        let alarms = failure["error"]["alarms"].as_array().unwrap();
+        assert_eq!(alarms.len(), 1, "unexpected additional alarm: {output}");
+        assert_eq!(alarms[0]["code"], "ENTRIES_LOST", "{output}");
+        assert_eq!(alarms[0]["fields"]["incarnation"], "2", "{output}");
         let (code, output) = self.watch(world, "copy-2", "policy-2", &["--acknowledge"]).await;
         assert_eq!(code, Some(0), "{output}");
     }

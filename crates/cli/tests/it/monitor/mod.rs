@@ -1,6 +1,7 @@
 //! Tests `eunoe audit monitor` over several runs: it retains the trees it saw and its alarms, whatever log it
 //! is given next.
 
+mod saved_alarms;
 mod shown;
 
 use std::fs;

@@ -1,6 +1,8 @@
 //! `eunoe audit monitor`: scans a copy of the transparency log, entry by entry, for contradictions. It
 //! contacts no server.
 
+mod alarm;
+mod old_texts;
 pub(crate) mod saved_checkpoints;
 mod state;
 
@@ -59,16 +61,13 @@ pub(crate) fn monitor(global: &Global, args: &MonitorArgs) -> Result<(), Failure
         state.collect_new_alarms(&found, || monitor.root(), &mut new_alarms);
         Ok(())
     });
-    let (_, agreement) = read.map_err(|error| match state.unacknowledged() {
-        Some(alarms) => unproved("alarm", &format!("{alarms}\n{error}")),
-        None => error,
-    })?;
+    let (_, agreement) = read.map_err(|error| state.unacknowledged(Some(&error)).unwrap_or(error))?;
     // The checkpoint satisfies the policy, so the log itself is responsible for any error, and the error is
     // recorded.
     let reached = monitor.reach(checkpoint);
     state.record_run(&signed, new_alarms, reached.is_ok())?;
-    if let Some(alarms) = state.unacknowledged() {
-        return Err(unproved("alarm", &alarms));
+    if let Some(alarms) = state.unacknowledged(None) {
+        return Err(alarms);
     }
     reached.map_err(|error| unproved("log", &error))?;
     args.age.check(&agreement)?;

@@ -4,18 +4,19 @@
 //! An alarm does not stop monitoring. Earlier trees stay recorded and later ones are added, so a log cannot
 //! discard its history by appending one invalid entry.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::slice;
 
-use eunoe_cli_common::encoding::hex;
 use eunoe_cli_common::evidence::read_checkpoint;
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::files::{self, Access};
-use eunoe_cli_common::output::printable;
 use eunoe_evidence::merkle::Hash;
 use eunoe_evidence::{Alarm, Checkpoint, MONITOR_TREES_MAX, Problem, SignedCheckpoint};
+use serde_json::{Value, json};
 
+use super::alarm::{AlarmId, StoredAlarm};
+use super::old_texts::old_text;
 use super::saved_checkpoints;
 
 /// Maximum number of stored alarms, plus one for each tree, which a fork can raise. One error in a log often
@@ -24,11 +25,11 @@ const ALARMS_MAX: usize = 1_000;
 
 /// Reported in place of the alarms beyond the limit. They recur on every run, even if the others are
 /// acknowledged.
-const OVERFLOW_MESSAGE: &str = "too many alarms to store";
+const OVERFLOW_CODE: &str = "TOO_MANY_ALARMS";
 
 /// One line per tree: origin, size and root hash.
 const TREES_FILE: &str = "trees";
-/// One line per alarm: whether it is acknowledged, and its message.
+/// One line per alarm: see [`StoredAlarm::to_line`].
 const ALARMS_FILE: &str = "alarms";
 /// The latest checkpoint that was consistent with all earlier ones, including its signatures.
 const CHECKPOINT_FILE: &str = "checkpoint";
@@ -37,32 +38,26 @@ const UNCONFIRMED_DIR: &str = "unsettled";
 /// Both sides of every fork.
 const FORKS_DIR: &str = "forks";
 
-const OPEN: &str = "open";
-const ACKNOWLEDGED: &str = "acknowledged";
-
 /// The monitor's state. Without a directory it lasts only until the process exits.
 pub(super) struct MonitorState {
     dir: Option<PathBuf>,
     trees: Vec<Checkpoint>,
     alarms: Vec<StoredAlarm>,
-    /// The messages of all alarms.
-    known: BTreeSet<String>,
+    /// The ids in `alarms`.
+    known: BTreeSet<AlarmId>,
+    /// The positions in `alarms` of those without an id, by their text.
+    without_id: BTreeMap<String, usize>,
     /// Whether this run found a new fork.
     is_forked: bool,
     /// Whether this run found more alarms than can be stored.
     has_overflowed: bool,
 }
 
-struct StoredAlarm {
-    is_acknowledged: bool,
-    text: String,
-}
-
 /// Alarms that are not yet recorded. They count only once the log's entries are verified to be the signed
 /// ones.
 #[derive(Default)]
 pub(super) struct NewAlarms {
-    alarms: Vec<String>,
+    alarms: Vec<StoredAlarm>,
     is_forked: bool,
     has_overflowed: bool,
 }
@@ -76,14 +71,21 @@ impl MonitorState {
             trees: Vec::new(),
             alarms: Vec::new(),
             known: BTreeSet::new(),
+            without_id: BTreeMap::new(),
             is_forked: false,
             has_overflowed: false,
         };
         if let Some(dir) = dir {
             files::create_dir(dir)?;
             state.trees = lines(&dir.join(TREES_FILE), tree)?;
-            state.alarms = lines(&dir.join(ALARMS_FILE), parse_alarm)?;
-            state.known = state.alarms.iter().map(|alarm| alarm.text.clone()).collect();
+            state.alarms = lines(&dir.join(ALARMS_FILE), StoredAlarm::parse)?;
+            for (position, alarm) in state.alarms.iter().enumerate() {
+                if let Some(id) = &alarm.id {
+                    state.known.insert(id.clone());
+                } else {
+                    state.without_id.insert(alarm.message.clone(), position);
+                }
+            }
         }
         Ok(state)
     }
@@ -138,28 +140,29 @@ impl MonitorState {
     }
 
     /// Adds an entry's alarms to `new_alarms` unless they are already recorded. `root` returns the root hash
-    /// of the log up to this entry.
+    /// of the log up to this entry. An alarm that an earlier release recorded gets its id and current text.
     pub(super) fn collect_new_alarms(
-        &self,
+        &mut self,
         alarms: &[Alarm],
         root: impl Fn() -> Hash,
         new_alarms: &mut NewAlarms,
     ) {
         for alarm in alarms {
             let is_fork = matches!(alarm.problem, Problem::Forked { .. });
-            let text = match is_fork {
-                // The root hash keeps an acknowledged fork from hiding another one at the same size.
-                // wording: fixed
-                true => format!("{alarm}; here their root begins with {}", hex(&root()[..8])),
-                false => alarm.to_string(),
-            };
-            let text = printable(&text);
-            if self.known.contains(&text) {
+            let fork_root = is_fork.then(&root);
+            let mut found = StoredAlarm::new(alarm, fork_root.as_ref());
+            if let Some(position) = self.without_id.remove(&old_text(alarm, fork_root.as_ref())) {
+                found.is_acknowledged = self.alarms[position].is_acknowledged;
+                self.known.extend(found.id.clone());
+                self.alarms[position] = found;
+                continue;
+            }
+            if found.id.as_ref().is_some_and(|id| self.known.contains(id)) {
                 continue;
             }
             let has_capacity = self.alarms.len() + new_alarms.alarms.len() < ALARMS_MAX + self.trees.len();
             if has_capacity || is_fork || matches!(alarm.problem, Problem::Lost { .. }) {
-                new_alarms.alarms.push(text);
+                new_alarms.alarms.push(found);
                 new_alarms.is_forked |= is_fork;
             } else {
                 new_alarms.has_overflowed = true;
@@ -190,12 +193,13 @@ impl MonitorState {
 
     fn record_alarms(&mut self, new_alarms: NewAlarms) {
         self.has_overflowed |= new_alarms.has_overflowed;
-        for text in new_alarms.alarms {
-            if self.known.insert(text.clone()) {
-                self.alarms.push(StoredAlarm {
-                    is_acknowledged: false,
-                    text,
-                });
+        // An earlier release that runs on this state stores an alarm again, by its text. The first one counts.
+        let mut seen = BTreeSet::new();
+        self.alarms
+            .retain(|alarm| alarm.id.clone().is_none_or(|id| seen.insert(id)));
+        for alarm in new_alarms.alarms {
+            if alarm.id.clone().is_some_and(|id| self.known.insert(id)) {
+                self.alarms.push(alarm);
             }
         }
     }
@@ -226,14 +230,23 @@ impl MonitorState {
         saved_checkpoints::clear(&dir.join(UNCONFIRMED_DIR))
     }
 
-    /// Returns the unacknowledged alarms, one per line, or `None` if there are none.
-    pub(super) fn unacknowledged(&self) -> Option<String> {
+    /// Returns the failure that reports the unacknowledged alarms, one per line and followed by `error`, or
+    /// `None` if there are no such alarms.
+    pub(super) fn unacknowledged(&self, error: Option<&Failure>) -> Option<Failure> {
         let open = self.alarms.iter().filter(|alarm| !alarm.is_acknowledged);
-        let open = open.map(|alarm| &*alarm.text);
-        let open: Vec<&str> = open
-            .chain(self.has_overflowed.then_some(OVERFLOW_MESSAGE))
-            .collect();
-        (!open.is_empty()).then(|| open.join("\n"))
+        let (mut messages, mut alarms): (Vec<String>, Vec<Value>) =
+            open.map(|alarm| (alarm.message.clone(), alarm.to_json())).unzip();
+        if self.has_overflowed {
+            let message = format!("{OVERFLOW_CODE}: too many alarms to store");
+            alarms.push(json!({"code": OVERFLOW_CODE, "message": message}));
+            messages.push(message);
+        }
+        if alarms.is_empty() {
+            return None;
+        }
+        messages.extend(error.map(ToString::to_string));
+        let message = messages.join("\n");
+        Some(Failure::Alarms { message, alarms })
     }
 
     /// Saves the state for the next run. Alarms are written first, so that a conflicting tree is never stored
@@ -242,11 +255,7 @@ impl MonitorState {
         let Some(dir) = &self.dir else {
             return Ok(());
         };
-        let alarm = |alarm: &StoredAlarm| {
-            let state = if alarm.is_acknowledged { ACKNOWLEDGED } else { OPEN };
-            format!("{state} {}\n", alarm.text)
-        };
-        let alarms: String = self.alarms.iter().map(alarm).collect();
+        let alarms: String = self.alarms.iter().map(StoredAlarm::to_line).collect();
         files::write(&dir.join(ALARMS_FILE), &alarms, Access::Public)?;
         let trees: String = self.trees.iter().map(tree_line).collect();
         files::write(&dir.join(TREES_FILE), &trees, Access::Public)
@@ -261,19 +270,6 @@ fn tree_line(tree: &Checkpoint) -> String {
 
 fn tree(line: &str) -> Option<Checkpoint> {
     Checkpoint::parse(&(line.replace(' ', "\n") + "\n")).ok()
-}
-
-fn parse_alarm(line: &str) -> Option<StoredAlarm> {
-    let (state, text) = line.split_once(' ')?;
-    let is_acknowledged = match state {
-        OPEN => false,
-        ACKNOWLEDGED => true,
-        _ => return None,
-    };
-    Some(StoredAlarm {
-        is_acknowledged,
-        text: text.to_owned(),
-    })
 }
 
 /// Parses the lines of a file. A missing file has no lines.
