@@ -13,7 +13,7 @@ page() { # page NAME SEE-ALSO [SUBCOMMAND...]
     shift 2
     # Help shows the values of environment variables, which must not reach the pages.
     help="$(env -i "$program" "$@" --help)"
-    children="$(sed -n '/^Commands:$/,/^$/s/^  \([a-z][a-z0-9-]*\).*/\1/p' <<<"$help" | sed '/^help$/d')"
+    children="$(sed -n '/^Commands.*:$/,/^$/s/^  \([a-z][a-z0-9-]*\).*/\1/p' <<<"$help" | sed '/^help$/d')"
     summary="$(sed -n '1{s/\. .*//;s/\.$//;p}' <<<"$help")"
     for child in $children; do
         related+="${related:+, }$name-$child(1)"
@@ -21,7 +21,7 @@ page() { # page NAME SEE-ALSO [SUBCOMMAND...]
     done
     # Converts clap's layout to GNU's, which help2man reads: headings, further usage lines, and the
     # paragraphs of an option as one.
-    sed -E 's/^(Commands|Arguments|[A-Za-z ]*[Oo]ptions):$/*\1*\n/; s/^ {7}(eunoed? )/  or:  \1/' <<<"$help" |
+    sed -E 's/^(Commands[A-Za-z ]*|Arguments|[A-Za-z ]*[Oo]ptions):$/*\1*\n/; s/^ {7}(eunoed? )/  or:  \1/' <<<"$help" |
         perl -0pe 's/\.?\n *\n( {10}Possible)/.\n$1/g; s/\n *\n(?= {10})/\n/g;
             s/^ {10}- (\S+): +(.*)/          $1 ($2)/mg;
             s/^ {2,6}([-<[].*)\n {10}/  $1  /mg; 1 while s/^(  [-<[].*)\n {10}/$1 /m' >"$work/help"

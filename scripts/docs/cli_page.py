@@ -38,7 +38,7 @@ def _sections(help_of: Help, command: list[str], listed: set[str]) -> Iterator[s
     if options <= listed:
         text = GLOBAL_OPTIONS.sub("", text)
     yield f"{'#' * (len(command) + 1)} {' '.join(command)}\n\n```text\n{text.strip()}\n```"
-    commands = "".join(re.findall(r"^Commands:\n((?:(?: .*)?\n)*)", text, re.MULTILINE))
+    commands = "".join(re.findall(r"^Commands(?: for .*)?:\n((?:(?: .*)?\n)*)", text, re.MULTILINE))
     for name in re.findall(r"^  (\S+)", commands, re.MULTILINE):
         if name != "help":
             yield from _sections(help_of, [*command, name], listed | options)

@@ -131,6 +131,12 @@ fn call() -> Error {
         self.assertIn("### eunoe read\n", page)
         self.assertEqual((page.count("--tenant"), page.count("Footer")), (1, 4))
 
+    def test_commands_of_every_group_are_listed(self) -> None:
+        groups = "Commands for auditors:\n  audit  Audit\n\nCommands for everyone:\n  doctor  Check\n\nOptions:\n  -h\n"
+        page = cli_page.page(lambda command: groups if command == ["eunoe"] else "")
+        headings = [line for line in page.splitlines() if line.startswith("### ")]
+        self.assertEqual(headings, ["### eunoe audit", "### eunoe doctor"])
+
     def test_configuration_has_types_defaults_and_comments(self) -> None:
         page = ConfigPage({"crates/node/src/config/file.rs": self.CONFIG})
         text = page.render()

@@ -8,10 +8,11 @@ mod args;
 mod commands;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
+mod help;
 
 use std::process::ExitCode;
 
-use clap::{CommandFactory as _, Parser as _};
+use clap::{CommandFactory as _, FromArgMatches as _};
 use eunoe_cli_common::failure::Failure;
 
 use args::{Arguments, Command, SubjectGroup};
@@ -19,7 +20,8 @@ use commands::accountability;
 
 /// Runs the command given by the process arguments.
 pub fn main() -> ExitCode {
-    let arguments = Arguments::parse();
+    let arguments = Arguments::from_arg_matches(&help::command().get_matches());
+    let arguments = arguments.unwrap_or_else(|error| error.exit());
     let output = arguments.global.output;
     match run(arguments) {
         Ok(()) => ExitCode::SUCCESS,
