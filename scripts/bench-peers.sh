@@ -5,6 +5,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 scripts/setup.sh
+export EUNOE_ROCKSDB=source
 . scripts/env.sh
 . scripts/tools/python-tool.sh
 

@@ -4,6 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 scripts/setup.sh
+export EUNOE_ROCKSDB=source
 . scripts/env.sh
 scripts/rocksdb.sh
 # Build and measure this checkout, unless EUNOE_BENCH_BIN names other binaries.

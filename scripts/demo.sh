@@ -12,7 +12,7 @@ started=$SECONDS
 log() { printf '[%3d s] %s\n' "$((SECONDS - started))" "$*"; }
 fail() { log "FAILED: $*" >&2; exit 1; }
 
-log "building (the first build compiles RocksDB and is slow)"
+log "building (the first build takes several minutes)"
 scripts/build.sh
 . scripts/env.sh
 eunoe() { "$CARGO_TARGET_DIR/debug/eunoe" --output json "$@"; }

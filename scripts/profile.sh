@@ -4,6 +4,7 @@
 # permission to use it. The samples stay in $CARGO_TARGET_DIR/perf.data for `perf report`.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+export EUNOE_ROCKSDB=source
 . scripts/env.sh
 command -v perf >/dev/null || { echo "perf is missing (Debian: linux-perf)" >&2; exit 1; }
 

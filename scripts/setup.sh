@@ -14,12 +14,21 @@ need() { # need PACKAGE COMMAND...: installs the package unless the command succ
 }
 have_libclang() { ldconfig -p | grep -q 'libclang[-.0-9]*\.so' || compgen -G '/usr/lib/llvm-*/lib/libclang[-.][0-9s]*o*'; }
 have_clang_headers() { compgen -G '/usr/lib/llvm-*/lib/clang/*/include/stddef.h' || compgen -G '/usr/lib/clang/*/include/stddef.h'; }
+have_archive() { [ -f "$(g++ -print-file-name="lib$1.a")" ]; }
 
 # RocksDB and aws-lc are C and C++; bindgen reads RocksDB's header with libclang and its own headers.
 need g++ command -v g++
 need make command -v make
 need libclang1-14 have_libclang
 need libclang-common-14-dev have_clang_headers
+# scripts/rocksdb/download.sh.
+need curl command -v curl
+need ca-certificates test -s /etc/ssl/certs/ca-certificates.crt
+need zstd command -v zstd
+need liblz4-dev have_archive lz4
+need libsnappy-dev have_archive snappy
+need libzstd-dev have_archive zstd
+need zlib1g-dev have_archive z
 # The demo reads JSON.
 need python3 command -v python3
 
@@ -38,9 +47,8 @@ if [ "${1:-}" != build ]; then
     need xfsprogs test -x /usr/sbin/mkfs.xfs -o -x /sbin/mkfs.xfs
     # The instruction-count benchmarks.
     need valgrind command -v valgrind
-    # The installation rehearsal. The tests with MinIO also use curl.
+    # The installation rehearsal.
     need iproute2 command -v ip
-    need curl command -v curl
     need openssl command -v openssl
 fi
 

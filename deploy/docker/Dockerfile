@@ -7,7 +7,7 @@ FROM ${BUILD_IMAGE} AS build
 SHELL ["/bin/bash", "-euo", "pipefail", "-c"]
 WORKDIR /eunoe
 COPY . .
-ENV CARGO_PROFILE_RELEASE_DEBUG=false
+ENV CARGO_PROFILE_RELEASE_DEBUG=false EUNOE_ROCKSDB=source
 RUN scripts/setup.sh build && . scripts/env.sh && scripts/rocksdb.sh && \
     cargo build --locked --release -p eunoe-server -p eunoe-cli -p eunoe-kubernetes --bins && \
     strip --strip-debug target/release/eunoed target/release/eunoe target/release/eunoe-kubernetes

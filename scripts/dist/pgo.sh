@@ -4,6 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 scripts/setup.sh
+export EUNOE_ROCKSDB=source
 . scripts/env.sh
 . scripts/tools/conda-tool.sh
 scripts/rocksdb.sh
