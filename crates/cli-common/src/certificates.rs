@@ -17,10 +17,13 @@ use crate::encoding::{hex, random};
 use crate::failure::Failure;
 use crate::files::{self, Access};
 
+/// The file name of the authority's certificate.
 pub const CA_CERT: &str = "ca.pem";
+/// The file name of the authority's private key.
 pub const CA_KEY: &str = "ca.key";
 /// The name in the certificate of every production node, so that an address can change without a new one.
 pub const SERVER_NAME: &str = "eunoe.internal";
+/// The validity of a new authority.
 pub const AUTHORITY_VALIDITY: Validity = Validity {
     hours_before: 1,
     days_after: 3_650,
@@ -34,7 +37,9 @@ pub const NODE_VALIDITY: Validity = Validity {
 /// A validity period around the time of signing.
 #[derive(Clone, Copy)]
 pub struct Validity {
+    /// Hours before now at which it starts.
     pub hours_before: u64,
+    /// Days after now at which it ends.
     pub days_after: u64,
 }
 
@@ -156,6 +161,7 @@ pub fn client_identity(role: Role, tenant: Option<&str>, recipient: Option<&str>
     Ok(format!("tenant/{}/role/{role}{suffix}", tenant.unwrap_or("*")))
 }
 
+/// Generates a private key.
 pub fn generate_key() -> Result<KeyPair, Failure> {
     KeyPair::generate().map_err(certificate_error)
 }
@@ -173,6 +179,7 @@ pub fn public_key(path: &Path) -> Result<SubjectPublicKeyInfo, Failure> {
         .ok_or_else(|| Failure::file("read", path, &"it contains no usable certificate"))
 }
 
+/// Returns the public key in a PEM text.
 pub fn public_key_in(pem: &str) -> Option<SubjectPublicKeyInfo> {
     let der = CertificateDer::from_pem_slice(pem.as_bytes()).ok()?;
     let key = ParsedCertificate::try_from(&der).ok()?.subject_public_key_info();

@@ -1,4 +1,8 @@
 //! The tables of `eunoed.toml` that both `eunoe dev` and `eunoe setup` write.
+#![allow(
+    missing_docs,
+    reason = "docs/reference/configuration.md describes these tables and keys"
+)]
 
 use std::path::PathBuf;
 

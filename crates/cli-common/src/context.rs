@@ -41,7 +41,9 @@ pub struct ContextFile {
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Identity {
+    /// The certificate's file.
     pub cert: PathBuf,
+    /// The private key's file.
     pub key: PathBuf,
 }
 
@@ -49,7 +51,9 @@ pub struct Identity {
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodeEndpoint {
+    /// The node's id.
     pub id: u64,
+    /// The node's client address.
     pub endpoint: String,
 }
 

@@ -8,10 +8,12 @@ use eunoe_verifier::saved;
 use crate::failure::Failure;
 use crate::files;
 
+/// Reads an erasure's ticket.
 pub fn read_ticket(path: &Path) -> Result<Ticket, Failure> {
     Ok(saved::ticket(&files::read_bytes(path)?)?)
 }
 
+/// Reads a verification policy.
 pub fn read_policy(path: &Path) -> Result<Policy, Failure> {
     Ok(saved::policy(&files::read_bytes(path)?)?)
 }
@@ -46,6 +48,7 @@ pub fn read_log(
     Ok((log, agreement.map_err(|error| unproved("policy", &error))?))
 }
 
+/// Returns the failure for a check that did not pass.
 pub fn unproved(clause: &'static str, error: &dyn std::fmt::Display) -> Failure {
     Failure::Unproved {
         clause,

@@ -90,10 +90,12 @@ impl From<Unproved> for Failure {
 }
 
 impl Failure {
+    /// Creates a failure of the arguments or the context.
     pub fn usage(message: impl Into<String>) -> Self {
         Self::Usage(message.into())
     }
 
+    /// Creates a failure of a local operation.
     pub fn local(message: impl Into<String>) -> Self {
         Self::Local(message.into())
     }

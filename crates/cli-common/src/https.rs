@@ -12,6 +12,7 @@ use crate::files;
 /// Several times the size of a system's bundle.
 const AUTHORITIES_BYTES_MAX: u64 = 1 << 20;
 
+/// Reads the authorities to trust from a PEM file.
 pub fn file_roots(path: &Path) -> Result<Vec<Certificate<'static>>, Failure> {
     let pem = text_file::normalize(&files::read_at_most(path, AUTHORITIES_BYTES_MAX)?);
     let invalid = |problem: &str| Failure::usage(format!("{} {problem}", path.display()));
@@ -22,6 +23,7 @@ pub fn file_roots(path: &Path) -> Result<Vec<Certificate<'static>>, Failure> {
     }
 }
 
+/// Returns the authorities that the system trusts.
 pub fn system_roots() -> Result<Vec<Certificate<'static>>, Failure> {
     let found = rustls_native_certs::load_native_certs().certs;
     if found.is_empty() {

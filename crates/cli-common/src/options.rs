@@ -46,7 +46,7 @@ pub struct Global {
     /// Purpose for which data is stored or read; may be repeated on `conversation create` [default: support]
     #[arg(long = "purpose", global = true, value_name = "PURPOSE")]
     pub purposes: Vec<String>,
-    // The first of `purposes`, or the default. `Arguments::select_purpose` sets it.
+    /// The first of `purposes`, or the default. `Arguments::select_purpose` sets it.
     #[arg(skip = "support")]
     pub purpose: String,
 }

@@ -27,10 +27,12 @@ impl Outbox {
         })
     }
 
+    /// Returns the tenant's name.
     pub fn tenant(&self) -> &str {
         self.client.tenant()
     }
 
+    /// Returns the recipient's name.
     pub fn recipient(&self) -> &str {
         &self.recipient
     }

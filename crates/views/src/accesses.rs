@@ -1,18 +1,12 @@
 //! Formats the entries of the access ledger.
 
-use clap::Subcommand;
-use eunoe_cli_common::context::tenant_client;
-use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::json::{insert_text, insert_time, object, short, spelling, time_text};
-use eunoe_cli_common::options::Global;
-use eunoe_cli_common::output::{self, counted, labelled, printable};
-use eunoe_cli_common::reference;
-use eunoe_client::accountability_types::{Access, Accessor, ListAccessesRequest};
-use eunoe_types::limits;
+use eunoe_cli_common::output::{counted, labelled, printable};
+use eunoe_client::accountability_types::{Access, Accessor};
 use serde_json::{Map, Value};
 
 /// Formats a reader as the keys `role`, `self`, and `reader` and `pseudonym` if they are known.
-pub fn accessor_json(accessor: &Accessor) -> Map<String, Value> {
+pub(crate) fn accessor_json(accessor: &Accessor) -> Map<String, Value> {
     let mut json = object([
         ("role", accessor.role.clone().into()),
         ("self", accessor.is_owner.into()),
@@ -40,6 +34,7 @@ fn kind(access: &Access) -> &'static str {
     short(access.kind().as_str_name(), "ACCESS_KIND_")
 }
 
+/// Formats an access as JSON.
 pub fn access_json(access: &Access) -> Map<String, Value> {
     let mut json = access.reader.as_ref().map(accessor_json).unwrap_or_default();
     json.insert("kind".to_owned(), kind(access).into());
@@ -53,6 +48,7 @@ pub fn access_json(access: &Access) -> Map<String, Value> {
     json
 }
 
+/// Formats an access for a terminal.
 pub fn access_text(access: &Access) -> String {
     let (first, last) = (
         time_text(access.first_time.as_ref()),

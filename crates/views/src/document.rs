@@ -1,22 +1,10 @@
 //! Formats compliance documents.
 
-use std::path::PathBuf;
-
-use clap::{Args, Subcommand, ValueEnum};
-use eunoe_cli_common::context::tenant_client_as;
 use eunoe_cli_common::encoding::hex;
-use eunoe_cli_common::failure::Failure;
-use eunoe_cli_common::files;
 use eunoe_cli_common::json::{insert_text, insert_time, object, short, spelling, time_text};
-use eunoe_cli_common::options::{Global, date_or_time};
-use eunoe_cli_common::output::{self, labelled};
-use eunoe_client::accountability_types::{
-    AddDocumentRequest, Document, DocumentKind, ListDocumentsRequest, RevokeDocumentRequest,
-};
-use eunoe_client::types::Timestamp;
-use eunoe_types::Role;
+use eunoe_cli_common::output::labelled;
+use eunoe_client::accountability_types::Document;
 use serde_json::{Map, Value};
-use sha2::{Digest as _, Sha256};
 
 fn kind(document: &Document) -> &'static str {
     short(document.kind().as_str_name(), "DOCUMENT_KIND_")
@@ -41,6 +29,7 @@ pub fn document_json(document: &Document) -> Map<String, Value> {
     json
 }
 
+/// Formats a document for a terminal.
 pub fn document_text(document: &Document) -> String {
     let state = if document.valid { "valid" } else { "NOT VALID" };
     let details = labelled(&[

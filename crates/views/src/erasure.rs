@@ -19,6 +19,7 @@ pub fn status(state: ErasureState) -> &'static str {
     short(state.as_str_name(), "ERASURE_STATE_")
 }
 
+/// Names what an erasure covers.
 pub fn kind(erasure: &Erasure) -> &'static str {
     short(erasure.kind().as_str_name(), "ERASURE_KIND_")
 }
@@ -32,8 +33,11 @@ pub fn grade(erasure: &Erasure) -> Option<&'static str> {
 /// The status of one stage of an erasure.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Stage {
+    /// The stage is complete.
     Done,
+    /// The stage is still to come.
     Pending,
+    /// The erasure was cancelled before this stage.
     Cancelled,
 }
 
@@ -81,7 +85,7 @@ pub fn redacted_text(erasure: &Erasure) -> Option<String> {
 }
 
 /// Formats everything that the cluster reports. The grade, epoch and times are omitted until they are set.
-pub fn erasure_json(erasure: &Erasure) -> Map<String, Value> {
+pub(crate) fn erasure_json(erasure: &Erasure) -> Map<String, Value> {
     let mut object = Map::new();
     let mut insert = |name: &str, value: Value| object.insert(name.to_owned(), value);
     insert("request", erasure.id.clone().into());

@@ -1,14 +1,10 @@
 //! Formats the findings of `eunoe doctor`.
 
-use clap::Args;
-use eunoe_cli_common::context::{operator_client, tenant_client_as};
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::json::short;
-use eunoe_cli_common::options::Global;
-use eunoe_cli_common::output::{self, Output, printable};
+use eunoe_cli_common::output::printable;
 use eunoe_client::ErrorCode;
-use eunoe_client::accountability_types::{CheckTenantRequest, Finding, Severity};
-use eunoe_types::Role;
+use eunoe_client::accountability_types::{Finding, Severity};
 use serde_json::{Value, json};
 
 use crate::page::terminal::indented;
@@ -20,6 +16,7 @@ const FIX_CONTEXT: &str = "Set --context or EUNOE_CONTEXT to a context file with
 const FIX_CREDENTIALS: &str = "Use a valid certificate or token for the role operator that this cluster \
     trusts. To check a tenant as its DPO, run `eunoe doctor --gdpr --tenant NAME`.";
 
+/// The advice for a cluster that cannot be reached.
 pub const FIX_CONNECTION: &str = "Check that the nodes are running, that the context's endpoints are reachable \
     from here, and that its CA and certificates belong to this cluster. Then read the nodes' logs.";
 
@@ -63,6 +60,7 @@ pub fn finding_json(finding: &Finding) -> Value {
     })
 }
 
+/// Formats a finding for a terminal.
 pub fn finding_text(finding: &Finding) -> String {
     let severity = match finding.severity() {
         Severity::Ok => "ok",
@@ -89,6 +87,7 @@ pub struct Tally {
 }
 
 impl Tally {
+    /// Counts findings.
     pub fn of(findings: &[Finding]) -> Self {
         let mut tally = Self::default();
         for finding in findings {
@@ -101,12 +100,14 @@ impl Tally {
         tally
     }
 
+    /// Formats the counts in one line.
     pub fn text(&self) -> String {
         let warnings = counted(self.warnings, "warning", "warnings");
         let failures = counted(self.failures, "failure", "failures");
         format!("{} passed, {warnings}, {failures}", self.passed)
     }
 
+    /// Fails if a check failed, or with `is_strict` if one gave a warning.
     pub fn verdict(&self, is_strict: bool) -> Result<(), Failure> {
         if self.failures > 0 {
             Err(Failure::local("at least one check failed"))

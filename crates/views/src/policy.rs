@@ -77,6 +77,7 @@ pub fn purpose_json(purpose: &Purpose) -> Map<String, Value> {
     object(purpose_fields(purpose, basis(purpose)))
 }
 
+/// Formats a notice as JSON.
 pub fn notice_json(notice: &Notice) -> Map<String, Value> {
     let mut json = object(notice_fields(notice));
     json.insert("version".to_owned(), notice.version.into());

@@ -33,6 +33,7 @@ pub fn notification_json(notification: &Notification) -> Map<String, Value> {
     json
 }
 
+/// Formats a notification for a terminal.
 pub fn notification_text(notification: &Notification) -> String {
     let seq = match notification.seq {
         0 => String::new(),
@@ -70,6 +71,7 @@ pub fn attribute_texts(attributes: &BTreeMap<String, String>) -> Vec<String> {
         .collect()
 }
 
+/// Formats the status as JSON.
 pub fn status_json(status: &RecipientStatus) -> Map<String, Value> {
     let basis = short(status.transfer_basis().as_str_name(), "TRANSFER_BASIS_");
     let mut json = object([
@@ -82,6 +84,7 @@ pub fn status_json(status: &RecipientStatus) -> Map<String, Value> {
     json
 }
 
+/// Formats the status for a terminal.
 pub fn status_text(status: &RecipientStatus) -> String {
     let transfer = match status.transfer_basis() {
         TransferBasis::Covered => "EEA or adequacy decision",

@@ -1,13 +1,8 @@
 //! Formats retention rules.
 
-use clap::Subcommand;
-use eunoe_cli_common::context::{tenant_client, tenant_client_as};
-use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::json::insert_time;
-use eunoe_cli_common::options::Global;
-use eunoe_cli_common::output::{self, printable};
-use eunoe_client::policy_types::{PutRetentionRequest, Retention};
-use eunoe_types::{Role, limits};
+use eunoe_cli_common::output::printable;
+use eunoe_client::policy_types::Retention;
 use serde_json::{Map, Value};
 
 /// Formats a rule as JSON.

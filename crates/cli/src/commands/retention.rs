@@ -3,13 +3,11 @@
 use clap::Subcommand;
 use eunoe_cli_common::context::{tenant_client, tenant_client_as};
 use eunoe_cli_common::failure::Failure;
-use eunoe_cli_common::json::insert_time;
 use eunoe_cli_common::options::Global;
-use eunoe_cli_common::output::{self, printable};
+use eunoe_cli_common::output::{self};
 use eunoe_client::policy_types::{PutRetentionRequest, Retention};
 use eunoe_types::{Role, limits};
 use eunoe_views::retention::{json, text};
-use serde_json::{Map, Value};
 
 /// `eunoe retention …`
 #[derive(Subcommand)]
@@ -68,9 +66,7 @@ fn print(global: &Global, rule: &Retention) -> Result<(), Failure> {
 #[cfg(test)]
 mod tests {
     use clap::Parser as _;
-    use eunoe_client::types::Timestamp;
 
-    use super::*;
     use crate::args::Arguments;
 
     #[test]

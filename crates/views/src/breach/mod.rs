@@ -15,6 +15,7 @@ fn risk(breach: &Breach) -> Option<&'static str> {
     (risk != BreachRisk::Unspecified).then(|| short(risk.as_str_name(), "BREACH_RISK_"))
 }
 
+/// Formats a breach as JSON.
 pub fn breach_json(breach: &Breach) -> Map<String, Value> {
     let mut json = object([
         ("breach", breach.id.clone().into()),
@@ -69,6 +70,7 @@ pub fn scope_text(breach: &Breach) -> String {
     }
 }
 
+/// Formats a breach for a terminal.
 pub fn breach_text(breach: &Breach) -> String {
     let scope = scope_text(breach);
     let due = time_text(breach.due_time.as_ref());
@@ -86,12 +88,14 @@ pub fn breach_text(breach: &Breach) -> String {
     printable(line.trim_end())
 }
 
+/// Formats an affected person as JSON.
 pub fn person_json(person: &AffectedPerson) -> Value {
     let mut json = object([("conversations", person.conversation_ids.clone().into())]);
     insert_text(&mut json, "subject", &person.subject);
     json.into()
 }
 
+/// Formats an affected person for a terminal.
 pub fn person_text(person: &AffectedPerson) -> String {
     let mut line = match person.subject.as_str() {
         "" => "a person who is only named in messages".to_owned(),
@@ -103,6 +107,7 @@ pub fn person_text(person: &AffectedPerson) -> String {
     printable(&line)
 }
 
+/// Formats an unusual reader as JSON.
 pub fn reader_json(unusual: &UnusualReader) -> Value {
     let reader = unusual.reader.as_ref().map(accessor_json).unwrap_or_default();
     let mut json = object([
@@ -115,6 +120,7 @@ pub fn reader_json(unusual: &UnusualReader) -> Value {
     json.into()
 }
 
+/// Formats an unusual reader for a terminal.
 pub fn reader_text(unusual: &UnusualReader) -> String {
     printable(&format!(
         "{}  {}  read the data of {} people in one hour on node {}, usually {}",

@@ -1,25 +1,21 @@
 //! Formats backup sets, drills and the fault tolerance that they provide.
 
-use std::time::Duration;
-
 use eunoe_cli_common::encoding::hex;
-use eunoe_cli_common::failure::Failure;
-use eunoe_cli_common::options::Global;
-use eunoe_cli_common::output::{self, list, printable};
-use eunoe_client::Cluster;
+use eunoe_cli_common::output::{list, printable};
 use eunoe_client::cluster_types::{BackupKind, BackupSet, DrillResult, Survival};
 use eunoe_client::types::Timestamp;
-use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::{Value, json};
 
 use super::status::root_json;
 
+/// Formats backup sets and the fault tolerance, one item on each line.
 pub fn sets_text(sets: &[BackupSet], survival: Option<&Survival>) -> String {
     let mut lines: Vec<String> = sets.iter().map(set_text).collect();
     lines.extend(survival.iter().flat_map(|survival| survival_text(survival)));
     lines.join("\n")
 }
 
+/// Names what a backup set contains.
 pub fn kind(set: &BackupSet) -> &'static str {
     match set.kind() {
         BackupKind::Data => "data",
@@ -28,6 +24,7 @@ pub fn kind(set: &BackupSet) -> &'static str {
     }
 }
 
+/// Formats a backup set as JSON.
 pub fn set_json(set: &BackupSet) -> Value {
     if !set.complete {
         return json!({"name": set.name, "kind": kind(set), "complete": false});
@@ -58,6 +55,7 @@ fn set_text(set: &BackupSet) -> String {
     )
 }
 
+/// Formats the fault tolerance as JSON.
 pub fn survival_json(survival: &Survival) -> Value {
     json!({
         "root": survival.root.as_ref().map(root_json),
@@ -107,6 +105,7 @@ pub fn survival_text(survival: &Survival) -> Vec<String> {
     vec![exported, vaults, sites]
 }
 
+/// States what a drill verified, and what it did not.
 pub fn drill_text(result: &DrillResult) -> String {
     let mut lines: Vec<String> = result.sets.iter().map(set_text).collect();
     lines.push(format!(

@@ -1,15 +1,8 @@
 //! Formats the cluster's time and the nodes' clocks.
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
-use clap::{Args, Subcommand};
 use eunoe_cli_common::cosignatures::time;
-use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::json::millis;
-use eunoe_cli_common::options::Global;
-use eunoe_cli_common::output;
-use eunoe_client::Cluster;
-use eunoe_client::cluster_types::{Clock, ConfirmTimeRequest, NodeClock};
+use eunoe_client::cluster_types::{Clock, NodeClock};
 use serde_json::{Value, json};
 
 /// A wall clock that is further from the cluster's time is reported as wrong.
@@ -28,6 +21,7 @@ fn state(clock: &Clock) -> &'static str {
     }
 }
 
+/// Formats the clocks as JSON.
 pub fn clock_json(clock: &Clock) -> Value {
     let node = |node: &NodeClock| json!({"id": node.node_id, "offset_ms": node.offset_ms});
     json!({

@@ -4,6 +4,7 @@ use eunoe_cli_common::output::list;
 use eunoe_client::cluster_types::{BackupStatus, Node};
 use serde_json::{Value, json};
 
+/// Formats the state of the export as JSON.
 pub fn to_json(backups: &BackupStatus) -> Value {
     json!({
         "awaits_export": backups.awaits_export,

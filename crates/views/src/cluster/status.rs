@@ -10,15 +10,18 @@ use serde_json::{Map, Value, json};
 use super::clock::{clock_json, clock_text};
 use super::key_export;
 
+/// Names a node's state.
 pub fn state_name(node: &Node) -> &'static str {
     let name = node.state().as_str_name();
     name.strip_prefix("NODE_STATE_").unwrap_or(name)
 }
 
+/// Names the reason for a suspension.
 pub fn reason_name(suspension: &Suspension) -> &'static str {
     short(suspension.reason().as_str_name(), "SUSPENSION_REASON_")
 }
 
+/// Formats a node as JSON.
 pub fn node_json(node: &Node) -> Value {
     let mut object = Map::new();
     let mut insert = |name: &str, value: Value| object.insert(name.to_owned(), value);
@@ -75,7 +78,7 @@ fn group_json(group: &Group) -> Value {
     })
 }
 
-pub fn root_json(root: &Root) -> Value {
+pub(crate) fn root_json(root: &Root) -> Value {
     json!({
         "epoch": root.epoch,
         "holders": root.holders,
@@ -124,6 +127,7 @@ pub fn root_text(root: &Root, nodes: &[Node]) -> String {
     )
 }
 
+/// Formats the status as JSON.
 pub fn status_json(status: &GetStatusResponse) -> Value {
     let limits = status.limits.iter();
     let limits: Map<String, Value> = limits
@@ -147,6 +151,7 @@ pub fn status_json(status: &GetStatusResponse) -> Value {
     })
 }
 
+/// Formats the status for a terminal.
 pub fn status_text(status: &GetStatusResponse) -> String {
     let mut lines = vec![format!(
         "realm {}, epoch {}, placement {}, version {} (cluster version {}), as node {} sees it",
@@ -170,6 +175,7 @@ pub fn status_text(status: &GetStatusResponse) -> String {
     lines.join("\n")
 }
 
+/// Formats a node for a terminal.
 pub fn node_text(node: &Node) -> String {
     let reach = if node.reachable {
         "reachable"
@@ -247,10 +253,12 @@ pub fn joint_text(joint: &[Voters]) -> String {
     }
 }
 
+/// Names a leader, or states that there is none.
 pub fn leader_text(leader: Option<u64>) -> String {
     leader.map_or_else(|| "no node".to_owned(), |leader| leader.to_string())
 }
 
+/// Prints one node.
 pub fn print_node(global: &Global, node: &Node) -> Result<(), Failure> {
     output::result(global.output, &node_json(node), || node_text(node))
 }

@@ -2,20 +2,12 @@
 
 mod sections;
 
-use std::path::PathBuf;
-
-use clap::Args;
-use eunoe_cli_common::context::tenant_client_as;
-use eunoe_cli_common::failure::Failure;
-use eunoe_cli_common::options::Global;
-use eunoe_cli_common::output::Output;
-use eunoe_client::accountability_types::{EvidencePack, GetEvidencePackRequest, ProvenDocument, Totals};
-use eunoe_types::Role;
+use eunoe_client::accountability_types::{EvidencePack, ProvenDocument, Totals};
 use serde_json::{Value, json};
 
 use crate::document::document_json;
 use crate::findings::finding_json;
-use crate::page::destination::{self, Format, Report};
+use crate::page::destination::Report;
 use crate::page::{html, terminal};
 use crate::policy::notice_json;
 use crate::ropa::flows::Graph;

@@ -10,8 +10,11 @@ use serde_json::{Value, json};
 /// The format of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
+    /// One JSON object.
     Json,
+    /// A printable page.
     Html,
+    /// An image.
     Svg,
 }
 
@@ -41,10 +44,13 @@ pub trait Report {
     /// Who may read its file.
     const ACCESS: Access = Access::Public;
 
+    /// Returns the report as JSON.
     fn json(&self) -> Value;
 
+    /// Returns the report for a terminal.
     fn text(&self) -> String;
 
+    /// Returns the report as a printable page.
     fn html(&self) -> String;
 
     /// Returns the report as a picture, if it is one.

@@ -4,13 +4,17 @@ use maud::Markup;
 
 /// A part of a report.
 pub enum Block {
+    /// The heading of a section.
     Heading(String),
+    /// A heading within a section.
     Subheading(String),
+    /// Running text.
     Paragraph(String),
     /// Labels with their values.
     Facts(Vec<(&'static str, String)>),
     /// Column titles, and at least one row.
     Table(&'static [&'static str], Vec<Vec<String>>),
+    /// A bulleted list.
     List(Vec<String>),
     /// Text that keeps its line breaks, such as a draft.
     Verbatim(String),
@@ -22,13 +26,16 @@ pub enum Block {
 
 /// A report.
 pub struct Outline {
+    /// The report's title.
     pub title: &'static str,
+    /// The line below the title.
     pub subtitle: String,
+    /// The content, in order.
     pub blocks: Vec<Block>,
 }
 
 impl Outline {
-    pub fn new(title: &'static str, subtitle: impl Into<String>) -> Self {
+    pub(crate) fn new(title: &'static str, subtitle: impl Into<String>) -> Self {
         Self {
             title,
             subtitle: subtitle.into(),
@@ -36,39 +43,39 @@ impl Outline {
         }
     }
 
-    pub fn heading(&mut self, text: &str) {
+    pub(crate) fn heading(&mut self, text: &str) {
         self.blocks.push(Block::Heading(text.to_owned()));
     }
 
     /// Adds a heading at the top of a new page.
-    pub fn chapter(&mut self, text: &str) {
+    pub(crate) fn chapter(&mut self, text: &str) {
         self.blocks.push(Block::PageBreak);
         self.heading(text);
     }
 
-    pub fn subheading(&mut self, text: &str) {
+    pub(crate) fn subheading(&mut self, text: &str) {
         self.blocks.push(Block::Subheading(text.to_owned()));
     }
 
-    pub fn paragraph(&mut self, text: &str) {
+    pub(crate) fn paragraph(&mut self, text: &str) {
         self.blocks.push(Block::Paragraph(text.to_owned()));
     }
 
-    pub fn verbatim(&mut self, text: &str) {
+    pub(crate) fn verbatim(&mut self, text: &str) {
         self.blocks.push(Block::Verbatim(text.to_owned()));
     }
 
-    pub fn facts(&mut self, facts: impl IntoIterator<Item = (&'static str, String)>) {
+    pub(crate) fn facts(&mut self, facts: impl IntoIterator<Item = (&'static str, String)>) {
         self.blocks.push(Block::Facts(facts.into_iter().collect()));
     }
 
-    pub fn list(&mut self, items: impl IntoIterator<Item = impl Into<String>>) {
+    pub(crate) fn list(&mut self, items: impl IntoIterator<Item = impl Into<String>>) {
         let items = items.into_iter().map(Into::into);
         self.blocks.push(Block::List(items.collect()));
     }
 
     /// Adds a table, or the sentence `if_empty` if there are no rows.
-    pub fn table<const N: usize>(
+    pub(crate) fn table<const N: usize>(
         &mut self,
         columns: &'static [&'static str; N],
         rows: impl IntoIterator<Item = [String; N]>,

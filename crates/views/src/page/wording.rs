@@ -59,7 +59,7 @@ pub fn date(time: Timestamp) -> String {
 }
 
 /// Formats a time, or returns `fallback` if there is none.
-pub fn date_or(time: Option<Timestamp>, fallback: &str) -> String {
+pub(crate) fn date_or(time: Option<Timestamp>, fallback: &str) -> String {
     time.map_or_else(|| fallback.to_owned(), date)
 }
 
@@ -72,7 +72,7 @@ pub fn timestamp(ms: u64) -> Timestamp {
 }
 
 /// Returns the controller's name and contact details.
-pub fn controller_facts(controller: Option<&Controller>) -> [(&'static str, String); 5] {
+pub(crate) fn controller_facts(controller: Option<&Controller>) -> [(&'static str, String); 5] {
     let controller = controller.cloned().unwrap_or_default();
     [
         ("Controller", declared(&controller.name)),

@@ -6,21 +6,21 @@ use eunoe_client::accountability_types::{
 use eunoe_client::types::{Controller, LegalBasis, Purpose, Recipient, Retention};
 
 /// A formula, markup, a terminal escape, a direction override and characters that XML forbids.
-pub const HOSTILE: &str = "=cmd|'/C calc'!A0 <script>\"&\u{1b}[2J\u{202e}\0\u{ffff}\n=1+1";
+pub(crate) const HOSTILE: &str = "=cmd|'/C calc'!A0 <script>\"&\u{1b}[2J\u{202e}\0\u{ffff}\n=1+1";
 
-pub fn assert_inert_markup(markup: &str) {
+pub(crate) fn assert_inert_markup(markup: &str) {
     assert!(markup.contains("=cmd|") && markup.contains("&lt;script&gt;"));
     assert!(!markup.contains("<script"));
     assert!(!markup.contains(['\u{1b}', '\u{202e}', '\0', '\u{ffff}']));
 }
 
-pub fn assert_inert_text(text: &str) {
+pub(crate) fn assert_inert_text(text: &str) {
     assert!(text.contains("=cmd|") && text.contains("<script>"), "{text}");
     assert!(!text.contains(['\u{1b}', '\u{202e}', '\0']), "{text}");
     assert!(!text.lines().any(|line| line.starts_with('=')), "{text}");
 }
 
-pub fn controller(name: &str) -> Controller {
+pub(crate) fn controller(name: &str) -> Controller {
     Controller {
         name: name.to_owned(),
         address: name.to_owned(),
@@ -30,7 +30,7 @@ pub fn controller(name: &str) -> Controller {
     }
 }
 
-pub fn document(name: &str) -> Document {
+pub(crate) fn document(name: &str) -> Document {
     Document {
         kind: DocumentKind::Scc.into(),
         title: name.to_owned(),
@@ -61,7 +61,7 @@ fn disclosure(name: &str, number: usize) -> Disclosure {
 }
 
 /// Returns a record with `count` purposes and recipients, in which every text contains `name`.
-pub fn record(name: &str, count: usize) -> RecordOfProcessing {
+pub(crate) fn record(name: &str, count: usize) -> RecordOfProcessing {
     let text = || name.to_owned();
     let purpose = |number: usize| Purpose {
         name: format!("{name}{number}"),

@@ -17,7 +17,7 @@ const CLUSTER: &str = "cluster";
 
 /// Parties and purposes, and the flows of data between them.
 #[derive(Default)]
-pub struct Graph {
+pub(crate) struct Graph {
     nodes: Vec<Value>,
     edges: Vec<Value>,
     /// The flows in words.
@@ -25,7 +25,7 @@ pub struct Graph {
 }
 
 impl Graph {
-    pub fn of(record: &RecordOfProcessing) -> Self {
+    pub(crate) fn of(record: &RecordOfProcessing) -> Self {
         let mut graph = Self::default();
         let categories: BTreeSet<String> = record.purposes.iter().flat_map(subjects).collect();
         for name in categories {
@@ -41,12 +41,12 @@ impl Graph {
         graph
     }
 
-    pub fn json(&self) -> Value {
+    pub(crate) fn json(&self) -> Value {
         json!({"nodes": self.nodes, "edges": self.edges})
     }
 
     /// Returns one flow on each line.
-    pub fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         self.lines.join("\n")
     }
 

@@ -12,7 +12,7 @@ use crate::policy::{controller_fields, purpose_json, recipient_fields};
 use crate::retention;
 
 /// Formats the whole record.
-pub fn record_json(record: &RecordOfProcessing) -> Value {
+pub(crate) fn record_json(record: &RecordOfProcessing) -> Value {
     let controller = record.controller.clone().unwrap_or_default();
     let measures = record.measures.iter();
     let measures = measures.map(|one| json!({"title": one.title, "description": one.description}));

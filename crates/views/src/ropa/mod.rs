@@ -9,17 +9,10 @@ mod picture;
 pub(super) mod sections;
 pub mod terms;
 
-use std::path::PathBuf;
-
-use clap::Args;
-use eunoe_cli_common::context::tenant_client_as;
-use eunoe_cli_common::failure::Failure;
-use eunoe_cli_common::options::Global;
-use eunoe_client::accountability_types::{GetRecordOfProcessingRequest, RecordOfProcessing};
-use eunoe_types::Role;
+use eunoe_client::accountability_types::RecordOfProcessing;
 use serde_json::Value;
 
-use crate::page::destination::{self, Report};
+use crate::page::destination::Report;
 use crate::page::outline::Outline;
 use crate::page::{html, terminal};
 

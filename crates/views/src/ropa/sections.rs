@@ -9,14 +9,14 @@ use crate::page::country;
 use crate::page::outline::{Block, Outline};
 use crate::page::wording::{controller_facts, counted, date, date_or, declared, listed, or_else};
 
-pub const TITLE: &str = "Record of processing activities";
+pub(crate) const TITLE: &str = "Record of processing activities";
 
 const SCOPE: &str = "This record covers only the processing that takes place in this Eunoe cluster. The \
     controller must record any other processing separately. Purposes, categories and recipients are as the \
     controller declared them. Articles are those of the General Data Protection Regulation (EU) 2016/679.";
 
 /// Adds the whole record, without the map.
-pub fn record(outline: &mut Outline, record: &RecordOfProcessing) {
+pub(crate) fn record(outline: &mut Outline, record: &RecordOfProcessing) {
     let policy = format!(
         "version {} of {}",
         record.policy_version,
@@ -50,7 +50,7 @@ pub fn record(outline: &mut Outline, record: &RecordOfProcessing) {
 }
 
 /// Adds the data-flow map, in as many pictures as it needs pages.
-pub fn map(outline: &mut Outline, record: &RecordOfProcessing) {
+pub(crate) fn map(outline: &mut Outline, record: &RecordOfProcessing) {
     let sheets = picture::sheets(record).into_iter();
     outline.blocks.extend(sheets.map(Block::Figure));
 }

@@ -9,10 +9,10 @@ use eunoe_types::Role;
 use crate::page::country;
 use crate::page::wording::{capitalized, date_or, declared, or_else};
 
-pub const ADEQUACY: &str = "Adequacy decision (Art. 45)";
+pub(crate) const ADEQUACY: &str = "Adequacy decision (Art. 45)";
 
 /// Whether data leaves the EEA, and what permits that.
-pub enum Transfer {
+pub(crate) enum Transfer {
     /// The country is in the EEA, or is not declared.
     Absent,
     /// A third country, with this safeguard.
@@ -22,14 +22,14 @@ pub enum Transfer {
 }
 
 impl Transfer {
-    pub fn to_recipient(disclosure: &Disclosure) -> Self {
+    pub(crate) fn to_recipient(disclosure: &Disclosure) -> Self {
         let country = disclosure.recipient.as_ref().map_or("", |one| &one.country);
         let instrument = disclosure.instrument.as_ref();
         let instrument = instrument.map_or("Transfer instrument", document_kind);
         Self::new(country, disclosure.transfer_basis(), instrument)
     }
 
-    pub fn to_readers(group: &ReaderGroup) -> Self {
+    pub(crate) fn to_readers(group: &ReaderGroup) -> Self {
         let instrument = "Transfer instrument recorded by the cluster's operator";
         Self::new(&group.country, group.transfer_basis(), instrument)
     }
@@ -45,7 +45,7 @@ impl Transfer {
     }
 
     /// Returns the safeguard or its absence, for a third country only.
-    pub fn safeguard(&self) -> Option<&'static str> {
+    pub(crate) fn safeguard(&self) -> Option<&'static str> {
         match *self {
             Self::Absent => None,
             Self::Safeguarded(safeguard) => Some(safeguard),
@@ -54,16 +54,16 @@ impl Transfer {
     }
 }
 
-pub fn controller_name(record: &RecordOfProcessing) -> String {
+pub(crate) fn controller_name(record: &RecordOfProcessing) -> String {
     let name = record.controller.as_ref().map_or("", |one| &one.name);
     or_else(name, &record.tenant)
 }
 
-pub fn controller_and_date(record: &RecordOfProcessing) -> String {
+pub(crate) fn controller_and_date(record: &RecordOfProcessing) -> String {
     format!("{}, {}", controller_name(record), date_or(record.time, "undated"))
 }
 
-pub fn legal_basis(basis: LegalBasis) -> &'static str {
+pub(crate) fn legal_basis(basis: LegalBasis) -> &'static str {
     match basis {
         LegalBasis::Unspecified => "not declared",
         LegalBasis::Consent => "Consent (Art. 6(1)(a))",
@@ -75,7 +75,7 @@ pub fn legal_basis(basis: LegalBasis) -> &'static str {
     }
 }
 
-pub fn document_kind(document: &Document) -> &'static str {
+pub(crate) fn document_kind(document: &Document) -> &'static str {
     match document.kind() {
         DocumentKind::Unspecified => "Other document",
         DocumentKind::Dpo => "Designation of the data protection officer (Art. 37)",
@@ -91,7 +91,7 @@ pub fn document_kind(document: &Document) -> &'static str {
 }
 
 /// Names the readers that have a role.
-pub fn readers(role: &str) -> String {
+pub(crate) fn readers(role: &str) -> String {
     let name = match Role::from_name(role) {
         Some(Role::Platform) => "Chat platform",
         Some(Role::Agent) => "Agents",
@@ -106,7 +106,7 @@ pub fn readers(role: &str) -> String {
 }
 
 /// States what is stored at a location.
-pub fn stored(location: &Location) -> String {
+pub(crate) fn stored(location: &Location) -> String {
     match location.kind.as_str() {
         "node" => "Live data".to_owned(),
         "recovery holder" => "Key share only".to_owned(),

@@ -3,14 +3,12 @@
 use clap::Subcommand;
 use eunoe_cli_common::context::tenant_client;
 use eunoe_cli_common::failure::Failure;
-use eunoe_cli_common::json::{insert_text, insert_time, object, short, spelling, time_text};
 use eunoe_cli_common::options::Global;
-use eunoe_cli_common::output::{self, counted, labelled, printable};
+use eunoe_cli_common::output::{self};
 use eunoe_cli_common::reference;
-use eunoe_client::accountability_types::{Access, Accessor, ListAccessesRequest};
+use eunoe_client::accountability_types::ListAccessesRequest;
 use eunoe_types::limits;
 use eunoe_views::accesses::{access_json, access_text};
-use serde_json::{Map, Value};
 
 /// `eunoe subject …`
 #[derive(Subcommand)]

@@ -1,19 +1,11 @@
 //! `eunoe doctor`: checks the cluster or a tenant, and states how to fix each problem.
 
 use clap::Args;
-use eunoe_cli_common::context::{operator_client, tenant_client_as};
 use eunoe_cli_common::failure::Failure;
-use eunoe_cli_common::json::short;
 use eunoe_cli_common::options::Global;
-use eunoe_cli_common::output::{self, Output, printable};
-use eunoe_client::ErrorCode;
-use eunoe_client::accountability_types::{CheckTenantRequest, Finding, Severity};
-use eunoe_types::Role;
+use eunoe_cli_common::output::{self, Output};
 use eunoe_views::findings::{Tally, finding_json, finding_text, unchecked};
-use eunoe_views::page::terminal::indented;
-use eunoe_views::page::wording::{capitalized, counted};
 use eunoe_views::queries::{check_cluster, check_tenant};
-use serde_json::{Value, json};
 
 /// `eunoe doctor`
 #[derive(Args)]

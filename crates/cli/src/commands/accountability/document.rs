@@ -4,19 +4,16 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum};
 use eunoe_cli_common::context::tenant_client_as;
-use eunoe_cli_common::encoding::hex;
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::files;
-use eunoe_cli_common::json::{insert_text, insert_time, object, short, spelling, time_text};
 use eunoe_cli_common::options::{Global, date_or_time};
-use eunoe_cli_common::output::{self, labelled};
+use eunoe_cli_common::output::{self};
 use eunoe_client::accountability_types::{
     AddDocumentRequest, Document, DocumentKind, ListDocumentsRequest, RevokeDocumentRequest,
 };
 use eunoe_client::types::Timestamp;
 use eunoe_types::Role;
 use eunoe_views::document::{document_json, document_text};
-use serde_json::{Map, Value};
 use sha2::{Digest as _, Sha256};
 
 /// `eunoe document …`
@@ -146,7 +143,8 @@ fn request(arguments: AddArgs) -> Result<AddDocumentRequest, Failure> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use eunoe_cli_common::encoding::hex;
+    use serde_json::{Value, json};
 
     use super::*;
 

@@ -7,11 +7,9 @@ use eunoe_cli_common::context::tenant_client_as;
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::options::Global;
 use eunoe_cli_common::output::Output;
-use eunoe_client::accountability_types::{EvidencePack, GetEvidencePackRequest, ProvenDocument, Totals};
+use eunoe_client::accountability_types::GetEvidencePackRequest;
 use eunoe_types::Role;
-use eunoe_views::page::destination::{self, Format, Report};
-use eunoe_views::policy::notice_json;
-use serde_json::{Value, json};
+use eunoe_views::page::destination::{self, Format};
 
 /// `eunoe evidence`
 #[derive(Args)]

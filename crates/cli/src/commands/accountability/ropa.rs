@@ -3,15 +3,11 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use eunoe_cli_common::context::tenant_client_as;
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::options::Global;
-use eunoe_client::accountability_types::{GetRecordOfProcessingRequest, RecordOfProcessing};
-use eunoe_types::Role;
-use eunoe_views::page::destination::{self, Report};
+use eunoe_views::page::destination::{self};
 use eunoe_views::queries::fetch_record;
 use eunoe_views::ropa::{FlowMap, Record};
-use serde_json::Value;
 
 /// `eunoe ropa`
 #[derive(Args)]

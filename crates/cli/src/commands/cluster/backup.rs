@@ -3,16 +3,14 @@
 
 use std::time::Duration;
 
-use eunoe_cli_common::encoding::hex;
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::options::Global;
-use eunoe_cli_common::output::{self, list, printable};
+use eunoe_cli_common::output::{self};
 use eunoe_client::Cluster;
-use eunoe_client::cluster_types::{BackupKind, BackupSet, DrillResult, Survival};
-use eunoe_client::types::Timestamp;
+use eunoe_client::cluster_types::{BackupSet, Survival};
 use eunoe_views::cluster::backup::{drill_text, set_json, sets_text, survival_json};
 use indicatif::{ProgressBar, ProgressStyle};
-use serde_json::{Value, json};
+use serde_json::json;
 
 /// Creates a progress bar that counts bytes. It is visible only on a terminal.
 fn progress(what: &'static str) -> ProgressBar {

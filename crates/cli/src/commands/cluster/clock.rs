@@ -3,15 +3,12 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::{Args, Subcommand};
-use eunoe_cli_common::cosignatures::time;
 use eunoe_cli_common::failure::Failure;
-use eunoe_cli_common::json::millis;
 use eunoe_cli_common::options::Global;
 use eunoe_cli_common::output;
 use eunoe_client::Cluster;
-use eunoe_client::cluster_types::{Clock, ConfirmTimeRequest, NodeClock};
+use eunoe_client::cluster_types::ConfirmTimeRequest;
 use eunoe_views::cluster::clock::{clock_json, clock_text};
-use serde_json::{Value, json};
 
 /// `eunoe cluster clock …`
 #[derive(Subcommand)]

@@ -7,11 +7,11 @@ use eunoe_cli_common::json::{insert_time, object, spelling, time_text};
 use eunoe_cli_common::options::Global;
 use eunoe_cli_common::output::{self, printable};
 use eunoe_client::types::{GetNoticeRequest, Notice, NoticeShown, ProcessingFacts, RecordNoticeShownRequest};
+use eunoe_views::policy::{basis, controller_fields, purpose_json, recipient_fields};
+use eunoe_views::retention;
 use serde_json::{Map, Value};
 
 use super::client_for;
-use super::policy::show::{basis, controller_fields, purpose_json, recipient_fields};
-use crate::commands::retention;
 
 /// `eunoe notice …`
 #[derive(Subcommand)]

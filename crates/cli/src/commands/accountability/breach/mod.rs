@@ -6,12 +6,11 @@ use std::time::SystemTime;
 
 use eunoe_cli_common::context::tenant_client_as;
 use eunoe_cli_common::failure::Failure;
-use eunoe_cli_common::json::millis;
 use eunoe_cli_common::options::Global;
 use eunoe_cli_common::{output, reference};
 use eunoe_client::Client;
 use eunoe_client::accountability_types::{
-    Breach, BreachReport, ListAffectedRequest, ListBreachesRequest, ListUnusualReadersRequest,
+    Breach, BreachReport, ListAffectedRequest, ListUnusualReadersRequest,
 };
 use eunoe_types::Role;
 use eunoe_views::breach as show;

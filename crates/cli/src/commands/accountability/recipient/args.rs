@@ -1,10 +1,6 @@
 //! The clap definitions for `eunoe recipient …`.
 
-use std::path::PathBuf;
-use std::time::Duration;
-
 use clap::{Args, Subcommand, ValueEnum};
-use eunoe_cli_common::options::seconds;
 use eunoe_client::accountability_types::WaiverGround;
 use eunoe_relay::RelayArgs;
 
