@@ -6,7 +6,6 @@ use std::{env, fs};
 
 use eunoe_client::erasure_types::ErasureState;
 use eunoe_tests::cluster::{Cluster, Setup};
-use eunoe_tests::wait::until_true;
 
 use crate::erasure::{
     TENANT, assert_erased, assert_intact, create_chat, erase, subject, until_no_node_missing,
@@ -59,10 +58,9 @@ async fn rolling_upgrade_under_load_enables_the_new_cluster_version() {
         assert_intact(&cluster.client_of(node, TENANT).await, &bert).await;
         assert_erased(&cluster.client_of(node, TENANT).await, &anna).await;
     }
-    until_true("the cluster has the version of the new release", async || {
-        cluster.status_of(1).await.cluster_version > 1
-    })
-    .await;
+    for node in 1..=3 {
+        cluster.until_newest_version(node).await;
+    }
     load.end_and_check(&cluster).await;
     let again = erase(&client, subject("bert", true)).await;
     assert!(again.state() >= ErasureState::Fenced);
