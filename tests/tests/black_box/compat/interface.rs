@@ -1,41 +1,13 @@
-//! Commands, flags, JSON keys and metrics of the last release.
+//! JSON keys and metrics of the last release.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 
 use eunoe_tests::cluster::{Cluster, Setup, programs};
 use eunoe_tests::exposition;
 use serde_json::Value;
-use tokio::process::Command;
 
-use super::{Cli, released, stdout_of};
+use super::{Cli, released};
 use crate::erasure::SHORT_LEASE;
-
-/// Every command of a program, and every flag after its command, as `-h` lists them.
-async fn commands_and_flags(program: &Path) -> BTreeSet<String> {
-    let (mut found, mut pending) = (BTreeSet::new(), vec![String::new()]);
-    while let Some(command) = pending.pop() {
-        let help = stdout_of(Command::new(program).args(command.split_whitespace()).arg("-h")).await;
-        let commands = help.lines().skip_while(|line| *line != "Commands:").skip(1);
-        for line in commands.take_while(|line| !line.is_empty()) {
-            // Continuation lines are indented further, and give an empty name.
-            match line[2..].split(' ').next() {
-                None | Some("" | "help") => {}
-                Some(name) => pending.push(format!("{command} {name}")),
-            }
-        }
-        for line in help.lines() {
-            let flags = line.split_whitespace().take_while(|token| token.starts_with('-'));
-            let is_option = line.starts_with("  -") || line.starts_with("      --");
-            found.extend(
-                flags
-                    .filter(|_| is_option)
-                    .map(|flag| format!("{command} {}", flag.trim_end_matches(','))),
-            );
-        }
-    }
-    found
-}
 
 /// The path of every key in a JSON value.
 fn key_paths(value: &Value, prefix: &str) -> BTreeSet<String> {
@@ -55,17 +27,6 @@ fn assert_kept(old: &BTreeSet<String>, new: &BTreeSet<String>) {
     assert!(old.len() > 3, "too little to compare: {old:?}");
     let lost: Vec<_> = old.difference(new).collect();
     assert!(lost.is_empty(), "the release has {lost:?}");
-}
-
-#[tokio::test]
-#[ignore = "for make compat"]
-async fn every_released_command_and_flag_exists() {
-    for (name, current) in [("eunoe", programs::eunoe()), ("eunoed", programs::eunoed())] {
-        assert_kept(
-            &commands_and_flags(&released(name)).await,
-            &commands_and_flags(&current).await,
-        );
-    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

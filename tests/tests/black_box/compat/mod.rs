@@ -1,5 +1,6 @@
 //! Programs and data of the last release, against this build. `make compat` builds that release.
 
+mod commands;
 mod data;
 mod interface;
 mod notes;

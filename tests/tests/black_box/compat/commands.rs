@@ -1,0 +1,119 @@
+//! This build accepts every command and flag of the last release, even those that its help no longer lists.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use eunoe_tests::cluster::programs;
+use tokio::process::Command;
+
+use super::{released, stdout_of};
+
+/// The flags of each command. The program itself is the empty command.
+type Commands = BTreeMap<String, Vec<String>>;
+
+/// Asks for the help of a command, which therefore does not run.
+fn help_command(program: &Path, line: &str) -> Command {
+    let mut command = Command::new(program);
+    command.args(line.split_whitespace()).arg("-h");
+    command
+}
+
+/// The names under every heading that starts with "Commands".
+fn listed_commands(help: &str) -> Vec<&str> {
+    let mut names: Vec<&str> = Vec::new();
+    let mut is_in_list = false;
+    for line in help.lines() {
+        match line.strip_prefix("  ") {
+            Some(entry) if is_in_list => names.extend(entry.split(' ').next()),
+            Some(_) => {}
+            None => is_in_list = line.starts_with("Commands") && line.ends_with(':'),
+        }
+    }
+    // Continuation lines are indented further, and give an empty name.
+    names.retain(|name| !matches!(*name, "" | "help"));
+    names
+}
+
+fn listed_flags(help: &str) -> Vec<String> {
+    help.lines()
+        .filter(|line| line.starts_with("  -") || line.starts_with("      --"))
+        .flat_map(|line| line.split_whitespace().take_while(|word| word.starts_with('-')))
+        .map(|flag| flag.trim_end_matches(',').to_owned())
+        .collect()
+}
+
+/// Walks the help of a program.
+async fn commands_of(program: &Path) -> Commands {
+    let (mut found, mut pending) = (Commands::new(), vec![String::new()]);
+    while let Some(command) = pending.pop() {
+        let help = stdout_of(&mut help_command(program, &command)).await;
+        for name in listed_commands(&help) {
+            pending.push(format!("{command} {name}").trim_start().to_owned());
+        }
+        found.insert(command, listed_flags(&help));
+    }
+    found
+}
+
+/// The commands and flags that a program's parser does not know.
+async fn unknown_to(program: &Path, commands: &Commands) -> Vec<String> {
+    let mut unknown = Vec::new();
+    for (command, flags) in commands {
+        let help = help_command(program, command).output().await.unwrap();
+        if !help.status.success() {
+            unknown.push(command.clone());
+            continue;
+        }
+        let listed = listed_flags(&String::from_utf8_lossy(&help.stdout));
+        for flag in flags {
+            if listed.contains(flag) {
+                continue;
+            }
+            // With `=`, the flag cannot take `-h` as its value. A known flag may still reject the value.
+            let line = format!("{command} {flag}=1");
+            let probe = help_command(program, &line).output().await.unwrap();
+            if String::from_utf8_lossy(&probe.stderr).contains(&format!("unexpected argument '{flag}'")) {
+                unknown.push(format!("{command} {flag}"));
+            }
+        }
+    }
+    unknown
+}
+
+#[tokio::test]
+#[ignore = "for make compat"]
+async fn every_released_command_and_flag_exists() {
+    for (name, current, command, flag) in [
+        ("eunoe", programs::eunoe(), "verify receipt", "--ticket"),
+        ("eunoed", programs::eunoed(), "restore", "--data"),
+    ] {
+        let released = commands_of(&released(name)).await;
+        assert!(
+            released[command].iter().any(|found| found == flag),
+            "{released:?}"
+        );
+        let lost = unknown_to(&current, &released).await;
+        assert!(lost.is_empty(), "the released {name} has {lost:?}");
+    }
+}
+
+#[tokio::test]
+#[ignore = "for make compat"]
+async fn made_up_commands_and_flags_are_detected() {
+    // `--assignee` is an alias, so only the parser knows it.
+    let flags = ["--assignee", "--clear", "--made-up", "-Z"].map(String::from);
+    let commands = Commands::from([
+        ("conversation assign".to_owned(), flags.to_vec()),
+        ("conversation made-up".to_owned(), Vec::new()),
+        ("made-up".to_owned(), Vec::new()),
+    ]);
+    assert_eq!(
+        unknown_to(&programs::eunoe(), &commands).await,
+        [
+            "conversation assign --made-up",
+            "conversation assign -Z",
+            "conversation made-up",
+            "made-up",
+        ]
+    );
+}
