@@ -1,8 +1,15 @@
 #!/usr/bin/env bash
 # Checks that programs and data of the last release (compat/RELEASE) still work.
-#   check.sh quick    the protocol and the public Rust items
-#   check.sh          also the release's own programs and data; the first run builds the release
+#   check.sh quick       the protocol and the public Rust items
+#   check.sh baseline    also the release's own programs and data
+#   check.sh             also the data of the oldest release (compat/OLDEST_RELEASE)
+# The first run that needs a release builds it.
 set -euo pipefail
+mode="${1:-}"
+case "$mode" in
+    quick | baseline | "") ;;
+    *) echo "usage: check.sh [quick | baseline]" >&2; exit 2 ;;
+esac
 cd "$(dirname "$0")/../.."
 scripts/setup.sh
 . scripts/env.sh
@@ -19,8 +26,20 @@ echo "the protocol is compatible with ${commit:0:7}"
 cargo build --locked --workspace --lib --examples
 echo "the public items of ${commit:0:7} compile"
 
-[ "${1:-}" != quick ] || exit 0
+[ "$mode" != quick ] || exit 0
 EUNOE_RELEASE="$(scripts/compat/build-release.sh "$commit")"
 export EUNOE_RELEASE
+tests=(--locked --workspace --no-fail-fast --test black_box -- --include-ignored compat::)
+if [ "$mode" = baseline ]; then
+    tests+=(--skip compat::oldest::)
+else
+    EUNOE_OLDEST_RELEASE="$(scripts/compat/build-release.sh "$(cat compat/OLDEST_RELEASE)")"
+    export EUNOE_OLDEST_RELEASE
+fi
 scripts/build.sh
-cargo test --locked --workspace --test black_box compat:: -- --include-ignored
+# Both runners start one cluster at a time.
+if cargo nextest --version >/dev/null 2>&1; then
+    cargo nextest run "${tests[@]}"
+else
+    cargo test "${tests[@]}"
+fi

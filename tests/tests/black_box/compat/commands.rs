@@ -6,7 +6,7 @@ use std::path::Path;
 use eunoe_tests::cluster::programs;
 use tokio::process::Command;
 
-use super::{released, stdout_of};
+use super::{BASELINE, stdout_of};
 
 /// The flags of each command. The program itself is the empty command.
 type Commands = BTreeMap<String, Vec<String>>;
@@ -87,7 +87,7 @@ async fn every_released_command_and_flag_exists() {
         ("eunoe", programs::eunoe(), "verify receipt", "--ticket"),
         ("eunoed", programs::eunoed(), "restore", "--data"),
     ] {
-        let released = commands_of(&released(name)).await;
+        let released = commands_of(&BASELINE.program(name)).await;
         assert!(
             released[command].iter().any(|found| found == flag),
             "{released:?}"

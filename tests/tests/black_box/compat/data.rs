@@ -1,21 +1,23 @@
-//! Data directories, backups, receipts and logs that the last release wrote.
+//! Data directories, backups, receipts and logs that a release wrote.
 
 use std::fs;
+use std::path::PathBuf;
 
 use eunoe_tests::cluster::{Cluster, Setup, programs};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use super::{Cli, released};
+use super::{Cli, Release};
 use crate::erasure::SHORT_LEASE;
 use crate::operations::upgrade::run_from_now_on;
 use crate::restore::to_directory;
 use crate::restore::world::{HandOverProcess, NewNode};
 
-/// A stopped cluster of the release, with one conversation kept, one erased, and a backup from before the
-/// erasure.
-struct ReleasedData {
-    cluster: Cluster,
+/// A cluster of a release, and what the release wrote to it.
+pub(super) struct ReleasedData {
+    pub(super) cluster: Cluster,
+    release: Release,
+    /// Holds the link to the nodes' program, and the backups.
     directory: TempDir,
     erased_id: String,
     /// The result of [`Self::read`] on the released nodes.
@@ -23,10 +25,10 @@ struct ReleasedData {
 }
 
 impl ReleasedData {
-    async fn write() -> Self {
+    pub(super) async fn start(release: Release) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let eunoed = directory.path().join("eunoed");
-        run_from_now_on(&eunoed, &released("eunoed"));
+        run_from_now_on(&eunoed, &release.program("eunoed"));
         let cluster = Cluster::start_with(Setup {
             eunoed,
             arguments: SHORT_LEASE,
@@ -34,27 +36,35 @@ impl ReleasedData {
             ..Setup::default()
         })
         .await;
-        let [old, _] = Cli::both(&cluster);
+        Self {
+            cluster,
+            release,
+            directory,
+            erased_id: String::new(),
+            expected: Vec::new(),
+        }
+    }
+
+    /// The directories that hold the nodes' files and the backups.
+    pub(super) fn directories(&self) -> [PathBuf; 2] {
+        [self.cluster.dir(), self.directory.path().join("sets")]
+    }
+
+    /// Stores two conversations, makes a backup, and then erases one of them.
+    pub(super) async fn write(&mut self) {
+        let [old, _] = Cli::both(self.release, &self.cluster);
         old.store_chat("kept").await;
         old.store_chat("erased").await;
         old.run("retention put short --messages 30").await;
-        let erased_id = old.run("conversation show --ref erased").await[0]["id"]
+        self.erased_id = old.run("conversation show --ref erased").await[0]["id"]
             .as_str()
             .unwrap()
             .to_owned();
         old.run("cluster backup --role operator").await;
         old.erase_with_evidence("erased").await;
-        let mut data = Self {
-            cluster,
-            directory,
-            erased_id,
-            expected: Vec::new(),
-        };
-        data.expected = data.read(&old, "--node 1").await;
-        assert_eq!(data.expected[0][0]["text"], "edited");
-        assert_eq!(data.expected[1][0]["state"], "ERASED");
-        data.cluster.stop().await;
-        data
+        self.expected = self.read(&old, "--node 1").await;
+        assert_eq!(self.expected[0][0]["text"], "edited");
+        assert_eq!(self.expected[1][0]["state"], "ERASED");
     }
 
     /// Reads everything through one node, and compares the attachment with its source.
@@ -76,50 +86,51 @@ impl ReleasedData {
             cli.run(&format!("retention list {node}")).await,
         ]
     }
+
+    /// Checks the stopped nodes' files, starts this build on them, and compares what every node returns.
+    pub(super) async fn open_directories(&mut self) {
+        let [old, new] = Cli::both(self.release, &self.cluster);
+        new.verify_evidence("erased").await;
+        for node in 1..=3 {
+            let (is_sound, findings) = self.cluster.fsck(node).await;
+            assert!(is_sound, "{findings}");
+        }
+        run_from_now_on(&self.directory.path().join("eunoed"), &programs::eunoed());
+        self.cluster.start_again().await;
+        for node in 1..=3 {
+            assert_eq!(self.read(&old, &format!("--node {node}")).await, self.expected);
+        }
+    }
+
+    /// The log that this build continues must extend the copy that the release wrote.
+    pub(super) async fn assert_log_continues(&self) {
+        let [old, new] = Cli::both(self.release, &self.cluster);
+        new.erase_with_evidence("kept").await;
+        new.run("audit fetch erased.log").await;
+        old.run("audit monitor erased.log --policy kept.policy --remember erased.state")
+            .await;
+    }
+
+    /// Restores the stopped cluster's backup with this build, and compares what the new node returns.
+    pub(super) async fn restore(&self) -> NewNode {
+        let mut node = NewNode::configure(&self.cluster, 5, &[]);
+        let mut holders = Vec::new();
+        for holder in 1..=3 {
+            holders.push(HandOverProcess::start(&self.cluster, holder, &node).await);
+        }
+        node.restore(&[]).await.unwrap();
+        for holder in holders {
+            holder.done().await;
+        }
+        node.start();
+        node.client(&self.cluster, "platform", "demo").await;
+        let [old, _] = Cli::both(self.release, &self.cluster);
+        let endpoint = format!("--endpoint {}", node.endpoint());
+        assert_eq!(self.read(&old, &endpoint).await, self.expected);
+        node
+    }
 }
 
 fn find_attachment(message: &Value) -> Option<&str> {
     message["attachments"][0]["id"].as_str()
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "for make compat"]
-async fn released_data_directories_and_evidence_open_whole() {
-    let mut data = ReleasedData::write().await;
-    let [old, new] = Cli::both(&data.cluster);
-    new.verify_evidence("erased").await;
-    for node in 1..=3 {
-        let (is_sound, findings) = data.cluster.fsck(node).await;
-        assert!(is_sound, "{findings}");
-    }
-    run_from_now_on(&data.directory.path().join("eunoed"), &programs::eunoed());
-    data.cluster.start_again().await;
-    for node in 1..=3 {
-        assert_eq!(data.read(&old, &format!("--node {node}")).await, data.expected);
-    }
-    // The log that this build continues must extend the copy that the release wrote.
-    new.erase_with_evidence("kept").await;
-    new.run("audit fetch erased.log").await;
-    old.run("audit monitor erased.log --policy kept.policy --remember erased.state")
-        .await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "for make compat"]
-async fn a_released_backup_restores_whole() {
-    let data = ReleasedData::write().await;
-    let mut node = NewNode::configure(&data.cluster, 5, &[]);
-    let mut holders = Vec::new();
-    for holder in 1..=3 {
-        holders.push(HandOverProcess::start(&data.cluster, holder, &node).await);
-    }
-    node.restore(&[]).await.unwrap();
-    for holder in holders {
-        holder.done().await;
-    }
-    node.start();
-    node.client(&data.cluster, "platform", "demo").await;
-    let [old, _] = Cli::both(&data.cluster);
-    let endpoint = format!("--endpoint {}", node.endpoint());
-    assert_eq!(data.read(&old, &endpoint).await, data.expected);
 }

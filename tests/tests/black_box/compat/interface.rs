@@ -6,8 +6,9 @@ use eunoe_tests::cluster::{Cluster, Setup, programs};
 use eunoe_tests::exposition;
 use serde_json::Value;
 
-use super::{Cli, released};
+use super::{BASELINE, Cli, shop};
 use crate::erasure::SHORT_LEASE;
+use crate::rights::tenant::until_upgraded;
 
 /// The path of every key in a JSON value.
 fn key_paths(value: &Value, prefix: &str) -> BTreeSet<String> {
@@ -21,6 +22,13 @@ fn key_paths(value: &Value, prefix: &str) -> BTreeSet<String> {
     };
     let nested = children.iter().flat_map(|(path, child)| key_paths(child, path));
     nested.chain([prefix.to_owned()]).collect()
+}
+
+fn printed_keys(printed: shop::Printed) -> BTreeSet<String> {
+    printed
+        .into_iter()
+        .flat_map(|(line, output)| key_paths(&Value::Array(output), line))
+        .collect()
 }
 
 fn assert_kept(old: &BTreeSet<String>, new: &BTreeSet<String>) {
@@ -37,7 +45,7 @@ async fn the_released_cli_works_with_new_nodes_and_verifies_their_evidence() {
         ..Setup::default()
     })
     .await;
-    let [old, new] = Cli::both(&cluster);
+    let [old, new] = Cli::both(BASELINE, &cluster);
     old.store_chat("kept").await;
     new.store_chat("erased").await;
     new.erase_with_evidence("erased").await;
@@ -58,20 +66,32 @@ async fn the_released_cli_works_with_new_nodes_and_verifies_their_evidence() {
         let (by_old, by_new) = (old.run(line).await.into(), new.run(line).await.into());
         assert_kept(&key_paths(&by_old, line), &key_paths(&by_new, line));
     }
+
+    // Each program writes the records of its own tenant, and both read the same ones.
+    until_upgraded(&cluster).await;
+    let written_by_old = shop::write(&old.with("--tenant other")).await;
+    let [old, new] = [old, new].map(|cli| cli.with("--tenant shop"));
+    let written_by_new = shop::write(&new).await;
+    assert_kept(&printed_keys(written_by_old), &printed_keys(written_by_new));
+    let (by_old, by_new) = (shop::read(&old).await, shop::read(&new).await);
+    assert_kept(&printed_keys(by_old), &printed_keys(by_new));
+    let line = shop::LEDGER;
+    let (by_old, by_new) = (old.run(line).await.into(), new.run(line).await.into());
+    assert_kept(&key_paths(&by_old, line), &key_paths(&by_new, line));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make compat"]
 async fn every_released_metric_exists() {
     let mut names = Vec::new();
-    for eunoed in [released("eunoed"), programs::eunoed()] {
+    for eunoed in [BASELINE.program("eunoed"), programs::eunoed()] {
         let cluster = Cluster::start_with(Setup {
             nodes: 1,
             eunoed,
             ..Setup::default()
         })
         .await;
-        let [old, _] = Cli::both(&cluster);
+        let [old, _] = Cli::both(BASELINE, &cluster);
         old.store_chat("erased").await;
         old.erase_with_evidence("erased").await;
         let families = exposition::parse(&cluster.metrics(1).await).unwrap();

@@ -1,11 +1,11 @@
-//! Programs and data of the last release, against this build. `make compat` builds that release.
+//! Programs and data of earlier releases, against this build. `make compat` builds those releases.
 
 mod commands;
 mod data;
 mod interface;
-mod notes;
-mod owners;
-mod purposes;
+mod oldest;
+mod records;
+mod shop;
 
 use std::path::{Path, PathBuf};
 use std::{env, fs};
@@ -14,10 +14,25 @@ use eunoe_tests::cluster::{Cluster, programs};
 use serde_json::Value;
 use tokio::process::Command;
 
-/// A program of the release in `EUNOE_RELEASE`. Without that variable, this build is compared with itself.
-fn released(name: &str) -> PathBuf {
-    let current = || programs::eunoe().with_file_name(name);
-    env::var_os("EUNOE_RELEASE").map_or_else(current, |directory| Path::new(&directory).join(name))
+/// A release, by the environment variable that names the directory of its programs.
+#[derive(Clone, Copy)]
+struct Release(&'static str);
+
+/// The release in `compat/RELEASE`.
+const BASELINE: Release = Release("EUNOE_RELEASE");
+/// The release in `compat/OLDEST_RELEASE`.
+const OLDEST: Release = Release("EUNOE_OLDEST_RELEASE");
+
+impl Release {
+    /// Without the variable, this build is compared with itself.
+    fn is_this_build(self) -> bool {
+        env::var_os(self.0).is_none()
+    }
+
+    fn program(self, name: &str) -> PathBuf {
+        let current = || programs::eunoe().with_file_name(name);
+        env::var_os(self.0).map_or_else(current, |directory| Path::new(&directory).join(name))
+    }
 }
 
 /// Runs a command that must succeed, and returns its standard output.
@@ -32,32 +47,55 @@ async fn stdout_of(command: &mut Command) -> String {
 struct Cli {
     program: PathBuf,
     directory: PathBuf,
+    /// The global options that select the tenant, and perhaps a node.
+    options: String,
 }
 
 impl Cli {
     /// The released program and the current one.
-    fn both(cluster: &Cluster) -> [Self; 2] {
-        [released("eunoe"), programs::eunoe()].map(|program| Self {
+    fn both(release: Release, cluster: &Cluster) -> [Self; 2] {
+        [release.program("eunoe"), programs::eunoe()].map(|program| Self {
             program,
             directory: cluster.dir(),
+            options: "--tenant demo".to_owned(),
         })
+    }
+
+    /// The same program with other global options.
+    fn with(&self, options: &str) -> Self {
+        Self {
+            program: self.program.clone(),
+            directory: self.directory.clone(),
+            options: options.to_owned(),
+        }
+    }
+
+    fn command(&self, line: &str) -> Command {
+        let mut command = Command::new(&self.program);
+        command
+            .current_dir(&self.directory)
+            .args(["--context", "context.toml", "--output", "json"])
+            .args(self.options.split(' '))
+            .args(line.split(' '));
+        command
+    }
+
+    /// Runs a command line that must fail with this reason.
+    async fn assert_refused(&self, line: &str, reason: &str) {
+        let output = self.command(line).output().await.unwrap();
+        assert!(!output.status.success(), "{} {line} did not fail", self.options);
+        let errors = String::from_utf8(output.stderr).unwrap();
+        let last: Value = serde_json::from_str(errors.lines().last().unwrap()).unwrap();
+        assert_eq!(
+            last["error"]["reason"], reason,
+            "{} {line}: {errors}",
+            self.options
+        );
     }
 
     /// Runs a command line whose arguments have no spaces, and returns its JSON lines.
     async fn run(&self, line: &str) -> Vec<Value> {
-        let mut command = Command::new(&self.program);
-        command
-            .current_dir(&self.directory)
-            .args([
-                "--context",
-                "context.toml",
-                "--tenant",
-                "demo",
-                "--output",
-                "json",
-            ])
-            .args(line.split(' '));
-        let text = stdout_of(&mut command).await;
+        let text = stdout_of(&mut self.command(line)).await;
         text.lines()
             .map(|line| serde_json::from_str(line).unwrap())
             .collect()

@@ -218,7 +218,7 @@ impl Auditor {
         let (code, output) = self.watch(world, "copy-2", "policy-2", &[]).await;
         // Carl was created after the key trees were backed up.
         assert_eq!(code, Some(3), "{output}");
-        let failure: serde_json::Value = serde_json::from_str(&output).unwrap();
+        let failure: Value = serde_json::from_str(&output).unwrap();
         let alarms = failure["error"]["alarms"].as_array().unwrap();
         assert_eq!(alarms.len(), 1, "unexpected additional alarm: {output}");
         assert_eq!(alarms[0]["code"], "ENTRIES_LOST", "{output}");

@@ -1,6 +1,4 @@
-//! Erases visitors whose messages the last release did not encrypt under their keys.
-
-use std::env;
+//! Erases visitors whose messages the oldest release did not encrypt under their keys.
 
 use eunoe_client::erasure_types::ErasureState;
 use eunoe_client::input;
@@ -9,7 +7,7 @@ use eunoe_tests::cluster::{Cluster, Setup, programs};
 use eunoe_tests::wait::until;
 use serde_json::Value;
 
-use super::{Cli, released};
+use crate::compat::{Cli, OLDEST};
 use crate::erasure::{PURPOSE, TENANT};
 use crate::operations::upgrade::run_from_now_on;
 
@@ -61,7 +59,7 @@ async fn until_upgraded(cluster: &Cluster) {
 async fn released_messages_of_a_visitor_who_is_not_the_principal_are_erased() {
     let directory = tempfile::tempdir().unwrap();
     let eunoed = directory.path().join("eunoed");
-    run_from_now_on(&eunoed, &released("eunoed"));
+    run_from_now_on(&eunoed, &OLDEST.program("eunoed"));
     let mut cluster = Cluster::start_with(Setup {
         eunoed: eunoed.clone(),
         arguments: &["--epoch-period", "86400", "--lease", "5", "--purge-deadline", "2"],
@@ -69,13 +67,13 @@ async fn released_messages_of_a_visitor_who_is_not_the_principal_are_erased() {
     })
     .await;
     // In place of the release, this build uses the visitor's key, which leaves nothing to redact.
-    let (redacted, state) = if env::var_os("EUNOE_RELEASE").is_some() {
-        (2, "REDACTED")
-    } else {
+    let (redacted, state) = if OLDEST.is_this_build() {
         until_upgraded(&cluster).await;
         (0, "ERASED")
+    } else {
+        (2, "REDACTED")
     };
-    let [old, new] = Cli::both(&cluster);
+    let [old, new] = Cli::both(OLDEST, &cluster);
     let agent_first = format!("--id {}", store(&cluster, &old).await);
     cluster.stop().await;
     run_from_now_on(&eunoed, &programs::eunoed());

@@ -1,8 +1,8 @@
-//! The released verifier accepts the evidence of a withdrawal.
+//! The verifier of the oldest release accepts the evidence of a withdrawal.
 
 use std::fs;
 
-use super::Cli;
+use crate::compat::{Cli, OLDEST};
 use crate::erasure::{URGENT_REKEYS_ONLY, start};
 use crate::rights::tenant::{POLICY, until_upgraded};
 
@@ -11,7 +11,7 @@ use crate::rights::tenant::{POLICY, until_upgraded};
 async fn the_released_verifier_accepts_the_receipt_of_a_purpose_key_and_the_log() {
     let cluster = start(URGENT_REKEYS_ONLY).await;
     until_upgraded(&cluster).await;
-    let [old, new] = Cli::both(&cluster);
+    let [old, new] = Cli::both(OLDEST, &cluster);
     fs::write(cluster.dir().join("processing.toml"), POLICY).unwrap();
     for line in [
         "policy apply processing.toml",

@@ -1,17 +1,17 @@
-//! The SDK sends no private note to the last release, which would show it to the visitor.
+//! The SDK sends no private note to the oldest release, which would show it to the visitor.
 
 use eunoe_client::types::ParticipantKind;
 use eunoe_client::{Outcome, StreamOptions, input};
 use eunoe_tests::cluster::{Cluster, Setup};
 
-use super::{Cli, released};
+use crate::compat::{Cli, OLDEST};
 use crate::erasure::{PURPOSE, TENANT};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make compat"]
 async fn a_private_note_is_not_sent_to_the_released_nodes() {
     let cluster = Cluster::start_with(Setup {
-        eunoed: released("eunoed"),
+        eunoed: OLDEST.program("eunoed"),
         ..Setup::default()
     })
     .await;
@@ -23,8 +23,8 @@ async fn a_private_note_is_not_sent_to_the_released_nodes() {
     let agent = input::participant(ParticipantKind::Agent, "carl");
     let mut note = input::text_message(created.unwrap().conversation.id, agent, PURPOSE, "internal");
     note.private = true;
-    // Without `EUNOE_RELEASE`, these nodes are current and may store notes.
-    if std::env::var_os("EUNOE_RELEASE").is_none() {
+    // Without `EUNOE_OLDEST_RELEASE`, these nodes are current and may store notes.
+    if OLDEST.is_this_build() {
         return;
     }
 
@@ -40,6 +40,6 @@ async fn a_private_note_is_not_sent_to_the_released_nodes() {
             ("UPGRADE_UNDER_WAY", Outcome::NoEffect)
         );
     }
-    let [_, new] = Cli::both(&cluster);
+    let [_, new] = Cli::both(OLDEST, &cluster);
     assert_eq!(new.run("read --ref notes").await.len(), 0);
 }

@@ -1,0 +1,175 @@
+//! The policies, rights and desk records that the last release wrote stay whole, and still bind.
+
+use std::fs;
+
+use eunoe_tests::wait::until_true;
+use serde_json::{Value, json};
+use tokio::process::Command;
+
+use super::data::ReleasedData;
+use super::shop::{self, LEDGER, Printed};
+use super::{BASELINE, Cli, stdout_of};
+
+/// The newest cluster version of the last release.
+const BASELINE_VERSION: u32 = 7;
+
+/// Command lines that the stored records forbid, and the reasons.
+const REFUSED: &[(&str, &str)] = &[
+    (
+        "conversation create --visitor fay --purpose profiling",
+        "PURPOSE_UNDECLARED",
+    ),
+    ("read --ref bert --purpose marketing", "PURPOSE_ENDED"),
+    (
+        "append --ref bert --from visitor --purpose marketing --text more",
+        "PURPOSE_ENDED",
+    ),
+    ("read --ref carl", "RESTRICTED"),
+    ("read --ref dora --purpose fraud", "PURPOSE_ENDED"),
+    ("redact --ref erik --seq 1 --reason other", "LEGAL_HOLD"),
+];
+
+/// The value at a JSON pointer in each line.
+fn column(lines: &[Value], pointer: &str) -> Value {
+    lines
+        .iter()
+        .map(|line| line.pointer(pointer).cloned().unwrap_or_default())
+        .collect()
+}
+
+/// Ties the expected output to what was written, so that two empty results cannot pass as equal.
+fn assert_written(printed: &Printed) {
+    let inbox = "inbox --assignee ida --label urgent";
+    let visitor = "read --ref anna --token-file anna.token";
+    for (line, pointer, expected) in [
+        ("policy history", "/version", json!([1, 2])),
+        ("notice show chat", "/text", json!(["second wording"])),
+        ("notice show chat --version 1", "/text", json!(["first wording"])),
+        ("consent list anna", "/history/0/evidence", json!(["form-7"])),
+        ("consent list bert", "/decisions/0/state", json!(["WITHDRAWN"])),
+        ("subject show carl", "/restriction_ground", json!(["ACCURACY"])),
+        ("subject show dora", "/decisions/0/state", json!(["OBJECTED"])),
+        (
+            "subject get anna",
+            "/attributes/email",
+            json!(["anna@example.org"]),
+        ),
+        ("hold list", "/note", json!(["lawsuit"])),
+        ("case list", "/note", json!(["unfounded", "letter"])),
+        ("case list --closed", "/ground", json!(["excessive"])),
+        ("document list", "/valid", json!([true, false])),
+        ("breach list", "/measures", json!(["revoked"])),
+        ("breach people $breach", "/subject", json!(["anna"])),
+        (
+            "recipient pull --recipient crm",
+            "/kind",
+            json!(["WITHDRAWAL", "RESTRICTION", "UPDATE"]),
+        ),
+        ("conversation show --ref anna", "/read_markers/0/seq", json!([2])),
+        (
+            "read --ref anna",
+            "/text",
+            json!(["brake", "internal", "offer", "thanks"]),
+        ),
+        (visitor, "/text", json!(["brake", "offer", "thanks"])),
+        ("read --ref bert", "/state", json!(["OK", "ERASED"])),
+        (inbox, "/fields/order", json!(["17"])),
+        (inbox, "/unread", json!([2])),
+        ("search brake", "/ref", json!(["anna"])),
+    ] {
+        assert_eq!(column(&printed[line], pointer), expected, "{line}");
+    }
+}
+
+/// Lists the ledger, which must have the one read of the agent.
+async fn ledger(cli: &Cli) -> Vec<Value> {
+    let entries = cli.run(LEDGER).await;
+    let by_ida = entries.iter().find(|entry| entry["reader"] == "ida");
+    assert_eq!(by_ida.unwrap()["reads"], 1);
+    entries
+}
+
+async fn assert_whole_and_binding(cli: &Cli, expected: &Printed) {
+    for (line, output) in shop::read(cli).await {
+        assert_eq!(output, expected[line], "{} {line}", cli.options);
+    }
+    for &(line, reason) in REFUSED {
+        cli.assert_refused(line, reason).await;
+    }
+}
+
+/// The notice that Fay was shown allows her consent, and the hold defers an erasure until its release.
+async fn assert_records_can_be_continued(cli: &Cli, expected: &Printed) {
+    let consent = "consent give fay --purpose marketing --notice chat --method form";
+    assert_eq!(cli.run(consent).await[0]["notice_version"], 1);
+
+    cli.assert_refused("subject erase erik", "LEGAL_HOLD").await;
+    let erasures = cli.run("erasure list").await;
+    assert_eq!(column(&erasures, "/reason"), json!(["PURPOSE_ENDED"]));
+    let hold = expected["hold list"][0]["hold"].as_str().unwrap();
+    cli.run(&format!("hold release {hold}")).await;
+    until_true("the deferred erasure starts", async || {
+        cli.run("erasure list").await[0]["reason"] == "SUBJECT_REQUEST"
+    })
+    .await;
+}
+
+/// One test covers both, because they share the cluster that the release wrote.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make compat"]
+async fn released_data_opens_whole_from_directories_and_from_a_backup() {
+    let mut data = ReleasedData::start(BASELINE).await;
+    for node in 1..=3 {
+        until_true("the release has its newest cluster version", async || {
+            data.cluster.status_of(node).await.cluster_version >= BASELINE_VERSION
+        })
+        .await;
+    }
+    let [old, _] = Cli::both(BASELINE, &data.cluster);
+    let released = old.with("--tenant shop");
+    shop::write(&released).await;
+    // The backup must contain the index of conversations and ledger entries, which these reads create.
+    shop::read(&released).await;
+    let ledger_at_backup = ledger(&released).await;
+    data.write().await;
+    let mut expected = shop::read(&released).await;
+    assert_written(&expected);
+    let ledger_at_stop = ledger(&released).await;
+    data.cluster.stop().await;
+    // This build changes the files that it runs on, so the restore gets copies.
+    for directory in data.directories() {
+        let copy = directory.with_extension("copy");
+        stdout_of(Command::new("cp").arg("-a").arg(directory).arg(copy)).await;
+    }
+
+    data.open_directories().await;
+    let nodes = [1, 2, 3].map(|node: u64| old.with(&format!("--tenant shop --node {node}")));
+    // The other reads add to the ledger, so it comes first.
+    for cli in &nodes {
+        assert_eq!(ledger(cli).await, ledger_at_stop, "{}", cli.options);
+    }
+    for cli in &nodes {
+        assert_whole_and_binding(cli, &expected).await;
+    }
+    data.assert_log_continues().await;
+    assert_records_can_be_continued(&released, &expected).await;
+    data.cluster.kill_all().await;
+
+    for directory in data.directories() {
+        fs::remove_dir_all(&directory).unwrap();
+        fs::rename(directory.with_extension("copy"), &directory).unwrap();
+    }
+    let node = data.restore().await;
+    let restored = old.with(&format!("--tenant shop --endpoint {}", node.endpoint()));
+    restored
+        .assert_refused("read --ref anna", "RESTORE_UNCONFIRMED")
+        .await;
+    restored.run("policy confirm-restore").await;
+    assert_eq!(ledger(&restored).await, ledger_at_backup);
+    // A notice names the countries of the nodes, and the restored node is the only one.
+    for line in ["notice show chat", "notice show chat --version 1"] {
+        expected.get_mut(line).unwrap()[0]["countries"] = json!(["FR"]);
+    }
+    assert_whole_and_binding(&restored, &expected).await;
+    assert_records_can_be_continued(&restored, &expected).await;
+}
