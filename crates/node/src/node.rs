@@ -12,7 +12,6 @@ use eunoe_vault::ErasableVault;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::accountability::ledger::flush;
 use crate::backup::report;
 use crate::call::CallContext;
 use crate::clock::keeper;
@@ -33,7 +32,6 @@ use crate::peer::handler::PeerHandler;
 use crate::peer_handler::Handler;
 use crate::residency::{latency, placement};
 use crate::retention::{compaction, expiry, purge, upload_gc};
-use crate::rights::jobs;
 use crate::scrub;
 use crate::services::Services;
 

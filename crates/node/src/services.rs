@@ -28,6 +28,13 @@ use crate::retention::rules::RetentionService;
 use crate::rights::RightsService;
 use crate::rights::jobs;
 
+/// Creates a shared value from what it depends on, and from the fields of its own state.
+macro_rules! connect {
+    ($type:ident[$($dependency:ident),*] $({ $($state:tt)* })?) => {
+        Arc::new($type { $($dependency: Arc::clone(&$dependency),)* $($($state)*)? })
+    };
+}
+
 /// The services of one node. Clones share them.
 #[derive(Clone)]
 pub struct Services {
@@ -48,83 +55,32 @@ pub struct Services {
 impl Services {
     pub(crate) fn new(shared: &NodeContext, context: CallContext) -> Self {
         let (context, limits) = (Arc::new(context), &shared.config.limits);
-        let gate = Arc::new(PolicyGate {
-            context: context.clone(),
+        let gate = connect!(PolicyGate[context] {
             cache: Arc::clone(&shared.rules),
         });
-        let cipher = Arc::new(Cipher {
-            context: context.clone(),
-            gate: gate.clone(),
-        });
-        let conversations = Arc::new(ConversationCache {
-            context: context.clone(),
+        let cipher = connect!(Cipher[context, gate]);
+        let conversations = connect!(ConversationCache[context] {
             entries: quick_cache::sync::Cache::new(limits.cached_conversations),
         });
-        let ledger = Arc::new(AccessLedger {
-            context: context.clone(),
-            gate: gate.clone(),
-            cipher: cipher.clone(),
+        let ledger = connect!(AccessLedger[context, gate, cipher] {
             buffer: Arc::clone(&shared.ledger),
         });
-        let retention = Arc::new(RetentionService {
-            context: context.clone(),
-        });
-        let notifier = Arc::new(Notifier {
-            context: context.clone(),
-            gate: gate.clone(),
-            conversations: conversations.clone(),
-        });
-        let eraser = Arc::new(Eraser {
-            context: context.clone(),
-            notifier: notifier.clone(),
-        });
-        let chat = Arc::new(ChatService {
-            context: context.clone(),
-            gate: gate.clone(),
-            cipher: cipher.clone(),
-            conversations: conversations.clone(),
-            ledger: ledger.clone(),
-            retention: retention.clone(),
+        let retention = connect!(RetentionService[context]);
+        let notifier = connect!(Notifier[context, gate, conversations]);
+        let eraser = connect!(Eraser[context, notifier]);
+        let chat = connect!(ChatService[context, gate, cipher, conversations, ledger, retention] {
             hub: Arc::clone(&shared.hub),
             tokens_have_control_index: AtomicBool::new(false),
             relays: Arc::new(Semaphore::new(RELAYS_MAX)),
         });
-        let rights = Arc::new(RightsService {
-            context: context.clone(),
-            gate: gate.clone(),
-            cipher: cipher.clone(),
-            conversations: conversations.clone(),
-            ledger: ledger.clone(),
-            retention: retention.clone(),
-            notifier: notifier.clone(),
-            eraser: eraser.clone(),
-            chat: chat.clone(),
-        });
-        let desk = Arc::new(DeskService {
-            context: context.clone(),
-            gate: gate.clone(),
-            cipher: cipher.clone(),
-            conversations: conversations.clone(),
-            ledger: ledger.clone(),
-            chat: chat.clone(),
-            rights: rights.clone(),
-        });
-        let erasure = Arc::new(ErasureService {
-            context: context.clone(),
-            gate: gate.clone(),
-            conversations: conversations.clone(),
-            notifier: notifier.clone(),
-            eraser: eraser.clone(),
-            rights: rights.clone(),
-        });
-        let accountability = Arc::new(AccountabilityService {
-            context: context.clone(),
-            gate: gate.clone(),
-            ledger: ledger.clone(),
-            retention: retention.clone(),
-            notifier: notifier.clone(),
-            rights: rights.clone(),
-        });
+        let rights = connect!(RightsService[
+            context, gate, cipher, conversations, ledger, retention, notifier, eraser, chat
+        ]);
+        let desk = connect!(DeskService[context, gate, cipher, conversations, ledger, chat, rights]);
+        let erasure = connect!(ErasureService[context, gate, conversations, notifier, eraser, rights]);
+        let accountability = connect!(AccountabilityService[
+            context, gate, ledger, retention, notifier, rights
+        ]);
         Self {
             retention,
             chat,

@@ -2,7 +2,6 @@
 
 use std::num::NonZeroU32;
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
 use eunoe_core::control::{self, ErasureRow};
 use eunoe_custody::Tenant;

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use crate::api_error::{ApiError, ApiResult};
 
 /// Limits writes per second for each tenant.
-pub struct Quota {
+pub(crate) struct Quota {
     limiter: Option<DefaultKeyedRateLimiter<TenantId>>,
     clock: DefaultClock,
 }
@@ -19,7 +19,7 @@ pub struct Quota {
 impl Quota {
     /// Allows each tenant `per_second` messages and conversations per second, with a burst of the same size.
     /// `None` means no limit.
-    pub fn new(per_second: Option<NonZeroU32>) -> Self {
+    pub(crate) fn new(per_second: Option<NonZeroU32>) -> Self {
         let limiter = per_second.map(|rate| RateLimiter::keyed(governor::Quota::per_second(rate)));
         Self {
             limiter,

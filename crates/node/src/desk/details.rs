@@ -2,7 +2,6 @@
 //! a marker also under its participant's.
 
 use eunoe_core::data::DeskAction;
-use eunoe_core::record::{Collection, RecordName};
 use eunoe_proto::desk::UpdateConversationRequest;
 use eunoe_proto::record::{Details, ReadMarker};
 use eunoe_types::{ConversationId, Seq};
@@ -11,7 +10,7 @@ use super::DeskService;
 use super::changes::Target;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::desk_state::{details_name, marker_name};
-use crate::chat::{Caller, ConversationView, MaybeErased, Reader};
+use crate::chat::{Caller, ConversationView, Reader};
 use crate::records::{retry_conflicts, unchanged};
 use crate::rights::permit::Involvement;
 use crate::wire::{bounded, required};

@@ -115,6 +115,10 @@ fn is_substantial(message: &MessageView) -> bool {
         })
 }
 
+fn matches_state(wanted: State, state: ConversationState) -> bool {
+    wanted == State::Unspecified || (wanted == State::Open) == (state == ConversationState::Open)
+}
+
 impl DeskService {
     /// Returns a conversation of a tenant and the purpose for which a reader may read it, which is `purpose`
     /// unless that is empty. `None` if there is none, or the conversation is erased.
@@ -166,11 +170,6 @@ impl DeskService {
             .and_then(|number| Some((number, rows.2.get(number as usize)?.kid)));
         assignee =
             assignee.filter(|(_, kid): &(u32, Kid)| self.context.groups.is_in_use(*kid).unwrap_or(true));
-        let state = if rows.1.state == ConversationState::Open {
-            State::Open
-        } else {
-            State::Closed
-        };
         let has_assignee = match filter.assignee.as_str() {
             "" => !filter.unassigned || assignee.is_none(),
             name => self
@@ -179,7 +178,7 @@ impl DeskService {
                 .is_some_and(|kid| assignee.is_some_and(|it| it.1 == kid)),
         };
         if !has_assignee
-            || ![State::Unspecified, state].contains(&filter.state())
+            || !matches_state(filter.state(), rows.1.state)
             || !(filter.label.is_empty() || sight.desk.has_records)
         {
             return Ok(None);

@@ -1,17 +1,15 @@
 //! Erasure requests. A request commits a fence, which every later read on every node
 //! enforces.
 
-use eunoe_core::control::{self, ErasureRow, Rejection, Reply, RequestErasure};
+use eunoe_core::control::{ErasureRow, Rejection, Reply, RequestErasure};
 use eunoe_custody::Tenant;
 use eunoe_evidence::{Ticket, nonce_commitment};
-use eunoe_types::{ErasureId, ErrorCode, Fault, Kid, NodeId, Outcome, TenantId};
-use futures::future::join_all;
+use eunoe_types::{ErasureId, ErrorCode, Kid, NodeId, Outcome, TenantId};
 use tokio::time::Instant;
 
 use super::ErasureService;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::ConversationName;
-use crate::custody::keys::FENCE_SPREAD;
 use crate::identity::requester::RequesterIdentity;
 use crate::rights::holds::held::legal_hold;
 use crate::telemetry::metrics;

@@ -3,13 +3,12 @@
 use eunoe_core::record::{Collection, RecordName};
 use eunoe_proto::policy::{ProcessingPolicy, Purpose};
 use eunoe_types::{Kid, TenantId, limits};
-use prost_types::Timestamp;
 
 use super::PolicyGate;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::idempotency::random_id;
 use crate::rights::permit::Refusal;
-use crate::wire::{bounded, timestamp};
+use crate::wire::bounded;
 
 /// Maximum bytes of a note, reason or other free text.
 pub(crate) const TEXT_BYTES_MAX: usize = 4 * 1024;

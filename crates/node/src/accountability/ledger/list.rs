@@ -3,18 +3,16 @@
 use std::collections::BTreeMap;
 
 use eunoe_core::record::{Collection, RecordName};
-use eunoe_proto::accountability::{Access, ListAccessesRequest, ListAccessesResponse};
+use eunoe_proto::accountability::Access;
 use eunoe_proto::record::LedgerEntry;
-use eunoe_types::{Kid, Role, TenantId, TimeMs};
+use eunoe_types::{Kid, TimeMs};
 
 use super::AccessLedger;
-use super::entry::{ID_BYTES, is_same_access};
+use super::entry::is_same_access;
 use super::names::accessor;
 use crate::api_error::ApiResult;
-use crate::chat::Caller;
 use crate::gate::subject::Subject;
-use crate::page_token::{decode_cursor, encode_cursor};
-use crate::wire::{page_size, timestamp};
+use crate::wire::timestamp;
 
 impl AccessLedger {
     /// Returns up to `size` accesses of one key from this node's state, and the entry after which more follow.

@@ -4,13 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
-use eunoe_proto::accountability::{ListUnusualReadersRequest, ListUnusualReadersResponse, UnusualReader};
+use eunoe_proto::accountability::UnusualReader;
 use eunoe_proto::record::ReaderProfile;
-use eunoe_types::{GroupId, Kid, Role, TenantId, TimeMs, limits};
+use eunoe_types::{GroupId, Kid, Role, TimeMs, limits};
 
 use super::AccessLedger;
 use super::buffer::{HOUR_MS, Key, Object, ReaderId};
-use super::names::accessor;
 use crate::accountability::rows::Rows;
 use crate::api_error::ApiResult;
 use crate::wire::{stored_time, timestamp};

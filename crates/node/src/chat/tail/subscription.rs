@@ -158,7 +158,7 @@ impl Subscriber {
                 (resumed.seq, Some(resumed))
             }
         };
-        let (watched, checked) = Watched::start(Arc::clone(&chat), cached, &request.purpose)?;
+        let (watched, checked) = Watched::start(Arc::clone(chat), cached, &request.purpose)?;
         let mut first = vec![TailEvent::Heartbeat];
         if let Some(at) = position {
             if watched.erased_after(at.control_index)? {
