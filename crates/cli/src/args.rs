@@ -84,6 +84,8 @@ pub(crate) enum SubjectGroup {
 #[derive(Subcommand)]
 pub(crate) enum Command {
     /// Run a local cluster for development
+    ///
+    /// New nodes get free ports from 10000 to 29999, or from the range in EUNOE_DEV_PORTS.
     Dev(DevArgs),
     /// Create the certificates and configurations of a production cluster, and renew the certificates
     #[command(subcommand)]

@@ -33,8 +33,8 @@ pub use usage::{Meter, Usage};
 
 use crate::wait::until_true;
 
-/// Serialises the clusters of one test binary. Two concurrent clusters would starve each other on a small
-/// machine.
+/// Serialises the clusters of one process. nextest runs each test in its own process, and `.config/nextest.toml`
+/// decides which clusters may run side by side.
 static TURN: Mutex<()> = Mutex::const_new(());
 
 /// Timeout in seconds for nodes to start serving.
@@ -413,6 +413,7 @@ impl Cluster {
             .args(["--output", "json"])
             .args(arguments)
             .env("EUNOE_CONTEXT", self.dir().join("context.toml"))
+            .env("EUNOE_DEV_PORTS", port_range())
             .envs(self.environment.iter().map(|(name, value)| (name, value)))
             .stdin(Stdio::null())
             .kill_on_drop(true);
@@ -532,6 +533,15 @@ impl Cluster {
             eprintln!("--- node {node}\n{}", lines[end..].join("\n"));
         }
     }
+}
+
+/// The ports of this test. The port of a stopped node is free, so tests that run side by side need their own.
+fn port_range() -> String {
+    let slot = std::env::var("NEXTEST_TEST_GROUP_SLOT")
+        .ok()
+        .and_then(|slot| slot.parse::<u16>().ok());
+    let (first, count) = slot.map_or((10_000, 20_000), |slot| (10_000 + slot % 4 * 5_000, 5_000));
+    format!("{first}-{}", first + count - 1)
 }
 
 /// Connects a client.
