@@ -44,6 +44,10 @@ async fn one_vault_alone_unseals_nothing_and_two_of_three_do() {
     cluster.kill_all().await;
     // A single node has neither a lease nor enough shares, so it does not even serve reads.
     let (mut child, process) = cluster.start_as_child(1).await;
+    until_true("the node answers probes", async || {
+        cluster.try_admin_get(1, "/readyz").await.is_ok()
+    })
+    .await;
     tokio::time::sleep(Duration::from_secs(3)).await;
     assert!(process.is_alive(), "an isolated node keeps running");
     assert!(!cluster.readiness(1).await.0);

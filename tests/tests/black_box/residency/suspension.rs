@@ -2,7 +2,7 @@
 //! it is readmitted.
 
 use std::fs;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use eunoe_client::{Client, ClientError};
 use eunoe_tests::cluster::{Cluster, connect};
@@ -13,9 +13,6 @@ use crate::erasure::{
     SHORT_LEASE, TENANT, append_text, assert_intact, create_chat, start, until_shared_among,
 };
 use crate::faults::partition::{leader, short_timeout_client};
-
-/// The lease set by [`SHORT_LEASE`].
-const LEASE: Duration = Duration::from_secs(5);
 
 /// Runs an operator command about a node, with an evidence file.
 pub(crate) async fn run_node_command(cluster: &Cluster, command: &[&str], node: u64) -> Value {
@@ -45,17 +42,19 @@ pub(crate) async fn until_keys_dropped(cluster: &Cluster, queried: u64, node: u6
     .await;
 }
 
-/// Asserts that a node that was just suspended reports that it has no keys before its lease can have expired.
-async fn assert_keys_dropped_within_lease(operator: &Client, node: u64) {
-    let suspended = Instant::now();
+fn count_lease_expiries(cluster: &Cluster, node: u64) -> usize {
+    cluster.log(node).matches("the key lease expired").count()
+}
+
+/// Asserts that a node that was just suspended drops its keys without waiting for its lease to expire.
+async fn assert_keys_dropped_within_lease(cluster: &Cluster, operator: &Client, node: u64, expiries: usize) {
     until_true("the suspended node reports that it has no keys", async || {
         let status = operator.cluster().status().await.unwrap();
         let own = status.nodes.into_iter().find(|entry| entry.id == node);
         own.is_some_and(|own| own.unsealed == Some(false))
     })
     .await;
-    let took = suspended.elapsed();
-    assert!(took <= LEASE, "{took:?}");
+    assert_eq!(count_lease_expiries(cluster, node), expiries);
 }
 
 /// The error that a suspended node returns when an operator asks it to readmit itself.
@@ -84,9 +83,10 @@ async fn r5_suspended_leader_gets_nothing_and_two_suspensions_stop_the_cluster()
     let left: Vec<u64> = (1..=3).filter(|node| *node != moved).collect();
 
     let moved_operator = cluster.operator_of(moved).await;
+    let expiries = count_lease_expiries(&cluster, moved);
     let suspended = run_node_command(&cluster, &["suspend", "--reason", "moved"], moved).await;
     assert_eq!(suspended["suspended"], "MOVED", "{suspended}");
-    assert_keys_dropped_within_lease(&moved_operator, moved).await;
+    assert_keys_dropped_within_lease(&cluster, &moved_operator, moved, expiries).await;
     until_keys_dropped(&cluster, left[0], moved, true).await;
     until_shared_among(&cluster, &left).await;
     until_true("its readiness probe reports the suspension", async || {
