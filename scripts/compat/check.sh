@@ -37,7 +37,6 @@ else
     export EUNOE_OLDEST_RELEASE
 fi
 scripts/build.sh
-# Both runners start one cluster at a time.
 if cargo nextest --version >/dev/null 2>&1; then
     cargo nextest run "${tests[@]}"
 else

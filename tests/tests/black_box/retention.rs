@@ -71,7 +71,6 @@ pub(crate) async fn expired(client: &Client, count: usize) -> Vec<Erasure> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "for make test-all"]
 async fn e23_day_and_conversation_each_expire_by_one_key_and_all_else_stays() {
     let failpoints = tempfile::tempdir().unwrap();
     let cluster = Cluster::start_with(Setup {
@@ -208,7 +207,6 @@ async fn attachment_added_by_an_edit_expires_with_its_message() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "for make test-all"]
 async fn after_purged_the_bytes_are_in_no_file_of_any_node() {
     let mut cluster = Cluster::start_with(Setup {
         arguments: &["--epoch-period", "86400", "--purge-deadline", "2"],

@@ -2,4 +2,6 @@
 
 mod dependency_rules;
 mod layout;
+mod promises;
 mod source_rules;
+mod type_sizes;

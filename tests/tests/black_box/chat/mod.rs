@@ -8,4 +8,5 @@ mod idempotency;
 mod import;
 mod lists;
 mod revisions;
+mod syncs;
 mod tail_and_typing;

@@ -62,7 +62,6 @@ async fn e8_unresponsive_node_is_listed_as_missing_until_it_attests() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "for make test-all"]
 async fn erasing_a_conversation_leaves_the_persons_other_conversations() {
     let cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client(TENANT).await;

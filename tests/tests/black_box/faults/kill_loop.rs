@@ -26,7 +26,6 @@ const RECENT_ERASURES: usize = 8;
 const ROUND_DELAY: Duration = Duration::from_millis(50);
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "for make test-all"]
 async fn kills_never_lose_duplicate_or_move_an_acked_message() {
     let mut cluster = Cluster::start().await;
     let client = cluster.client(TENANT).await;

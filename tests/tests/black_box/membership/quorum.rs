@@ -90,7 +90,6 @@ async fn assert_rejects_calls(cluster: &Cluster, progress: &Progress, message: &
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "for make test-all"]
 async fn minority_acks_nothing_and_no_acked_message_is_lost_after_recovery() {
     let mut cluster = start(URGENT_REKEYS_ONLY).await;
     until_shared_among(&cluster, &[1, 2, 3]).await;

@@ -71,7 +71,6 @@ impl Canaries {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "for make test-all"]
 async fn e1_no_plaintext_and_no_key_is_in_any_file() {
     let exported = tempfile::tempdir().unwrap();
     let exported = exported.path().join("keys");

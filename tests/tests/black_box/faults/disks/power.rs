@@ -23,7 +23,7 @@ async fn no_acked_message_is_lost_when_one_node_loses_power() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "for make test-all"]
+#[ignore = "for CI and make test-all, because it needs FUSE"]
 async fn no_acked_message_is_lost_when_all_nodes_lose_power_together() {
     run_power_failures(&[1, 2, 3]).await;
 }

@@ -240,7 +240,6 @@ async fn erase_tenant(cluster: &Cluster) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "for make test-all"]
 async fn receipt_has_grade_threshold_until_the_stopped_node_attests() {
     let mut cluster = start(URGENT_REKEYS_ONLY).await;
     let client = cluster.client_of(1, TENANT).await;
