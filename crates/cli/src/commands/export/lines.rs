@@ -301,7 +301,7 @@ fn person(participant: &Participant) -> Value {
     let Participant {
         subject,
         kind,
-        // Only tells why the reference is empty.
+        // Only states why the reference is empty.
         state: _,
     } = participant;
     let role = name_value(*kind, ParticipantKind::as_str_name, "PARTICIPANT_KIND_");
@@ -327,7 +327,7 @@ pub(super) fn conversation(conversation: &Conversation) -> Value {
         read_markers,
         // Counts other people's messages too.
         head_seq: _,
-        // Only tells why the title and the reference are empty.
+        // Only states why the title and the reference are empty.
         content_state: _,
     } = conversation;
     let people = |people: &[Participant]| people.iter().map(person).collect::<Value>();

@@ -207,7 +207,7 @@ pub(super) fn conversation(number: u64, conversation: &Conversation, subject: &s
         state: _,
         // Counts other people's messages too.
         head_seq: _,
-        // Only tells why the title and the reference are empty.
+        // Only states why the title and the reference are empty.
         content_state: _,
     } = conversation;
     let people = |people: &[Participant]| join(people.iter().map(|each| person(each, subject)));
@@ -235,7 +235,7 @@ fn person(participant: &Participant, subject: &str) -> Markup {
     let Participant {
         subject: reference,
         kind,
-        // Only tells why the reference is empty.
+        // Only states why the reference is empty.
         state: _,
     } = participant;
     match reference.as_str() {

@@ -49,7 +49,7 @@ impl Line {
             former_participants,
             labels,
             fields,
-            // An import numbers the messages anew, and its format has no read markers.
+            // An import renumbers the messages, and its format has no read markers.
             head_seq: _,
             read_markers: _,
         } = conversation;
@@ -109,7 +109,7 @@ impl Line {
             state,
             private,
             purpose_index,
-            // An import numbers the messages anew.
+            // An import renumbers the messages.
             seq: _,
             // The format has only the current content.
             edits: _,
@@ -159,7 +159,7 @@ impl Line {
         let Part {
             content,
             about,
-            // Only tells why the content is absent.
+            // Only states why the content is absent.
             state: _,
         } = part;
         let mut json = match content.as_ref()? {
@@ -208,7 +208,7 @@ fn people(participants: &[Participant]) -> Vec<Value> {
         let Participant {
             subject,
             kind,
-            // Only tells why the reference is empty.
+            // Only states why the reference is empty.
             state: _,
         } = who;
         (!subject.is_empty()).then(|| json!({"subject": subject, "kind": role(*kind)}))
