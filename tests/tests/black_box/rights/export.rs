@@ -22,6 +22,7 @@ async fn an_export_has_all_of_a_persons_data_and_no_other_persons() {
     Box::pin(replies_and_files_appear_but_no_third_person(&tenant("own"))).await;
     Box::pin(parts_about_the_person_appear_from_every_group(&tenant("about"))).await;
     Box::pin(a_pending_upload_appears(&tenant("pending"))).await;
+    the_assignee_is_only_in_the_export_of_the_person_served(&tenant("assigned")).await;
     a_portable_export_has_only_what_the_person_provided(&tenant("portable")).await;
     markup_in_a_message_stays_text(&tenant("markup")).await;
     a_restricted_person_is_exported_but_never_to_the_dpo(&tenant("restricted")).await;
@@ -99,6 +100,22 @@ async fn replies_and_files_appear_but_no_third_person(tenant: &Scenario<'_>) {
     let of_agent = tenant.export("staff/olga").await;
     of_agent.assert_texts(&[], &["canary-", "third-bert"]);
     assert_eq!(of_agent.counts["messages"], 1);
+}
+
+async fn the_assignee_is_only_in_the_export_of_the_person_served(tenant: &Scenario<'_>) {
+    tenant
+        .run("conversation create --visitor anna --visitor bert --ref both")
+        .await;
+    tenant.run("conversation assign --ref both staff/olga").await;
+    for (person, expected) in [
+        ("anna", Some("agent 3")),
+        ("bert", None),
+        ("staff/olga", Some("staff/olga")),
+    ] {
+        let export = tenant.export(person).await;
+        let assignee = &export.items("conversation")[0]["assignee"];
+        assert_eq!(assignee["subject"].as_str(), expected, "{person}");
+    }
 }
 
 async fn parts_about_the_person_appear_from_every_group(tenant: &Scenario<'_>) {

@@ -71,9 +71,9 @@ impl Export {
         }
         self.rights.chat.add_desk(&mut view, &self.reader)?;
         self.rights.chat.add_read_markers(&mut view, &self.reader)?;
-        view.desk
-            .read_markers
-            .retain(|(at, _)| people.get(*at).is_some_and(|kid| own.contains(kid)));
+        let is_own = |at: &usize| people.get(*at).is_some_and(|kid| own.contains(kid));
+        view.desk.read_markers.retain(|(at, _)| is_own(at));
+        view.desk.assignee = view.desk.assignee.filter(|at| scope.is_whole || is_own(at));
         if self.is_portable {
             view.desk = Default::default();
         }
