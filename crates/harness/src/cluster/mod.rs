@@ -10,6 +10,7 @@ mod links;
 pub mod machines;
 mod process;
 pub mod programs;
+mod setup;
 mod usage;
 
 use std::collections::BTreeMap;
@@ -26,6 +27,7 @@ use machines::Machines;
 pub use process::Process;
 use rustix::process::Signal;
 use serde_json::Value;
+pub use setup::Setup;
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
 use tokio::sync::{Mutex, MutexGuard};
@@ -39,76 +41,6 @@ static TURN: Mutex<()> = Mutex::const_new(());
 
 /// Timeout in seconds for nodes to start serving.
 const SERVE_SECONDS: &str = "120";
-
-/// Options for starting a cluster.
-pub struct Setup {
-    /// Number of nodes.
-    pub nodes: u64,
-    /// The site of each node. If empty, `eunoe dev` chooses the sites.
-    pub sites: &'static [&'static str],
-    /// The residency policy, which limits where nodes may be located.
-    pub policy: &'static str,
-    /// Lines of the `[limits]` table of every node's configuration.
-    pub limits: &'static str,
-    /// Extra tables for every node's configuration.
-    pub tables: String,
-    /// Extra configuration tables for individual nodes.
-    pub tables_of: BTreeMap<u64, String>,
-    /// Extra arguments for `eunoe dev`.
-    pub arguments: &'static [&'static str],
-    /// Number of data groups. If `None`, `eunoe dev` chooses it.
-    pub data_groups: Option<usize>,
-    /// The program to run as `eunoe`.
-    pub eunoe: PathBuf,
-    /// The program to run as `eunoed`.
-    pub eunoed: PathBuf,
-    /// Extra environment variables for the nodes.
-    pub environment: Vec<(&'static str, PathBuf)>,
-    /// Whether the links between the nodes can be cut: see [`Cluster::cut_off`].
-    pub cuttable: bool,
-    /// Whether each node has a machine of its own: see [`machines`].
-    pub machines: bool,
-    /// Custom data directories, by node.
-    pub data: BTreeMap<u64, PathBuf>,
-    /// A directory for `eunoe dev` that is kept afterwards. If it already holds a cluster, that one starts.
-    pub kept_dir: Option<PathBuf>,
-    /// Whether to wait until no other exclusive cluster runs in this process.
-    pub exclusive: bool,
-    /// Whether dropping the cluster kills the nodes. Otherwise they stop gracefully.
-    pub kill_on_drop: bool,
-}
-
-impl Default for Setup {
-    /// Three nodes with default settings.
-    fn default() -> Self {
-        Self::with_programs(programs::eunoe(), programs::eunoed())
-    }
-}
-
-impl Setup {
-    /// Three nodes with default settings, run by these programs.
-    pub fn with_programs(eunoe: PathBuf, eunoed: PathBuf) -> Self {
-        Self {
-            nodes: 3,
-            sites: &[],
-            policy: "EU27",
-            limits: "",
-            tables: String::new(),
-            tables_of: BTreeMap::new(),
-            arguments: &[],
-            data_groups: None,
-            eunoe,
-            eunoed,
-            environment: Vec::new(),
-            cuttable: false,
-            machines: false,
-            data: BTreeMap::new(),
-            kept_dir: None,
-            exclusive: true,
-            kill_on_drop: true,
-        }
-    }
-}
 
 /// A running cluster.
 pub struct Cluster {
