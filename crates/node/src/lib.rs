@@ -27,6 +27,7 @@ pub mod failpoint;
 mod gate;
 pub mod groups;
 pub mod health;
+pub mod hex_bytes;
 pub mod identity;
 pub mod membership;
 pub mod node;

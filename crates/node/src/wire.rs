@@ -4,6 +4,7 @@ use eunoe_types::{TimeMs, limits};
 use prost_types::Timestamp;
 
 use crate::api_error::{ApiError, ApiResult};
+use crate::hex_bytes::parse_hex;
 
 /// Checks that a string has `min` to `max` bytes.
 pub fn bounded(field: &str, value: &str, min: usize, max: usize) -> ApiResult<()> {
@@ -23,13 +24,6 @@ pub(crate) fn required(field: &str, value: &str, max: usize) -> ApiResult<()> {
         true => Err(ApiError::invalid(field, "must not be blank")),
         false => Ok(()),
     }
-}
-
-/// Parses `N` bytes from exactly `2 N` hex digits.
-pub fn parse_hex<const N: usize>(text: &str) -> Option<[u8; N]> {
-    let mut bytes = [0; N];
-    hex::decode_to_slice(text, &mut bytes).ok()?;
-    Some(bytes)
 }
 
 /// 32 lower-case hex digits.
@@ -80,18 +74,5 @@ pub fn timestamp(at: TimeMs) -> Timestamp {
     Timestamp {
         seconds: i64::try_from(at.0 / 1_000).unwrap_or(i64::MAX),
         nanos: i32::try_from(at.0 % 1_000).unwrap_or_default() * 1_000_000,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn accepts_only_the_exact_number_of_hex_digits() {
-        assert_eq!(parse_hex("0aF0"), Some([0x0a, 0xf0]));
-        for bad in ["", "0a", "0aF", "0aF00", "0aF0 ", "+aF0", "0agg", "éa", "0aé"] {
-            assert_eq!(parse_hex::<2>(bad), None, "{bad}");
-        }
     }
 }

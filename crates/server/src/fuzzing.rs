@@ -34,6 +34,6 @@ pub const TEXTS: &[Reader] = &[
     }),
     ("timeout", crate::grpc::fuzzing::is_timeout),
     ("hex", |bytes| {
-        text(bytes).is_ok_and(|text| eunoe_node::wire::parse_hex::<16>(text).is_some())
+        text(bytes).is_ok_and(|text| eunoe_node::hex_bytes::parse_hex::<16>(text).is_some())
     }),
 ];

@@ -17,7 +17,7 @@ use super::tls::TlsFile;
 use super::vault::VaultFile;
 use super::web::WebFile;
 use super::{Config, ConfigError, Erasure, Limits, Listen, LogConfig, Member};
-use crate::wire::parse_hex;
+use crate::hex_bytes::parse_hex;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -14,8 +14,8 @@ use crate::accountability::keyed::keyed;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Caller;
 use crate::gate::subject::Subject;
+use crate::hex_bytes::parse_hex;
 use crate::rights::attributes::check_count;
-use crate::wire::parse_hex;
 
 fn masked(tenant: &Tenant, tag: &[u8], bytes: &[u8]) -> [u8; 16] {
     let mut mask = keyed(tenant, "handle mask", &[tag]);
