@@ -50,12 +50,14 @@ impl Encoder {
     }
 
     /// Writes one byte, such as a version, tag or flag.
+    #[inline]
     pub fn u8(&mut self, value: u8) -> &mut Self {
         self.out.push(value);
         self
     }
 
     /// Writes a number as LEB128, in 1 to 10 bytes.
+    #[inline]
     pub fn varint(&mut self, mut value: u64) -> &mut Self {
         while value >= 0x80 {
             self.out.push(value as u8 | 0x80);
@@ -66,12 +68,14 @@ impl Encoder {
     }
 
     /// Writes bytes whose length the reader knows.
+    #[inline]
     pub fn fixed(&mut self, bytes: &[u8]) -> &mut Self {
         self.out.extend_from_slice(bytes);
         self
     }
 
     /// Writes length-prefixed bytes.
+    #[inline]
     pub fn bytes(&mut self, bytes: &[u8]) -> &mut Self {
         self.varint(bytes.len() as u64);
         self.fixed(bytes)
