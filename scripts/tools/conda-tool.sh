@@ -11,7 +11,7 @@ conda_tool() {
     rm -rf "$prefix" "$prefix.tmp"
     python_tool python3 0.28.0 py-rattler
     "$venv/bin/python3" - "$prefix.tmp" "$version" "${@:3}" <<'PY'
-import asyncio, sys
+import asyncio, os, sys
 import rattler
 
 async def install(work: str, version: str, *packages: str) -> None:
@@ -22,6 +22,8 @@ async def install(work: str, version: str, *packages: str) -> None:
     await rattler.install(records, f"{work}/prefix", cache_dir=f"{work}/cache", show_progress=False)
 
 asyncio.run(install(*sys.argv[1:]))
+# The library's threads can abort the interpreter while it shuts down.
+os._exit(0)
 PY
     mv "$prefix.tmp/prefix" "$prefix"
     rm -rf "$prefix.tmp"
