@@ -13,7 +13,7 @@ use eunoe_vault::Slot;
 
 use crate::chat::TypingNotice;
 use crate::context::NodeContext;
-use crate::custody::{lease, unseal};
+use crate::custody::{install, lease, release};
 use crate::env;
 use crate::groups::{change_locally, may_propose};
 use crate::membership::{admission, bootstrap, drain, peer_entries, retire};
@@ -87,11 +87,11 @@ impl PeerHandler for Handler {
         slot: Slot,
         boot_id: BootId,
     ) -> Result<SecretBytes, RefusedGrant> {
-        unseal::release(&self.shared, from, part, (slot, boot_id)).await
+        release::release(&self.shared, from, part, (slot, boot_id)).await
     }
 
     async fn install_root(&self, from: NodeId, given: RootMaterial) -> Result<(), RefusedGrant> {
-        unseal::install(&self.shared, from, given).await
+        install::install(&self.shared, from, given).await
     }
 
     async fn renew_lease(&self, from: NodeId) -> Result<GrantedLease, RefusedGrant> {

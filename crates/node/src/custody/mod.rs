@@ -3,10 +3,13 @@
 pub mod attester;
 pub mod custodian;
 pub(crate) mod granted_leases;
+pub(crate) mod install;
 pub(crate) mod key_registration;
 pub mod keys;
 pub(crate) mod lease;
 pub(crate) mod lease_expiry;
+pub(crate) mod reconstruction;
+pub(crate) mod release;
 pub mod seal_check;
 pub mod share_cleanup;
 pub(crate) mod unseal;

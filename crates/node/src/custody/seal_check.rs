@@ -8,7 +8,7 @@ use eunoe_types::{ErrorCode, Fault, NodeId};
 use eunoe_vault::Slot;
 
 use super::custodian::slot_of;
-use super::unseal;
+use super::reconstruction::request_shares;
 use crate::api_error::{ApiError, ApiResult};
 use crate::context::NodeContext;
 use crate::error::NodeError;
@@ -49,7 +49,7 @@ async fn missing_shares(shared: &Arc<NodeContext>) -> Result<ReconstructionResul
         let Ok(_held) = shared.keyring.expect_root(slot.epoch) else {
             continue;
         };
-        match unseal::request_shares(shared, slot, &root).await? {
+        match request_shares(shared, slot, &root).await? {
             Ok(_whole) => return Ok(ReconstructionResult::Complete),
             // No holder releases a share of a root that has been replaced in the meantime.
             Err(_) if own_root(shared)?.is_some_and(|(now, _)| now != slot) => {}

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use crate::context::NodeContext;
 use crate::custody::custodian::pending_slot;
 use crate::custody::keys::BARRIER_TIMEOUT;
-use crate::custody::{attester, key_registration, unseal};
+use crate::custody::{attester, key_registration, reconstruction};
 use crate::error::NodeError;
 use crate::failpoint::{self, Failpoint};
 use crate::groups::wait_changed;
@@ -103,7 +103,7 @@ async fn verify_attempt(
     let Ok(held) = shared.keyring.expect_root(epoch.epoch) else {
         return Ok(false);
     };
-    let Some(rebuilt) = unseal::reconstruct_root(shared, slot, root).await? else {
+    let Some(rebuilt) = reconstruction::reconstruct_root(shared, slot, root).await? else {
         return Ok(false);
     };
     let (control, pending_epoch, root_commit) = (
