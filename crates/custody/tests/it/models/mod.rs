@@ -1,7 +1,8 @@
 //! Models of the erasure protocol that use none of its code: every interleaving of an epoch switch, histories
-//! with unresponsive holders, and the key-wrapping graph. Each finds no violation with all rules enabled, and
-//! finds one as soon as any rule is disabled.
+//! with unresponsive holders, shares of absent holders, and the key-wrapping graph. Each finds no violation
+//! with all rules enabled, and finds one as soon as any rule is disabled.
 
+mod absent;
 mod epoch;
 mod graph;
 mod prefix;
