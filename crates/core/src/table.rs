@@ -83,6 +83,12 @@ pub(crate) const PENDING: u8 = 0x34;
 pub(crate) const REKEYED: u8 = 0x35;
 /// Control group: roots of which holders may still have shares.
 pub(crate) const ROOT: u8 = 0x36;
+
+/// Control group: the share keys of a root's holders, by epoch and attempt.
+pub(crate) const SHARE_KEYS: u8 = 0x4a;
+
+/// Control group: the indexes of the leaves that record absent holders.
+pub(crate) const ABSENCE_EVENT: u8 = 0x4b;
 /// Control group: DESTROYED erasures that not every node has attested yet, by their last epoch.
 pub(crate) const DESTROYED: u8 = 0x37;
 /// Control group: marker that an operator sealed the cluster.

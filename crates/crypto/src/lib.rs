@@ -10,6 +10,7 @@
 mod aad;
 mod commitment;
 mod content_key;
+mod deferred;
 mod entropy;
 mod envelope;
 mod error;
@@ -31,6 +32,7 @@ mod tree;
 pub use aad::{ChunkAad, Context, ConversationRowAad, EditAad, MessageAad, RecordAad};
 pub use commitment::{Commitment, key_commitment, root_commitment, sub_key_commitment, subject_commitment};
 pub use content_key::ContentKey;
+pub use deferred::DeferredShare;
 pub use entropy::{Entropy, EntropyError, OsEntropy, PooledEntropy};
 pub use envelope::{ENVELOPE_OVERHEAD, open, seal, seal_into};
 pub use error::{KeyError, OpenError, SealError};

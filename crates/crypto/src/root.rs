@@ -12,6 +12,8 @@ pub(crate) const VERSION: u8 = 1;
 const FORM_WHOLE: u8 = 0;
 /// Encoding tag of a share, as stored in vaults.
 pub(crate) const FORM_SHARE: u8 = 1;
+/// Encoding tag of a share that is followed by the deferred shares of absent holders.
+pub(crate) const FORM_SHARE_WITH_DEFERRED: u8 = 2;
 
 /// The root of one epoch.
 #[derive(Debug)]

@@ -9,12 +9,12 @@
 
 use std::fmt;
 
-use eunoe_types::{DecodeError, Decoder, limits};
+use eunoe_types::{DecodeError, Decoder, Encoder, limits};
 
 use crate::commitment::sub_key_commitment;
-use crate::root::{FORM_SHARE, VERSION};
+use crate::root::{FORM_SHARE, FORM_SHARE_WITH_DEFERRED, VERSION};
 use crate::secret::wiped_after;
-use crate::{Commitment, Entropy, KeyArena, KeyError, RootKey, SecretBytes, SecretKey};
+use crate::{Commitment, DeferredShare, Entropy, KeyArena, KeyError, RootKey, SecretBytes, SecretKey};
 
 /// The parameters of a sharing: the number of holders, and how many are needed to reconstruct the root.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -115,7 +115,7 @@ fn xor<'a>(keys: impl Iterator<Item = &'a SecretKey>) -> SecretKey {
     sum
 }
 
-/// A new root with all of its shares. It exists only in the memory of the node that generates it.
+/// A root with all of its shares. It exists only in the memory of a node that generates or verifies it.
 pub struct DealtRoot {
     sharing: Sharing,
     root: RootKey,
@@ -156,6 +156,7 @@ impl DealtRoot {
             sharing: self.sharing,
             position,
             sub_keys,
+            deferred: Vec::new(),
         })
     }
 }
@@ -170,11 +171,12 @@ fn is_in(set: u16, position: u8) -> bool {
     set & (1 << position) != 0
 }
 
-/// One holder's share of a root.
+/// One holder's share of a root, with the shares that it stores for absent holders.
 pub struct RootShare {
     sharing: Sharing,
     position: u8,
     sub_keys: Vec<SecretKey>,
+    deferred: Vec<DeferredShare>,
 }
 
 impl RootShare {
@@ -188,19 +190,43 @@ impl RootShare {
         self.position.into()
     }
 
-    /// Encodes the share for storage in a vault or for sending to a peer. At most 1,125 bytes.
+    /// The shares that it stores for absent holders.
+    pub fn deferred(&self) -> &[DeferredShare] {
+        &self.deferred
+    }
+
+    /// Returns the share with these shares of absent holders.
+    pub fn with_deferred(self, deferred: Vec<DeferredShare>) -> Self {
+        Self { deferred, ..self }
+    }
+
+    /// Encodes the share for storage in a vault or for sending to a peer: at most 1,125 bytes without
+    /// deferred shares, and 2,806 for seven holders of which three are absent.
     pub fn encode(&self) -> SecretBytes {
-        let mut bytes = Vec::with_capacity(5 + SecretKey::BYTES * self.sub_keys.len());
-        bytes.extend_from_slice(&[
-            VERSION,
-            FORM_SHARE,
-            self.sharing.holders,
-            self.sharing.threshold,
-            self.position,
-        ]);
+        if self.deferred.is_empty() {
+            return self.encode_own();
+        }
+        let mut deferred = Encoder::new();
+        deferred.varint(self.deferred.len() as u64);
+        for share in &self.deferred {
+            deferred.bytes(share.as_bytes());
+        }
+        self.encode_as(FORM_SHARE_WITH_DEFERRED, deferred.as_slice())
+    }
+
+    /// Encodes the share without the deferred ones.
+    pub(crate) fn encode_own(&self) -> SecretBytes {
+        self.encode_as(FORM_SHARE, &[])
+    }
+
+    fn encode_as(&self, form: u8, rest: &[u8]) -> SecretBytes {
+        let mut bytes = Vec::with_capacity(5 + SecretKey::BYTES * self.sub_keys.len() + rest.len());
+        let Sharing { holders, threshold } = self.sharing;
+        bytes.extend_from_slice(&[VERSION, form, holders, threshold, self.position]);
         self.sub_keys
             .iter()
             .for_each(|key| bytes.extend_from_slice(key.expose()));
+        bytes.extend_from_slice(rest);
         SecretBytes::new(bytes)
     }
 
@@ -211,12 +237,11 @@ impl RootShare {
 
     fn read(bytes: &SecretBytes) -> Result<Self, DecodeError> {
         let mut d = Decoder::new(bytes.expose());
-        for expected in [VERSION, FORM_SHARE] {
-            let found = d.u8()?;
-            if found != expected {
-                return Err(DecodeError::UnknownTag(found));
-            }
-        }
+        let has_deferred = match (d.u8()?, d.u8()?) {
+            (VERSION, FORM_SHARE) => false,
+            (VERSION, FORM_SHARE_WITH_DEFERRED) => true,
+            (VERSION, unknown) | (unknown, _) => return Err(DecodeError::UnknownTag(unknown)),
+        };
         let sharing = Sharing::new(d.u8()?.into(), d.u8()?.into()).map_err(|_| DecodeError::Range)?;
         let position = d.u8()?;
         if position >= sharing.holders {
@@ -231,11 +256,21 @@ impl RootShare {
                 .map_err(|_| DecodeError::Truncated)?;
             sub_keys.push(SecretKey::from_bytes(key));
         }
+        let mut deferred = Vec::new();
+        if has_deferred {
+            let absent_max = sharing.holders() - sharing.threshold();
+            deferred = d.list(absent_max, |d| d.bytes().map(DeferredShare::from_bytes))?;
+            // A share has only one encoding.
+            if deferred.is_empty() {
+                return Err(DecodeError::Range);
+            }
+        }
         d.finish()?;
         Ok(Self {
             sharing,
             position,
             sub_keys,
+            deferred,
         })
     }
 }
@@ -293,10 +328,28 @@ impl Rebuilding {
     /// Returns the root once enough shares were added. The caller must compare its commitment with the
     /// epoch's.
     pub fn root(&self, arena: &KeyArena) -> Result<Option<RootKey>, KeyError> {
-        if self.sub_keys.iter().any(Option::is_none) {
+        if !self.is_complete() {
             return Ok(None);
         }
         wiped_after(|| RootKey::store(arena, &xor(self.sub_keys.iter().flatten()))).map(Some)
+    }
+
+    /// Whether enough shares were added.
+    pub fn is_complete(&self) -> bool {
+        self.sub_keys.iter().all(Option::is_some)
+    }
+
+    /// Like [`root`](Self::root), with all of its shares.
+    pub fn dealt(&self, arena: &KeyArena) -> Result<Option<DealtRoot>, KeyError> {
+        Ok(self.root(arena)?.map(|root| {
+            let mut sub_keys = Vec::with_capacity(self.sub_keys.len());
+            wiped_after(|| sub_keys.extend(self.sub_keys.iter().flatten().map(SecretKey::duplicate)));
+            DealtRoot {
+                sharing: self.sharing,
+                root,
+                sub_keys,
+            }
+        }))
     }
 }
 

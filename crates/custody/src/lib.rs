@@ -6,6 +6,7 @@
 #![forbid(unsafe_code)]
 
 mod create;
+mod deferred;
 mod epoch;
 mod error;
 mod fenced;
@@ -21,6 +22,7 @@ mod unsealed;
 mod verify;
 
 pub use create::PreparedKey;
+pub use deferred::{defer_shares, derive_share_keys, open_deferred};
 pub use epoch::{EpochPlan, PreparedEpoch};
 pub use error::KeyringError;
 pub use genesis::{GenesisParams, PreparedGenesis, prepare_genesis};
@@ -29,6 +31,8 @@ pub use in_flight::RootInFlight;
 pub use keyring::{Keyring, Reconciled};
 pub use lease::{Lease, LeaseClock};
 pub use limits::KeyringLimits;
-pub use shares::{RefusedShare, ShareCombiner, root_commitments, share_among, sharing_params};
+pub use shares::{
+    RefusedShare, ShareCombiner, root_commitments, share_among, share_with_absent, sharing_params,
+};
 pub use unsealed::{Conversation, Tenant, Unsealed};
 pub use verify::VerifyError;

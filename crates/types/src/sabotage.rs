@@ -19,6 +19,8 @@ pub enum Sabotage {
     EffectOnEntry,
     /// A holder reports that it stored its share of a new root key, but does not store it.
     UnstoredShareCounts,
+    /// A re-key shares the new root only among the holders that respond.
+    AbsentHolderLeftOut,
     /// Keys count as destroyed after a single holder's attestation.
     DestroyedEarly,
     /// A node attests the destruction of its share before destroying it.

@@ -8,8 +8,9 @@ use crate::{VaultDescriptor, VaultError};
 /// The maximum number of secrets in a vault. Enough for the current and next epoch and the leftovers of
 /// aborted attempts, with a margin.
 pub const SLOTS: usize = 16;
-/// The maximum size of a secret in bytes. The minimum is one byte.
-pub const SECRET_BYTES_MAX: usize = 2048;
+/// The maximum size of a secret in bytes: enough for a share with all its deferred shares. The minimum is one
+/// byte.
+pub const SECRET_BYTES_MAX: usize = 3072;
 
 /// The address of one secret: one attempt at one epoch. A slot is never reused for different content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -18,6 +19,18 @@ pub struct Slot {
     pub epoch: u64,
     /// The attempt number.
     pub attempt: u32,
+}
+
+impl From<(u64, u32)> for Slot {
+    fn from((epoch, attempt): (u64, u32)) -> Self {
+        Self { epoch, attempt }
+    }
+}
+
+impl From<Slot> for (u64, u32) {
+    fn from(slot: Slot) -> Self {
+        (slot.epoch, slot.attempt)
+    }
 }
 
 /// Rejects an empty or oversized secret before any request or write.

@@ -7,6 +7,7 @@ use super::custody::attestation::{
     AttestDestroyed, LeaseExpired, RegisterKeys, VaultRolledBack, VerifyEpoch,
 };
 use super::custody::row::{Process, RootCommitments, Sharing};
+use super::custody::share_keys::ShareKeys;
 use super::erasure::command::{CANCEL, CANCEL_WITH_NEWEST_TENANT, CancelErasure, RequestErasure};
 use super::erasure::epoch_command::{Decommission, EpochChunk, ShareEpoch, StartEpoch, SwitchEpoch};
 use super::erasure::purge::AttestPurged;
@@ -104,6 +105,8 @@ pub enum Command<'a> {
     CancelErasure(CancelErasure),
     /// Records the commitments to the attempt's root and the holders that store shares of it.
     ShareEpoch(ShareEpoch),
+    /// Records the share keys of the attempt's root, and which of its holders are absent.
+    RecordShareKeys(ShareKeys),
     /// A node attests that it verified the attempt.
     VerifyEpoch(VerifyEpoch),
     /// The leader attests that the lease of a process has expired.
@@ -250,6 +253,7 @@ impl<'a> Command<'a> {
             Self::VaultRolledBack(rolled_back) => rolled_back.encode(e.u8(24)),
             Self::Seal(sealed) => drop(e.u8(25).u8(u8::from(*sealed))),
             Self::RegisterKeys(keys) => keys.encode(e.u8(26)),
+            Self::RecordShareKeys(keys) => keys.encode(e.u8(27)),
             Self::RecordBackup(backup) => backup.encode(e.u8(40)),
             Self::ReportDestination(node, has) => drop(e.u8(90).varint(node.0).u8(u8::from(*has))),
             Self::DisableBackups => drop(e.u8(91)),
@@ -320,6 +324,7 @@ impl<'a> Command<'a> {
             24 => Self::VaultRolledBack(VaultRolledBack::decode(&mut d)?),
             25 => Self::Seal(d.flag()?),
             26 => Self::RegisterKeys(RegisterKeys::decode(&mut d)?),
+            27 => Self::RecordShareKeys(ShareKeys::decode(&mut d)?),
             30 => Self::PutRetention(PutRetention::decode(&mut d)?),
             31 => Self::Expire(Expire::decode(&mut d)?),
             84 => Self::ConfirmTime(ConfirmTime::decode(&mut d)?),

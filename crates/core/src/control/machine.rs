@@ -5,7 +5,7 @@ use eunoe_types::{Fault, LogPosition};
 use super::backup::apply::{rule, sets};
 use super::command::Command;
 use super::custody::apply::grant::grant;
-use super::custody::apply::{holder, node_keys, rotation, seal};
+use super::custody::apply::{holder, node_keys, rotation, seal, share_keys};
 use super::erasure::apply::{cancel, drop_keys, epoch, fence, purge};
 use super::genesis::apply_genesis;
 use super::keys::apply::create::create_keys;
@@ -47,6 +47,7 @@ impl Machine for ControlMachine {
             Command::AttestDestroyed(payload) => holder::attest(txn, payload)?,
             Command::Sweep => drop_keys::sweep(txn)?,
             Command::ShareEpoch(share) => epoch::share(txn, share)?,
+            Command::RecordShareKeys(keys) => share_keys::record(txn, keys)?,
             Command::VerifyEpoch(payload) => epoch::verify(txn, payload)?,
             Command::LeaseExpired(payload) => holder::lease_expired(txn, payload)?,
             Command::Decommission(payload) => holder::decommission(txn, payload)?,

@@ -42,6 +42,9 @@ pub use custody::node_keys::{NodeKeys, keys_of, signers};
 pub use custody::rotation::rotation_is_due;
 pub use custody::row::{HOLDS_NONE, HolderRow, Process, RootCommitments, RootRow, Sharing, SummaryRow};
 pub use custody::seal::is_sealed;
+pub use custody::share_keys::{
+    ShareKey, ShareKeys, absence_before, current_share_keys, retained_shares, share_keys,
+};
 pub use erasure::command::{CancelErasure, REASON_RETENTION, RequestErasure, requester};
 pub use erasure::epoch_command::chunk_digest;
 pub use erasure::epoch_command::{

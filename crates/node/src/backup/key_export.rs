@@ -127,10 +127,3 @@ impl ExportWait {
         Ok(now < started + EXPORT_WAIT_MAX)
     }
 }
-
-/// Returns [`control::oldest_retained_epoch`] for this node.
-pub(crate) fn oldest_retained_epoch(shared: &NodeContext) -> Result<Option<u64>, NodeError> {
-    let (groups, own) = (shared.groups()?, shared.config.node_id);
-    let read = |view: &dyn StateView| control::oldest_retained_epoch(view, own, can_export(shared));
-    Ok(groups.control().with_view(read)??)
-}

@@ -5,11 +5,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_core::StateView;
 use eunoe_core::control::{self, Command, EpochRow, RootRow, VaultRolledBack};
+use eunoe_types::Fault;
 use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_vault::{Slot, VaultError};
 use tokio::time::Instant;
 
+use super::share_cleanup::Retention;
 use super::{attester, key_registration, share_cleanup};
 use crate::backup::key_export;
 use crate::context::NodeContext;
@@ -29,9 +32,9 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 const READ_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Returns the vault slot for this node's share of a root.
-pub fn slot_of(epoch: &EpochRow) -> Result<Slot, eunoe_types::Fault> {
-    let attempt = u32::try_from(epoch.attempt)
-        .map_err(|_| eunoe_types::Fault::broken("the epoch's attempt number is malformed"))?;
+pub fn slot_of(epoch: &EpochRow) -> Result<Slot, Fault> {
+    let attempt =
+        u32::try_from(epoch.attempt).map_err(|_| Fault::broken("the epoch's attempt number is malformed"))?;
     Ok(Slot {
         epoch: epoch.epoch,
         attempt,
@@ -47,7 +50,7 @@ pub(crate) fn pending_slot(epoch: &EpochRow) -> Option<Slot> {
 /// Returns whether a root may still be needed: it is the current one, or its switch may be committed but not
 /// yet applied here (docs/design/erasure.md#erasure-flow).
 fn is_needed(slot: Slot, epoch: &EpochRow, current: Slot) -> bool {
-    let is_later = slot.epoch == epoch.epoch + 1 && slot.attempt > epoch.last_attempt;
+    let is_later = slot.epoch > epoch.epoch && slot.attempt > epoch.last_attempt;
     slot == current || pending_slot(epoch) == Some(slot) || is_later
 }
 
@@ -67,13 +70,18 @@ pub(crate) async fn destroy_old_roots(shared: Arc<NodeContext>) -> Result<(), No
     let mut share_read = ShareReadState::default();
     loop {
         changed.mark_unchanged();
-        let epoch = shared.groups()?.control().with_view(control::epoch)??;
         // Keys are created often and epochs change rarely, so scan the vault only when the set of needed
         // roots may have changed.
-        if let Some(epoch) = epoch
-            && (done.as_ref() != Some(&needed_roots_key(&epoch)) || Instant::now() >= next_scan)
-        {
-            let (remaining, oldest) = destroy_obsolete_shares(&shared, &epoch, &mut share_read).await?;
+        let is_due = |epoch: &EpochRow| done != Some(needed_roots_key(epoch)) || Instant::now() >= next_scan;
+        // Both come from one view: a later root may no longer need a share that this epoch's root does.
+        let due = shared.groups()?.control().with_view(|view| {
+            let epoch = control::epoch(view)?.filter(is_due);
+            let due = epoch.map(|epoch| Ok::<_, Fault>((epoch, retention(view, &shared)?)));
+            due.transpose()
+        })??;
+        if let Some((epoch, retention)) = due {
+            let (remaining, oldest) =
+                destroy_obsolete_shares(&shared, &epoch, retention, &mut share_read).await?;
             shared.signer.update_vault_class(&shared.config, &*shared.vault);
             // Attest even while shares remain: epochs may change faster than a vault deletes.
             let is_attested = match oldest {
@@ -83,8 +91,8 @@ pub(crate) async fn destroy_old_roots(shared: Arc<NodeContext>) -> Result<(), No
             done = (is_attested && remaining == RemainingRoots::Nothing).then(|| needed_roots_key(&epoch));
             if done.is_none() {
                 match remaining {
-                    // The export is recorded in the control group.
-                    RemainingRoots::Unexported => wait_changed(&mut changed, INTERVAL).await,
+                    // An export and a reshare are recorded in the control group.
+                    RemainingRoots::Retained => wait_changed(&mut changed, INTERVAL).await,
                     RemainingRoots::InVault => tokio::time::sleep(INTERVAL).await,
                     RemainingRoots::InMemory | RemainingRoots::Nothing => {
                         tokio::time::sleep(DRAIN_POLL_INTERVAL).await
@@ -100,6 +108,18 @@ pub(crate) async fn destroy_old_roots(shared: Arc<NodeContext>) -> Result<(), No
         }
         wait_changed(&mut changed, next_scan - now).await;
     }
+}
+
+/// Returns which shares of former roots this node retains.
+fn retention(view: &dyn StateView, shared: &NodeContext) -> Result<Retention, Fault> {
+    let own = shared.config.node_id;
+    Ok(Retention {
+        slots: control::retained_shares(view, own)?
+            .into_iter()
+            .map(Slot::from)
+            .collect(),
+        first_from: control::oldest_retained_epoch(view, own, key_export::can_export(shared))?,
+    })
 }
 
 /// Returns the fields that determine which roots are needed.
@@ -146,9 +166,9 @@ enum RemainingRoots {
     InMemory,
     /// The vault's deletion is deferred, or the vault is unresponsive.
     InVault,
-    /// The share of the last root whose key trees are exported, retained because the current root's are not
-    /// yet.
-    Unexported,
+    /// A share that is retained: that of the last exported key trees until the current ones are exported, or
+    /// one that decrypts this node's deferred share until the root is reshared.
+    Retained,
 }
 
 /// Destroys obsolete shares and returns what remains. Once no old root is in memory or in flight, only the
@@ -156,6 +176,7 @@ enum RemainingRoots {
 async fn destroy_obsolete_shares(
     shared: &Arc<NodeContext>,
     epoch: &EpochRow,
+    retention: Retention,
     share_read: &mut ShareReadState,
 ) -> Result<(RemainingRoots, Option<u64>), NodeError> {
     if sabotage::is(Sabotage::AttestBeforeDestroy) && attest(shared, epoch.epoch).await? {
@@ -169,11 +190,10 @@ async fn destroy_obsolete_shares(
     failpoint::reached_if(Failpoint::RootWiped, || is_drained && is_new());
     let (current, now, vault) = (slot_of(epoch)?, epoch.clone(), Arc::clone(&shared.vault));
     let read_due = share_read.is_due(current);
-    let keeps_from = key_export::oldest_retained_epoch(shared)?;
     let newest_time = shared.groups()?.control().with_view(control::newest_time)??;
     let scanned = shared.blocking(move || {
         vault.time_passed(newest_time);
-        let slots = share_cleanup::destroy_obsolete_shares(&*vault, keeps_from, |slot| {
+        let slots = share_cleanup::destroy_obsolete_shares(&*vault, &retention, |slot| {
             is_needed(slot, &now, current)
         })?;
         let is_listed = slots.needed.contains(&current);
@@ -214,9 +234,9 @@ async fn destroy_obsolete_shares(
         report_rollback(shared, slot).await?;
     }
     let oldest = is_drained.then(|| oldest_remaining_epoch(shared, epoch, &slots.old));
-    let is_clean = slots.old.iter().all(|slot| slots.retained == Some(*slot));
+    let is_clean = slots.old.iter().all(|slot| slots.retained.contains(slot));
     let remaining = match (is_clean, is_drained) {
-        (true, true) if slots.retained.is_some() => RemainingRoots::Unexported,
+        (true, true) if !slots.retained.is_empty() => RemainingRoots::Retained,
         (true, true) => RemainingRoots::Nothing,
         (true, false) => RemainingRoots::InMemory,
         (false, _) => RemainingRoots::InVault,
@@ -312,6 +332,21 @@ mod tests {
     use eunoe_core::control::Sharing;
 
     use super::*;
+
+    /// A scan may be slow, and the node catches up meanwhile.
+    #[test]
+    fn shares_of_attempts_that_are_not_applied_yet_are_needed() {
+        let epoch = EpochRow {
+            epoch: 4,
+            attempt: 6,
+            last_attempt: 7,
+            root_commit: [0; 32],
+            pending: None,
+        };
+        let slots = [(3, 5), (4, 6), (5, 7), (5, 8), (7, 11)];
+        let needed = slots.map(|slot| is_needed(slot.into(), &epoch, (4, 6).into()));
+        assert_eq!(needed, [false, true, false, true, true]);
+    }
 
     #[test]
     fn remaining_shares_determine_the_oldest_attestable_epoch() {

@@ -9,7 +9,6 @@ use eunoe_custody::RootInFlight;
 use eunoe_types::NodeId;
 use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_vault::Slot;
-use futures::stream::StreamExt as _;
 
 use super::custodian::pending_slot;
 use crate::context::NodeContext;

@@ -3,16 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_core::control::RootRow;
-use eunoe_crypto::{RootKey, SecretBytes};
-use eunoe_custody::ShareCombiner;
+use eunoe_core::StateView;
+use eunoe_core::control::{self, RootRow, ShareKeys};
+use eunoe_crypto::{DeferredShare, RootKey, SecretBytes};
+use eunoe_custody::{ShareCombiner, open_deferred};
 use eunoe_types::NodeId;
 use eunoe_vault::{Slot, VaultError};
 use futures::stream::{FuturesUnordered, StreamExt as _};
 
 use crate::context::NodeContext;
 use crate::error::NodeError;
-use crate::peer::outcome::RootPart;
+use crate::peer::outcome::{GrantError, RootPart};
 
 /// How long holders may take to release their shares, if the lease lasts that long.
 const SHARES_TIMEOUT: Duration = Duration::from_secs(5);
@@ -24,56 +25,92 @@ pub(crate) async fn reconstruct_root(
     slot: Slot,
     root: &RootRow,
 ) -> Result<Option<RootKey>, NodeError> {
-    Ok(request_shares(shared, slot, root).await?.ok())
+    match request_shares(shared, slot, root).await? {
+        Ok(shares) => Ok(shares.root(shared.keyring.arena())?),
+        Err(_) => Ok(None),
+    }
 }
 
-/// Like [`reconstruct_root`], but on failure returns the holders whose shares are missing.
-pub(super) async fn request_shares(
+/// Like [`reconstruct_root`], but returns the shares, or on failure the holders whose shares are missing.
+pub(crate) async fn request_shares(
     shared: &Arc<NodeContext>,
     slot: Slot,
     root: &RootRow,
-) -> Result<Result<RootKey, Vec<NodeId>>, NodeError> {
+) -> Result<Result<ShareCombiner, Vec<NodeId>>, NodeError> {
     let mut missing = root.sharing.holders.clone();
     let Some(mut combiner) = ShareCombiner::new(root)? else {
         return Ok(Err(missing));
     };
     let own = shared.config.node_id;
+    let mut absent = share_keys(shared, slot)?.map_or_else(Vec::new, |keys| keys.absent());
     if let Some(share) = own_share(shared, slot).await?
         && add_share(&mut combiner, own, &share)
     {
         missing.retain(|holder| *holder != own);
     }
-    let request_timeout = request_timeout(shared);
-    let others = root.sharing.holders.iter().filter(|holder| **holder != own);
-    let mut requests: FuturesUnordered<_> = others
-        .map(async |holder| {
-            let released = shared
-                .peers
-                .release_root(
-                    *holder,
-                    (RootPart::Share, slot),
-                    shared.boot,
-                    &**shared,
-                    request_timeout,
-                )
-                .await;
-            (*holder, released)
-        })
-        .collect();
-    loop {
-        if let Some(root) = combiner.root(shared.keyring.arena())? {
-            return Ok(Ok(root));
+    let request = async |holder: NodeId, part: RootPart| {
+        if let (true, RootPart::Deferred(deferred)) = (holder == own, &part) {
+            return (holder, own_deferred_share(shared, slot, deferred).await);
         }
-        match requests.next().await {
-            Some((node, Ok(share))) => {
-                if add_share(&mut combiner, node, &share) {
-                    missing.retain(|holder| *holder != node);
-                }
-            }
-            Some((node, Err(error))) => tracing::debug!(%node, %error, "the holder released no share"),
-            None => return Ok(Err(missing)),
+        let (part, timeout) = ((part, slot), request_timeout(shared));
+        let released = shared
+            .peers
+            .release_root(holder, part, shared.boot, &**shared, timeout);
+        let released = released.await;
+        let log =
+            |error: &GrantError| tracing::debug!(node = %holder, %error, "the holder released no share");
+        (holder, Ok(released.inspect_err(log).ok()))
+    };
+    let mut requests = FuturesUnordered::new();
+    for holder in &root.sharing.holders {
+        if *holder != own && !absent.contains(holder) {
+            requests.push(request(*holder, RootPart::Share));
         }
     }
+    while !combiner.is_complete() {
+        // An absent holder is asked once another holder's share has brought its deferred one.
+        for holder in std::mem::take(&mut absent) {
+            match combiner.deferred_for(holder) {
+                Some(deferred) => requests.push(request(holder, RootPart::Deferred(deferred.clone()))),
+                None => absent.push(holder),
+            }
+        }
+        let Some((node, share)) = requests.next().await else {
+            return Ok(Err(missing));
+        };
+        if share?.is_some_and(|share| add_share(&mut combiner, node, &share)) {
+            missing.retain(|holder| *holder != node);
+        }
+    }
+    Ok(Ok(combiner))
+}
+
+/// Returns the recorded share keys of a root.
+pub(crate) fn share_keys(shared: &NodeContext, slot: Slot) -> Result<Option<ShareKeys>, NodeError> {
+    let read = |view: &dyn StateView| control::share_keys(view, slot.epoch, slot.attempt.into());
+    Ok(shared.groups()?.control().with_view(read)??)
+}
+
+/// Decrypts this node's share of a root that was generated while it was away, with the earlier share that it
+/// retains for that.
+pub(super) async fn own_deferred_share(
+    shared: &Arc<NodeContext>,
+    slot: Slot,
+    deferred: &DeferredShare,
+) -> Result<Option<SecretBytes>, NodeError> {
+    let key = share_keys(shared, slot)?.and_then(|keys| keys.of_absent(shared.config.node_id).copied());
+    let Some(key) = key else { return Ok(None) };
+    let Some(earlier) = own_share(shared, key.root.into()).await? else {
+        return Ok(None);
+    };
+    let share = open_deferred(&earlier, deferred, slot.into());
+    if share.is_none() {
+        tracing::error!(
+            epoch = slot.epoch,
+            "this node's deferred share of a root does not decrypt"
+        );
+    }
+    Ok(share)
 }
 
 /// Returns the timeout for requests to peers. A response after the lease expires would put a key in the

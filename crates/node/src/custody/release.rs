@@ -9,7 +9,7 @@ use eunoe_types::{BootId, Fault, NodeId};
 use eunoe_vault::Slot;
 
 use super::custodian::{pending_slot, slot_of};
-use super::reconstruction::own_share;
+use super::reconstruction::{own_deferred_share, own_share};
 use crate::context::NodeContext;
 use crate::error::NodeError;
 use crate::peer::outcome::{RefusedGrant, RootPart};
@@ -65,8 +65,9 @@ pub(crate) async fn release(
     // older; the requester then retries.
     let held = shared.keyring.expect_root(oldest_epoch);
     let _held = held.map_err(|_| RefusedGrant::NotRecorded)?;
-    let own = match part {
+    let own = match &part {
         RootPart::Share => own_share(shared, slot).await,
+        RootPart::Deferred(deferred) => own_deferred_share(shared, slot, deferred).await,
         RootPart::Whole => own_root(shared, slot),
     };
     match own {

@@ -50,7 +50,7 @@ async fn missing_shares(shared: &Arc<NodeContext>) -> Result<ReconstructionResul
             continue;
         };
         match request_shares(shared, slot, &root).await? {
-            Ok(_whole) => return Ok(ReconstructionResult::Complete),
+            Ok(_shares) => return Ok(ReconstructionResult::Complete),
             // No holder releases a share of a root that has been replaced in the meantime.
             Err(_) if own_root(shared)?.is_some_and(|(now, _)| now != slot) => {}
             Err(missing) => return Ok(ReconstructionResult::Missing(missing, root.sharing.threshold)),

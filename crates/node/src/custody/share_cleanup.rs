@@ -18,14 +18,22 @@ pub(super) struct RemainingSlots {
     pub(crate) needed: Vec<Slot>,
     /// Obsolete slots that remain, in order.
     pub(crate) old: Vec<Slot>,
-    /// The obsolete slot that was deliberately retained, if any.
-    pub(crate) retained: Option<Slot>,
+    /// Those of `old` that were deliberately retained.
+    pub(crate) retained: Vec<Slot>,
 }
 
-/// Destroys obsolete shares, except the oldest share of epoch `retain_from` or later.
+/// The shares of former roots that are retained.
+pub(super) struct Retention {
+    /// Those that the current root or the last exported one needs.
+    pub(super) slots: Vec<Slot>,
+    /// Also the oldest share of this epoch or later, whose export may be written but not recorded.
+    pub(super) first_from: Option<u64>,
+}
+
+/// Destroys obsolete shares that are not retained.
 pub(super) fn destroy_obsolete_shares(
     vault: &dyn ErasableVault,
-    retain_from: Option<u64>,
+    retention: &Retention,
     is_needed: impl Fn(Slot) -> bool,
 ) -> Result<RemainingSlots, VaultError> {
     let mut listed = vault.list()?;
@@ -36,10 +44,14 @@ pub(super) fn destroy_obsolete_shares(
         false => Vec::new(),
     };
     let is_present = |slot: &Slot| pending.binary_search(slot).is_err();
-    // `retain_from` is no earlier than the latest export, so the first share from there on belongs to it.
-    let is_retainable = |slot: &Slot| retain_from.is_some_and(|from| slot.epoch >= from) && is_present(slot);
-    let retained = listed.iter().copied().find(is_retainable).filter(is_old);
-    let is_due = |slot: &Slot| is_old(slot) && is_present(slot) && retained != Some(*slot);
+    let is_retainable =
+        |slot: &Slot| retention.first_from.is_some_and(|from| slot.epoch >= from) && is_present(slot);
+    let first = listed.iter().copied().find(is_retainable);
+    let is_retained = |slot: &Slot| {
+        is_old(slot) && is_present(slot) && (first == Some(*slot) || retention.slots.contains(slot))
+    };
+    let retained: Vec<Slot> = listed.iter().copied().filter(is_retained).collect();
+    let is_due = |slot: &Slot| is_old(slot) && is_present(slot) && !is_retained(slot);
     let mut destroyed = Vec::new();
     if listed.iter().any(is_due) {
         for slot in listed.into_iter().filter(is_due) {
@@ -149,21 +161,24 @@ mod tests {
         let slot = |epoch| Slot { epoch, attempt: 1 };
         let needed = slot(5);
         // A restore cannot use a share that survives only in copies.
-        for (retain_from, retained, destroyed) in [
-            (None, None, vec![slot(2), slot(4)]),
-            (Some(1), Some(slot(2)), vec![slot(4)]),
+        for (first_from, slots, retained, destroyed) in [
+            (None, vec![], vec![], vec![slot(2), slot(4)]),
+            (Some(1), vec![], vec![slot(2)], vec![slot(4)]),
+            (None, vec![slot(4)], vec![slot(4)], vec![slot(2)]),
+            (Some(4), vec![slot(2)], vec![slot(2), slot(4)], vec![]),
         ] {
             let vault = VaultFull {
                 listed: Mutex::new((1..=5).map(slot).collect()),
                 pending: slot(1),
                 refused: slot(3),
             };
-            let remaining = destroy_obsolete_shares(&vault, retain_from, |slot| slot == needed)
-                .expect("a full vault is not an error");
+            let remaining =
+                destroy_obsolete_shares(&vault, &Retention { slots, first_from }, |slot| slot == needed)
+                    .expect("a full vault is not an error");
+            let mut old = [&[slot(1), slot(3)], &retained[..]].concat();
+            old.sort();
             assert_eq!((remaining.destroyed, remaining.retained), (destroyed, retained));
-            assert_eq!(remaining.needed, [needed]);
-            let old = [Some(slot(1)), retained, Some(slot(3))];
-            assert_eq!(remaining.old, old.into_iter().flatten().collect::<Vec<_>>());
+            assert_eq!((remaining.needed, remaining.old), (vec![needed], old));
         }
     }
 }

@@ -10,7 +10,6 @@ use eunoe_crypto::RootKey;
 use eunoe_custody::KeyringError;
 use eunoe_types::Fault;
 use eunoe_vault::Slot;
-use futures::stream::StreamExt as _;
 
 use super::attester::KeyRegistration;
 use super::custodian::slot_of;

@@ -1,28 +1,24 @@
 //! One re-key attempt, from its plan to the switch to its epoch.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use eunoe_core::control::{
-    self, Command, EpochRow, Reply, RootCommitments, ShareEpoch, StartEpoch, SwitchEpoch,
-};
-use eunoe_crypto::DealtRoot;
-use eunoe_custody::{EpochPlan, PreparedEpoch, root_commitments, sharing_params};
+use eunoe_core::control::{self, Command, EpochRow, ShareEpoch, StartEpoch, SwitchEpoch};
+use eunoe_custody::{EpochPlan, PreparedEpoch, sharing_params};
 use eunoe_types::{Fault, Kid, NodeId};
 use eunoe_vault::Slot;
-use futures::future::{join, join_all};
+use futures::future::join;
 use tokio::time::{Instant, timeout};
 
-use super::recipients::{Recipients, recipients};
+use super::distribution::distribute;
+use super::proposal::{check_reply, propose};
+use super::recipients::recipients;
 use super::rekey_error::RekeyError;
 use crate::context::NodeContext;
 use crate::env::SystemEntropy;
-use crate::error::NodeError;
 use crate::failpoint::{self, Failpoint};
 use crate::groups::{COMMAND_TIMEOUT, wait_changed};
-use crate::peer::outcome::RootMaterial;
 use crate::transparency::log_key;
 
 /// Maximum staging commands in flight. Other writes queue behind them.
@@ -31,8 +27,12 @@ const CHUNKS_IN_FLIGHT: usize = 4;
 const VERIFY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Re-keys to the next epoch, leaving out these keys. With no keys, only the root and its holders change,
-/// plus some page keys during a full re-key.
-pub(super) async fn rekey(shared: &Arc<NodeContext>, keys: Vec<Kid>) -> Result<(), RekeyError> {
+/// plus some page keys during a full re-key. The `failed` nodes are treated as absent.
+pub(super) async fn rekey(
+    shared: &Arc<NodeContext>,
+    keys: Vec<Kid>,
+    failed: &[NodeId],
+) -> Result<(), RekeyError> {
     let control = shared.groups()?.control().clone();
     let count = keys.len();
     let before: EpochRow = control
@@ -40,7 +40,7 @@ pub(super) async fn rekey(shared: &Arc<NodeContext>, keys: Vec<Kid>) -> Result<(
         .ok_or_else(|| Fault::broken("a fenced key is older than the first epoch"))?;
     let (epoch, attempt) = (before.epoch + 1, before.last_attempt + 1);
     let plan = plan(shared, keys).await?;
-    let recipients = recipients(shared).await?;
+    let recipients = recipients(shared, failed).await?;
     let start = StartEpoch {
         epoch,
         attempt,
@@ -68,7 +68,7 @@ pub(super) async fn rekey(shared: &Arc<NodeContext>, keys: Vec<Kid>) -> Result<(
         None => None,
     };
     stage(shared, chunks).await?;
-    let commitments = install(shared, Slot { epoch, attempt }, dealt, &recipients).await?;
+    let commitments = distribute(shared, Slot { epoch, attempt }, dealt, &recipients).await?;
     drop(held);
     let share = ShareEpoch {
         attempt,
@@ -117,59 +117,6 @@ async fn prepare(
     prepared.map_err(RekeyError::from)
 }
 
-/// Sends the new root to the memory of all recipients and its shares to the holders' vaults. Returns the
-/// root's public commitments, with the holders whose vaults stored their shares.
-async fn install(
-    shared: &Arc<NodeContext>,
-    slot: Slot,
-    dealt: DealtRoot,
-    recipients: &Recipients,
-) -> Result<RootCommitments, RekeyError> {
-    let (own, sharing) = (shared.config.node_id, &recipients.sharing);
-    let share_of = |node: NodeId| {
-        let position = sharing.holders.binary_search(&node).ok()?;
-        dealt.share(position).map(|share| share.encode())
-    };
-    let mut stored = Vec::new();
-    if let Some(share) = share_of(own) {
-        let vault = Arc::clone(&shared.vault);
-        failpoint::reached(Failpoint::ShareArrived);
-        match shared.blocking(move || vault.put(slot, &share)).await? {
-            Ok(()) => {
-                failpoint::reached(Failpoint::ShareStored);
-                stored.push(own);
-            }
-            Err(error) if error.is_transient() => {
-                tracing::warn!(%error, "the vault failed to store its share of a new root");
-            }
-            Err(error) => return Err(NodeError::from(error).into()),
-        }
-    }
-    // A recovery holder stores a share but never receives the root.
-    let is_given = |node: &NodeId| recipients.processes.iter().any(|process| process.node == *node);
-    let given = recipients.processes.iter().map(|process| process.node);
-    let others: BTreeSet<NodeId> = given.chain(sharing.holders.iter().copied()).collect();
-    let others = others.into_iter().filter(|id| *id != own);
-    let installs = others.map(async |id| {
-        let given = RootMaterial {
-            slot,
-            root: is_given(&id).then(|| dealt.root().encode()),
-            share: share_of(id),
-        };
-        let is_holder = given.share.is_some();
-        let installed = shared.peers.install_root(id, given, &**shared).await;
-        (installed.is_ok() && is_holder).then_some(id)
-    });
-    stored.extend(join_all(installs).await.into_iter().flatten());
-    if stored.len() < usize::from(sharing.threshold) {
-        return Err(RekeyError::TooFewShares(stored.len()));
-    }
-    let commitments = root_commitments(&dealt, stored);
-    let held = shared.keyring.expect_root(slot.epoch.saturating_sub(1))?;
-    shared.keyring.keep_next(dealt.into_root(), held)?;
-    Ok(commitments)
-}
-
 /// Waits until enough nodes have verified the attempt.
 async fn await_verified(shared: &Arc<NodeContext>, attempt: u32) -> Result<(), RekeyError> {
     let control = shared.groups()?.control().clone();
@@ -198,11 +145,6 @@ async fn await_verified(shared: &Arc<NodeContext>, attempt: u32) -> Result<(), R
     }
 }
 
-pub(super) async fn propose(shared: &Arc<NodeContext>, command: impl Into<Bytes>) -> Result<(), RekeyError> {
-    let reply = shared.groups()?.propose_control(command.into()).await;
-    check_reply(&reply.map_err(|_| RekeyError::NotCommitted)?)
-}
-
 /// Stages the prepared chunks. They are ordered and only this node proposes them, so they can be pipelined.
 async fn stage(shared: &Arc<NodeContext>, chunks: Vec<Vec<u8>>) -> Result<(), RekeyError> {
     let control = shared.groups()?.control().clone();
@@ -219,14 +161,6 @@ async fn stage(shared: &Arc<NodeContext>, chunks: Vec<Vec<u8>>) -> Result<(), Re
         failpoint::reached(Failpoint::ChunkProposed);
     }
     Ok(())
-}
-
-fn check_reply(reply: &[u8]) -> Result<(), RekeyError> {
-    match Reply::decode(reply).map_err(Fault::from)? {
-        Reply::Done => Ok(()),
-        Reply::Rejected(rejection) => Err(RekeyError::Refused(rejection)),
-        Reply::Keys(_) | Reply::Erasure { .. } => Err(RekeyError::NotCommitted),
-    }
 }
 
 /// Aborts an attempt that will not be finished, which unfreezes its pages.

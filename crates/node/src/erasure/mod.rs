@@ -3,7 +3,9 @@
 mod attempt;
 mod backlog;
 pub mod cancel;
+mod distribution;
 mod progress;
+mod proposal;
 pub(crate) mod recipients;
 pub(crate) mod rekey;
 mod rekey_error;

@@ -1,54 +1,140 @@
 //! Selects the nodes that receive a new root, and those that store its shares.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use eunoe_core::StateView;
-use eunoe_core::control::{self, NodeRow, NodeState, Process};
-use eunoe_custody::share_among;
+use eunoe_core::control::{self, NodeRow, NodeState, Process, ShareKey};
+use eunoe_core::{StateView, VERSION_8};
+use eunoe_custody::share_with_absent;
 use eunoe_raft::Members;
+use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{Fault, NodeId, limits};
 use futures::future::join_all;
 
 use super::rekey_error::RekeyError;
 use crate::context::NodeContext;
+use crate::custody::custodian::slot_of;
+use crate::custody::reconstruction::request_shares;
+use crate::peer::outcome::PeerState;
 
-/// The processes that receive the new root, and how it is shared among the voters among them and the recovery
-/// holders.
+/// The processes that receive the new root, and how it is shared among the voters and the recovery holders.
 pub(super) struct Recipients {
     pub(super) processes: Vec<Process>,
     pub(super) sharing: control::Sharing,
+    /// The keys of the holders whose shares are deferred. `None` before cluster version 8, which has none.
+    pub(super) absent: Option<Vec<ShareKey>>,
+}
+
+impl Recipients {
+    /// The holders that must store their shares.
+    pub(super) fn present(&self) -> Vec<NodeId> {
+        let is_absent = |id: &NodeId| self.absent.iter().flatten().any(|key| key.node == *id);
+        self.sharing
+            .holders
+            .iter()
+            .copied()
+            .filter(|id| !is_absent(id))
+            .collect()
+    }
 }
 
 /// Selects all admitted nodes that respond, have bound their ids to their disks, and have not permanently
-/// retired their keys.
+/// retired their keys. Holders that do not respond, whose vaults do not, or that have just `failed` to store
+/// a share, get deferred shares.
 ///
 /// A selected node counts as a holder and may not start on an empty disk. A node that has not started yet may
 /// still need to.
-pub(super) async fn recipients(shared: &Arc<NodeContext>) -> Result<Recipients, RekeyError> {
+pub(super) async fn recipients(
+    shared: &Arc<NodeContext>,
+    failed: &[NodeId],
+) -> Result<Recipients, RekeyError> {
     let control = shared.groups()?.control().clone();
     let (own, members) = (shared.config.node_id, control.leadership().members);
     let eligible = control.with_view(|view| eligible_holders(view, &members))??;
+    let can_defer = control.with_view(control::cluster_version)?? >= Some(VERSION_8);
     // A node outside the group would not learn of the attempt.
     let given = control.with_view(root_recipients)??.into_iter();
     let given: Vec<NodeId> = given.filter(|id| members.nodes.contains_key(id)).collect();
     let others: BTreeSet<NodeId> = given.iter().chain(&eligible.recovery).copied().collect();
     let others = others.into_iter().filter(|id| *id != own);
     let states = join_all(others.map(|id| shared.peers.ping(id))).await;
-    let mut started = vec![shared.process()];
-    let responses = states.into_iter().flatten().filter(|state| state.started);
-    started.extend(responses.map(|state| state.process()));
-    let holders = started.iter().map(|process| process.node);
-    let holders = holders.filter(|id| eligible.voters.contains(id) || eligible.recovery.contains(id));
-    let sharing = share_among(holders, eligible.voters.len() + eligible.suspended);
-    started.retain(|process| given.contains(&process.node));
-    if sharing.holders.len() < usize::from(sharing.threshold) {
-        return Err(RekeyError::TooFewHolders(sharing.holders.len()));
+    let states: Vec<PeerState> = states
+        .into_iter()
+        .flatten()
+        .filter(|state| state.started)
+        .collect();
+    let vaults = states.iter().map(|state| (state.node, state.vault_unresponsive));
+    let vaults: BTreeMap<NodeId, bool> = vaults.chain([(own, shared.vault_is_unresponsive())]).collect();
+    let can_store = |id: &NodeId| {
+        let is_unresponsive = vaults.get(id);
+        is_unresponsive.is_some_and(|is_unresponsive| !(can_defer && *is_unresponsive))
+            && !failed.contains(id)
+    };
+    let holders = eligible.voters.iter().chain(&eligible.recovery).copied();
+    let (present, away): (Vec<NodeId>, Vec<NodeId>) = holders.partition(can_store);
+    // A new voter that never got a share must not raise the threshold, or fewer vaults could be lost.
+    let threshold = control
+        .with_view(control::root)??
+        .map_or(1, |root| root.sharing.threshold);
+    let voters = (eligible.voters.len() + eligible.suspended).min(2 * usize::from(threshold) - 1);
+    if present.len() <= voters / 2 {
+        return Err(RekeyError::TooFewHolders(present.len()));
     }
+    let mut keys = Vec::new();
+    if can_defer && !away.is_empty() && !sabotage::is(Sabotage::AbsentHolderLeftOut) {
+        let known = current_share_keys(shared, &states, &present).await?;
+        keys.extend(
+            away.iter()
+                .filter_map(|id| known.iter().find(|key| key.node == *id)),
+        );
+    }
+    let absent: Vec<NodeId> = keys.iter().map(|key: &ShareKey| key.node).collect();
+    let sharing = share_with_absent(&present, &absent, voters);
+    keys.retain(|key| sharing.holders.contains(&key.node));
+    let processes = [shared.process()]
+        .into_iter()
+        .chain(states.iter().map(PeerState::process));
     Ok(Recipients {
-        processes: started,
+        processes: processes
+            .filter(|process| given.contains(&process.node))
+            .collect(),
         sharing,
+        absent: can_defer.then_some(keys),
     })
+}
+
+/// Returns the share keys of the current root's holders. If none are on record, they are derived from the
+/// shares. That takes a threshold of them, but the re-key must go on if the `present` holders have fewer.
+async fn current_share_keys(
+    shared: &Arc<NodeContext>,
+    states: &[PeerState],
+    present: &[NodeId],
+) -> Result<Vec<ShareKey>, RekeyError> {
+    let control = shared.groups()?.control().clone();
+    let (recorded, epoch, root) = control.with_view(|view| {
+        Ok::<_, Fault>((
+            control::current_share_keys(view)?,
+            control::epoch(view)?,
+            control::root(view)?,
+        ))
+    })??;
+    let (None, Some(epoch), Some(root)) = (&recorded, epoch, root) else {
+        return Ok(recorded.map_or_else(Vec::new, |recorded| recorded.keys));
+    };
+    let stored_by = root.commitments.as_ref().map_or(&[][..], |made| &made.stored_by);
+    let shares = states.iter().map(|state| (state.node, state.holds_share));
+    let shares = shares.chain([(shared.config.node_id, shared.keeps_share())]);
+    let shares =
+        shares.filter(|(id, has)| *has != Some(false) && present.contains(id) && stored_by.contains(id));
+    if shares.count() < usize::from(root.sharing.threshold) {
+        return Ok(Vec::new());
+    }
+    let (slot, _held) = (slot_of(&epoch)?, shared.keyring.expect_root(epoch.epoch)?);
+    let shares = request_shares(shared, slot, &root).await?;
+    let shares = shares.map_err(|_| RekeyError::NoShareKey)?;
+    let derived = shares.share_keys(slot.into(), shared.keyring.arena())?;
+    let derived = derived.ok_or(RekeyError::NoShareKey)?.keys.into_iter();
+    Ok(derived.filter(|key| stored_by.contains(&key.node)).collect())
 }
 
 /// The nodes that should store shares of the root.

@@ -10,8 +10,9 @@ use eunoe_core::control::{self, AttestDestroyed, Command};
 use eunoe_types::{Fault, Kid};
 use tokio::time::Instant;
 
-use super::attempt::{abort_attempt, propose, rekey};
+use super::attempt::{abort_attempt, rekey};
 use super::backlog::FenceTimers;
+use super::proposal::propose;
 use super::rekey_error::RekeyError;
 use super::reshare;
 use super::retry::RekeyRetries;
@@ -146,7 +147,14 @@ async fn rekey_or_abort(
     keys: Vec<Kid>,
     retries: &mut RekeyRetries,
 ) -> Result<(), RekeyError> {
-    let result = rekey(shared, keys).await;
+    let mut failed = Vec::new();
+    let result = loop {
+        match rekey(shared, keys.clone(), &failed).await {
+            // The next attempt defers their shares. Each round adds a holder, so the loop ends.
+            Err(RekeyError::NotStored(nodes)) => failed.extend(nodes),
+            result => break result,
+        }
+    };
     match &result {
         Ok(()) => retries.succeeded(),
         Err(RekeyError::TooFewShares(_)) => retries.failed(Instant::now()),

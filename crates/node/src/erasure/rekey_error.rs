@@ -2,7 +2,7 @@
 
 use eunoe_core::control::Rejection;
 use eunoe_custody::KeyringError;
-use eunoe_types::Fault;
+use eunoe_types::{Fault, NodeId};
 
 use crate::error::NodeError;
 
@@ -19,6 +19,10 @@ pub(super) enum RekeyError {
     TooFewHolders(usize),
     #[error("too few vaults stored their shares of the new root: {0}")]
     TooFewShares(usize),
+    #[error("the vaults of nodes {0:?} did not store their shares of the new root")]
+    NotStored(Vec<NodeId>),
+    #[error("too few holders released their shares to derive the key of an absent holder")]
+    NoShareKey,
     #[error("too few nodes verified the attempt in time")]
     NotVerified,
     #[error(transparent)]

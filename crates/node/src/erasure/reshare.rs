@@ -78,7 +78,7 @@ pub(super) async fn is_due(shared: &Arc<NodeContext>, reshare: &mut ReshareState
     reshare.last_check = Some(now);
     let control = shared.groups()?.control().clone();
     let root = control.with_view(control::root)??;
-    let Some(commitments) = root.and_then(|root| root.commitments) else {
+    let Some((holders, Some(commitments))) = root.map(|root| (root.sharing.holders, root.commitments)) else {
         return Ok(false);
     };
     if control.with_view(control::log_key_row)??.exposed_since.is_some() {
@@ -91,11 +91,11 @@ pub(super) async fn is_due(shared: &Arc<NodeContext>, reshare: &mut ReshareState
         return Ok(false);
     }
     let eligible = [eligible.voters, eligible.recovery].concat();
-    if commitments.stored_by.iter().any(|id| !eligible.contains(id)) {
+    if holders.iter().any(|id| !eligible.contains(id)) {
         return Ok(true);
     }
-    // A node that stopped before it acknowledged its share does not count as a holder, whatever its vault
-    // contains.
+    // Only an acknowledged share counts, whatever the vault contains. A holder whose share is deferred needs
+    // one of its own before it can destroy the earlier share and attest.
     let keeps =
         |id: NodeId, has_share: Option<bool>| commitments.stored_by.contains(&id) && has_share == Some(true);
     let others = active_peers(shared, &eligible).await.into_iter();

@@ -6,8 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_core::control::{self, Command, EpochRow, RootRow, VerifyEpoch};
+use eunoe_crypto::RootKey;
 use eunoe_custody::{KeyringError, VerifyError};
 use eunoe_types::{Fault, NodeId};
+use eunoe_vault::Slot;
 use tokio::time::Instant;
 
 use crate::context::NodeContext;
@@ -103,7 +105,7 @@ async fn verify_attempt(
     let Ok(held) = shared.keyring.expect_root(epoch.epoch) else {
         return Ok(false);
     };
-    let Some(rebuilt) = reconstruction::reconstruct_root(shared, slot, root).await? else {
+    let Some((rebuilt, has_valid_keys)) = reconstruct(shared, slot, root).await? else {
         return Ok(false);
     };
     let (control, pending_epoch, root_commit) = (
@@ -113,6 +115,11 @@ async fn verify_attempt(
     );
     let found = shared.low_priority(move || {
         let found = control.with_view(|view| {
+            if !has_valid_keys {
+                return Err(VerifyError::Wrong(
+                    "a share key or a deferred share does not match the root",
+                ));
+            }
             let next = keys.verify_epoch(view, &pending_epoch, &rebuilt)?;
             log_key::check(view, keys.realm(), (keys.log_key(), next.as_ref()), slot.epoch)
         });
@@ -159,6 +166,22 @@ async fn verify_attempt(
     }
     // Wait until the attestation is applied locally, or this node would verify the attempt again.
     Ok(groups.control().read_barrier(BARRIER_TIMEOUT).await.is_ok())
+}
+
+/// Reconstructs an attempt's root. Also returns whether its recorded share keys and the deferred shares in
+/// the vaults are the right ones.
+async fn reconstruct(
+    shared: &Arc<NodeContext>,
+    slot: Slot,
+    root: &RootRow,
+) -> Result<Option<(RootKey, bool)>, NodeError> {
+    let Ok(shares) = reconstruction::request_shares(shared, slot, root).await? else {
+        return Ok(None);
+    };
+    let arena = shared.keyring.arena();
+    let recorded = reconstruction::share_keys(shared, slot)?;
+    let is_valid = recorded.map_or(Ok(true), |recorded| shares.matches(&recorded, arena))?;
+    Ok(shares.root(arena)?.map(|root| (root, is_valid)))
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use eunoe_core::control::Process;
-use eunoe_crypto::SecretBytes;
+use eunoe_crypto::{DeferredShare, SecretBytes};
 use eunoe_raft::{Removal, TransportError};
 use eunoe_types::{BootId, GroupId, NodeId, Outcome, TimeMs};
 use eunoe_vault::{Slot, VaultClass};
@@ -115,10 +115,12 @@ pub enum ChangeOutcome {
 }
 
 /// What a node requests from a peer in order to get a root into memory.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RootPart {
     /// The share in the peer's vault.
     Share,
+    /// The share of a peer that was away when the root was generated. It decrypts this deferred share.
+    Deferred(DeferredShare),
     /// The current root from the peer's memory: the last resort when too few vaults are reachable.
     Whole,
 }

@@ -135,6 +135,10 @@ impl PeerCalls for PeerClient {
             boot_id: Bytes::copy_from_slice(boot_id.as_bytes()),
             public_key: Bytes::copy_from_slice(&exchange.public()),
             whole: part == RootPart::Whole,
+            deferred_share: match &part {
+                RootPart::Deferred(share) => Bytes::copy_from_slice(share.as_bytes()),
+                RootPart::Share | RootPart::Whole => Bytes::new(),
+            },
             signature: Bytes::copy_from_slice(&signature),
         };
         let call = link.client.release_root(with_timeout(message, timeout));

@@ -4,6 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use eunoe_crypto::DeferredShare;
 use eunoe_crypto::{HandOver, SecretBytes, possession};
 use eunoe_node::identity::directory::PeerDirectory;
 use eunoe_node::identity::peer::PeerIdentity;
@@ -236,11 +237,16 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
             public_key,
             whole,
             signature,
+            deferred_share,
         } = request.into_inner();
         let public = public_key[..].try_into();
         let public = public.map_err(|_| Status::invalid_argument("a public key must be 32 bytes"))?;
         let slot = Slot { epoch, attempt };
-        let part = if whole { RootPart::Whole } else { RootPart::Share };
+        let part = match (whole, &deferred_share[..]) {
+            (true, _) => RootPart::Whole,
+            (false, []) => RootPart::Share,
+            (false, share) => RootPart::Deferred(DeferredShare::from_bytes(share)),
+        };
         let boot = self::boot_id(&boot_id)?;
         if !self.handler.are_signed(from, &public_key, &signature) {
             tracing::error!(node = %from, "{UNSIGNED}");

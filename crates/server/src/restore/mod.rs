@@ -28,10 +28,11 @@ mod trees;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use self::trees::OfferedShare;
 use eunoe_backup::Destination;
 use eunoe_core::control::{self, BackupSetKind, RootRow};
 use eunoe_crypto::{KeyArena, Locking, RootKey};
-use eunoe_custody::ShareCombiner;
+use eunoe_custody::{ShareCombiner, open_deferred};
 use eunoe_node::config::Config;
 use eunoe_node::custody::attester::Signer;
 use eunoe_node::custody::vaults;
@@ -46,7 +47,6 @@ use crate::data_files;
 use crate::tls::TlsMaterial;
 use backup_sets::CandidateSets;
 pub use error::RestoreError;
-use old_cluster::OldClusterNode;
 use stage::Stage;
 pub(crate) use stage::check;
 use target::Target;
@@ -214,7 +214,7 @@ async fn prepare_node(context: &RestoreContext<'_>, sets: CandidateSets) -> Resu
     )?;
     offline.flush()?;
     let genesis = control::genesis(&offline.view())?;
-    let givers = holders.iter().chain(others.iter().map(|(other, _)| other));
+    let givers = holders.iter().chain(&others);
     let restored = Restored {
         incarnation: genesis.map_or(0, |genesis| genesis.incarnation.0),
         data: data.0.header.name(),
@@ -222,7 +222,7 @@ async fn prepare_node(context: &RestoreContext<'_>, sets: CandidateSets) -> Resu
         keys_saved_ms: keys.0.header.created.0,
         passed_over,
         spoke: Vec::new(),
-        silent: givers.map(|old_node| old_node.node.0).collect(),
+        silent: givers.map(|(old_node, _)| old_node.node.0).collect(),
         // Determined after the old-cluster nodes have attested.
         in_the_way: Vec::new(),
     };
@@ -249,7 +249,7 @@ impl RestoreContext<'_> {
 
 /// Reconstructs the root and returns it with the nodes that handed over a share. Those nodes never run again.
 async fn reconstruct_root(
-    holders: &[OldClusterNode],
+    holders: &[OfferedShare],
     row: &RootRow,
     slot: Slot,
     arena: &KeyArena,
@@ -258,10 +258,15 @@ async fn reconstruct_root(
     let mut combiner = ShareCombiner::new(row)
         .map_err(NodeError::from)?
         .ok_or(RestoreError::Damaged("its root was never generated"))?;
-    for holder in holders {
-        match holder.give_share(slot).await {
+    // Deferred shares come with the stored ones, so absent holders go last.
+    let (stored, absent): (Vec<_>, Vec<_>) = holders.iter().partition(|(_, offered)| *offered == slot);
+    for (holder, offered) in stored.into_iter().chain(absent) {
+        match holder.give_share(*offered).await {
             Ok(share) => {
                 given.push(holder.node);
+                let deferred = combiner.deferred_for(holder.node);
+                let opened = deferred.and_then(|deferred| open_deferred(&share, deferred, slot.into()));
+                let share = opened.unwrap_or(share);
                 if let Err(error) = combiner.add(holder.node, &share) {
                     tracing::error!(node = %holder.node, %error, "the node handed over a share that does not belong to the root");
                 }
@@ -275,14 +280,14 @@ async fn reconstruct_root(
     let root = root.ok_or_else(|| RestoreError::TooFewShares {
         needed: row.sharing.threshold.into(),
         present: Vec::new(),
-        unreachable: holders.iter().map(|holder| holder.node).collect(),
+        unreachable: holders.iter().map(|(holder, _)| holder.node).collect(),
     })?;
     Ok((root, given))
 }
 
 /// Also collects a share from nodes whose shares are of no use here, because a node that has handed one over
 /// never runs again and destroys all its shares on request. Returns the nodes that did.
-async fn collect_unused_shares(others: &[(OldClusterNode, Slot)]) -> Vec<NodeId> {
+async fn collect_unused_shares(others: &[OfferedShare]) -> Vec<NodeId> {
     let mut given = Vec::new();
     for (other, slot) in others {
         match other.give_share(*slot).await {

@@ -3,9 +3,9 @@
 //! recorded (docs/design/erasure.md, rule R20), and a leader may have written a later epoch's backup set
 //! without recording it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use eunoe_core::control::{self, RootRow, Sharing};
+use eunoe_core::control::{self, RootRow, ShareKeys, Sharing};
 use eunoe_node::custody::custodian;
 use eunoe_raft::Node;
 use eunoe_store::{RocksStates, StateFactory as _};
@@ -26,10 +26,11 @@ pub(super) struct SelectedKeyTrees {
     pub(super) root: RootRow,
     /// The vault slot of the root's shares.
     pub(super) slot: Slot,
-    /// The nodes that offer a share of the root.
-    pub(super) holders: Vec<OldClusterNode>,
+    /// The nodes that offer a share of the root, each with its slot. For a holder that was away when the root
+    /// was generated, that is the slot of the earlier share that decrypts its deferred one.
+    pub(super) holders: Vec<OfferedShare>,
     /// The nodes that offer only shares of other roots, each with one of those slots.
-    pub(super) others: Vec<(OldClusterNode, Slot)>,
+    pub(super) others: Vec<OfferedShare>,
     /// Whether any node has a share of a root that is unknown to these key trees.
     pub(super) is_behind: bool,
     /// The old cluster's voters, before and after any membership change in progress.
@@ -38,8 +39,51 @@ pub(super) struct SelectedKeyTrees {
     pub(super) passed_over: Vec<String>,
 }
 
+/// An old-cluster node and the slot of one share that it offers.
+pub(super) type OfferedShare = (OldClusterNode, Slot);
+
 /// An old-cluster node and the shares that it offers; `None` if it is unreachable.
 type Offer = (NodeId, Option<Vec<Slot>>);
+
+/// The shares that reconstruct a root.
+struct NeededShares {
+    /// The root's slot.
+    slot: Slot,
+    threshold: usize,
+    /// The slot that each holder must offer.
+    slots: BTreeMap<NodeId, Slot>,
+}
+
+impl NeededShares {
+    fn new(sharing: &Sharing, slot: Slot, keys: Option<&ShareKeys>) -> Self {
+        let slot_of = |node| {
+            keys.and_then(|keys| keys.of(node))
+                .map_or(slot, |key| key.root.into())
+        };
+        Self {
+            slot,
+            threshold: sharing.threshold.into(),
+            slots: sharing
+                .holders
+                .iter()
+                .map(|node| (*node, slot_of(*node)))
+                .collect(),
+        }
+    }
+
+    /// Returns the holders that offer their shares, and those that are unreachable.
+    fn holders(&self, offers: &[Offer]) -> (Vec<NodeId>, Vec<NodeId>) {
+        let (mut present, mut unreachable) = (Vec::new(), Vec::new());
+        for (node, offer) in offers {
+            match (self.slots.get(node), offer) {
+                (Some(slot), Some(shares)) if shares.contains(slot) => present.push(*node),
+                (Some(_), None) => unreachable.push(*node),
+                (Some(_) | None, _) => {}
+            }
+        }
+        (present, unreachable)
+    }
+}
 
 /// Whether the offered shares suffice to reconstruct a root.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -83,13 +127,15 @@ pub(super) async fn choose(
             .iter()
             .map(|(old_node, result)| (old_node.node, result.offer()))
             .collect();
-        match sufficiency(&root.sharing, slot, &offers) {
+        let keys = control::current_share_keys(&offline.view())?;
+        let needed = NeededShares::new(&root.sharing, slot, keys.as_ref());
+        match sufficiency(&needed, &offers) {
             ShareSufficiency::Enough => {
                 let voters = offline.voters()?;
                 check_majority(&voters, &nodes_with_shares(&offers), &context.options.lost)?;
                 let known = control::roots(&offline.view())?;
                 let known = known.iter().map(|(epoch, attempt, _)| (*epoch, *attempt));
-                let (holders, others) = partition_by_share(probed, &root.sharing, slot);
+                let (holders, others) = partition_by_share(probed, &needed);
                 return Ok(SelectedKeyTrees {
                     holders,
                     others,
@@ -102,7 +148,7 @@ pub(super) async fn choose(
                     passed_over,
                 });
             }
-            ShareSufficiency::Undetermined => return Err(too_few(&root.sharing, slot, &offers)),
+            ShareSufficiency::Undetermined => return Err(too_few(&needed, &offers)),
             ShareSufficiency::Insufficient => {
                 tracing::warn!(
                     name = header.name(),
@@ -110,7 +156,7 @@ pub(super) async fn choose(
                     "no old-cluster node has a share that decrypts these key trees; trying older ones"
                 );
                 passed_over.push(header.name());
-                refusal.get_or_insert_with(|| too_few(&root.sharing, slot, &offers));
+                refusal.get_or_insert_with(|| too_few(&needed, &offers));
             }
         }
         let epochs = offers.iter().filter_map(|(_, offer)| offer.as_ref());
@@ -140,16 +186,9 @@ async fn load_control_state(
     ))
 }
 
-fn sufficiency(sharing: &Sharing, slot: Slot, offers: &[Offer]) -> ShareSufficiency {
-    let holders = offers.iter().filter(|(node, _)| sharing.holders.contains(node));
-    let (mut have, mut may_have) = (0, 0);
-    for (_, offer) in holders {
-        match offer {
-            Some(shares) => have += usize::from(shares.contains(&slot)),
-            None => may_have += 1,
-        }
-    }
-    let needed = usize::from(sharing.threshold);
+fn sufficiency(needed: &NeededShares, offers: &[Offer]) -> ShareSufficiency {
+    let (present, unreachable) = needed.holders(offers);
+    let (have, may_have, needed) = (present.len(), unreachable.len(), needed.threshold);
     match (have >= needed, have + may_have >= needed) {
         (true, _) => ShareSufficiency::Enough,
         (false, true) => ShareSufficiency::Undetermined,
@@ -166,13 +205,12 @@ fn is_behind(known: &BTreeSet<(u64, u64)>, slot: Slot, offers: &[Offer]) -> bool
 /// Splits the nodes into those that offer a share of the root and those that offer other shares.
 fn partition_by_share(
     probed: Vec<(OldClusterNode, ProbeResult)>,
-    sharing: &Sharing,
-    slot: Slot,
-) -> (Vec<OldClusterNode>, Vec<(OldClusterNode, Slot)>) {
+    needed: &NeededShares,
+) -> (Vec<OfferedShare>, Vec<OfferedShare>) {
     let (mut holders, mut others) = (Vec::new(), Vec::new());
     for (old_node, result) in probed {
-        if sharing.holders.contains(&old_node.node) && result.has(slot) {
-            holders.push(old_node);
+        if let Some(slot) = needed.slots.get(&old_node.node).filter(|slot| result.has(**slot)) {
+            holders.push((old_node, *slot));
         } else if let Some(share) = result.offer().and_then(|shares| shares.first().copied()) {
             others.push((old_node, share));
         }
@@ -207,24 +245,20 @@ pub(super) fn check_majority(
 }
 
 /// Returns the error that explains why the offered shares cannot decrypt the key trees.
-fn too_few(sharing: &Sharing, slot: Slot, offers: &[Offer]) -> RestoreError {
+fn too_few(needed: &NeededShares, offers: &[Offer]) -> RestoreError {
     let offered = offers.iter().filter_map(|(_, offer)| offer.as_ref()).flatten();
     let newest = offered.map(|share| share.epoch).max().unwrap_or_default();
-    if newest > slot.epoch && sufficiency(sharing, slot, offers) == ShareSufficiency::Insufficient {
+    if newest > needed.slot.epoch && sufficiency(needed, offers) == ShareSufficiency::Insufficient {
         return RestoreError::OldKeys {
-            exported: slot.epoch,
+            exported: needed.slot.epoch,
             current: newest,
         };
     }
-    let holders = offers.iter().filter(|(node, _)| sharing.holders.contains(node));
-    let those = |predicate: fn(&Option<Vec<Slot>>, Slot) -> bool| {
-        let those = holders.clone().filter(move |(_, offer)| predicate(offer, slot));
-        those.map(|(node, _)| *node).collect()
-    };
+    let (present, unreachable) = needed.holders(offers);
     RestoreError::TooFewShares {
-        needed: sharing.threshold.into(),
-        present: those(|offer, slot| offer.as_ref().is_some_and(|shares| shares.contains(&slot))),
-        unreachable: those(|offer, _| offer.is_none()),
+        needed: needed.threshold,
+        present,
+        unreachable,
     }
 }
 
@@ -249,7 +283,7 @@ mod tests {
         let offers: Vec<Offer> = offers
             .map(|(node, offer)| (NodeId(node), offer.map(shares)))
             .collect();
-        sufficiency(&sharing(), slot(epoch), &offers)
+        sufficiency(&NeededShares::new(&sharing(), slot(epoch), None), &offers)
     }
 
     /// The trees of epoch 5 were written but never recorded, so the vaults retained the share of epoch 4 and
@@ -321,12 +355,34 @@ mod tests {
         assert!(check_majority(&sides, &[1, 2].map(NodeId), &[]).is_ok());
     }
 
+    /// Node 3 last stored a share in epoch 2, and its share of epoch 5 is deferred to that one.
+    #[test]
+    fn absent_holder_counts_only_with_the_share_that_defines_its_key() {
+        let key = |(node, epoch)| control::ShareKey {
+            node: NodeId(node),
+            root: slot(epoch).into(),
+            public: [0; 32],
+        };
+        let keys = ShareKeys {
+            root: slot(5).into(),
+            keys: [(1, 5), (2, 5), (3, 2)].map(key).to_vec(),
+        };
+        let needed = NeededShares::new(&sharing(), slot(5), Some(&keys));
+        for (epoch, expected) in [(2, ShareSufficiency::Enough), (1, ShareSufficiency::Undetermined)] {
+            let offers = [(1, Some(vec![slot(5)])), (2, None), (3, Some(vec![slot(epoch)]))];
+            assert_eq!(
+                sufficiency(&needed, &offers.map(|(node, offer)| (NodeId(node), offer))),
+                expected
+            );
+        }
+    }
+
     #[test]
     fn share_of_another_attempt_does_not_count() {
         let other = Slot { epoch: 5, attempt: 2 };
         let offers = [1, 2, 3].map(|node| (NodeId(node), Some(vec![other])));
         assert_eq!(
-            sufficiency(&sharing(), slot(5), &offers),
+            sufficiency(&NeededShares::new(&sharing(), slot(5), None), &offers),
             ShareSufficiency::Insufficient
         );
     }

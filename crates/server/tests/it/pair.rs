@@ -195,6 +195,7 @@ impl PeerHandler for Handler {
                 assert_eq!((from, slot), (NodeId(2), SLOT));
                 let bytes = match part {
                     RootPart::Share => vec![7; 69],
+                    RootPart::Deferred(share) => share.as_bytes().iter().rev().copied().collect(),
                     RootPart::Whole => vec![7; 34],
                 };
                 Ok(SecretBytes::new(bytes))

@@ -7,3 +7,4 @@ pub(crate) mod node_keys;
 pub(crate) mod rotation;
 pub(crate) mod row;
 pub(crate) mod seal;
+pub(crate) mod share_keys;

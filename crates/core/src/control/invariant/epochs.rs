@@ -7,6 +7,7 @@ use super::epoch_row;
 use crate::StateView;
 use crate::control::backup::sets::ExportRow;
 use crate::control::custody::row::{HOLDS_NONE, HolderRow, RootCommitments, RootRow};
+use crate::control::custody::share_keys::ShareKeys;
 use crate::control::erasure::row::{EpochRow, ErasureRow, ErasureState, PendingRow, frozen_key, sweep_key};
 use crate::invariant::Invariant as Rule;
 use crate::invariant::checks::{Pass, Unchecked, part, related_row, row_exists};
@@ -147,6 +148,18 @@ pub(super) fn holder(
     pass.expect(
         is_plausible && is_node && (!row.retired || row.oldest() == HOLDS_NONE),
         Rule::HoldersKnown,
+    );
+    Ok(())
+}
+
+/// Checks that share keys belong to a root, and that there is one for each of its holders.
+pub(super) fn share_keys(pass: &mut Pass, view: &dyn StateView, value: &[u8]) -> Result<(), Unchecked> {
+    let ShareKeys { root, keys } = ShareKeys::decode_row(value)?;
+    let root = related_row(view, &RootRow::key(root.0, root.1.into()), RootRow::decode)?;
+    let nodes = keys.iter().map(|key| &key.node);
+    pass.expect(
+        root.is_some_and(|root| nodes.eq(&root.sharing.holders)),
+        Rule::RootsShared,
     );
     Ok(())
 }

@@ -56,21 +56,14 @@ pub(crate) fn check_row(
         table::EVENT => log::leaf(pass, view, u64::from_be_bytes(part(key, 0)?), value)?,
         table::FRONTIER => log::frontier(pass, view, value)?,
         table::LOG_TREE => log::subtree(pass, view, key, value)?,
-        table::CLUSTER_EVENT => log::named_leaf(pass, view, u64::from_be_bytes(part(key, 0)?))?,
+        table::CLUSTER_EVENT | table::ABSENCE_EVENT => {
+            log::named_leaf(pass, view, u64::from_be_bytes(part(key, 0)?))?
+        }
         table::EPOCH_EVENT => log::epoch_event(pass, view, key, value)?,
         table::NODE_KEYS => log::node_keys(pass, view, key, value)?,
         table::FENCE_EVENT => log::fence_event(pass, view, key, value)?,
         table::LOG_KEY => log::key(pass, view, &LogKeyRow::decode(value)?)?,
         table::SUMMARY => log::summary(pass, view, value)?,
-        table::EPOCH => epochs::epoch(pass, view, value)?,
-        table::PENDING => epochs::pending(pass, view, value)?,
-        table::FROZEN => epochs::frozen(pass, view, key)?,
-        table::STAGED_PAGE => epochs::staged_page(pass, view, value)?,
-        table::PAGE_GENERATION => epochs::generation(pass, view, value)?,
-        table::SWEEP => epochs::swept(pass, view, key)?,
-        table::LEAF_ROW => epochs::leaf_row(pass, view, key)?,
-        table::RAM_SET => epochs::grant(pass, view, key)?,
-        table::HOLDER => epochs::holder(pass, view, key, value)?,
         table::KEY_STATE => keys::key_state(pass, view, &Kid(part(key, 0)?), value)?,
         table::KEY_CHILD => keys::child(pass, view, key, value)?,
         table::FENCED => keys::fenced(pass, view, key)?,
@@ -85,8 +78,6 @@ pub(crate) fn check_row(
         table::ROTATION => drop(RotationRow::decode(value)?),
         table::FULL_REKEY => drop(FullRekeyRow::decode(value)?),
         table::DESTROYED => keys::destroyed(pass, view, key)?,
-        table::ROOT => epochs::root(pass, view, key, value)?,
-        table::EXPORT => epochs::export(pass, view, value)?,
         table::BACKUP | table::RETIRED_TLS_KEY => drop(part::<32>(key, 0)?),
         table::DESTINATION => destination(pass, view, key, value)?,
         table::BACKUPS_ENABLED => Decoder::new(value).finish()?,
@@ -101,13 +92,32 @@ pub(crate) fn check_row(
         table::RECORD..=table::LOGGED => rights::check_row(pass, view, key, value)?,
         // Encrypted pages cannot be checked. The other tables have empty or unstructured values.
         table::PAGE | table::SEAL | table::DOCUMENT | table::SINK | table::CLAIMS | table::TRANSFER => {}
-        _ => return Err(Unchecked::Malformed),
+        _ => check_epoch_row(pass, view, key, value)?,
     }
     // Only staged pages can exist before genesis.
     if table != table::STAGED_PAGE {
         pass.expect(row_exists(view, &GenesisRow::key())?, Rule::GenesisWhole);
     }
     Ok(())
+}
+
+/// Checks a row of the epochs and their roots. A row of any other table is malformed.
+fn check_epoch_row(pass: &mut Pass, view: &dyn StateView, key: &[u8], value: &[u8]) -> Result<(), Unchecked> {
+    match key.first().copied().unwrap_or_default() {
+        table::EPOCH => epochs::epoch(pass, view, value),
+        table::PENDING => epochs::pending(pass, view, value),
+        table::FROZEN => epochs::frozen(pass, view, key),
+        table::STAGED_PAGE => epochs::staged_page(pass, view, value),
+        table::PAGE_GENERATION => epochs::generation(pass, view, value),
+        table::SWEEP => epochs::swept(pass, view, key),
+        table::LEAF_ROW => epochs::leaf_row(pass, view, key),
+        table::RAM_SET => epochs::grant(pass, view, key),
+        table::HOLDER => epochs::holder(pass, view, key, value),
+        table::ROOT => epochs::root(pass, view, key, value),
+        table::SHARE_KEYS => epochs::share_keys(pass, view, value),
+        table::EXPORT => epochs::export(pass, view, value),
+        _ => Err(Unchecked::Malformed),
+    }
 }
 
 fn genesis(pass: &mut Pass, view: &dyn StateView, value: &[u8]) -> Result<(), Unchecked> {

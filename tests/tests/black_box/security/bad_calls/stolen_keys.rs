@@ -97,6 +97,7 @@ impl<'a> Attacker<'a> {
         let payload = [&node.to_be_bytes()[..], &keys.public()].concat();
         let signature = self.signing.sign(Statement::HandOver, &self.realm, &payload);
         let request = ReleaseRootRequest {
+            deferred_share: Default::default(),
             epoch: root.epoch,
             attempt: root.attempt,
             boot_id: Bytes::copy_from_slice(ATTACKER_BOOT.as_bytes()),

@@ -9,6 +9,7 @@ use super::node_keys::{self, record_attestation};
 use crate::control::custody::attestation::{AttestDestroyed, LeaseExpired, VaultRolledBack};
 use crate::control::custody::destruction::DestructionStatus;
 use crate::control::custody::row::{HOLDS_NONE, HolderRow, Process, RootRow, SummaryRow};
+use crate::control::custody::share_keys::ShareKeys;
 use crate::control::erasure::epoch_command::Decommission;
 use crate::control::erasure::lookup::named_erasure;
 use crate::control::erasure::query::{holder, last_epoch_of};
@@ -279,6 +280,7 @@ fn advance_erasures(txn: &mut Txn<'_>, time: TimeMs) -> Result<(), Fault> {
     for key in obsolete {
         // The holders of a current or pending root may be recorded before they have received anything.
         if !is_in_use(txn, &key)? {
+            txn.delete(ShareKeys::key(&key));
             txn.delete(key);
         }
     }

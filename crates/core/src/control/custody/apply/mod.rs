@@ -5,3 +5,4 @@ pub(crate) mod holder;
 pub(crate) mod node_keys;
 pub(crate) mod rotation;
 pub(crate) mod seal;
+pub(crate) mod share_keys;

@@ -8,25 +8,27 @@
 use std::collections::BTreeSet;
 
 use eunoe_types::sabotage::{self, Sabotage};
-use eunoe_types::{ErasureId, Fault, Kid};
+use eunoe_types::{ErasureId, Fault, Kid, NodeId};
 
 use super::drop_keys::drop_keys;
 use super::full_rekey;
+use crate::control::custody::apply::share_keys::record_absence;
 use crate::control::custody::apply::{holder, node_keys};
 use crate::control::custody::attestation::VerifyEpoch;
 use crate::control::custody::row::{RootRow, Sharing};
+use crate::control::custody::share_keys::share_keys;
 use crate::control::erasure::epoch_command::{EpochChunk, ShareEpoch, StartEpoch, SwitchEpoch, chunk_digest};
 use crate::control::erasure::lookup::named_erasure;
 use crate::control::erasure::purge;
 use crate::control::erasure::row::{EpochRow, ErasureState, PendingEpoch, PendingRow, frozen_key, sweep_key};
 use crate::control::keys::apply::pages;
 use crate::control::membership::recovery;
-use crate::control::query::{epoch, key_state, page_generation};
+use crate::control::query::{cluster_version, epoch, key_state, page_generation};
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::row::{KeyState, PageName, epoch_event_key, page_generation_key, page_key};
 use crate::control::transparency::apply::log_key;
 use crate::control::transparency::event::Event;
-use crate::{Txn, table};
+use crate::{Txn, VERSION_8, table};
 
 /// Number of staged pages read in one scan.
 const STAGED_PAGES: usize = 1_024;
@@ -70,7 +72,8 @@ pub(crate) fn start(txn: &mut Txn<'_>, new: &StartEpoch) -> Result<Answer, Fault
         let is_recipient = new.recipients.iter().any(|process| process.node == *holder);
         has_unlisted_holder |= !is_recipient && !recovery::is_recovery_holder(txn, *holder)?;
     }
-    if !sharing.is_valid() || has_unlisted_holder {
+    // From version 8 on, such a holder is absent.
+    if !sharing.is_valid() || (has_unlisted_holder && cluster_version(txn)? < Some(VERSION_8)) {
         return Ok(Err(Rejection::BadSharing));
     }
     abort_pending(txn, &mut row)?;
@@ -149,6 +152,18 @@ pub(crate) fn record_aborted(txn: &mut Txn<'_>, row: &EpochRow, sharing: &Sharin
         .text("t", "eunoe/epoch-aborted@v1")
         .number("threshold", sharing.threshold.into())
         .record(txn)?;
+    record_absence(txn, row.epoch + 1, row.last_attempt.into())
+}
+
+/// Aborts the attempt in progress if it shares its root with a node that is about to be removed. An absent
+/// holder's share must not take effect after that.
+pub(crate) fn abort_if_shared_with(txn: &mut Txn<'_>, node: NodeId) -> Result<(), Fault> {
+    let Some(row) = epoch(txn)?.filter(|row| row.pending.is_some()) else {
+        return Ok(());
+    };
+    if cluster_version(txn)? >= Some(VERSION_8) && pending_root(txn, &row)?.sharing.holders.contains(&node) {
+        abandon(txn)?;
+    }
     Ok(())
 }
 
@@ -272,7 +287,18 @@ pub(crate) fn share(txn: &mut Txn<'_>, new: &ShareEpoch) -> Result<Answer, Fault
     {
         return Ok(Err(Rejection::BadSharing));
     }
-    if new.commitments.stored_by.len() < usize::from(root.sharing.threshold) {
+    // Every holder must have its share, either stored or deferred, or fewer vaults could be lost than the
+    // sharing promises.
+    let absent = share_keys(txn, row.epoch + 1, new.attempt.into())?.map(|keys| keys.absent());
+    let has_one_share =
+        |absent: &[NodeId], node| absent.contains(node) != new.commitments.stored_by.contains(node);
+    let is_complete = absent.is_none_or(|absent| {
+        root.sharing
+            .holders
+            .iter()
+            .all(|node| has_one_share(&absent, node))
+    });
+    if !is_complete || new.commitments.stored_by.len() < usize::from(root.sharing.threshold) {
         return Ok(Err(Rejection::TooFewHolders));
     }
     root.commitments = Some(new.commitments.clone());
@@ -379,6 +405,7 @@ pub(crate) fn switch(txn: &mut Txn<'_>, new: &SwitchEpoch) -> Result<Answer, Fau
     txn.put(epoch_event_key(row.epoch), switch_leaf.to_be_bytes().to_vec());
     log_key::switch(txn, new.attempt, row.epoch)?;
     full_rekey::record_progress(txn, row.epoch, &list.pages)?;
+    record_absence(txn, row.epoch, row.attempt)?;
     Ok(Ok(Reply::Done))
 }
 

@@ -3,6 +3,7 @@
 use eunoe_types::{Fault, NodeId, TimeMs};
 
 use super::approval;
+use crate::control::erasure::apply::epoch::abort_if_shared_with;
 use crate::control::erasure::apply::purge;
 use crate::control::query::{genesis, is_admitted, node};
 use crate::control::reply::{Answer, Rejection, Reply};
@@ -61,6 +62,7 @@ pub(crate) fn mark_leaving(txn: &mut Txn<'_>, id: NodeId) -> Result<Answer, Faul
 
 pub(crate) fn remove(txn: &mut Txn<'_>, id: NodeId) -> Result<Answer, Fault> {
     if is_admitted(txn, id)? {
+        abort_if_shared_with(txn, id)?;
         log_key::retire(txn)?;
         // The node may have sent unpurged files to others, and can no longer report that.
         purge::start_round(txn)?;

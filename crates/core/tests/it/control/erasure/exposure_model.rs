@@ -72,6 +72,7 @@ impl ExposureModel {
             | Command::AbortEpoch { .. }
             | Command::Sweep
             | Command::ShareEpoch(_)
+            | Command::RecordShareKeys(_)
             | Command::VerifyEpoch(_)
             | Command::VaultRolledBack(_)
             | Command::Seal(_)

@@ -1,0 +1,68 @@
+//! Records the share keys of a new root, and with them which of its holders are absent.
+
+use eunoe_types::Fault;
+
+use crate::control::custody::row::RootRow;
+use crate::control::custody::share_keys::{ShareKey, ShareKeys, absence_key, share_keys};
+use crate::control::erasure::query::{current_root, pending_root};
+use crate::control::erasure::row::EpochRow;
+use crate::control::query::{cluster_version, epoch};
+use crate::control::reply::{Answer, Rejection, Reply};
+use crate::control::transparency::event::Event;
+use crate::{Txn, VERSION_8};
+
+/// Records the keys of the attempt in progress. This precedes the shares, so that the transparency log names
+/// the absent holders even if the attempt is aborted.
+pub(crate) fn record(txn: &mut Txn<'_>, new: &ShareKeys) -> Result<Answer, Fault> {
+    let Some(now) = epoch(txn)? else {
+        return Ok(Err(Rejection::NoGenesis));
+    };
+    if cluster_version(txn)? < Some(VERSION_8) {
+        return Ok(Err(Rejection::WrongVersion));
+    }
+    let Some(root) = pending_root(txn, &now)?.filter(|_| now.preparing() == Some(new.root)) else {
+        return Ok(Err(Rejection::WrongAttempt));
+    };
+    let (epoch, attempt) = (new.root.0, new.root.1.into());
+    match share_keys(txn, epoch, attempt)? {
+        // A retry after a lost reply.
+        Some(known) if known == *new => return Ok(Ok(Reply::Done)),
+        None if root.commitments.is_none() => {}
+        Some(_) | None => return Ok(Err(Rejection::BadSharing)),
+    }
+    let mut is_valid = new.keys.iter().map(|key| &key.node).eq(&root.sharing.holders);
+    for key in &new.keys {
+        is_valid &= key.root == new.root || is_retained(txn, &now, key)?;
+    }
+    if !is_valid {
+        return Ok(Err(Rejection::BadSharing));
+    }
+    txn.put(ShareKeys::key(&RootRow::key(epoch, attempt)), new.encode_row());
+    Ok(Ok(Reply::Done))
+}
+
+/// Whether the holder retains the share that defines this key for as long as the current root lasts.
+fn is_retained(txn: &Txn<'_>, now: &EpochRow, key: &ShareKey) -> Result<bool, Fault> {
+    if let Some(current) = share_keys(txn, now.epoch, now.attempt)? {
+        return Ok(current.of(key.node) == Some(key));
+    }
+    let commitments = current_root(txn, now)?.and_then(|root| root.commitments);
+    let is_stored = commitments.is_some_and(|commitments| commitments.stored_by.contains(&key.node));
+    Ok(is_stored && (key.root.0, u64::from(key.root.1)) == (now.epoch, now.attempt))
+}
+
+/// Records the absent holders of an attempt that has just ended in the transparency log, if there were any.
+pub(crate) fn record_absence(txn: &mut Txn<'_>, epoch: u64, attempt: u64) -> Result<(), Fault> {
+    let absent = share_keys(txn, epoch, attempt)?.map_or_else(Vec::new, |keys| keys.absent());
+    if absent.is_empty() {
+        return Ok(());
+    }
+    let leaf = Event::new()
+        .nodes("absent", &absent)
+        .number("attempt", attempt)
+        .number("epoch", epoch)
+        .text("t", "eunoe/holders-absent@v1")
+        .record(txn)?;
+    txn.put(absence_key(leaf), Vec::new());
+    Ok(())
+}
