@@ -243,6 +243,11 @@ fn parse_other_leaf(role: &str, leaf: &Object<'_>) -> Result<Leaf, JsonError> {
                 since: leaf.number("since")?,
             }
         }
+        "holders-absent" => {
+            leaf.expect_only(&["absent", "attempt", "epoch", "t"])?;
+            leaf.numbers("absent")?;
+            Leaf::Other { is_known: true }
+        }
         "backup"
         | "distance-limit"
         | "node-claims"

@@ -1,6 +1,8 @@
 //! The assumptions behind a receipt, which no proof can replace. They are part of the version of the receipt
 //! format.
 
+use super::ReceiptEntry;
+
 /// An assumption that a receipt relies on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Assumption {
@@ -10,7 +12,7 @@ pub struct Assumption {
     pub text: &'static str,
 }
 
-/// All assumptions, ordered by id.
+/// The assumptions of every receipt, ordered by id.
 pub const ASSUMPTIONS: [Assumption; 10] = [
     assumption(
         "A1",
@@ -20,7 +22,7 @@ pub const ASSUMPTIONS: [Assumption; 10] = [
     assumption(
         "A2",
         "that no one had copied enough vaults of one epoch, through disk or machine snapshots, to \
-         reconstruct the root key",
+         reconstruct the root key; the vault of a node that was away counts for each epoch that it missed",
     ),
     assumption(
         "A3",
@@ -52,6 +54,27 @@ pub const ASSUMPTIONS: [Assumption; 10] = [
          file is not overwritten",
     ),
 ];
+
+/// The further assumption of a receipt that has a `holders-absent` entry. A verifier that does not know it
+/// refuses the receipt, because its wording of A2 would not be enough.
+const ABSENT_HOLDERS: Assumption = assumption(
+    "A11",
+    "that no copy of an absent node's vault, not even one taken before it left, was combined with copies of \
+     other vaults from the epochs that it missed; a node was away during an earlier re-key",
+);
+
+const WITH_ABSENT_HOLDERS: [Assumption; ASSUMPTIONS.len() + 1] = {
+    let [a1, a2, a3, a4, a5, a6, a7, a8, a9, a10] = ASSUMPTIONS;
+    [a1, a2, a3, a4, a5, a6, a7, a8, a9, a10, ABSENT_HOLDERS]
+};
+
+/// Returns the assumptions of a receipt with these entries.
+pub(super) fn assumptions_of(entries: &[ReceiptEntry]) -> &'static [Assumption] {
+    match entries.iter().any(|entry| entry.role == "holders-absent") {
+        true => &WITH_ABSENT_HOLDERS,
+        false => &ASSUMPTIONS,
+    }
+}
 
 const fn assumption(id: &'static str, text: &'static str) -> Assumption {
     Assumption { id, text }

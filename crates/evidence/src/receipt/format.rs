@@ -3,9 +3,10 @@
 
 use std::fmt;
 
+use super::assumptions::assumptions_of;
 use super::{
-    ASSUMPTIONS, Grade, RECEIPT_BYTES_MAX, RECEIPT_ENTRIES_MAX, ROLES, Receipt, ReceiptEntry, ReceiptError,
-    ReceiptFacts, check_order,
+    Grade, RECEIPT_BYTES_MAX, RECEIPT_ENTRIES_MAX, ROLES, Receipt, ReceiptEntry, ReceiptError, ReceiptFacts,
+    check_order,
 };
 use crate::encoding::{decode_realm, encode_base64, encode_hex};
 use crate::json::{Object, Value};
@@ -71,13 +72,6 @@ impl Receipt {
         let receipt = Object::parse_within(bytes, RECEIPT_BYTES_MAX)?;
         receipt.expect_only(&FIELDS)?;
         constant(&receipt, "format", FORMAT)?;
-        let ids: Option<Vec<&str>> = receipt.list("assumptions")?.iter().map(Value::as_text).collect();
-        if !ids.is_some_and(|ids| {
-            ids.into_iter()
-                .eq(ASSUMPTIONS.iter().map(|assumption| assumption.id))
-        }) {
-            return Err(ReceiptError::Field("assumptions"));
-        }
         let origin = receipt.text("origin")?;
         let realm = decode_realm(origin).ok_or(ReceiptError::Realm)?;
         constant(&receipt, "realm", &encode_hex(&realm))?;
@@ -91,6 +85,13 @@ impl Receipt {
             .map(|(position, entry)| ReceiptEntry::read(position, entry))
             .collect::<Result<Vec<_>, _>>()?;
         check_order(&entries)?;
+        let stated = receipt.list("assumptions")?.iter().map(Value::as_text);
+        if !stated.eq(assumptions_of(&entries)
+            .iter()
+            .map(|assumption| Some(assumption.id)))
+        {
+            return Err(ReceiptError::Field("assumptions"));
+        }
         Ok(Self {
             origin: origin.to_owned(),
             realm,
@@ -135,7 +136,7 @@ fn facts(receipt: &Object<'_>) -> Result<ReceiptFacts, ReceiptError> {
 /// Writes the document, with its fields sorted by name.
 impl fmt::Display for Receipt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let ids: Vec<String> = ASSUMPTIONS
+        let ids: Vec<String> = assumptions_of(&self.entries)
             .iter()
             .map(|assumption| format!("\"{}\"", assumption.id))
             .collect();

@@ -28,7 +28,7 @@ pub const RECEIPT_BYTES_MAX: usize = 1024 * 1024;
 pub const RECEIPT_ENTRIES_MAX: usize = 512;
 
 /// The entry types allowed in a receipt. Other types are irrelevant to an erasure.
-const ROLES: [&str; 14] = [
+const ROLES: [&str; 15] = [
     "decommissioned",
     "epoch-destroyed",
     "epoch-switch",
@@ -38,6 +38,7 @@ const ROLES: [&str; 14] = [
     "genesis",
     "holder-attest",
     "holder-retired",
+    "holders-absent",
     "key-created",
     "key-erased",
     "lease-expired",

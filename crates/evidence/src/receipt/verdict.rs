@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use sha2::{Digest as _, Sha256};
 
+use super::assumptions::assumptions_of;
 use super::derive::derive;
-use super::{ASSUMPTIONS, Assumption, Failed, Grade, Receipt, ReceiptEntry, ReceiptFacts, Ticket};
+use super::{Assumption, Failed, Grade, Receipt, ReceiptEntry, ReceiptFacts, Ticket};
 use crate::leaf::Evidence;
 use crate::policy::{Agreement, Policy};
 
@@ -107,7 +108,7 @@ pub fn verify(
         purged: derived.purged,
         is_opened: requester_proof.ticket.is_some(),
         is_claimed: requester_proof.nonce.is_some(),
-        assumptions: &ASSUMPTIONS,
+        assumptions: assumptions_of(&receipt.entries),
     })
 }
 

@@ -39,6 +39,8 @@ pub(super) fn entries(view: &dyn StateView, id: &ErasureId) -> Result<Option<Ent
     entries.insert(key_erased_leaf(view, switched, &key.commit)?);
     // A key that expired through retention was never fenced.
     entries.extend(control::fence_event(view, id)?);
+    // Any earlier root may unwrap the key, so one entry about absent holders adds an assumption.
+    entries.extend(control::absence_before(view, switched)?);
     // Every receipt includes all restores, because each one weakens the attestations made before it.
     let genesis = control::genesis(view)?.ok_or_else(|| missing("the realm"))?;
     entries.extend(genesis.former.iter().map(|incarnation| incarnation.leaf));
