@@ -8,10 +8,14 @@ use eunoe_types::Fault;
 
 /// Returns the status of the current root and its shares. `nodes` holds the results of a fresh probe.
 pub(super) fn status(group: &GroupHandle, nodes: &[proto::Node]) -> ApiResult<Option<proto::Root>> {
-    let (root, sealed) = group.with_view(|view| {
+    let (root, sealed, keys) = group.with_view(|view| {
         let epoch = control::epoch(view)?;
         let root = epoch.map(|epoch| Ok::<_, Fault>((epoch.epoch, control::current_root(view, &epoch)?)));
-        Ok::<_, Fault>((root.transpose()?, control::is_sealed(view)?))
+        Ok::<_, Fault>((
+            root.transpose()?,
+            control::is_sealed(view)?,
+            control::current_share_keys(view)?,
+        ))
     })??;
     let Some((epoch, Some(root))) = root else {
         return Ok(None);
@@ -38,5 +42,10 @@ pub(super) fn status(group: &GroupHandle, nodes: &[proto::Node]) -> ApiResult<Op
         present,
         losses_left,
         sealed,
+        absent: keys
+            .iter()
+            .flat_map(|keys| keys.absent())
+            .map(|node| node.0)
+            .collect(),
     }))
 }

@@ -140,6 +140,7 @@ mod tests {
             threshold: 2,
             present: vec![1, 2, 3],
             losses_left,
+            absent: Vec::new(),
             sealed: false,
         };
         let survival = Survival {

@@ -86,6 +86,7 @@ pub(crate) fn root_json(root: &Root) -> Value {
         "present": root.present,
         "losses_left": root.losses_left,
         "sealed": root.sealed,
+        "absent": root.absent,
     })
 }
 
@@ -108,6 +109,10 @@ pub fn root_text(root: &Root, nodes: &[Node]) -> String {
         }
         None => "TOO FEW SHARES ARE AVAILABLE: if the others are lost, a restart of all nodes loses all data"
             .to_owned(),
+        Some(0) if !root.absent.is_empty() => format!(
+            "NO SPARE SHARE HERE: if one more is lost, the data depends on the vaults of these absent nodes: {}",
+            list(&root.absent)
+        ),
         Some(0) => "NO SPARE SHARE: if one more is lost, a restart of all nodes loses all data".to_owned(),
         Some(left) => format!("{} can be lost", output::counted(left.into(), "share")),
     };
