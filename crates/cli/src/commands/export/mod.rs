@@ -58,14 +58,23 @@ pub(crate) async fn run(global: &Global, arguments: ExportArgs) -> Result<(), Fa
         () = stop_signals.next() => return Err(interrupted()),
     }
     let counts = writer.finish()?;
+    if counts.accesses_unconfirmed {
+        output::warn(
+            global.output,
+            "recent reads may be missing: a node did not confirm storing its own",
+        );
+    }
     let directory = arguments.directory.display().to_string();
-    let json = json!({
+    let mut json = json!({
         "directory": directory,
         "conversations": counts.conversations,
         "messages": counts.messages,
         "attachments": counts.attachments,
         "omitted_parts": counts.omitted_parts,
     });
+    if counts.accesses_unconfirmed {
+        json["accesses_unconfirmed"] = true.into();
+    }
     output::result(global.output, &json, || summary(&counts, &directory))
 }
 

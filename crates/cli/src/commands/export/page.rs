@@ -159,6 +159,9 @@ fn omissions(header: &ExportHeader, counts: &ExportSummary) -> Markup {
                 "Parts of messages that are left out because they are also another person's data "
                 "(GDPR Art. 15(4)): " (counts.omitted_parts) "."
             }
+            @if counts.accesses_unconfirmed {
+                li { "The latest reads of your data may be missing, because a server did not respond." }
+            }
             li { "Other people appear as a role and a number, to protect their privacy." }
             li { "Content that was erased, removed or has expired cannot be shown." }
             li { "Data in the company's other systems is not part of this copy." }

@@ -132,7 +132,7 @@ impl Writer {
             Item::Message(message) => self.message(message),
             Item::Attachment(piece) => self.piece(piece),
             Item::Heartbeat(_) => Ok(()),
-            Item::Summary(summary) => self.summary(summary.omitted_parts),
+            Item::Summary(summary) => self.summary(*summary),
         }
     }
 
@@ -156,16 +156,20 @@ impl Writer {
         self.show(Section::Uploads, &records::upload(&upload.file))
     }
 
-    fn summary(&mut self, omitted_parts: u64) -> io::Result<()> {
+    fn summary(&mut self, summary: ExportSummary) -> io::Result<()> {
         self.has_summary = true;
         self.counts.attachments = self.attachments.count();
-        self.counts.omitted_parts = omitted_parts;
-        let counts = json!({
+        self.counts.omitted_parts = summary.omitted_parts;
+        self.counts.accesses_unconfirmed = summary.accesses_unconfirmed;
+        let mut counts = json!({
             "conversations": self.counts.conversations,
             "messages": self.counts.messages,
             "attachments": self.counts.attachments,
-            "omitted_parts": omitted_parts,
+            "omitted_parts": summary.omitted_parts,
         });
+        if summary.accesses_unconfirmed {
+            counts["accesses_unconfirmed"] = true.into();
+        }
         self.line("summary", counts)
     }
 

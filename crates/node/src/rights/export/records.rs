@@ -13,7 +13,7 @@ use crate::records::Opened;
 const PAGE: usize = 64;
 
 impl Export {
-    pub(super) async fn send_records(&self) -> ApiResult<()> {
+    pub(super) async fn send_records(&mut self) -> ApiResult<()> {
         self.send_all(Collection::Decision, |it| Ok(Some(Item::Decision(it.value))))
             .await?;
         let attribute = |it: Opened<Attribute>| {
@@ -48,11 +48,12 @@ impl Export {
     }
 
     /// Sends the person's access ledger, without the readers' names.
-    async fn send_accesses(&self) -> ApiResult<()> {
+    async fn send_accesses(&mut self) -> ApiResult<()> {
         if self.rules.settings.policy.is_none() {
             return Ok(());
         }
-        self.rights.ledger.flush_all_ledgers().await?;
+        let unconfirmed = self.rights.ledger.flush_all_ledgers().await?;
+        self.summary.accesses_unconfirmed = !unconfirmed.is_empty();
         for kid in self.own.iter() {
             let mut after = None;
             loop {
