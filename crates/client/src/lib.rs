@@ -112,7 +112,7 @@ pub mod types {
 pub mod accountability_types {
     pub use eunoe_proto::accountability::{
         Access, AccessKind, Accessor, AckNotificationsRequest, AckNotificationsResponse, AddDocumentRequest,
-        AddDocumentResponse, AffectedPerson, Breach, BreachReport, BreachRisk, BreachScope,
+        AddDocumentResponse, AffectedPerson, Breach, BreachChanges, BreachReport, BreachRisk, BreachScope,
         CheckTenantRequest, CheckTenantResponse, Disclosure, Document, DocumentKind, EvidencePack, Finding,
         GetEvidencePackRequest, GetEvidencePackResponse, GetHandlesRequest, GetHandlesResponse,
         GetRecordOfProcessingRequest, GetRecordOfProcessingResponse, ListAccessesRequest,

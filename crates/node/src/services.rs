@@ -77,7 +77,8 @@ impl Services {
             context, gate, cipher, conversations, ledger, retention, notifier, eraser, chat
         ]);
         let desk = connect!(DeskService[context, gate, cipher, conversations, ledger, chat, rights]);
-        let erasure = connect!(ErasureService[context, gate, conversations, notifier, eraser, rights]);
+        let erasure =
+            connect!(ErasureService[context, gate, conversations, ledger, notifier, eraser, rights]);
         let accountability = connect!(AccountabilityService[
             context, gate, ledger, retention, notifier, rights
         ]);

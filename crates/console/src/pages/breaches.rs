@@ -5,7 +5,7 @@ use eunoe_cli_common::options::Global;
 use eunoe_client::accountability_types::{Breach, BreachRisk, ListUnusualReadersRequest, UnusualReader};
 use eunoe_types::Role;
 use eunoe_views::accesses::accessor_text;
-use eunoe_views::breach::scope_text;
+use eunoe_views::breach::{Revocation, scope_text};
 use eunoe_views::page::wording::capitalized;
 use eunoe_views::queries::list_breaches;
 use maud::{Markup, html};
@@ -64,7 +64,13 @@ fn row(breach: &Breach) -> [Markup; 5] {
                 (aside("People not notified yet"))
             }
         },
-        html! { (text(&capitalized(&scope_text(breach)))) (aside(&breach.description)) },
+        html! {
+            (text(&capitalized(&scope_text(breach))))
+            (aside(&breach.description))
+            @if let Some(revocation) = Revocation::of(breach, None) {
+                small { "To revoke: " (code(&revocation.command)) " " (revocation.note) }
+            }
+        },
         code(&breach.id),
     ]
 }

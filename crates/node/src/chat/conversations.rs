@@ -4,7 +4,7 @@ use eunoe_core::control;
 use eunoe_core::data::{
     self, ConversationRow, ConversationState, HeadRow, Operation, ParticipantRow, Profile, Reply,
 };
-use eunoe_proto::record::Details;
+use eunoe_proto::record::{ChangeKind, Details};
 use eunoe_types::{ConversationId, Fault, Kid, Seq, TenantId, TimeMs};
 
 use super::content::{Naming, ROW_CONVERSATION};
@@ -99,6 +99,7 @@ impl ChatService {
     pub async fn close_conversation(
         &self,
         tenant: &TenantId,
+        caller: &Caller,
         name: &ConversationName,
         purpose: &str,
         time: Option<TimeMs>,
@@ -116,6 +117,9 @@ impl ChatService {
             time: self.date("close_time", time)?,
         };
         let operation = data::encode_operation(&operation);
+        self.ledger
+            .note_conversation_change(tenant, caller, ChangeKind::Conversation, &cached)
+            .await?;
         let reply = self.execute(&cached.id, operation).await?;
         let Reply::Closed { .. } = reply else {
             return Err(reply_error(&reply));

@@ -6,6 +6,7 @@ use eunoe_core::control;
 use eunoe_core::data::{
     self, ConversationState, DeskAction, NewParticipant, Operation, ParticipantKind, Reply,
 };
+use eunoe_proto::record::ChangeKind;
 use eunoe_types::{ConversationId, Kid, TenantId, TimeMs, limits};
 
 use super::DeskService;
@@ -13,7 +14,7 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::chat::cache::CachedConversation;
 use crate::chat::conversations::reply_error;
 use crate::chat::dating::already_expired;
-use crate::chat::{ConversationName, ConversationView, Person, Reader};
+use crate::chat::{Caller, ConversationName, ConversationView, Person, Reader};
 use crate::groups::ask;
 use crate::records::retry_conflicts;
 use crate::rights::permit::Involvement;
@@ -53,7 +54,17 @@ impl DeskService {
             .ok_or_else(|| reply_error(&reply))
     }
 
-    async fn changed(&self, id: &ConversationId, action: DeskAction<'_>) -> ApiResult<ConversationView> {
+    async fn changed(
+        &self,
+        tenant: &TenantId,
+        caller: &Caller,
+        cached: &CachedConversation,
+        action: DeskAction<'_>,
+    ) -> ApiResult<ConversationView> {
+        self.ledger
+            .note_conversation_change(tenant, caller, ChangeKind::Conversation, cached)
+            .await?;
+        let id = &cached.id;
         let attempt = || async {
             let group = self.context.groups.of(id);
             self.context.barrier_of(group).await?;
@@ -66,11 +77,11 @@ impl DeskService {
     }
 
     /// Makes a closed conversation accept messages again.
-    pub async fn reopen(&self, target: Target<'_>) -> ApiResult<ConversationView> {
-        retry_conflicts(|| self.try_reopen(target)).await
+    pub async fn reopen(&self, target: Target<'_>, caller: &Caller) -> ApiResult<ConversationView> {
+        retry_conflicts(|| self.try_reopen(target, caller)).await
     }
 
-    async fn try_reopen(&self, target: Target<'_>) -> ApiResult<ConversationView> {
+    async fn try_reopen(&self, target: Target<'_>, caller: &Caller) -> ApiResult<ConversationView> {
         let cached = self.changeable(target, &Reader::Tenant, false).await?;
         let ConversationState::Closed(closed) = self.chat.rows(&cached.id)?.1.state else {
             return self.chat.view(&cached.id).await;
@@ -85,16 +96,24 @@ impl DeskService {
                 "the conversation's retention period after closing has ended",
             ));
         }
-        self.changed(&cached.id, DeskAction::Reopen(closed)).await
+        self.changed(target.0, caller, &cached, DeskAction::Reopen(closed))
+            .await
     }
 
     /// Adds a participant, or restores one who was removed.
-    pub async fn add_participant(&self, target: Target<'_>, person: Person) -> ApiResult<ConversationView> {
+    pub async fn add_participant(
+        &self,
+        target: Target<'_>,
+        caller: &Caller,
+        person: Person,
+    ) -> ApiResult<ConversationView> {
         let cached = self.changeable(target, &Reader::Tenant, false).await?;
         let kind = person.kind;
         let (kid, sealed) = self.joiner(target, &cached, ("participant", person)).await?;
         self.changed(
-            &cached.id,
+            target.0,
+            caller,
+            &cached,
             DeskAction::Add(NewParticipant {
                 kid,
                 kind,
@@ -108,6 +127,7 @@ impl DeskService {
     pub async fn assign(
         &self,
         target: Target<'_>,
+        caller: &Caller,
         agent: Option<String>,
         remove_previous: bool,
     ) -> ApiResult<ConversationView> {
@@ -128,7 +148,9 @@ impl DeskService {
             sealed,
         });
         self.changed(
-            &cached.id,
+            target.0,
+            caller,
+            &cached,
             DeskAction::Assign {
                 agent,
                 remove_previous,
@@ -182,7 +204,12 @@ impl DeskService {
     }
 
     /// Ends a participant's access.
-    pub async fn remove_participant(&self, target: Target<'_>, subject: &str) -> ApiResult<ConversationView> {
+    pub async fn remove_participant(
+        &self,
+        target: Target<'_>,
+        caller: &Caller,
+        subject: &str,
+    ) -> ApiResult<ConversationView> {
         let cached = self.changeable(target, &Reader::Tenant, true).await?;
         let (_, kid) = self.participant_named(target.0, &cached.id, subject).await?;
         let is_visitor = self
@@ -197,7 +224,8 @@ impl DeskService {
                 "must not be the person whom the conversation is about",
             ));
         }
-        self.changed(&cached.id, DeskAction::Remove(kid)).await
+        self.changed(target.0, caller, &cached, DeskAction::Remove(kid))
+            .await
     }
 
     /// Returns the number and key of a current or former participant.

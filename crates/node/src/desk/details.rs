@@ -3,7 +3,7 @@
 
 use eunoe_core::data::DeskAction;
 use eunoe_proto::desk::UpdateConversationRequest;
-use eunoe_proto::record::{Details, ReadMarker};
+use eunoe_proto::record::{ChangeKind, Details, ReadMarker};
 use eunoe_types::{ConversationId, Seq};
 
 use super::DeskService;
@@ -52,15 +52,17 @@ impl DeskService {
     pub async fn update_conversation(
         &self,
         target: Target<'_>,
+        caller: &Caller,
         change: &UpdateConversationRequest,
     ) -> ApiResult<ConversationView> {
-        let id = retry_conflicts(|| self.try_update(target, change)).await?;
+        let id = retry_conflicts(|| self.try_update(target, caller, change)).await?;
         self.chat.view(&id).await.map_err(ApiError::after_the_effect)
     }
 
     async fn try_update(
         &self,
         target: Target<'_>,
+        caller: &Caller,
         change: &UpdateConversationRequest,
     ) -> ApiResult<ConversationId> {
         let cached = self.changeable(target, &Reader::Tenant, false).await?;
@@ -72,6 +74,9 @@ impl DeskService {
             .context
             .records()
             .put(details_name(&cached.id), &keys, expected, &details)?;
+        self.ledger
+            .note_conversation_change(target.0, caller, ChangeKind::Conversation, &cached)
+            .await?;
         self.apply_action(&cached.id, DeskAction::Write(vec![write]))
             .await?;
         Ok(cached.id)

@@ -21,6 +21,7 @@ pub(crate) mod verify;
 
 use std::sync::Arc;
 
+use crate::accountability::ledger::AccessLedger;
 use crate::accountability::recipients::Notifier;
 use crate::call::CallContext;
 use crate::chat::cache::ConversationCache;
@@ -33,6 +34,7 @@ pub struct ErasureService {
     pub(crate) context: Arc<CallContext>,
     pub(crate) gate: Arc<PolicyGate>,
     pub(crate) conversations: Arc<ConversationCache>,
+    pub(crate) ledger: Arc<AccessLedger>,
     pub(crate) notifier: Arc<Notifier>,
     pub(crate) eraser: Arc<Eraser>,
     pub(crate) rights: Arc<RightsService>,

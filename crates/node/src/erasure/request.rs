@@ -4,12 +4,14 @@
 use eunoe_core::control::{ErasureRow, Rejection, Reply, RequestErasure};
 use eunoe_custody::Tenant;
 use eunoe_evidence::{Ticket, nonce_commitment};
-use eunoe_types::{ErasureId, ErrorCode, Kid, NodeId, Outcome, TenantId};
+use eunoe_proto::record::ChangeKind;
+use eunoe_types::{ConversationId, ErasureId, ErrorCode, Kid, NodeId, Outcome, TenantId};
 use tokio::time::Instant;
 
 use super::ErasureService;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::ConversationName;
+use crate::identity::caller::Caller;
 use crate::identity::requester::RequesterIdentity;
 use crate::rights::holds::held::legal_hold;
 use crate::telemetry::metrics;
@@ -90,10 +92,15 @@ pub struct ErasureResponse {
 impl ErasureService {
     /// Requests an erasure and reports whether this call started it. `FENCED` is in effect on every node when
     /// this returns.
-    pub async fn erase(&self, tenant: &TenantId, mut request: ErasureRequest) -> ApiResult<ErasureResponse> {
+    pub async fn erase(
+        &self,
+        tenant_id: &TenantId,
+        caller: &Caller,
+        mut request: ErasureRequest,
+    ) -> ApiResult<ErasureResponse> {
         let started = Instant::now();
-        self.context.quota.take(tenant, 1)?;
-        let tenant = self.context.known_tenant(tenant).await?;
+        self.context.quota.take(tenant_id, 1)?;
+        let tenant = self.context.known_tenant(tenant_id).await?;
         // Resolve the name against current state: another node may have assigned it a new key.
         self.context.keys.barrier().await?;
         let other_spellings = self.respell_target(&tenant, &mut request.target)?;
@@ -103,11 +110,7 @@ impl ErasureService {
                 return Err(erasure_rejection(Rejection::RequestIdReused));
             }
             Some(existing) => existing.target,
-            None if !request.may_start => {
-                let message =
-                    "a tenant's erasure must be started by the role dpo and confirmed by a second person";
-                return Err(ApiError::new(ErrorCode::PermissionDenied, "ROLE", message));
-            }
+            None if !request.may_start => return Err(may_not_start()),
             None => self.target(&tenant, &request.target).await?,
         };
         // Once the key is erased, there is nothing left for a second person to confirm.
@@ -130,6 +133,7 @@ impl ErasureService {
         let opening = self.commitment_opening(&tenant, &request.target, target)?;
         // Release the keys first: waiting for a quorum may take a long time.
         drop(tenant);
+        Box::pin(self.note_request(tenant_id, caller, &request.target, target)).await?;
         match Box::pin(self.eraser.start_erasure(command.clone(), &other_spellings)).await? {
             Reply::Rejected(Rejection::Held) if !command.two_people => {
                 Err(Box::pin(self.defer(&command)).await)
@@ -156,6 +160,40 @@ impl ErasureService {
             }
             Reply::Rejected(rejection) => Err(erasure_rejection(rejection)),
             Reply::Done | Reply::Keys(_) => Err(ApiError::internal("unexpected reply to an erasure command")),
+        }
+    }
+
+    /// Notes a request in the ledger, unless its target is already fenced.
+    async fn note_request(
+        &self,
+        tenant: &TenantId,
+        caller: &Caller,
+        target: &ErasureTarget,
+        key: Kid,
+    ) -> ApiResult<()> {
+        if !self.context.groups.is_in_use(key)? {
+            return Ok(());
+        }
+        let ledger = &self.ledger;
+        match target {
+            ErasureTarget::Subject(_) => {
+                ledger
+                    .count_erasure(tenant, caller, ChangeKind::SubjectErasure, key)
+                    .await
+            }
+            ErasureTarget::Tenant => {
+                ledger
+                    .count_erasure(tenant, caller, ChangeKind::TenantErasure, key)
+                    .await
+            }
+            ErasureTarget::Conversation(_) => {
+                let Some(cached) = self.conversations.cached(&ConversationId(key.0)).await? else {
+                    return Ok(());
+                };
+                ledger
+                    .note_conversation_change(tenant, caller, ChangeKind::ConversationErasure, &cached)
+                    .await
+            }
         }
     }
 
@@ -222,6 +260,11 @@ impl ErasureService {
             ErasureTarget::Tenant => Ok(tenant.key().kid()),
         }
     }
+}
+
+fn may_not_start() -> ApiError {
+    let message = "a tenant's erasure must be started by the role dpo and confirmed by a second person";
+    ApiError::new(ErrorCode::PermissionDenied, "ROLE", message)
 }
 
 /// The error for an erasure that does not exist or that the caller may not see.

@@ -73,12 +73,13 @@ impl RightsService {
         &self,
         tenant: &TenantId,
         request: SetAttributesRequest,
+        caller: &Caller,
     ) -> ApiResult<SetAttributesResponse> {
         check_count(request.attributes.len())?;
         let subject = self.gate.subject(tenant, "subject", &request.subject).await?;
         let purpose = self.gate.declared(subject.tenant, &request.purpose)?;
         let attributes = self
-            .store_attributes(subject, &purpose, &request.attributes, None)
+            .store_attributes(subject, &purpose, &request.attributes, caller, None)
             .await?;
         Ok(SetAttributesResponse { attributes })
     }
@@ -90,6 +91,7 @@ impl RightsService {
         mut subject: Subject,
         purpose: &Purpose,
         given: &[Attribute],
+        caller: &Caller,
         source: Option<&str>,
     ) -> ApiResult<Vec<Attribute>> {
         let rules = self.gate.rules(subject.tenant)?;
@@ -111,6 +113,9 @@ impl RightsService {
             self.gate.ensure_key(&mut subject).await?;
         }
         let keys = self.attribute_keys(&subject, purpose).await?;
+        self.ledger
+            .note_attribute_change(&subject, caller, &purpose.name, source)
+            .await?;
         let mut writes = Vec::new();
         for attribute in &mut attributes {
             attribute.time = self.context.now();

@@ -4,6 +4,7 @@
 //! first and that of a withdrawal last, so a crash never leaves processing permitted without evidence.
 
 use eunoe_core::record::{Collection, Expected};
+use eunoe_proto::record::ChangeKind;
 use eunoe_proto::rights::{
     Cleanup, ConsentMethod, ListConsentsRequest, ListConsentsResponse, PurposeDecision, PurposeState,
     RecordConsentRequest, RecordConsentResponse, WithdrawConsentRequest, WithdrawConsentResponse,
@@ -15,6 +16,7 @@ use super::family::Family;
 use super::permit::{self, is_based_on_consent};
 use crate::api_error::{ApiError, ApiResult};
 use crate::gate::subject::Subject;
+use crate::identity::caller::Caller;
 use crate::page_token::{decode_token, encode_token};
 use crate::records::retry_conflicts;
 use crate::wire::{bounded, page_size, stored_time};
@@ -54,6 +56,7 @@ impl RightsService {
         &self,
         tenant: &TenantId,
         request: RecordConsentRequest,
+        caller: &Caller,
     ) -> ApiResult<RecordConsentResponse> {
         if request.method() == ConsentMethod::Unspecified {
             return Err(ApiError::invalid("method", "must be a known method"));
@@ -69,7 +72,7 @@ impl RightsService {
         }
         bounded("evidence", &request.evidence, 0, EVIDENCE_BYTES_MAX)?;
         bounded("notice", &request.notice, 1, limits::PURPOSE_BYTES_MAX)?;
-        let decision = retry_conflicts(|| self.try_record_consent(tenant, &request)).await?;
+        let decision = retry_conflicts(|| self.try_record_consent(tenant, &request, caller)).await?;
         Ok(RecordConsentResponse {
             decision: Some(decision),
         })
@@ -79,6 +82,7 @@ impl RightsService {
         &self,
         tenant: &TenantId,
         request: &RecordConsentRequest,
+        caller: &Caller,
     ) -> ApiResult<PurposeDecision> {
         let subject = self.gate.subject(tenant, "subject", &request.subject).await?;
         if !is_based_on_consent(&self.gate.declared(subject.tenant, &request.purpose)?) {
@@ -133,6 +137,7 @@ impl RightsService {
             return Err(ApiError::precondition("ALREADY_LINKED", message));
         }
         check_retired_keys(&family, &request.purpose)?;
+        self.note_decision(&subject, caller, &family, &decision).await?;
         family.decide(&decision);
         // Neither permits anything before the status is stored.
         tokio::try_join!(
@@ -151,8 +156,9 @@ impl RightsService {
         &self,
         tenant: &TenantId,
         request: WithdrawConsentRequest,
+        caller: &Caller,
     ) -> ApiResult<WithdrawConsentResponse> {
-        let (decision, cleanup) = retry_conflicts(|| self.try_withdraw(tenant, &request)).await?;
+        let (decision, cleanup) = retry_conflicts(|| self.try_withdraw(tenant, &request, caller)).await?;
         Ok(WithdrawConsentResponse {
             decision: Some(decision),
             cleanup: Some(cleanup),
@@ -163,6 +169,7 @@ impl RightsService {
         &self,
         tenant: &TenantId,
         request: &WithdrawConsentRequest,
+        caller: &Caller,
     ) -> ApiResult<(PurposeDecision, Cleanup)> {
         let subject = self.gate.known_subject(tenant, &request.subject).await?;
         let family = self.family(subject.tenant, &subject.kids)?;
@@ -183,6 +190,7 @@ impl RightsService {
             .decision(&purpose.name)
             .filter(|known| permit::ends(known.state()));
         let decision = known.unwrap_or_else(|| self.decision(&purpose.name, PurposeState::Withdrawn));
+        self.note_decision(&subject, caller, &family, &decision).await?;
         let cleanup = self
             .decide_and_clean(&subject, family, &decision, request.urgent)
             .await?;
@@ -197,6 +205,23 @@ impl RightsService {
             time: self.context.now(),
             ..PurposeDecision::default()
         }
+    }
+
+    /// Notes a decision in the ledger, for the person and their linked visitors.
+    pub(super) async fn note_decision(
+        &self,
+        subject: &Subject,
+        caller: &Caller,
+        family: &Family,
+        decision: &PurposeDecision,
+    ) -> ApiResult<()> {
+        let kind = match permit::ends(decision.state()) {
+            true => ChangeKind::PurposeEnd,
+            false => ChangeKind::Status,
+        };
+        self.ledger
+            .note_status_change(subject, caller, kind, &decision.purpose, family.kids())
+            .await
     }
 
     /// Stores a decision, then its evidence, and then removes the data of purposes that have ended.

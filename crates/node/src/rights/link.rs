@@ -1,5 +1,6 @@
 //! Links an anonymous visitor to a known person.
 
+use eunoe_proto::record::ChangeKind;
 use eunoe_proto::rights::{
     LinkSubjectRequest, LinkSubjectResponse, PurposeDecision, PurposeState, SubjectStatus,
 };
@@ -12,6 +13,7 @@ use super::holds::pins;
 use super::permit::{self, Involvement};
 use crate::api_error::{ApiError, ApiResult};
 use crate::gate::subject::Subject;
+use crate::identity::caller::Caller;
 use crate::records::retry_conflicts;
 
 /// Ranks a person's own decisions by how much they prevent. The controller's decisions are not shared.
@@ -69,12 +71,18 @@ impl RightsService {
         &self,
         tenant: &TenantId,
         request: LinkSubjectRequest,
+        caller: &Caller,
     ) -> ApiResult<LinkSubjectResponse> {
-        let status = retry_conflicts(|| self.try_link(tenant, &request)).await?;
+        let status = retry_conflicts(|| self.try_link(tenant, &request, caller)).await?;
         Ok(LinkSubjectResponse { status: Some(status) })
     }
 
-    async fn try_link(&self, tenant: &TenantId, request: &LinkSubjectRequest) -> ApiResult<SubjectStatus> {
+    async fn try_link(
+        &self,
+        tenant: &TenantId,
+        request: &LinkSubjectRequest,
+        caller: &Caller,
+    ) -> ApiResult<SubjectStatus> {
         let visitor = self.gate.subject(tenant, "visitor", &request.visitor).await?;
         let mut person = self.gate.subject(tenant, "person", &request.person).await?;
         let anonymous = visitor
@@ -129,6 +137,9 @@ impl RightsService {
         listed.retain(|kid| stored_kid(kid).is_ok_and(|kid| self.context.keys.is_fenced(&kid)));
         listed.extend(visitors);
         merge(&mut family, self.context.now());
+        self.ledger
+            .note_status_change(&person, caller, ChangeKind::Status, "", family.kids())
+            .await?;
         self.create_purpose_keys(tenant, &mut family).await?;
         let status = self.commit_and_report(&family).await?;
         pins::extend(&self.context.groups, person.tenant)

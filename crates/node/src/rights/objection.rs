@@ -13,6 +13,7 @@ use super::family::Family;
 use super::permit::{self, is_based_on_consent};
 use crate::api_error::{ApiError, ApiResult};
 use crate::gate::subject::TEXT_BYTES_MAX;
+use crate::identity::caller::Caller;
 use crate::records::retry_conflicts;
 use crate::wire::bounded;
 
@@ -22,9 +23,10 @@ impl RightsService {
         &self,
         tenant: &TenantId,
         request: ObjectToPurposeRequest,
+        caller: &Caller,
     ) -> ApiResult<ObjectToPurposeResponse> {
         bounded("note", &request.note, 0, TEXT_BYTES_MAX)?;
-        let (decision, cleanup) = retry_conflicts(|| self.try_object(tenant, &request)).await?;
+        let (decision, cleanup) = retry_conflicts(|| self.try_object(tenant, &request, caller)).await?;
         Ok(ObjectToPurposeResponse {
             cleanup: permit::ends(decision.state()).then_some(cleanup),
             decision: Some(decision),
@@ -35,6 +37,7 @@ impl RightsService {
         &self,
         tenant: &TenantId,
         request: &ObjectToPurposeRequest,
+        caller: &Caller,
     ) -> ApiResult<(PurposeDecision, Cleanup)> {
         let subject = self.gate.known_subject(tenant, &request.subject).await?;
         let purpose = self.gate.declared(subject.tenant, &request.purpose)?;
@@ -68,6 +71,7 @@ impl RightsService {
                 }
             }
         };
+        self.note_decision(&subject, caller, &family, &decision).await?;
         let cleanup = self.decide_and_clean(&subject, family, &decision, false).await?;
         Ok((decision, cleanup))
     }
@@ -114,8 +118,9 @@ impl RightsService {
         &self,
         tenant: &TenantId,
         request: CompletePurposeRequest,
+        caller: &Caller,
     ) -> ApiResult<CompletePurposeResponse> {
-        let (decision, cleanup) = retry_conflicts(|| self.try_complete(tenant, &request)).await?;
+        let (decision, cleanup) = retry_conflicts(|| self.try_complete(tenant, &request, caller)).await?;
         Ok(CompletePurposeResponse {
             decision: Some(decision),
             cleanup: Some(cleanup),
@@ -126,6 +131,7 @@ impl RightsService {
         &self,
         tenant: &TenantId,
         request: &CompletePurposeRequest,
+        caller: &Caller,
     ) -> ApiResult<(PurposeDecision, Cleanup)> {
         let subject = self.gate.known_subject(tenant, &request.subject).await?;
         let purpose = self.gate.declared(subject.tenant, &request.purpose)?;
@@ -145,6 +151,7 @@ impl RightsService {
                 Some(ended) => ended,
                 None => self.decision(&purpose.name, PurposeState::Completed),
             };
+            self.note_decision(&subject, caller, &family, &decision).await?;
             let cleanup = self.decide_and_clean(&subject, family, &decision, false).await?;
             return Ok((decision, cleanup));
         }
@@ -162,6 +169,7 @@ impl RightsService {
         }
         check_retired_keys(&family, &purpose.name)?;
         let decision = self.decision(&purpose.name, PurposeState::Active);
+        self.note_decision(&subject, caller, &family, &decision).await?;
         self.store_evidence(&subject, &decision).await?;
         family.decide(&decision);
         self.create_purpose_keys(tenant, &mut family).await?;

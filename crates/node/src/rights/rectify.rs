@@ -5,7 +5,7 @@ use eunoe_types::{TenantId, limits};
 use super::RightsService;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::revision::edit::Revision;
-use crate::chat::{ConversationName, EditAck, MessageRef, PartInput};
+use crate::chat::{Caller, ConversationName, EditAck, MessageRef, PartInput};
 use crate::records::retry_conflicts;
 use crate::wire::bounded;
 
@@ -27,7 +27,12 @@ pub struct Rectification {
 
 impl RightsService {
     /// Replaces the content of any author's message, also in a closed conversation and under restriction.
-    pub async fn rectify(&self, tenant_id: &TenantId, input: Rectification) -> ApiResult<EditAck> {
+    pub async fn rectify(
+        &self,
+        tenant_id: &TenantId,
+        caller: &Caller,
+        input: Rectification,
+    ) -> ApiResult<EditAck> {
         bounded("request_id", &input.request_id, 0, limits::REFERENCE_BYTES_MAX)?;
         let tenant = self.context.start_call(tenant_id).await?;
         self.case_action(tenant, &input.case_id, None)?;
@@ -40,6 +45,7 @@ impl RightsService {
             .chat
             .revise(
                 tenant_id,
+                caller,
                 &input.conversation,
                 &input.message,
                 &input.purpose,

@@ -1,7 +1,7 @@
 //! Restricts the processing of a person's data, lifts the restriction, and reports a person's status.
 
 use eunoe_core::record::{Collection, Expected};
-use eunoe_proto::record::Job;
+use eunoe_proto::record::{ChangeKind, Job};
 use eunoe_proto::rights::{
     GetSubjectRequest, GetSubjectResponse, LiftRestrictionRequest, LiftRestrictionResponse,
     RestrictSubjectRequest, RestrictSubjectResponse, Restriction, RestrictionGround, SubjectStatus,
@@ -11,6 +11,7 @@ use eunoe_types::TenantId;
 use super::RightsService;
 use super::family::{Family, job_name};
 use crate::api_error::{ApiError, ApiResult};
+use crate::identity::caller::Caller;
 use crate::records::retry_conflicts;
 use crate::wire::stored_time;
 
@@ -31,11 +32,12 @@ impl RightsService {
         &self,
         tenant: &TenantId,
         request: RestrictSubjectRequest,
+        caller: &Caller,
     ) -> ApiResult<RestrictSubjectResponse> {
         if RestrictionGround::try_from(request.ground).is_err() {
             return Err(ApiError::invalid("ground", "must be a known ground"));
         }
-        let status = retry_conflicts(|| self.try_restrict(tenant, &request)).await?;
+        let status = retry_conflicts(|| self.try_restrict(tenant, &request, caller)).await?;
         Ok(RestrictSubjectResponse { status: Some(status) })
     }
 
@@ -43,11 +45,15 @@ impl RightsService {
         &self,
         tenant: &TenantId,
         request: &RestrictSubjectRequest,
+        caller: &Caller,
     ) -> ApiResult<SubjectStatus> {
         let subject = self.gate.known_subject(tenant, &request.subject).await?;
         let mut family = self.family(subject.tenant, &subject.kids)?;
         let action = self.case_action(subject.tenant, &request.case_id, Some(&family.kids()))?;
         family.batch.writes.extend(action);
+        self.ledger
+            .note_status_change(&subject, caller, ChangeKind::Status, "", family.kids())
+            .await?;
         let restriction = Restriction {
             ground: request.ground,
             time: self.context.now(),
@@ -64,19 +70,28 @@ impl RightsService {
         &self,
         tenant: &TenantId,
         request: LiftRestrictionRequest,
+        caller: &Caller,
     ) -> ApiResult<LiftRestrictionResponse> {
         if !request.informed {
             let rule = "must confirm that the person was informed before the restriction ends";
             return Err(ApiError::invalid("informed", rule));
         }
-        let status = retry_conflicts(|| self.try_lift(tenant, &request.subject)).await?;
+        let status = retry_conflicts(|| self.try_lift(tenant, &request.subject, caller)).await?;
         Ok(LiftRestrictionResponse { status: Some(status) })
     }
 
-    async fn try_lift(&self, tenant: &TenantId, reference: &str) -> ApiResult<SubjectStatus> {
+    async fn try_lift(
+        &self,
+        tenant: &TenantId,
+        reference: &str,
+        caller: &Caller,
+    ) -> ApiResult<SubjectStatus> {
         let subject = self.gate.known_subject(tenant, reference).await?;
         let mut family = self.family(subject.tenant, &subject.kids)?;
         if let Some(mut restriction) = family.first().status.restriction {
+            self.ledger
+                .note_status_change(&subject, caller, ChangeKind::Status, "", family.kids())
+                .await?;
             // The evidence comes first, as for a consent.
             restriction.lift_time = self.context.now();
             let name = subject.record(

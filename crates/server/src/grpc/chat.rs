@@ -101,7 +101,7 @@ impl Chat {
         let time = input::optional_time("close_time", request.close_time)?;
         let view = self
             .service
-            .close_conversation(&tenant, &name, &purpose, time)
+            .close_conversation(&tenant, &auth::accessor(&caller), &name, &purpose, time)
             .await?;
         Ok(proto::CloseConversationResponse {
             conversation: Some(convert::conversation(view)),
@@ -168,7 +168,14 @@ impl Chat {
         let edit = input::edit(request.request_id, request.author, request.parts)?;
         let edited = self
             .service
-            .edit(&tenant, &name, &message, &purpose, &edit)
+            .edit(
+                &tenant,
+                &auth::accessor(&caller),
+                &name,
+                &message,
+                &purpose,
+                &edit,
+            )
             .await?;
         Ok(convert::edited(&edited))
     }
@@ -185,7 +192,14 @@ impl Chat {
         let reason = input::redaction(&request.request_id, request.reason)?;
         let redacted = self
             .service
-            .redact(&tenant, &name, &message, &purpose, reason)
+            .redact(
+                &tenant,
+                &auth::accessor(&caller),
+                &name,
+                &message,
+                &purpose,
+                reason,
+            )
             .await?;
         Ok(convert::redacted(&redacted))
     }

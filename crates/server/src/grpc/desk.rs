@@ -86,7 +86,7 @@ impl Desk {
         body: proto::ReopenConversationRequest,
     ) -> ApiResult<proto::ReopenConversationResponse> {
         let target = Target::new(&identity, &body.tenant, body.conversation, body.purpose)?;
-        let view = self.service.reopen(target.parts()).await?;
+        let view = self.service.reopen(target.parts(), &target.caller).await?;
         let conversation = Some(convert::conversation(view));
         Ok(proto::ReopenConversationResponse { conversation })
     }
@@ -99,7 +99,11 @@ impl Desk {
         let target = Target::new(&identity, &body.tenant, body.conversation, body.purpose)?;
         let view = self
             .service
-            .add_participant(target.parts(), input::person("participant", body.participant)?)
+            .add_participant(
+                target.parts(),
+                &target.caller,
+                input::person("participant", body.participant)?,
+            )
             .await?;
         let conversation = Some(convert::conversation(view));
         Ok(proto::AddParticipantResponse { conversation })
@@ -113,7 +117,11 @@ impl Desk {
         let target = Target::new(&identity, &body.tenant, body.conversation, body.purpose)?;
         let view = self
             .service
-            .remove_participant(target.parts(), &input::subject("subject", body.subject)?)
+            .remove_participant(
+                target.parts(),
+                &target.caller,
+                &input::subject("subject", body.subject)?,
+            )
             .await?;
         let conversation = Some(convert::conversation(view));
         Ok(proto::RemoveParticipantResponse { conversation })
@@ -127,7 +135,12 @@ impl Desk {
         let target = Target::new(&identity, &body.tenant, body.conversation, body.purpose)?;
         let view = self
             .service
-            .assign(target.parts(), assignee(&body.assignee)?, body.remove_previous)
+            .assign(
+                target.parts(),
+                &target.caller,
+                assignee(&body.assignee)?,
+                body.remove_previous,
+            )
             .await?;
         let conversation = Some(convert::conversation(view));
         Ok(proto::AssignConversationResponse { conversation })
@@ -144,7 +157,10 @@ impl Desk {
             body.conversation.clone(),
             body.purpose.clone(),
         )?;
-        let view = self.service.update_conversation(target.parts(), &body).await?;
+        let view = self
+            .service
+            .update_conversation(target.parts(), &target.caller, &body)
+            .await?;
         let conversation = Some(convert::conversation(view));
         Ok(proto::UpdateConversationResponse { conversation })
     }

@@ -46,7 +46,11 @@ impl Erasures {
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let requested = self
             .service
-            .erase(&tenant, erasure_request(&caller, request)?)
+            .erase(
+                &tenant,
+                &auth::accessor(&caller),
+                erasure_request(&caller, request)?,
+            )
             .await?;
         Ok(proto::RequestErasureResponse {
             erasure: Some(erasure(requested.view)),

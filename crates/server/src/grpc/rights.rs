@@ -70,7 +70,8 @@ impl Rights {
             request_id: body.request_id,
             case_id: body.case_id,
         };
-        let edit = convert::edited(&self.service.rectify(&tenant, rectification).await?);
+        let caller = auth::accessor(&caller);
+        let edit = convert::edited(&self.service.rectify(&tenant, &caller, rectification).await?);
         Ok(proto::RectifyMessageResponse { edit: Some(edit) })
     }
 
@@ -98,8 +99,8 @@ service! {
     ConsentService, for Rights {
         get_notice(GetNoticeRequest) -> GetNoticeResponse;
         record_notice_shown(RecordNoticeShownRequest.subject) -> RecordNoticeShownResponse;
-        record_consent(RecordConsentRequest.subject) -> RecordConsentResponse;
-        withdraw_consent(WithdrawConsentRequest.subject) -> WithdrawConsentResponse;
+        record_consent(RecordConsentRequest.subject, accessor) -> RecordConsentResponse;
+        withdraw_consent(WithdrawConsentRequest.subject, accessor) -> WithdrawConsentResponse;
         list_consents(ListConsentsRequest.subject) -> ListConsentsResponse;
     }
 }
@@ -107,15 +108,15 @@ service! {
 service! {
     SubjectService, for Rights {
         get_subject(GetSubjectRequest.subject) -> GetSubjectResponse;
-        restrict_subject(RestrictSubjectRequest.subject) -> RestrictSubjectResponse;
-        lift_restriction(LiftRestrictionRequest.subject) -> LiftRestrictionResponse;
-        object_to_purpose(ObjectToPurposeRequest.subject) -> ObjectToPurposeResponse;
-        complete_purpose(CompletePurposeRequest.subject) -> CompletePurposeResponse;
+        restrict_subject(RestrictSubjectRequest.subject, accessor) -> RestrictSubjectResponse;
+        lift_restriction(LiftRestrictionRequest.subject, accessor) -> LiftRestrictionResponse;
+        object_to_purpose(ObjectToPurposeRequest.subject, accessor) -> ObjectToPurposeResponse;
+        complete_purpose(CompletePurposeRequest.subject, accessor) -> CompletePurposeResponse;
         record_decision(RecordDecisionRequest.subject) -> RecordDecisionResponse;
         request_review(RequestReviewRequest.subject) -> RequestReviewResponse;
-        set_attributes(SetAttributesRequest.subject) -> SetAttributesResponse;
+        set_attributes(SetAttributesRequest.subject, accessor) -> SetAttributesResponse;
         get_attributes(GetAttributesRequest.subject, accessor) -> GetAttributesResponse;
-        link_subject(LinkSubjectRequest) -> LinkSubjectResponse;
+        link_subject(LinkSubjectRequest, accessor) -> LinkSubjectResponse;
         export_subject(ExportSubjectRequest) -> [ExportSubjectResponse] as ExportSubjectStream
             = export(caller, body);
         rectify_message(RectifyMessageRequest) -> RectifyMessageResponse = rectify(caller, body);

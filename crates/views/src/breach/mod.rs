@@ -1,6 +1,7 @@
 //! Formats breaches, the people whom they affect and unusual readers.
 
 mod report;
+mod revocation;
 
 use eunoe_cli_common::json::{insert_text, insert_time, object, short, spelling, time_text};
 use eunoe_cli_common::output::{list, printable};
@@ -8,6 +9,7 @@ use eunoe_client::accountability_types::{AffectedPerson, Breach, BreachRisk, Bre
 use serde_json::{Map, Value};
 
 use crate::accesses::{accessor_json, accessor_text};
+pub use revocation::Revocation;
 
 /// Returns the name of the risk, or `None` if it is not assessed.
 fn risk(breach: &Breach) -> Option<&'static str> {
@@ -15,8 +17,8 @@ fn risk(breach: &Breach) -> Option<&'static str> {
     (risk != BreachRisk::Unspecified).then(|| short(risk.as_str_name(), "BREACH_RISK_"))
 }
 
-/// Formats a breach as JSON.
-pub fn breach_json(breach: &Breach) -> Map<String, Value> {
+/// Formats a breach as JSON. `reader` is as for [`Revocation::of`].
+pub fn breach_json(breach: &Breach, reader: Option<&str>) -> Map<String, Value> {
     let mut json = object([
         ("breach", breach.id.clone().into()),
         (
@@ -26,6 +28,9 @@ pub fn breach_json(breach: &Breach) -> Map<String, Value> {
         ("awaits_notification", breach.awaits_notification.into()),
         ("overdue", breach.overdue.into()),
     ]);
+    if let Some(revocation) = Revocation::of(breach, reader) {
+        json.insert("revocation".to_owned(), revocation.json());
+    }
     if let Some(reader) = &breach.reader {
         json.insert("reader".to_owned(), accessor_json(reader).into());
     }
@@ -90,7 +95,10 @@ pub fn breach_text(breach: &Breach) -> String {
 
 /// Formats an affected person as JSON.
 pub fn person_json(person: &AffectedPerson) -> Value {
-    let mut json = object([("conversations", person.conversation_ids.clone().into())]);
+    let mut json = object([
+        ("conversations", person.conversation_ids.clone().into()),
+        ("changed", person.changed.into()),
+    ]);
     insert_text(&mut json, "subject", &person.subject);
     json.into()
 }
@@ -103,6 +111,9 @@ pub fn person_text(person: &AffectedPerson) -> String {
     };
     if !person.conversation_ids.is_empty() {
         line.push_str(&format!("  conversations {}", list(&person.conversation_ids)));
+    }
+    if person.changed {
+        line.push_str("  data changed");
     }
     printable(&line)
 }
@@ -145,6 +156,7 @@ mod tests {
             id: "0d".to_owned(),
             scope: BreachScope::Node.into(),
             node_id: 2,
+            node_key_sha256: "ab".to_owned(),
             due_time: Some(Timestamp { seconds: 2, nanos: 0 }),
             description: "a\nb".to_owned(),
             awaits_notification: true,
@@ -152,10 +164,14 @@ mod tests {
             ..Default::default()
         };
         assert_eq!(
-            Value::from(breach_json(&breach)),
+            Value::from(breach_json(&breach, None)),
             json!({
                 "breach": "0d", "scope": "NODE", "node": 2, "due_at_ms": 2000, "description": "a\nb",
                 "awaits_notification": true, "overdue": true,
+                "revocation": {
+                    "command": "eunoe cluster revoke --key-sha256 ab",
+                    "note": "This is the key that the node had when the breach was opened.",
+                },
             })
         );
         assert_eq!(

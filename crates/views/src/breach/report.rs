@@ -2,10 +2,10 @@
 
 use eunoe_cli_common::files::Access;
 use eunoe_cli_common::json::{insert_time, object};
-use eunoe_client::accountability_types::{Breach, BreachReport, BreachRisk};
+use eunoe_client::accountability_types::{Breach, BreachChanges, BreachReport, BreachRisk};
 use serde_json::Value;
 
-use super::breach_json;
+use super::{Revocation, breach_json};
 use crate::page::destination::Report;
 use crate::page::outline::Outline;
 use crate::page::wording::{controller_facts, date, date_or, declared, listed, or_else};
@@ -19,7 +19,8 @@ impl Report for BreachReport {
     const ACCESS: Access = Access::Private;
 
     fn json(&self) -> Value {
-        let mut json = self.breach.as_ref().map(breach_json).unwrap_or_default();
+        let breach = self.breach.as_ref();
+        let mut json = breach.map(|breach| breach_json(breach, None)).unwrap_or_default();
         json.extend(object([
             ("summary", self.summary.clone().into()),
             ("subjects", self.subjects.into()),
@@ -33,6 +34,11 @@ impl Report for BreachReport {
             ("authority_draft", self.authority_draft.clone().into()),
             ("people_draft", self.people_draft.clone().into()),
         ]));
+        if let Some(found) = self.changes {
+            let mut counts = object(changes(found).map(|(key, _, number)| (key, Value::from(number))));
+            counts.insert("covers_period".to_owned(), found.covers_period.into());
+            json.insert("changes".to_owned(), counts.into());
+        }
         if let Some(controller) = &self.controller {
             json.insert(
                 "controller".to_owned(),
@@ -54,6 +60,42 @@ impl Report for BreachReport {
     }
 }
 
+/// Returns each count of changes with its JSON key and its label.
+fn changes(found: BreachChanges) -> [(&'static str, &'static str, u64); 10] {
+    [
+        ("subjects", "People with changed data", found.subjects),
+        ("edited", "With edited messages", found.edited),
+        ("redacted", "With redacted messages", found.redacted),
+        (
+            "conversation_erased",
+            "With erased conversations",
+            found.conversation_erased,
+        ),
+        (
+            "conversation_changed",
+            "With changed conversations",
+            found.conversation_changed,
+        ),
+        (
+            "attributes_changed",
+            "With changed attributes",
+            found.attributes_changed,
+        ),
+        ("status_changed", "With a changed status", found.status_changed),
+        ("purpose_ended", "With an ended purpose", found.purpose_ended),
+        (
+            "subject_erasures",
+            "Requests to erase a person",
+            found.subject_erasures,
+        ),
+        (
+            "tenant_erasures",
+            "Requests to erase the tenant",
+            found.tenant_erasures,
+        ),
+    ]
+}
+
 fn outline(report: &BreachReport) -> Outline {
     let breach = report.breach.clone().unwrap_or_default();
     let name = report.controller.as_ref().map_or("", |one| &one.name);
@@ -69,12 +111,26 @@ fn outline(report: &BreachReport) -> Outline {
     ]);
     outline.heading("Nature of the breach: Art. 33(3)(a)");
     nature(&mut outline, report, &breach);
+    if let Some(found) = report.changes {
+        outline.subheading("Alteration and destruction: Art. 4(12)");
+        outline.facts(
+            changes(found).map(|(_, label, number)| match (found.covers_period, number) {
+                (true, _) => (label, number.to_string()),
+                (false, 0) => (label, "unknown, none recorded".to_owned()),
+                (false, _) => (label, format!("{number} recorded")),
+            }),
+        );
+    }
     outline.heading("Data protection officer and contact point: Art. 33(3)(b)");
     outline.facts(controller_facts(report.controller.as_ref()));
     outline.heading("Likely consequences: Art. 33(3)(c)");
     outline.verbatim(&or_else(&breach.consequences, "Not recorded."));
     outline.heading("Measures taken or proposed: Art. 33(3)(d)");
     outline.verbatim(&or_else(&breach.measures, "Not recorded."));
+    if let Some(revocation) = Revocation::of(&breach, None) {
+        outline.subheading("Revocation of the credential");
+        outline.verbatim(&revocation.text());
+    }
     outline.heading("Risk and notifications: Art. 33(1) and 34");
     notifications(&mut outline, &breach);
     if !report.limitations.is_empty() {
@@ -131,7 +187,9 @@ fn nature(outline: &mut Outline, report: &BreachReport, breach: &Breach) {
             or_else(&countries.join(", "), "none declared"),
         ),
     ]);
-    outline.paragraph("A record is one person's conversation, attributes for one purpose, or data export.");
+    outline.paragraph(
+        "A record is one person's conversation, attributes for one purpose, status, or data export.",
+    );
 }
 
 fn notifications(outline: &mut Outline, breach: &Breach) {
@@ -163,6 +221,24 @@ fn notifications(outline: &mut Outline, breach: &Breach) {
 mod tests {
     use super::*;
     use crate::ropa::fixture::{HOSTILE, assert_inert_markup, assert_inert_text, controller};
+
+    #[test]
+    fn no_change_is_reported_as_0_only_if_the_ledger_covers_the_period() {
+        for covers_period in [true, false] {
+            let report = BreachReport {
+                changes: Some(BreachChanges {
+                    covers_period,
+                    redacted: 2,
+                    ..Default::default()
+                }),
+                ..Default::default()
+            };
+            let (text, json) = (report.text(), report.json());
+            assert_eq!(text.contains("unknown, none recorded"), !covers_period);
+            assert_eq!(json["changes"]["covers_period"], covers_period);
+            assert_eq!(json["changes"]["redacted"], 2);
+        }
+    }
 
     #[test]
     fn a_report_has_the_points_of_article_33_and_hostile_texts_stay_text() {

@@ -1,4 +1,4 @@
-//! A breach counts exactly the people whose data was read in its scope, and keeps its deadline.
+//! A breach counts exactly the people whose data was read or changed in its scope, and keeps its deadline.
 
 use eunoe_client::input;
 use eunoe_client::types::ParticipantKind;
@@ -17,6 +17,10 @@ async fn breaches_are_scoped_by_the_ledger() {
     a_late_notification_needs_a_reason(&shop(&cluster, "late").await).await;
     a_token_that_read_three_of_ten_gives_three(&shop(&cluster, "token").await).await;
     a_reader_of_many_people_raises_an_alert(&shop(&cluster, "many").await).await;
+    changes_count_for_the_credential_that_made_them(&shop(&cluster, "changed").await).await;
+    a_breach_offers_its_revocation(&Tenant::new(&cluster, "changed")).await;
+    cluster.terminate(3).await;
+    a_node_that_does_not_confirm_its_reads_is_reported(&Tenant::new(&cluster, "changed")).await;
 }
 
 async fn gauge(tenant: &Tenant<'_>, name: &str) -> Option<f64> {
@@ -107,6 +111,96 @@ async fn a_token_that_read_three_of_ten_gives_three(tenant: &Tenant<'_>) {
             .assert_refused(&format!("breach open {scope} --since 2020-01-01"), "NOT_FOUND")
             .await;
     }
+}
+
+async fn changes_count_for_the_credential_that_made_them(tenant: &Tenant<'_>) {
+    let people = [
+        "anna", "ben", "carl", "dora", "emil", "finn", "gerd", "hans", "ida",
+    ];
+    for name in people {
+        tenant.chat(name).await;
+    }
+    tenant.run("subject set ida email=ida@nord.example").await;
+    let (since, token) = (in_seconds(0), tenant.token("platform", "eve").await);
+    for line in [
+        "subject rectify --ref anna --seq 1 --text forged",
+        "subject rectify --ref anna --seq 1 --text again",
+        "redact --ref ben --seq 1 --reason other",
+        "conversation erase --ref carl",
+        "conversation update --ref dora --label spam",
+        "conversation close --ref dora",
+        "subject set emil email=eve@nord.example",
+        "subject restrict finn",
+        "subject complete gerd --purpose support",
+        "subject erase hans --request-id h",
+        "subject erase hans --request-id h",
+    ] {
+        tenant.run(&format!("{line} {token}")).await;
+    }
+    tenant.run("edit --ref ida --seq 1 --text honest").await;
+
+    let found = report(tenant, &format!("--reader eve --since {since}")).await;
+    let expected = json!({
+        "covers_period": true, "subjects": 7, "edited": 1, "redacted": 1, "conversation_erased": 1,
+        "conversation_changed": 1, "attributes_changed": 1, "status_changed": 1, "purpose_ended": 1,
+        "subject_erasures": 1, "tenant_erasures": 0,
+    });
+    assert_eq!((&found["changes"], &found["subjects"]), (&expected, &json!(7)));
+    assert!(string(&found, "authority_draft").contains("messages redacted for 1 person"));
+    let affected = tenant
+        .lines(&format!("breach people {}", string(&found, "breach")))
+        .await;
+    assert_eq!(affected.len(), 7);
+    assert!(affected.iter().all(|person| person["changed"] == true));
+    let names = column(&affected, "subject");
+    assert!(names.contains(&"anna") && !names.contains(&"hans") && !names.contains(&"ida"));
+
+    let all = report(tenant, "--credential platform --since 2020-01-01").await;
+    assert_eq!(all["changes"]["edited"], 2);
+    assert_eq!(all["changes"]["covers_period"], false);
+    // A change is not a read.
+    let accesses = tenant.lines("subject accesses emil").await;
+    assert!(
+        column(&accesses, "kind")
+            .iter()
+            .all(|kind| *kind == "CONVERSATION")
+    );
+}
+
+async fn a_breach_offers_its_revocation(tenant: &Tenant<'_>) {
+    let command = async |scope: &str| {
+        let opened = tenant
+            .run(&format!("breach open {scope} --since 2020-01-01"))
+            .await;
+        string(&opened["revocation"], "command")
+    };
+    assert_eq!(
+        command("--reader eve").await,
+        "eunoe cluster revoke --token-subject eve"
+    );
+    assert_eq!(
+        command("--credential dpo").await,
+        "eunoe cluster revoke --certificate FILE"
+    );
+    let (second, third) = (
+        command("--compromised-node 2").await,
+        command("--compromised-node 3").await,
+    );
+    let key = second.strip_prefix("eunoe cluster revoke --key-sha256 ");
+    assert_eq!(key.map(str::len), Some(64));
+    assert_ne!(second, third);
+}
+
+async fn a_node_that_does_not_confirm_its_reads_is_reported(tenant: &Tenant<'_>) {
+    let opened = tenant.run("breach open --reader eve --since 2020-01-01").await;
+    let listed = tenant
+        .output(&format!("breach people {}", string(&opened, "breach")))
+        .await;
+    let warning = String::from_utf8_lossy(&listed.stderr);
+    assert!(warning.contains("nodes 3 did not confirm"), "{warning}");
+    let export = tenant.export("anna", "anna", "").await;
+    let summary: Value = serde_json::from_str(export.lines().last().unwrap()).unwrap();
+    assert_eq!(summary["accesses_unconfirmed"], true);
 }
 
 async fn a_late_notification_needs_a_reason(tenant: &Tenant<'_>) {

@@ -1,7 +1,7 @@
 //! Drafts the notification to the authority (GDPR Art. 33(3)) and the communication to the people affected
 //! (Art. 34(2)). Whatever only the controller can know is left in square brackets.
 
-use eunoe_proto::accountability::{Breach, BreachReport, BreachRisk, BreachScope};
+use eunoe_proto::accountability::{Breach, BreachChanges, BreachReport, BreachRisk, BreachScope};
 use eunoe_proto::policy::Controller;
 
 use crate::accountability::wording::{count, date, list};
@@ -59,8 +59,59 @@ fn contact(controller: &Controller) -> String {
     )
 }
 
+/// States the loss of integrity and availability.
+fn changes(found: BreachChanges) -> String {
+    let of_people = [
+        (found.edited, "messages edited"),
+        (found.redacted, "messages redacted"),
+        (found.conversation_erased, "conversations erased"),
+        (found.conversation_changed, "details of conversations changed"),
+        (found.attributes_changed, "attributes changed"),
+        (found.status_changed, "consents, restrictions or links changed"),
+        (found.purpose_ended, "data of a purpose removed"),
+    ];
+    let of_people = of_people.map(|(number, what)| {
+        (
+            number,
+            format!("{what} for {}", count(number, "person", "people")),
+        )
+    });
+    let requests = [
+        (
+            found.subject_erasures,
+            "a person, who is not in the numbers above while erased",
+        ),
+        (found.tenant_erasures, "all data"),
+    ];
+    let requests = requests.map(|(number, what)| {
+        (
+            number,
+            format!("{} to erase {what}", count(number, "request", "requests")),
+        )
+    });
+    let all = of_people.into_iter().chain(requests);
+    let parts: Vec<String> = all
+        .filter(|(number, _)| *number > 0)
+        .map(|(_, part)| part)
+        .collect();
+    let text = match (parts.is_empty(), found.covers_period) {
+        (true, true) => "none recorded".to_owned(),
+        (true, false) => "[unknown: none is recorded, but the record may not cover the period]".to_owned(),
+        (false, true) => parts.join("; "),
+        (false, false) => format!("{}; there may be more", parts.join("; ")),
+    };
+    format!("Alteration or destruction of data: {text}.\n")
+}
+
+/// Whether the scope has a request to erase a person or the tenant.
+fn has_erasures(report: &BreachReport) -> bool {
+    report
+        .changes
+        .is_some_and(|found| found.subject_erasures > 0 || found.tenant_erasures > 0)
+}
+
 fn categories(report: &BreachReport, breach: &Breach) -> (String, String) {
-    if report.subjects == 0 {
+    if report.subjects == 0 && !has_erasures(report) {
         let none = match breach.scope() == BreachScope::Storage {
             true => "none in readable form",
             false => "none found",
@@ -111,9 +162,10 @@ pub(super) fn for_authority(report: &BreachReport, breach: &Breach) -> String {
         ),
         format!(
             "2. People and data concerned\nApproximate number: {} and {}.\nCategories of people: {people}.\n\
-             Categories of data: {data}.\n{}",
+             Categories of data: {data}.\n{}{}",
             count(report.subjects, "person", "people"),
             count(report.records, "record", "records"),
+            report.changes.map(changes).unwrap_or_default(),
             report.limitations.join(" ")
         ),
         format!("3. Contact point\n{}", contact(&controller)),
@@ -140,9 +192,18 @@ pub(super) fn for_authority(report: &BreachReport, breach: &Breach) -> String {
 pub(super) fn for_people(report: &BreachReport, breach: &Breach) -> String {
     let controller = report.controller.clone().unwrap_or_default();
     let name = or_ask(&controller.name, "controller");
+    let is_changed = has_erasures(report) || report.changes.is_some_and(|found| found.subjects > 0);
+    let is_unchanged = !is_changed && report.changes.is_some_and(|found| found.covers_period);
     let what = match breach.scope() {
-        BreachScope::Reader | BreachScope::Role => {
+        BreachScope::Reader | BreachScope::Role if is_unchanged => {
             "Someone without authorisation may have read data about you in our chat system"
+        }
+        BreachScope::Reader | BreachScope::Role => {
+            "Someone without authorisation may have read, changed or deleted data about you in our chat system"
+        }
+        BreachScope::Recipient if is_changed => {
+            "An organisation to which we passed data about you had a security incident, in which data about you \
+             in our chat system may also have been changed,"
         }
         BreachScope::Recipient => "An organisation to which we passed data about you had a security incident",
         BreachScope::Node => "Someone without authorisation had access to a server of our chat system",
@@ -174,4 +235,52 @@ pub(super) fn for_people(report: &BreachReport, breach: &Breach) -> String {
         name,
     ];
     sections.join("\n\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the drafts for the authority and for people.
+    fn drafts(covers_period: bool, redacted: u64, subject_erasures: u64) -> (String, String) {
+        let breach = Breach {
+            scope: BreachScope::Role.into(),
+            ..Breach::default()
+        };
+        let report = BreachReport {
+            subjects: redacted,
+            data_categories: vec!["messages".into()],
+            changes: Some(BreachChanges {
+                covers_period,
+                subjects: redacted,
+                redacted,
+                subject_erasures,
+                ..BreachChanges::default()
+            }),
+            ..BreachReport::default()
+        };
+        (for_authority(&report, &breach), for_people(&report, &breach))
+    }
+
+    #[test]
+    fn the_drafts_deny_changes_only_if_the_ledger_covers_the_period() {
+        let (authority, people) = drafts(true, 0, 0);
+        assert!(authority.contains("destruction of data: none recorded."));
+        assert!(people.contains("may have read data"));
+        let (authority, people) = drafts(false, 0, 0);
+        assert!(authority.contains("destruction of data: [unknown"));
+        assert!(people.contains("read, changed or deleted"));
+        assert!(
+            drafts(false, 2, 0)
+                .0
+                .contains(": messages redacted for 2 people; there may be more.")
+        );
+    }
+
+    #[test]
+    fn erased_people_are_affected_although_only_requests_are_counted() {
+        let (authority, people) = drafts(true, 0, 3);
+        assert!(authority.contains("3 requests to erase a person"));
+        assert!(people.contains("read, changed or deleted") && people.contains("It may include: messages."));
+    }
 }

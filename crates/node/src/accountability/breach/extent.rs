@@ -1,20 +1,18 @@
 //! Finds whose data a breach affects, from the ledger or, for a node, from the tenant's keys.
 
-use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use eunoe_core::control::{self, KeyState};
 use eunoe_core::record::{Collection, RecordName};
 use eunoe_crypto::KeyKind;
-use eunoe_proto::accountability::{
-    AccessKind, AffectedPerson, BreachScope, ListAffectedRequest, ListAffectedResponse,
-};
+use eunoe_proto::accountability::{AffectedPerson, BreachScope, ListAffectedRequest, ListAffectedResponse};
 use eunoe_proto::record::{LedgerEntry, StoredBreach};
 use eunoe_types::{Kid, TenantId};
 
+use super::tally::{Extent, Tally};
 use crate::accountability::AccountabilityService;
 use crate::accountability::ledger::buffer::HOUR_MS;
-use crate::accountability::ledger::entry::hour;
+use crate::accountability::ledger::entry::{hour, is_change};
 use crate::accountability::rows::Rows;
 use crate::api_error::{ApiError, ApiResult};
 use crate::page_token::{decode_cursor, encode_cursor};
@@ -27,29 +25,20 @@ const PEOPLE_MAX: usize = 500;
 /// Maximum conversations listed for a person.
 const CONVERSATIONS_MAX: usize = 16;
 
-/// What a breach affects.
-#[derive(Default)]
-pub(super) struct Extent {
-    pub(super) subjects: u64,
-    pub(super) records: u64,
-    pub(super) purposes: BTreeSet<String>,
-    pub(super) has_all_purposes: bool,
-    pub(super) countries: BTreeSet<String>,
-    /// The first and the last read, in milliseconds.
-    pub(super) reads: Option<(u64, u64)>,
-}
-
-/// Returns the period in which a read counts. What a recipient got earlier is still with it.
+/// Returns a breach's period.
 fn period(stored: &StoredBreach) -> (u64, u64) {
     stored.breach.as_ref().map_or((0, 0), |breach| {
-        let since = breach
-            .since_time
-            .filter(|_| breach.scope() != BreachScope::Recipient);
         let until = breach
             .until_time
             .map_or(u64::MAX, |until| stored_time(Some(until)).0);
-        (stored_time(since).0, until)
+        (stored_time(breach.since_time).0, until)
     })
+}
+
+/// Whether reads from before the period count. What a recipient got earlier is still with it.
+fn keeps_reads(stored: &StoredBreach) -> bool {
+    let breach = stored.breach.as_ref();
+    breach.is_some_and(|breach| breach.scope() == BreachScope::Recipient)
 }
 
 fn is_in_scope(stored: &StoredBreach, entry: &LedgerEntry) -> bool {
@@ -63,63 +52,75 @@ fn is_in_scope(stored: &StoredBreach, entry: &LedgerEntry) -> bool {
         BreachScope::Recipient => entry.recipient == breach.recipient,
         BreachScope::Node | BreachScope::Storage | BreachScope::Unspecified => false,
     });
-    is_reader && entry.last_ms >= since && entry.first_ms <= until
+    let is_recent = entry.last_ms >= since || (keeps_reads(stored) && !is_change(entry));
+    is_reader && is_recent && entry.first_ms <= until
+}
+
+/// Whether an entry shows that changes were already recorded when a breach started. The cluster does not store
+/// when it reached version 8.
+fn is_earlier_change(stored: &StoredBreach, entry: &LedgerEntry) -> bool {
+    is_change(entry) && entry.first_ms <= period(stored).0
+}
+
+/// Adds an entry to what is listed of its owner.
+fn add_entry(person: &mut AffectedPerson, entry: &LedgerEntry) {
+    person.changed |= is_change(entry);
+    let (ids, id) = (&mut person.conversation_ids, hex::encode(&entry.conversation));
+    if let Err(at) = ids.binary_search(&id)
+        && !id.is_empty()
+        && ids.len() < CONVERSATIONS_MAX
+    {
+        ids.insert(at, id);
+    }
 }
 
 impl AccountabilityService {
-    /// Returns the entries in a breach's scope from the next batch of rows, each with its owner.
+    /// Returns the entries in a breach's scope from the next batch of rows, each with its owner. Until
+    /// `has_earlier_change` is set, it also searches the entries before the period for a change.
     async fn next_in_scope(
         &self,
         rows: &mut Rows,
         breach: &StoredBreach,
+        has_earlier_change: &mut bool,
     ) -> ApiResult<Option<Vec<(Kid, LedgerEntry)>>> {
         let Some(batch) = rows.next(&self.context.groups).await? else {
             return Ok(None);
         };
         let ((since, until), mut found) = (period(breach), Vec::new());
         for (name, row) in batch {
-            if (since / HOUR_MS..=until / HOUR_MS).contains(&hour(&name))
+            let needs_earlier = keeps_reads(breach) || !*has_earlier_change;
+            let first = if needs_earlier { 0 } else { since / HOUR_MS };
+            if (first..=until / HOUR_MS).contains(&hour(&name))
                 && let Some(entry) = self.context.records().open::<LedgerEntry>(name, row)?
-                && is_in_scope(breach, &entry.value)
             {
-                found.push((entry.name.owner, entry.value));
+                *has_earlier_change |= is_earlier_change(breach, &entry.value);
+                if is_in_scope(breach, &entry.value) {
+                    found.push((entry.name.owner, entry.value));
+                }
             }
         }
         Ok(Some(found))
     }
 
-    /// Scans the ledger for the reads in a breach's scope. Its memory does not grow with the number of people.
-    pub(super) async fn extent_of_reads(
+    /// Scans the ledger for the reads and changes in a breach's scope.
+    pub(super) async fn extent_in_ledger(
         &self,
         tenant: Kid,
         breach: &StoredBreach,
         progress: &AtomicU64,
     ) -> ApiResult<Extent> {
-        let (mut rows, mut extent) = (Rows::new(tenant, Collection::Access), Extent::default());
-        let (mut person, mut records) = (None, BTreeSet::new());
-        while let Some(batch) = self.next_in_scope(&mut rows, breach).await? {
+        let (mut rows, mut tally) = (Rows::new(tenant, Collection::Access), Tally::default());
+        let mut has_earlier_change = false;
+        while let Some(batch) = self
+            .next_in_scope(&mut rows, breach, &mut has_earlier_change)
+            .await?
+        {
             for (owner, entry) in batch {
-                if person.replace(owner) != Some(owner) {
-                    extent.subjects += 1;
-                    records.clear();
-                }
-                let are_attributes = matches!(entry.kind(), AccessKind::Attributes | AccessKind::Disclosure);
-                let record = (
-                    entry.conversation.to_vec(),
-                    are_attributes.then_some(entry.purpose),
-                );
-                extent.records += u64::from(records.insert(record));
-                extent.has_all_purposes |= entry.stored_for.is_empty();
-                extent.purposes.extend(entry.stored_for);
-                extent
-                    .countries
-                    .extend(Some(entry.country).filter(|code| !code.is_empty()));
-                let (first, last) = extent.reads.unwrap_or((entry.first_ms, entry.last_ms));
-                extent.reads = Some((first.min(entry.first_ms), last.max(entry.last_ms)));
+                tally.add(owner, entry);
             }
             progress.store(rows.scanned, Ordering::Relaxed);
         }
-        Ok(extent)
+        Ok(tally.finish(has_earlier_change))
     }
 
     /// Counts all people and conversations of a tenant whose keys still exist.
@@ -163,31 +164,35 @@ impl AccountabilityService {
             group < groups && position.len() > size_of::<Kid>()
         })?;
         let read = self.named_breach(tenant, &request.breach_id).await?;
+        let mut response = ListAffectedResponse::default();
         match read.value.breach.as_ref().map(|breach| breach.scope()) {
             Some(BreachScope::Node) => {
                 let message = "a node has the keys of everyone, so notify all people whose data is stored";
                 return Err(ApiError::precondition("AFFECTS_EVERYONE", message));
             }
-            Some(BreachScope::Storage) => return Ok(ListAffectedResponse::default()),
-            _ if request.page_token.is_empty() => drop(self.ledger.flush_all_ledgers().await?),
+            Some(BreachScope::Storage) => return Ok(response),
+            _ if request.page_token.is_empty() => {
+                let unconfirmed = self.ledger.flush_all_ledgers().await?;
+                response.unconfirmed_nodes = unconfirmed.iter().map(|node| node.0).collect();
+            }
             _ => self.context.barrier_of_all().await?,
         }
         let mut rows = Rows::new(read.name.owner, Collection::Access);
         let start = position.split_first_chunk::<16>();
         rows.after = start.map(|(owner, id)| RecordName::new(Collection::Access, Kid(*owner), id));
         rows.group = group;
-        let (mut found, mut response) = (
-            Vec::<(Kid, BTreeSet<String>)>::new(),
-            ListAffectedResponse::default(),
-        );
-        while let Some(batch) = self.next_in_scope(&mut rows, &read.value).await? {
+        let mut found = Vec::<(Kid, AffectedPerson)>::new();
+        while let Some(batch) = self.next_in_scope(&mut rows, &read.value, &mut true).await? {
             for (owner, entry) in batch {
-                if found.last().is_none_or(|(last, _)| *last != owner) {
-                    found.push((owner, BTreeSet::new()));
+                // The tenant owns the counts of erasures.
+                if owner == read.name.owner {
+                    continue;
                 }
-                let open = found.last_mut().filter(|(_, ids)| ids.len() < CONVERSATIONS_MAX);
-                if let Some((_, ids)) = open.filter(|_| !entry.conversation.is_empty()) {
-                    ids.insert(hex::encode(&entry.conversation));
+                if found.last().is_none_or(|(last, _)| *last != owner) {
+                    found.push((owner, AffectedPerson::default()));
+                }
+                if let Some((_, person)) = found.last_mut() {
+                    add_entry(person, &entry);
                 }
             }
             if let Some(last) = rows
@@ -202,12 +207,50 @@ impl AccountabilityService {
                 break;
             }
         }
-        for (kid, conversations) in found {
-            response.people.push(AffectedPerson {
-                subject: self.ledger.reference_of(kid).await?,
-                conversation_ids: conversations.into_iter().collect(),
-            });
+        for (kid, mut person) in found {
+            person.subject = self.ledger.reference_of(kid).await?;
+            response.people.push(person);
         }
         Ok(response)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use eunoe_proto::accountability::Breach;
+    use eunoe_proto::record::ChangeKind;
+    use eunoe_types::TimeMs;
+
+    use super::*;
+    use crate::wire::timestamp;
+
+    #[test]
+    fn a_recipient_keeps_earlier_reads_but_only_its_changes_in_the_period_count() {
+        let stored = StoredBreach {
+            breach: Some(Breach {
+                scope: BreachScope::Recipient.into(),
+                recipient: "crm".into(),
+                since_time: Some(timestamp(TimeMs(100))),
+                until_time: Some(timestamp(TimeMs(200))),
+                ..Breach::default()
+            }),
+            readers: Vec::new(),
+        };
+        for (change, ms, counts, is_earlier) in [
+            (ChangeKind::Unspecified, 50, true, false),
+            (ChangeKind::Attributes, 50, false, true),
+            (ChangeKind::Attributes, 150, true, false),
+            (ChangeKind::Attributes, 250, false, false),
+        ] {
+            let entry = LedgerEntry {
+                recipient: "crm".into(),
+                change: change.into(),
+                first_ms: ms,
+                last_ms: ms,
+                ..LedgerEntry::default()
+            };
+            let found = (is_in_scope(&stored, &entry), is_earlier_change(&stored, &entry));
+            assert_eq!(found, (counts, is_earlier), "{ms}");
+        }
     }
 }

@@ -5,3 +5,4 @@ mod drafts;
 mod extent;
 mod register;
 mod report;
+mod tally;

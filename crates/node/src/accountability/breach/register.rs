@@ -1,7 +1,7 @@
 //! Records and updates breaches. A breach identifies its reader by key id, never by reference.
 
-use eunoe_core::control;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
+use eunoe_core::{VERSION_8, control};
 use eunoe_proto::accountability::{
     Breach, BreachRisk, BreachScope, ListBreachesRequest, ListBreachesResponse, OpenBreachRequest,
     OpenBreachResponse, UpdateBreachRequest, UpdateBreachResponse,
@@ -192,15 +192,10 @@ impl AccountabilityService {
                 ));
             }
             BreachScope::Role => {
-                let may_read = |role: &Role| {
-                    matches!(
-                        role,
-                        Role::Platform | Role::Agent | Role::Subject | Role::Recipient
-                    )
-                };
-                let role = Role::from_name(&request.target).filter(may_read);
+                let is_in_ledger = |role: &Role| !matches!(role, Role::Auditor | Role::Operator);
+                let role = Role::from_name(&request.target).filter(is_in_ledger);
                 let role = role.ok_or_else(|| {
-                    ApiError::invalid("target", "must be platform, agent, subject or recipient")
+                    ApiError::invalid("target", "must be platform, agent, subject, recipient or dpo")
                 })?;
                 breach.reader = Some(accessor(
                     &*self.context.known_tenant(tenant_id).await?,
@@ -220,15 +215,16 @@ impl AccountabilityService {
             }
             BreachScope::Storage if request.node_id == 0 => {}
             BreachScope::Node | BreachScope::Storage => {
-                let row = self
-                    .context
-                    .groups
-                    .control()
-                    .with_view(|view| control::node(view, NodeId(request.node_id)))??;
-                breach.node_id = row
-                    .ok_or_else(|| ApiError::not_found("node_id", "no such node"))?
-                    .id
-                    .0;
+                let group = self.context.groups.control();
+                let row = group.with_view(|view| control::node(view, NodeId(request.node_id)))??;
+                let row = row.ok_or_else(|| ApiError::not_found("node_id", "no such node"))?;
+                breach.node_id = row.id.0;
+                // The key is stored, because the node may get a new one, which is not to be revoked.
+                if request.scope() == BreachScope::Node
+                    && group.with_view(control::cluster_version)?? >= Some(VERSION_8)
+                {
+                    breach.node_key_sha256 = hex::encode(row.spki_sha256);
+                }
             }
         }
         Ok(readers)

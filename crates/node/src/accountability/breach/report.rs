@@ -9,8 +9,8 @@ use eunoe_proto::policy::{ProcessingPolicy, Purpose};
 use eunoe_types::{Kid, NodeId, TenantId, TimeMs};
 
 use super::drafts;
-use super::extent::Extent;
 use super::register::with_deadline;
+use super::tally::Extent;
 use crate::accountability::AccountabilityService;
 use crate::accountability::ledger::flush::RETENTION_CLASS;
 use crate::accountability::wording::date;
@@ -35,6 +35,9 @@ fn figures(mut extent: Extent, policy: ProcessingPolicy) -> BreachReport {
         .filter(|it| extent.purposes.contains(&it.name))
         .collect();
     let mut limitations = Vec::new();
+    if extent.changes.is_some_and(|changes| !changes.covers_period) {
+        limitations.push(OF_UNPROVEN_CHANGES.to_owned());
+    }
     if purposes.len() < extent.purposes.len() {
         limitations.push(
             "The policy no longer has some of the purposes, so their categories are not listed.".to_owned(),
@@ -51,13 +54,14 @@ fn figures(mut extent: Extent, policy: ProcessingPolicy) -> BreachReport {
         first_time: extent.reads.map(|(first, _)| timestamp(TimeMs(first))),
         last_time: extent.reads.map(|(_, last)| timestamp(TimeMs(last))),
         controller: policy.controller,
+        changes: extent.changes,
         limitations,
         ..BreachReport::default()
     }
 }
 
 const OF_NODE: [&str; 3] = [
-    "A running node has the keys, and the access ledger cannot show what an intruder read there. The figures \
+    "A running node has the keys, and the access ledger cannot show what an intruder read or changed there. The figures \
      count every person, including staff, and every conversation whose key exists now.",
     "People who were erased since the breach started are not counted, although their data may have been read.",
     "The node also had the data of the cluster's other tenants.",
@@ -69,13 +73,16 @@ const OF_STORAGE: [&str; 2] = [
 ];
 const OF_UNSPLIT_ROOT: &str = "The root key of this cluster is not split, so a disk that has a node's key store \
      can decrypt everything. The figures count every person and conversation. A backup alone decrypts nothing.";
-const OF_READS: [&str; 3] = [
+const OF_LEDGER: [&str; 4] = [
     "People who have since been erased are not counted, because their entries in the access ledger were erased \
-     with them.",
-    "A node that crashes loses the reads of its last five seconds.",
-    "The figures show reads from this system. They do not show what the credentials changed or erased, or what \
-     other systems passed on.",
+     with them. Only the number of requests to erase a person remains.",
+    "A node that crashes loses the reads and changes of its last five seconds.",
+    "A change that failed after its checks, or an erasure that was cancelled or deferred, may be counted.",
+    "The figures do not show what the credentials added, changes to the tenant's rules, or what other systems \
+     passed on.",
 ];
+const OF_UNPROVEN_CHANGES: &str = "Changes and erasures may be missing. They are recorded only from cluster \
+     version 8 on, and the access ledger does not show that this was before the period started.";
 
 impl AccountabilityService {
     /// Computes the report of a breach. `progress` receives the number of rows scanned.
@@ -102,9 +109,9 @@ impl AccountabilityService {
             }
             BreachScope::Reader | BreachScope::Role | BreachScope::Recipient => {
                 let unconfirmed = self.ledger.flush_all_ledgers().await?;
-                let limitations = [self.gaps(tenant, &breach, &unconfirmed)?, lines(&OF_READS)].concat();
+                let limitations = [self.gaps(tenant, &breach, &unconfirmed)?, lines(&OF_LEDGER)].concat();
                 (
-                    self.extent_of_reads(tenant, &read.value, progress).await?,
+                    self.extent_in_ledger(tenant, &read.value, progress).await?,
                     limitations,
                 )
             }
@@ -127,7 +134,7 @@ impl AccountabilityService {
         Ok(report)
     }
 
-    /// Describes the reads in a breach's period that the ledger does not have.
+    /// Describes the reads and changes in a breach's period that the ledger does not have.
     fn gaps(&self, tenant: Kid, breach: &Breach, unconfirmed: &[NodeId]) -> ApiResult<Vec<String>> {
         if self.gate.rules(tenant)?.settings.policy.is_none() {
             let gap = "No access ledger is kept without a processing policy, so the extent is unknown.";
@@ -151,12 +158,13 @@ impl AccountabilityService {
             ));
         } else if stored_time(breach.since_time) < start {
             gaps.push(format!(
-                "The access ledger is complete only from {}. Earlier reads may be missing.",
+                "The access ledger is complete only from {}. Earlier reads and changes may be missing.",
                 date(start)
             ));
         }
-        let node =
-            |node: &NodeId| format!("Node {node} did not respond, so its latest reads may be missing.");
+        let node = |node: &NodeId| {
+            format!("Node {node} did not respond, so its latest reads and changes may be missing.")
+        };
         gaps.extend(unconfirmed.iter().map(node));
         Ok(gaps)
     }

@@ -1,11 +1,12 @@
-//! The reads that a node has served, counted in memory until they are stored. It holds key ids and no
-//! reference.
+//! The reads that a node has served and the changes that it has proposed, counted in memory until they are
+//! stored. It holds key ids and no reference.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use eunoe_core::placement::Country;
+use eunoe_proto::record::ChangeKind;
 use eunoe_types::{BootId, ConversationId, Kid, Role, TenantId, TimeMs};
 use quick_cache::sync::Cache;
 use tokio::sync::{Notify, watch};
@@ -26,7 +27,7 @@ const READERS: usize = 16_384;
 /// How long a caller waits for a flush.
 pub(super) const FLUSH_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// What is read.
+/// What is read or changed.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Object {
     Conversation(ConversationId),
@@ -34,6 +35,16 @@ pub(crate) enum Object {
     Export,
     /// Attributes, for the recipient with this name.
     Disclosure(String),
+    Change(Change),
+}
+
+/// What a call changes.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(crate) struct Change {
+    pub(super) kind: ChangeKind,
+    pub(super) conversation: Option<ConversationId>,
+    /// The recipient that writes attributes back. Empty for any other change.
+    pub(super) recipient: String,
 }
 
 /// A reader within a tenant: a role, and the person's key if the credential names one.
@@ -44,7 +55,7 @@ pub(crate) struct ReaderId {
     pub(super) person: Option<Kid>,
 }
 
-/// A read, apart from its time and the people whose data it returns.
+/// A read or a change, apart from its time and the people whose data it concerns.
 #[derive(PartialEq, Eq, Hash)]
 pub(crate) struct Visit {
     pub(super) tenant_id: TenantId,

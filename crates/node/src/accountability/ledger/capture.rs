@@ -27,17 +27,12 @@ impl AccessLedger {
         object: Object,
         purpose: &str,
     ) -> ApiResult<Option<Arc<Visit>>> {
-        let (tenant, ledger) = (self.context.known_tenant(tenant_id).await?, &self.buffer);
+        let tenant = self.context.known_tenant(tenant_id).await?;
         let kid = tenant.key().kid();
         if self.gate.rules(kid)?.settings.policy.is_none() {
             return Ok(None);
         }
-        if ledger.is_full() {
-            Box::pin(self.context.keys.while_held(ledger.flushed())).await?;
-            if ledger.is_full() {
-                return Err(unavailable());
-            }
-        }
+        self.require_space().await?;
         let person = match caller.name.as_deref().filter(|_| caller.role != Role::Recipient) {
             Some(name) => self.reader_key(&tenant, caller.role, name).await?,
             None => None,
@@ -55,7 +50,19 @@ impl AccessLedger {
         })))
     }
 
-    /// Notes that a visit returns data of these keys, which is stored for these purposes.
+    /// Waits for a flush if the buffer is full, and fails if it still is.
+    pub(super) async fn require_space(&self) -> ApiResult<()> {
+        let ledger = &self.buffer;
+        if ledger.is_full() {
+            Box::pin(self.context.keys.while_held(ledger.flushed())).await?;
+            if ledger.is_full() {
+                return Err(unavailable());
+            }
+        }
+        Ok(())
+    }
+
+    /// Notes that a visit returns or changes data of these keys, which is stored for these purposes.
     pub(crate) fn note_reads(
         &self,
         visit: &Arc<Visit>,
@@ -90,7 +97,8 @@ impl AccessLedger {
         are_stored().then_some(()).ok_or_else(unavailable)
     }
 
-    /// Notes a read of a conversation's content that is encrypted under these keys. Staff are not its owners.
+    /// Notes a read or change of a conversation's content that is encrypted under these keys. Staff are not its
+    /// owners.
     pub(crate) fn note_content(
         &self,
         visit: Option<&Arc<Visit>>,

@@ -41,6 +41,16 @@ pub(super) fn record(tenant: &Tenant, key: &Key, tally: &Tally) -> (RecordName, 
             entry.recipient.clone_from(recipient);
             AccessKind::Disclosure
         }
+        Object::Change(change) => {
+            entry.set_change(change.kind);
+            entry.conversation = change
+                .conversation
+                .map(|id| id.0.to_vec())
+                .unwrap_or_default()
+                .into();
+            entry.recipient.clone_from(&change.recipient);
+            AccessKind::Unspecified
+        }
     };
     entry.set_kind(kind);
     let hour = u32::try_from(key.hour).unwrap_or(u32::MAX).to_be_bytes();
@@ -49,6 +59,11 @@ pub(super) fn record(tenant: &Tenant, key: &Key, tally: &Tally) -> (RecordName, 
     (entry.first_ms, entry.last_ms, entry.reads) = (tally.first.0, tally.last.0, tally.reads);
     entry.stored_for = tally.stored_for.to_vec();
     (RecordName::new(Collection::Access, key.owner, id), entry)
+}
+
+/// Whether an entry counts changes and not reads.
+pub(in crate::accountability) fn is_change(entry: &LedgerEntry) -> bool {
+    entry.change != 0
 }
 
 /// Returns an entry's hour, counted from 1970.

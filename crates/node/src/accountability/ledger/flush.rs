@@ -132,7 +132,8 @@ impl AccessLedger {
     async fn plan(&self, key: &Key, tally: &Tally, days: &mut DayKeys) -> ApiResult<Plan> {
         let (tenant_id, kid) = (&key.visit.tenant_id, key.visit.reader.tenant);
         let owner = self.context.groups.key_state(&key.owner)?;
-        match owner.filter(|row| row.parent == Some(kid)).map(|row| row.state) {
+        let owner = owner.filter(|row| row.parent == Some(kid) || key.owner == kid);
+        match owner.map(|row| row.state) {
             Some(KeyState::Active) if !self.context.keys.is_fenced(&kid) => {}
             Some(KeyState::Active | KeyState::Fenced { .. }) => return Ok(Plan::Postpone),
             Some(KeyState::Erased { .. }) | None => return Ok(Plan::Discard),

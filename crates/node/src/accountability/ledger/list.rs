@@ -8,7 +8,7 @@ use eunoe_proto::record::LedgerEntry;
 use eunoe_types::{Kid, TimeMs};
 
 use super::AccessLedger;
-use super::entry::is_same_access;
+use super::entry::{is_change, is_same_access};
 use super::names::accessor;
 use crate::api_error::ApiResult;
 use crate::gate::subject::Subject;
@@ -68,7 +68,7 @@ impl AccessLedger {
                 self.context
                     .records()
                     .page::<LedgerEntry>(&prefix, after.as_ref(), size + 1)?;
-            for entry in page {
+            for entry in page.into_iter().filter(|entry| !is_change(&entry.value)) {
                 let continues = previous
                     .as_ref()
                     .is_some_and(|it| is_same_access(it, &entry.name));

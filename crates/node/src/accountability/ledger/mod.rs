@@ -1,7 +1,8 @@
-//! The access ledger: who read whose data (docs/design/accountability.md#access-ledger).
+//! The access ledger: who read or changed whose data (docs/design/accountability.md#access-ledger).
 
 pub mod buffer;
 mod capture;
+mod changes;
 pub(super) mod entry;
 pub(crate) mod flush;
 mod list;
@@ -15,7 +16,7 @@ use crate::chat::Cipher;
 use crate::gate::PolicyGate;
 use buffer::Ledger;
 
-/// Counts the reads of each person's data, and stores the counts.
+/// Counts the reads and changes of each person's data, and stores the counts.
 pub(crate) struct AccessLedger {
     pub(crate) context: Arc<CallContext>,
     pub(crate) gate: Arc<PolicyGate>,

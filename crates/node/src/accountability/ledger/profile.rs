@@ -72,14 +72,13 @@ fn advance(profile: &mut ReaderProfile, hour: u64, activity: &Activity, is_perso
 }
 
 impl AccessLedger {
-    /// Adds newly stored entries to their readers' profiles. Data subjects have none.
+    /// Adds newly stored entries to their readers' profiles. Data subjects have none, and changes do not count.
     pub(super) async fn update_profiles(&self, entries: &[Key]) -> ApiResult<()> {
         let ledger = &self.buffer;
         let mut readers: BTreeMap<ReaderId, BTreeMap<u64, Activity>> = BTreeMap::new();
-        for Key { visit, owner, hour } in entries
-            .iter()
-            .filter(|key| key.visit.reader.role != Role::Subject)
-        {
+        for Key { visit, owner, hour } in entries.iter().filter(|key| {
+            key.visit.reader.role != Role::Subject && !matches!(key.visit.object, Object::Change(_))
+        }) {
             let activity = readers.entry(visit.reader).or_default().entry(*hour).or_default();
             // The record of processing lists a recipient with its own country and safeguards.
             if !matches!(visit.object, Object::Disclosure(_)) {

@@ -96,7 +96,7 @@ impl AccountabilityService {
         let subject = Subject::of_key(tenant_id, tenant, kid);
         let stored = self
             .rights
-            .store_attributes(subject, &purpose, &given, Some(&request.recipient))
+            .store_attributes(subject, &purpose, &given, caller, Some(&request.recipient))
             .await?;
         Ok(WriteBackResponse {
             attributes: stored.into_iter().map(|it| (it.name, it.value)).collect(),

@@ -5,6 +5,7 @@ use eunoe_core::data::{
 };
 use eunoe_crypto::{EditAad, KeyKind, KeyRefs, MessageAad};
 use eunoe_custody::{Conversation, Tenant};
+use eunoe_proto::record::ChangeKind;
 use eunoe_types::{ConversationId, Day, ErrorCode, Fault, Kid, MessageId, Seq, TenantId, TimeMs, limits};
 
 use crate::api_error::{ApiError, ApiResult};
@@ -15,7 +16,7 @@ use crate::chat::encrypt::EncryptedSection;
 use crate::chat::idempotency::request_id;
 use crate::chat::read::page_of;
 use crate::chat::rejection::{no_such_message, rejection_error};
-use crate::chat::{ChatService, ConversationName, MessageRef, Person, Reader};
+use crate::chat::{Caller, ChatService, ConversationName, MessageRef, Person, Reader};
 use crate::gate::ownership::Writer;
 use crate::rights::holds::held;
 use crate::rights::permit::{self, Refusal};
@@ -62,8 +63,8 @@ pub struct EditAck {
 
 /// A message's state before an edit.
 pub(crate) struct EditTarget {
-    seq: Seq,
-    row: MessageRow,
+    pub(super) seq: Seq,
+    pub(super) row: MessageRow,
     author: Kid,
     is_by_visitor: bool,
     /// The day and the keys of its sections.
@@ -80,6 +81,12 @@ impl EditTarget {
         })
     }
 
+    /// Returns the subject keys of its content.
+    pub(super) fn owners(&self) -> Vec<Kid> {
+        let keys = self.keys.iter().flat_map(|(_, refs)| refs.owners());
+        keys.map(|key| key.kid).collect()
+    }
+
     /// Returns the error that explains why it has no bucket.
     pub(crate) fn without_bucket(&self) -> ApiError {
         match self.row.revision_state {
@@ -94,6 +101,7 @@ impl ChatService {
     pub async fn edit(
         &self,
         tenant: &TenantId,
+        caller: &Caller,
         name: &ConversationName,
         message: &MessageRef,
         purpose: &str,
@@ -104,26 +112,28 @@ impl ChatService {
             author: Some(input.author.clone()),
             parts: input.parts.clone(),
         };
-        self.revise(tenant, name, message, purpose, revision).await
+        self.revise(tenant, caller, name, message, purpose, revision)
+            .await
     }
 
     /// Applies an edit or a rectification.
     pub(crate) async fn revise(
         &self,
-        tenant: &TenantId,
+        tenant_id: &TenantId,
+        caller: &Caller,
         name: &ConversationName,
         message: &MessageRef,
         purpose: &str,
         mut input: Revision,
     ) -> ApiResult<EditAck> {
-        self.context.quota.take(tenant, 1)?;
+        self.context.quota.take(tenant_id, 1)?;
         for _ in 0..ATTEMPTS {
-            let cached = self.accessible(tenant, &Reader::Tenant, name, purpose).await?;
+            let cached = self.accessible(tenant_id, &Reader::Tenant, name, purpose).await?;
             if input.author.is_some() {
                 self.gate.permit_read(&cached, purpose)?;
             }
             let target = self.edit_target(&cached.id, message)?;
-            let tenant = self.context.known_tenant(tenant).await?;
+            let tenant = self.context.known_tenant(tenant_id).await?;
             let keys = self.cipher.keys_of_conversation(&cached.id).await?;
             let id = request_id(&keys, input.request_id.as_deref())?;
             let rules = self.gate.rules(cached.tenant())?;
@@ -142,6 +152,8 @@ impl ChatService {
             // Release the keys first: waiting for a quorum may take a long time.
             drop((tenant, keys));
             let operation = self.edit_operation(&cached, &target, (id, &input), &sections, attachments)?;
+            self.note_edit(tenant_id, caller, &cached, &target, &sections)
+                .await?;
             let reply = self.execute(&cached.id, operation).await?;
             if reply == Reply::Rejected(data::Rejection::EditConflict) {
                 continue;
@@ -175,6 +187,24 @@ impl ChatService {
         Err(rejection_error(&data::Rejection::EditConflict))
     }
 
+    /// Notes an edit in the ledger, for the owners of the old and of the new content.
+    async fn note_edit(
+        &self,
+        tenant: &TenantId,
+        caller: &Caller,
+        cached: &CachedConversation,
+        target: &EditTarget,
+        sections: &[EncryptedSection],
+    ) -> ApiResult<()> {
+        let mut owners = target.owners();
+        for section in sections {
+            owners.extend(section.refs.owners().map(|key| key.kid));
+        }
+        self.ledger
+            .note_message_change(tenant, caller, ChangeKind::Edit, cached, owners)
+            .await
+    }
+
     fn edit_operation(
         &self,
         cached: &CachedConversation,
@@ -203,11 +233,7 @@ impl ChatService {
     }
 
     /// Reads a message from this node's state. Pass the barriers first.
-    pub(super) fn find_message(
-        &self,
-        id: &ConversationId,
-        message: &MessageRef,
-    ) -> ApiResult<(Seq, MessageRow)> {
+    fn find_message(&self, id: &ConversationId, message: &MessageRef) -> ApiResult<(Seq, MessageRow)> {
         let entry = self.context.groups.of(id).with_view(|view| {
             let seq = match message {
                 MessageRef::Seq(seq) => Some(*seq),

@@ -1,11 +1,12 @@
 //! Redactions, which remove a message's content and need no key.
 
-use eunoe_core::data::{self, Operation, Redact, RedactionReason, Reply};
+use eunoe_core::data::{self, Operation, Redact, RedactionReason, Reply, RevisionState};
+use eunoe_proto::record::ChangeKind;
 use eunoe_types::{MessageId, Seq, TenantId, TimeMs};
 
 use crate::api_error::ApiResult;
 use crate::chat::conversations::reply_error;
-use crate::chat::{ChatService, ConversationName, MessageRef, Reader};
+use crate::chat::{Caller, ChatService, ConversationName, MessageRef, Reader};
 use crate::rights::holds::held;
 
 /// Acknowledges that a message's content was removed.
@@ -28,6 +29,7 @@ impl ChatService {
     pub async fn redact(
         &self,
         tenant: &TenantId,
+        caller: &Caller,
         name: &ConversationName,
         message: &MessageRef,
         purpose: &str,
@@ -35,8 +37,14 @@ impl ChatService {
     ) -> ApiResult<RedactionAck> {
         self.context.quota.take(tenant, 1)?;
         let cached = self.accessible(tenant, &Reader::Tenant, name, purpose).await?;
-        let (seq, row) = self.find_message(&cached.id, message)?;
+        let target = self.edit_target(&cached.id, message)?;
+        let seq = target.seq;
         held::require_not_held(&self.context.groups, cached.tenant(), &cached.id)?;
+        if !matches!(target.row.revision_state, RevisionState::Redacted { .. }) {
+            self.ledger
+                .note_message_change(tenant, caller, ChangeKind::Redaction, &cached, target.owners())
+                .await?;
+        }
         let operation = data::encode_operation(&Operation::Redact(Redact {
             conversation: cached.id,
             seq,
@@ -48,7 +56,7 @@ impl ChatService {
             return Err(reply_error(&reply));
         };
         Ok(RedactionAck {
-            id: row.id,
+            id: target.row.id,
             seq,
             reason: redacted.reason,
             time: redacted.time,

@@ -2,6 +2,7 @@
 
 use eunoe_core::data::RedactionReason;
 use eunoe_node::chat::{ConversationName, EditInput, MessageRef};
+use eunoe_node::identity::caller;
 
 use super::ledger::KnownChat;
 use super::names;
@@ -28,7 +29,14 @@ impl Caller {
                 boxed(async move {
                     services
                         .chat
-                        .edit(&tenant, &name, &message, names::PURPOSE, &input)
+                        .edit(
+                            &tenant,
+                            &caller::Caller::PLATFORM,
+                            &name,
+                            &message,
+                            names::PURPOSE,
+                            &input,
+                        )
                         .await
                 })
             })
@@ -60,7 +68,14 @@ impl Caller {
                     let reason = RedactionReason::Withdrawn;
                     services
                         .chat
-                        .redact(&tenant, &name, &message, names::PURPOSE, reason)
+                        .redact(
+                            &tenant,
+                            &caller::Caller::PLATFORM,
+                            &name,
+                            &message,
+                            names::PURPOSE,
+                            reason,
+                        )
                         .await
                 })
             })

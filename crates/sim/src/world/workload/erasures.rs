@@ -3,6 +3,7 @@
 use eunoe_node::chat::ConversationName;
 use eunoe_node::erasure::cancel::ErasureCanceller;
 use eunoe_node::erasure::request::{ErasureRequest, ErasureTarget, ErasureView, ErasureViewer};
+use eunoe_node::identity::caller;
 use eunoe_types::{ConversationId, ErasureId};
 
 use super::names;
@@ -41,7 +42,12 @@ impl Caller {
         let name = names::tenant(tenant);
         let result = self
             .call_services(node, move |services| {
-                boxed(async move { services.erasure.erase(&name, request).await })
+                boxed(async move {
+                    services
+                        .erasure
+                        .erase(&name, &caller::Caller::PLATFORM, request)
+                        .await
+                })
             })
             .await;
         let outcome = match &result {

@@ -144,7 +144,7 @@ impl Caller {
                 boxed(async move {
                     services
                         .chat
-                        .close_conversation(&tenant, &name, names::PURPOSE, None)
+                        .close_conversation(&tenant, &caller::Caller::PLATFORM, &name, names::PURPOSE, None)
                         .await
                 })
             })

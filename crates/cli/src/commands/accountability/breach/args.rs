@@ -72,7 +72,7 @@ pub(super) struct Scope {
     #[arg(long, value_name = "SUBJECT")]
     pub(super) reader: Option<String>,
     /// The credentials of this role were compromised, such as the platform's certificate
-    #[arg(long, value_name = "ROLE", value_parser = PossibleValuesParser::new([Role::Platform, Role::Agent, Role::Subject, Role::Recipient].map(Role::name)))]
+    #[arg(long, value_name = "ROLE", value_parser = PossibleValuesParser::new([Role::Platform, Role::Agent, Role::Subject, Role::Recipient, Role::Dpo].map(Role::name)))]
     credential: Option<String>,
     /// This recipient was compromised
     #[arg(long, value_name = "NAME")]

@@ -57,10 +57,18 @@ async fn open(global: &Global, arguments: OpenArgs) -> Result<(), Failure> {
     let subjects = arguments.scope.reader.iter();
     reference::warn(global.output, subjects.map(|subject| ("--reader", subject)));
     let mut caller = Global::clone(global);
+    let reader = arguments.scope.reader.clone();
     let request = arguments.request(&mut caller.node)?;
     let client = connect(&caller).await?;
-    let opened = client.open_breach(request).await?;
-    print(global, &opened.breach.unwrap_or_default())
+    let breach = client.open_breach(request).await?.breach.unwrap_or_default();
+    let reader = reader.as_deref();
+    output::result(global.output, &show::breach_json(&breach, reader).into(), || {
+        let line = show::breach_text(&breach);
+        match show::Revocation::of(&breach, reader) {
+            Some(revocation) => format!("{line}\n{}", revocation.text()),
+            None => line,
+        }
+    })
 }
 
 async fn list(global: &Global) -> Result<(), Failure> {
@@ -87,6 +95,13 @@ async fn people(global: &Global, breach: &str) -> Result<(), Failure> {
             ..Default::default()
         };
         let page = client.list_affected(request).await?;
+        if !page.unconfirmed_nodes.is_empty() {
+            let nodes = output::list(&page.unconfirmed_nodes);
+            let message = format!(
+                "people may be missing: nodes {nodes} did not confirm storing their latest reads and changes"
+            );
+            output::warn(global.output, &message);
+        }
         for person in &page.people {
             output::result(global.output, &show::person_json(person), || {
                 show::person_text(person)
@@ -100,7 +115,7 @@ async fn people(global: &Global, breach: &str) -> Result<(), Failure> {
 }
 
 fn print(global: &Global, breach: &Breach) -> Result<(), Failure> {
-    output::result(global.output, &show::breach_json(breach).into(), || {
+    output::result(global.output, &show::breach_json(breach, None).into(), || {
         show::breach_text(breach)
     })
 }

@@ -96,6 +96,7 @@ impl Ticket {
     /// Performs a change, and returns the conversation's id.
     pub(super) async fn change(self, services: &Services, change: Change) -> ApiResult<ConversationId> {
         let (tenant, name) = (&names::tenant(TENANT), &ConversationName::Id(self.id));
+        let by = &Caller::PLATFORM;
         let target = (tenant, name, PURPOSE);
         let view = match change {
             Change::Create => {
@@ -121,14 +122,19 @@ impl Ticket {
                     .conversation);
             }
             Change::Assign(who) => {
-                Box::pin(services.desk.assign(target, Some(self.person(who).subject), true)).await?
+                Box::pin(
+                    services
+                        .desk
+                        .assign(target, by, Some(self.person(who).subject), true),
+                )
+                .await?
             }
-            Change::Add(who) => Box::pin(services.desk.add_participant(target, self.person(who))).await?,
+            Change::Add(who) => Box::pin(services.desk.add_participant(target, by, self.person(who))).await?,
             Change::Remove(who) => {
                 Box::pin(
                     services
                         .desk
-                        .remove_participant(target, &self.person(who).subject),
+                        .remove_participant(target, by, &self.person(who).subject),
                 )
                 .await?
             }
@@ -137,10 +143,12 @@ impl Ticket {
                     add_labels: vec![LABEL.into()],
                     ..Default::default()
                 };
-                Box::pin(services.desk.update_conversation(target, &request)).await?
+                Box::pin(services.desk.update_conversation(target, by, &request)).await?
             }
-            Change::Close => Box::pin(services.chat.close_conversation(tenant, name, PURPOSE, None)).await?,
-            Change::Reopen => Box::pin(services.desk.reopen(target)).await?,
+            Change::Close => {
+                Box::pin(services.chat.close_conversation(tenant, by, name, PURPOSE, None)).await?
+            }
+            Change::Reopen => Box::pin(services.desk.reopen(target, by)).await?,
             Change::Erase(scope) => return Box::pin(self.erase(services, tenant, scope)).await,
         };
         Ok(view.id)
@@ -161,7 +169,11 @@ impl Ticket {
             own_ids: false,
             person: names::requester("dpo"),
         };
-        services.erasure.erase(tenant, request).await.map(|_| self.id)
+        services
+            .erasure
+            .erase(tenant, &Caller::PLATFORM, request)
+            .await
+            .map(|_| self.id)
     }
 
     /// Performs a read.

@@ -98,6 +98,7 @@ impl Case {
     /// Performs a call, and keeps the id that it returns.
     pub(super) async fn perform(&mut self, services: &Services, act: Act) -> ApiResult<Answer> {
         let (tenant, subject) = (&names::tenant(TENANT), names::reference(self.person));
+        let by = &caller::Caller::PLATFORM;
         match act {
             Act::PutPolicy => {
                 drop(Box::pin(services.rights.put_processing_policy(tenant, policy_request())).await?)
@@ -119,7 +120,7 @@ impl Case {
                     method: ConsentMethod::Checkbox.into(),
                     ..Default::default()
                 };
-                Box::pin(services.rights.record_consent(tenant, request)).await?;
+                Box::pin(services.rights.record_consent(tenant, request, by)).await?;
             }
             Act::Withdraw => {
                 let request = WithdrawConsentRequest {
@@ -127,14 +128,14 @@ impl Case {
                     purpose: name(Purpose::Offers),
                     ..Default::default()
                 };
-                Box::pin(services.rights.withdraw_consent(tenant, request)).await?;
+                Box::pin(services.rights.withdraw_consent(tenant, request, by)).await?;
             }
             Act::Restrict => {
                 let request = RestrictSubjectRequest {
                     subject,
                     ..Default::default()
                 };
-                Box::pin(services.rights.restrict_subject(tenant, request)).await?;
+                Box::pin(services.rights.restrict_subject(tenant, request, by)).await?;
             }
             Act::Lift => {
                 let request = LiftRestrictionRequest {
@@ -142,7 +143,7 @@ impl Case {
                     informed: true,
                     ..Default::default()
                 };
-                Box::pin(services.rights.lift_restriction(tenant, request)).await?;
+                Box::pin(services.rights.lift_restriction(tenant, request, by)).await?;
             }
             Act::Hold(scope) => Box::pin(self.place_hold(services, tenant, scope)).await?,
             Act::Release => {
@@ -224,7 +225,11 @@ impl Case {
             own_ids: false,
             person: names::requester("dpo"),
         };
-        services.erasure.erase(tenant, request).await.map(drop)
+        services
+            .erasure
+            .erase(tenant, &caller::Caller::PLATFORM, request)
+            .await
+            .map(drop)
     }
 
     async fn append(
