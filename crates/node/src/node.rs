@@ -101,9 +101,18 @@ impl Node {
             parts.signing,
             parts.authorities,
         )?;
+        let trusted = &shared.config.trusted_voters;
+        let configured = shared.config.peer_entries();
+        shared
+            .directory
+            .trust(configured.filter(|(id, _)| trusted.contains(id)));
         let raft = RaftNode::new(NodeParts {
             id: shared.config.node_id,
-            config: parts.raft,
+            config: RaftConfig {
+                configured_members: shared.config.members.iter().map(|it| it.node_id).collect(),
+                trusted_voters: trusted.clone(),
+                ..parts.raft
+            },
             log: parts.log,
             states: parts.states,
             transport: parts.transport,

@@ -19,8 +19,8 @@ use crate::groups::{change_locally, may_propose};
 use crate::membership::{admission, bootstrap, drain, peer_entries, retire};
 use crate::peer::handler::{PeerHandler, TransferSigner};
 use crate::peer::outcome::{
-    ApprovalRefusal, ChangeOutcome, GrantedLease, GroupChange, PeerState, ProposeOutcome, RefusedGrant,
-    RootMaterial, RootPart,
+    ApprovalRefusal, ChangeOutcome, ChangeRefusal, GrantedLease, GroupChange, PeerState, ProposeOutcome,
+    RefusedGrant, RootMaterial, RootPart,
 };
 use crate::transparency::cosign;
 
@@ -67,8 +67,14 @@ impl PeerHandler for Handler {
         }
     }
 
-    async fn change_group(&self, _from: NodeId, group: GroupId, change: GroupChange) -> ChangeOutcome {
+    async fn change_group(&self, from: NodeId, group: GroupId, change: GroupChange) -> ChangeOutcome {
+        let is_promotion = matches!(change, GroupChange::Promote(_));
         match self.shared.group(group) {
+            // Otherwise a learner's key would be enough to make it a voter.
+            Some(_) if is_promotion && !may_promote(&self.shared, from, group) => {
+                tracing::warn!(node = %from, %group, "refused a promotion that no voter requested");
+                ChangeOutcome::Refused(ChangeRefusal::Members)
+            }
             Some(group) => change_locally(&group, change).await,
             None => ChangeOutcome::NotLeader(None),
         }
@@ -140,6 +146,14 @@ impl PeerHandler for Handler {
     fn state(&self, requester: NodeId) -> PeerState {
         state(&self.shared, requester)
     }
+}
+
+/// Returns whether a node may request promotions in `group`: it is a voter there or in the control group.
+fn may_promote(shared: &NodeContext, node: NodeId, group: GroupId) -> bool {
+    let mut groups = [GroupId::CONTROL, group]
+        .into_iter()
+        .filter_map(|id| shared.group(id));
+    groups.any(|group| group.leadership().members.is_voter(node))
 }
 
 /// Returns whether a node is suspended, or may be: if the state cannot be read, no node is trusted.

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_types::NodeId;
+
 use crate::StartError;
 
 /// Settings for all groups of a node.
@@ -42,6 +44,10 @@ pub struct RaftConfig {
     pub round_interval: Duration,
     /// Number of small rows that each data group keeps in memory for its state machine.
     pub cached_rows: usize,
+    /// The nodes that may lead a group until its log lists this node as a member.
+    pub configured_members: Vec<NodeId>,
+    /// The nodes that may lead every group, because the operator knows that they are voters.
+    pub trusted_voters: Vec<NodeId>,
 }
 
 impl Default for RaftConfig {
@@ -62,6 +68,8 @@ impl Default for RaftConfig {
             broadcast_submitted_on_append: false,
             round_interval: Duration::ZERO,
             cached_rows: 0,
+            configured_members: Vec::new(),
+            trusted_voters: Vec::new(),
         }
     }
 }

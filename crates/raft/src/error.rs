@@ -136,6 +136,9 @@ pub enum ServeError {
     /// The message claims to be from a node other than its sender. It had no effect.
     #[error("the message claims to be from a node other than its sender")]
     Impersonation,
+    /// The node that the message names is not known to be a voter of the group. The message had no effect.
+    #[error("the node is not known to be a voter of the group")]
+    NotVoter,
     /// A snapshot arrived incomplete or corrupt.
     #[error("the snapshot is not usable: {0}")]
     Snapshot(#[source] Fault),

@@ -20,12 +20,16 @@ use crate::{
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Starts a node that is the only member and leader of a group. Also returns its directory.
+/// Starts a node that is the only member and leader of a group, and accepts node 2 as a voter. Also returns
+/// its directory.
 pub(crate) async fn single_node(id: NodeId, group: GroupId) -> (RaftNode, GroupHandle, TempDir) {
     let dir = TempDir::new().unwrap();
     let parts = NodeParts {
         id,
-        config: RaftConfig::fast(),
+        config: RaftConfig {
+            trusted_voters: vec![NodeId(2)],
+            ..RaftConfig::fast()
+        },
         log: MemLog::new(),
         states: Arc::new(MemStates::new(dir.path().to_owned())),
         transport: Arc::new(MockTransport::default()),

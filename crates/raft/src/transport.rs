@@ -39,6 +39,9 @@ pub enum CallKind {
     TransferLeader,
     /// A follower requests the position that a read must wait for, and sends its vote.
     ReadPosition,
+    /// A node asks whether the sender of a vote is a voter. The response is the log id of the membership that
+    /// lists it, or a refusal. If the peer's release lacks this call, the transport returns no bytes.
+    IsVoter,
 }
 
 impl CallKind {
@@ -50,17 +53,27 @@ impl CallKind {
             CallKind::Heartbeat => 3,
             CallKind::TransferLeader => 4,
             CallKind::ReadPosition => 5,
+            CallKind::IsVoter => 6,
+        }
+    }
+
+    /// Whether only a candidate or a leader makes this call.
+    pub fn needs_voter(self) -> bool {
+        match self {
+            CallKind::Vote | CallKind::PreVote | CallKind::Heartbeat | CallKind::TransferLeader => true,
+            CallKind::ReadPosition | CallKind::IsVoter => false,
         }
     }
 
     /// Returns the kind with this wire number.
     pub fn from_number(number: u8) -> Option<Self> {
-        const ALL: [CallKind; 5] = [
+        const ALL: [CallKind; 6] = [
             CallKind::Vote,
             CallKind::PreVote,
             CallKind::Heartbeat,
             CallKind::TransferLeader,
             CallKind::ReadPosition,
+            CallKind::IsVoter,
         ];
         ALL.into_iter().find(|kind| kind.number() == number)
     }

@@ -43,6 +43,10 @@ pub(super) struct File {
     /// Makes this node a recovery holder, which stores only a share of the root key. Requires `join = true`.
     #[serde(default)]
     recovery: bool,
+    /// Ids of `members` that this node accepts as voters although its log does not list them. Set it only
+    /// while this node refuses a voter that was promoted in its absence.
+    #[serde(default)]
+    trusted_voters: Vec<u64>,
     /// Where nodes may be located.
     #[serde(default)]
     placement: PlacementFile,
@@ -199,6 +203,7 @@ impl File {
             development: self.development,
             join: self.join,
             recovery: self.recovery,
+            trusted_voters: self.trusted_voters.into_iter().map(NodeId).collect(),
             placement: self.placement.read()?,
             listen: Listen { client, peer, admin },
             tls: self.tls.read()?,

@@ -57,6 +57,8 @@ pub struct Config {
     pub join: bool,
     /// Store only a share of the root. Such a node joins an existing cluster.
     pub recovery: bool,
+    /// The members that this node accepts as voters although its log does not list them.
+    pub trusted_voters: Vec<NodeId>,
     /// Where nodes may be located. It is a new realm's initial policy, and applies on this node until the
     /// control group's policy is known.
     pub placement: Policy,
@@ -325,6 +327,11 @@ impl Config {
                 "is a duplicate key",
             )?;
         }
+        require(
+            self.trusted_voters.iter().all(|id| ids.contains(id)),
+            "trusted_voters",
+            "must list only nodes in `members`",
+        )?;
         let own = self.member(self.node_id);
         require(own.is_some(), "members", "must include this node")?;
         require(

@@ -118,6 +118,11 @@ const BROKEN_FIELDS: &[(&str, &str, &str)] = &[
         "recovery requires `join = true`: a recovery holder cannot bootstrap a cluster",
     ),
     (
+        "data_groups = 4",
+        "data_groups = 4\ntrusted_voters = [1, 9]",
+        "trusted_voters must list only nodes in `members`",
+    ),
+    (
         "data_dir = \"/var/lib/eunoe\"",
         "data_dir = \"\"",
         "data_dir must not be empty",

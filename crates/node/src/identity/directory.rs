@@ -26,12 +26,20 @@ struct DirectoryState {
     policy: Policy,
     nodes: BTreeMap<NodeId, PeerEntry>,
     removed: BTreeMap<NodeId, PeerEntry>,
+    /// The nodes that count as admitted until they are listed as admitted or removed.
+    trusted: BTreeMap<NodeId, PeerEntry>,
+    recovery_holders: Vec<NodeId>,
 }
 
 impl DirectoryState {
     /// The entry of `node`, if it is admitted and the policy allows its site today.
     fn get(&self, node: NodeId) -> Option<&PeerEntry> {
-        let entry = self.nodes.get(&node)?;
+        let trusted = || {
+            self.trusted
+                .get(&node)
+                .filter(|_| !self.removed.contains_key(&node))
+        };
+        let entry = self.nodes.get(&node).or_else(trusted)?;
         allowed(self.policy, &entry.site).ok().map(|()| entry)
     }
 
@@ -40,8 +48,9 @@ impl DirectoryState {
     }
 
     fn admits_to(&self, peer: &PeerIdentity, group: GroupId) -> bool {
-        self.get(peer.node)
-            .is_some_and(|entry| entry.matches(peer) && entry.may_join(group))
+        let entry = self.get(peer.node);
+        entry.is_some_and(|entry| entry.matches(peer) && entry.may_join(group))
+            && (group.is_control() || !self.recovery_holders.contains(&peer.node))
     }
 }
 
@@ -60,6 +69,8 @@ impl PeerDirectory {
             policy,
             nodes: entries.into_iter().collect(),
             removed: BTreeMap::new(),
+            trusted: BTreeMap::new(),
+            recovery_holders: Vec::new(),
         })))
     }
 
@@ -100,6 +111,26 @@ impl PeerDirectory {
             current.removed = entries;
             changed
         });
+    }
+
+    /// Admits the voters that the operator names, whose admission this node may have missed.
+    pub fn trust(&self, entries: impl IntoIterator<Item = (NodeId, PeerEntry)>) {
+        let entries = entries.into_iter().collect();
+        self.0.send_modify(|current| current.trusted = entries);
+    }
+
+    /// Sets the recovery holders, which take part only in the control group.
+    pub fn set_recovery_holders(&self, nodes: Vec<NodeId>) {
+        self.0.send_if_modified(|current| {
+            let changed = current.recovery_holders != nodes;
+            current.recovery_holders = nodes;
+            changed
+        });
+    }
+
+    /// Whether `node` is a recovery holder.
+    pub fn is_recovery_holder(&self, node: NodeId) -> bool {
+        self.0.borrow().recovery_holders.contains(&node)
     }
 
     /// Whether `peer` was permanently removed and still has the same key and site.
@@ -214,6 +245,19 @@ mod tests {
         assert!(!directory.admits(&peer_at(1, 1, "ch/zrh/zrh1")));
         assert_eq!(directory.get(NodeId(2)), Some(entry(2, 2)));
         assert_eq!(directory.nodes(), [NodeId(1), NodeId(2)]);
+    }
+
+    #[test]
+    fn a_trusted_voter_is_admitted_until_the_cluster_lists_it() {
+        let directory = PeerDirectory::new(Policy::Eu27, []);
+        directory.trust([(NodeId(4), entry(4, 4))]);
+        directory.replace([(NodeId(1), entry(1, 1))]);
+        assert!(directory.admits(&peer(4, 4)));
+        directory.replace([(NodeId(4), entry(4, 5))]);
+        assert!(directory.admits(&peer(4, 5)) && !directory.admits(&peer(4, 4)));
+        directory.replace_removed([(NodeId(4), entry(4, 5))]);
+        directory.replace([]);
+        assert_eq!(directory.get(NodeId(4)), None);
     }
 
     #[test]

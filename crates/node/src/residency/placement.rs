@@ -37,6 +37,7 @@ pub(crate) async fn follow_members(shared: Arc<NodeContext>) -> Result<(), NodeE
             }
         }
         check_role((shared.config.node_id, shared.config.recovery), &nodes, &recovery)?;
+        shared.directory.set_recovery_holders(recovery);
         update_directory(&shared, &control)?;
         if applied.changed().await.is_err() {
             return Ok(());

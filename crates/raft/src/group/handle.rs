@@ -8,7 +8,7 @@ use eunoe_types::{Fault, GroupId, LogPosition, NodeId};
 use openraft::async_runtime::watch::WatchReceiver;
 use tokio::time::Instant;
 
-use super::{Barrier, GroupStatus, Leadership, Replication};
+use super::{Barrier, GroupStatus, Leadership, Replication, Senders};
 use crate::admission::Admission;
 use crate::log_store::LogMeter;
 use crate::network::Followers;
@@ -47,6 +47,7 @@ pub(crate) struct GroupInner {
     pub(crate) tasks: TaskSet,
     pub(crate) usage_waiter: UsageWaiter,
     pub(crate) leader_contact: LeaderContact,
+    pub(crate) senders: Arc<Senders>,
     pub(crate) followers: Followers,
     pub(crate) cadence: Cadence,
     pub(crate) election_timeout_max: Duration,

@@ -176,6 +176,9 @@ fn checked(
     if is_unusable {
         return Err(peer.rpc_error(TransportError::Unreachable, RPCTypes::AppendEntries, timeout));
     }
+    if let Err(StreamAppendError::HigherVote(higher)) = result {
+        return Ok(Err(StreamAppendError::HigherVote(peer.adoptable(higher))));
+    }
     Ok(result)
 }
 

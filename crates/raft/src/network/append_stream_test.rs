@@ -8,17 +8,24 @@ use super::*;
 use crate::codec::encode_append_result;
 use crate::peers_test::MockTransport;
 use crate::types::{LeaderId, LogId};
-use crate::{Blocking, Channel, Node, Target};
+use crate::{Blocking, Channel, Leadership, Members, Node, Target};
 
 const TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// Returns the result that the leader, node 1, gets for a response that waited while the leader was paused
-/// for `delay`.
+/// for `delay`. The response comes from node 2, a learner. Node 3 is a voter.
 async fn result_after(
     delay: Duration,
     result: StreamAppendResult<TypeConfig>,
 ) -> Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>> {
     let (answer, answers) = mpsc::unbounded_channel();
+    let leadership = Leadership {
+        members: Members {
+            voters: vec![NodeId(1), NodeId(3)],
+            ..Members::default()
+        },
+        ..Leadership::default()
+    };
     let peer = Peer {
         cadence: crate::Cadence::new(Duration::ZERO),
         group: GroupId(1),
@@ -37,7 +44,7 @@ async fn result_after(
         blocking: Blocking::Inline,
         acknowledged: Arc::default(),
         pins: crate::log_store::LogPins::default(),
-        followers: crate::network::Followers::new(crate::watch::Sender::default().subscribe()),
+        followers: crate::network::Followers::new(crate::watch::Sender::new(leadership).subscribe()),
     };
     let request = AppendEntriesRequest {
         vote: Vote::new_committed(1, 1),
@@ -71,5 +78,14 @@ async fn a_higher_vote_that_names_the_leader_itself_is_rejected() {
         let higher = Err(StreamAppendError::HigherVote(Vote::new_committed(9, leader)));
         let outcome = result_after(Duration::ZERO, higher).await;
         assert_eq!(outcome.is_ok(), is_accepted, "node {leader}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_higher_vote_names_a_leader_only_if_that_is_a_voter() {
+    for (leader, adopted) in [(2, Vote::new(9, 2)), (3, Vote::new_committed(9, 3))] {
+        let higher = Err(StreamAppendError::HigherVote(Vote::new_committed(9, leader)));
+        let outcome = result_after(Duration::ZERO, higher).await;
+        assert_eq!(outcome.unwrap(), Err(StreamAppendError::HigherVote(adopted)));
     }
 }

@@ -58,6 +58,11 @@ impl Followers {
         });
     }
 
+    /// Whether `id` is a voter.
+    pub(super) fn is_voter(&self, id: NodeId) -> bool {
+        self.leadership.borrow().members.is_voter(id)
+    }
+
     /// Records that `id` has all entries up to `last`.
     pub(super) fn matched(&self, id: NodeId, last: LogId) {
         let members = &self.leadership.borrow().members;

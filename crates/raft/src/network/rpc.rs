@@ -4,7 +4,7 @@ use std::future::Future;
 use std::time::Duration;
 
 use bytes::Bytes;
-use eunoe_types::DecodeError;
+use eunoe_types::{DecodeError, NodeId};
 use futures::future::BoxFuture;
 use futures::stream::{BoxStream, Stream};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
@@ -66,6 +66,16 @@ impl Peer {
         higher.leader_id.node_id == self.node.0
     }
 
+    /// Returns the vote to adopt when a peer reports a higher one. Unless it names a voter, it counts only as
+    /// a candidate's. Otherwise a learner could become this node's leader by answering its request.
+    pub(super) fn adoptable(&self, higher: Vote) -> Vote {
+        let (term, named) = (higher.leader_id.term, higher.leader_id.node_id);
+        match self.followers.is_voter(NodeId(named)) {
+            true => higher,
+            false => Vote::new(term, named),
+        }
+    }
+
     pub(super) fn rpc_error(&self, error: TransportError, action: RPCTypes, timeout: Duration) -> RpcError {
         match error {
             TransportError::Timeout => {
@@ -115,7 +125,9 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             Err(StreamAppendError::HigherVote(higher)) if self.names_this_node(&higher) => {
                 Err(self.rpc_error(TransportError::Unreachable, action, timeout))
             }
-            Err(StreamAppendError::HigherVote(higher)) => Ok(AppendEntriesResponse::HigherVote(higher)),
+            Err(StreamAppendError::HigherVote(higher)) => {
+                Ok(AppendEntriesResponse::HigherVote(self.adoptable(higher)))
+            }
         }
     }
 
@@ -225,6 +237,9 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         if let Some(last) = last {
             self.pins.received(self.target.id, last);
         }
-        Ok(SnapshotResponse::new(peer_vote))
+        Ok(SnapshotResponse::new(match peer_vote > vote {
+            true => self.adoptable(peer_vote),
+            false => peer_vote,
+        }))
     }
 }

@@ -1,5 +1,7 @@
 //! Serves Raft messages from other nodes.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use eunoe_types::{GroupId, NodeId};
 use futures::stream::{self, BoxStream, Stream, StreamExt};
@@ -13,7 +15,7 @@ use crate::codec::{
     encode_append_result, encode_log_id, encode_snapshot_result, encode_transfer_result,
     encode_vote_response,
 };
-use crate::group::RoundError;
+use crate::group::{LeaderContact, RoundError, Senders};
 use crate::state::machine::GroupRaft;
 use crate::state::receive;
 use crate::types::{TypeConfig, Vote};
@@ -23,11 +25,11 @@ use crate::{CallKind, GroupHandle, ReadError, ServeError};
 type Responses = BoxStream<'static, Result<Bytes, ServeError>>;
 
 /// The authenticated sender of a message, and its recipient.
-#[derive(Clone, Copy)]
 struct MessageOrigin {
     from: NodeId,
     to: NodeId,
     group: GroupId,
+    senders: Arc<Senders>,
 }
 
 impl MessageOrigin {
@@ -36,13 +38,14 @@ impl MessageOrigin {
             from,
             to: handle.node_id(),
             group: handle.id(),
+            senders: Arc::clone(&handle.inner.senders),
         }
     }
 
     /// Rejects a vote that names a node other than the sender, or names the recipient. Candidates and leaders
     /// send only their own votes, and only to other nodes. openraft itself accepts a vote that names any
     /// node, including the recipient.
-    fn check_vote(self, vote: &Vote) -> Result<(), ServeError> {
+    fn check_name(&self, vote: &Vote) -> Result<(), ServeError> {
         let named = NodeId(vote.leader_id.node_id);
         if named == self.from && named != self.to {
             return Ok(());
@@ -57,10 +60,46 @@ impl MessageOrigin {
         Err(ServeError::Impersonation)
     }
 
-    /// Decodes an append request and checks that its vote is the sender's.
-    fn append(self, body: &Bytes) -> Result<AppendEntriesRequest<TypeConfig>, ServeError> {
-        let request = decode_append(body)?;
-        self.check_vote(&request.vote)?;
+    /// Checks that `vote` is the sender's, and that the sender may campaign or lead.
+    async fn check(&self, vote: Vote) -> Result<(), ServeError> {
+        self.check_name(&vote)?;
+        self.senders.check(vote).await
+    }
+}
+
+/// The requests of an append stream, up to the first one that is rejected. Later ones cannot be trusted to be
+/// in sequence.
+struct CheckedAppends {
+    requests: BoxStream<'static, Bytes>,
+    origin: MessageOrigin,
+    /// The vote of the last accepted request.
+    accepted: Option<Vote>,
+    leader_contact: LeaderContact,
+    refusal: oneshot::Sender<ServeError>,
+}
+
+impl CheckedAppends {
+    async fn next_accepted(mut self) -> Option<(AppendEntriesRequest<TypeConfig>, Self)> {
+        let body = self.requests.next().await?;
+        let checked = self.accept(body).await;
+        match checked {
+            Ok(request) => Some((request, self)),
+            Err(error) => {
+                let _unless_dropped = self.refusal.send(error);
+                None
+            }
+        }
+    }
+
+    async fn accept(&mut self, body: Bytes) -> Result<AppendEntriesRequest<TypeConfig>, ServeError> {
+        let request = decode_append(&body)?;
+        // An accepted vote needs no second check: this node either still follows it, or has a higher vote,
+        // and then openraft rejects the request.
+        if self.accepted != Some(request.vote) {
+            self.origin.check(request.vote).await?;
+            self.accepted = Some(request.vote);
+        }
+        self.leader_contact.note();
         Ok(request)
     }
 }
@@ -83,26 +122,31 @@ impl RaftNode {
         match kind {
             CallKind::Vote => {
                 let request = decode_vote_request(&body)?;
-                origin.check_vote(&request.vote)?;
+                origin.check(request.vote).await?;
                 let response = raft.vote(request).await;
                 Ok(encode_vote_response(&response.map_err(stopped)?))
             }
             CallKind::PreVote => {
                 let request = decode_vote_request(&body)?;
-                origin.check_vote(&request.vote)?;
+                origin.check(request.vote).await?;
                 let response = raft.pre_vote(request).await;
                 Ok(encode_vote_response(&response.map_err(stopped)?))
             }
             CallKind::Heartbeat => {
-                let request = origin.append(&body)?;
+                let request = decode_append(&body)?;
+                origin.check(request.vote).await?;
                 handle.inner.leader_contact.note();
                 heartbeat(raft, request).await
             }
             CallKind::TransferLeader => {
                 let request = decode_transfer(&body)?;
-                origin.check_vote(request.from_leader())?;
+                origin.check(*request.from_leader()).await?;
                 let result = raft.handle_transfer_leader(request).await;
                 Ok(encode_transfer_result(&result.map_err(|_| ServeError::Stopped)?))
+            }
+            CallKind::IsVoter => {
+                let vote = decode_stored_vote(&body)?;
+                Ok(encode_log_id(&handle.inner.senders.confirm(vote).await?))
             }
             CallKind::ReadPosition => {
                 // Earlier releases send no vote.
@@ -127,16 +171,16 @@ impl RaftNode {
     ) -> Result<Responses, ServeError> {
         let handle = self.serving(group)?;
         // Do not capture the group handle: a stream that a peer keeps open must not keep the group alive.
-        let (raft, leader_contact) = (handle.inner.raft.clone(), handle.inner.leader_contact.clone());
-        let origin = MessageOrigin::new(from, &handle);
+        let raft = handle.inner.raft.clone();
         let (refusal, mut refused) = oneshot::channel();
-        let requests = requests.map(move |bytes| origin.append(&bytes));
-        let accepted = requests.scan(Some(refusal), move |refusal, request| {
-            let request = request.inspect(|_| leader_contact.note());
-            // Requests after a rejected one cannot be trusted to be in sequence.
-            let request = request.map_err(|error| refusal.take().map(|refusal| refusal.send(error)));
-            std::future::ready(request.ok())
-        });
+        let appends = CheckedAppends {
+            requests: requests.boxed(),
+            origin: MessageOrigin::new(from, &handle),
+            accepted: None,
+            leader_contact: handle.inner.leader_contact.clone(),
+            refusal,
+        };
+        let accepted = stream::unfold(appends, CheckedAppends::next_accepted);
         let responses = raft.stream_append(accepted).map(|result| match result {
             Ok(result) => Ok(encode_append_result(&result)),
             Err(_) => Err(ServeError::Stopped),
@@ -157,8 +201,11 @@ impl RaftNode {
     ) -> Result<Bytes, ServeError> {
         let handle = self.serving(group)?;
         let header = decode_header(&header)?;
-        MessageOrigin::new(from, &handle).check_vote(&header.vote)?;
+        let origin = MessageOrigin::new(from, &handle);
+        origin.check(header.vote).await?;
         let snapshot = receive(&handle.inner.snapshots, &header.meta, chunks).await?;
+        // The sender may have been removed during the transfer.
+        origin.check(header.vote).await?;
         let snapshot = openraft::Snapshot {
             meta: header.meta,
             snapshot,

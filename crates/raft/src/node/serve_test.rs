@@ -73,9 +73,9 @@ async fn impersonation_is_rejected_and_changes_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_senders_claim_to_be_the_leader_is_trusted() {
+async fn a_voters_claim_to_be_the_leader_is_trusted() {
     let (node, _group, _dir) = single_node(OWN, GROUP).await;
-    // The sender was not elected and is not even a member of the group.
+    // The sender counts as a voter, but was not elected.
     let vote = Vote::new_committed(TERM, PEER.0);
     let answer = node.handle_call(PEER, GROUP, CallKind::Heartbeat, append(vote, None));
     assert_eq!(decode_append_result(&answer.await.unwrap()), Ok(Ok(None)));

@@ -12,7 +12,7 @@ use openraft::errors::Fatal;
 use super::{NodeParts, TaskSet, recovery};
 use crate::admission::Admission;
 use crate::group::{
-    Barrier, GroupFailure, GroupInner, LeaderContact, campaign_at_startup, follow_successors,
+    Barrier, GroupFailure, GroupInner, LeaderContact, Senders, campaign_at_startup, follow_successors,
     watch_leadership,
 };
 use crate::log_store::{LogMeter, LogStore};
@@ -191,6 +191,7 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
         let inner = GroupInner {
             group,
             node: self.parts.id,
+            senders: Arc::new(Senders::new(raft.clone(), &network, config)),
             raft,
             state,
             snapshots,

@@ -119,6 +119,7 @@ async fn malformed_messages_are_rejected_and_change_nothing() {
         CallKind::PreVote,
         CallKind::Heartbeat,
         CallKind::TransferLeader,
+        CallKind::IsVoter,
     ] {
         let answer = raft.handle_call(from, GROUP, kind, nonsense.clone()).await;
         assert!(matches!(answer, Err(ServeError::Malformed(_))), "{kind:?}");

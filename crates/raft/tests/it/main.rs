@@ -9,5 +9,6 @@ mod restart;
 #[cfg(feature = "sabotage")]
 mod sabotage;
 mod seeded;
+mod senders;
 mod support;
 mod unreachable;

@@ -105,6 +105,7 @@ impl SeededCluster {
                 snapshot_log_bytes: 64 << 10,
                 log_tail_bytes: 16 << 10,
                 snapshot_chunk_bytes: 10_000,
+                configured_members: (1..=7).map(NodeId).collect(),
                 ..RaftConfig::fast()
             },
             log,

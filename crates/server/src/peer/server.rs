@@ -88,10 +88,20 @@ impl<R: RaftInbound, H: PeerHandler> PeerServer<R, H> {
 }
 
 impl<R, H> PeerServer<R, H> {
+    /// Returns the caller's identity unless it is a recovery holder, which leads no group and serves no
+    /// operator.
+    fn full_node<T>(&self, request: &Request<T>) -> Result<PeerIdentity, Status> {
+        let peer = identity(request)?;
+        match self.directory.is_recovery_holder(peer.node) {
+            true => Err(recovery_holder()),
+            false => Ok(peer),
+        }
+    }
+
     /// Returns the caller's id if it may request changes on this node. A suspended node may request them only
     /// from itself.
     fn authorise_change<T>(&self, request: &Request<T>) -> Result<NodeId, Status> {
-        let node = identity(request)?.node;
+        let node = self.full_node(request)?.node;
         let is_suspended = self.directory.get(node).is_some_and(|entry| entry.suspended);
         if is_suspended && node != self.own {
             return Err(suspended());
@@ -104,10 +114,16 @@ fn suspended() -> Status {
     Status::permission_denied("the node is suspended")
 }
 
-/// Rejects a suspended node in every group except the control group.
+fn recovery_holder() -> Status {
+    Status::permission_denied("the node is a recovery holder")
+}
+
+/// Rejects a suspended node and a recovery holder in every group except the control group.
 fn authorise_group(directory: &PeerDirectory, peer: &PeerIdentity, group: GroupId) -> Result<(), Status> {
     if directory.admits_to(peer, group) {
         Ok(())
+    } else if directory.is_recovery_holder(peer.node) {
+        Err(recovery_holder())
     } else {
         Err(suspended())
     }
@@ -125,6 +141,9 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         authorise_group(&self.directory, &peer, group)?;
         let kind = u8::try_from(kind).ok().and_then(CallKind::from_number);
         let kind = kind.ok_or_else(|| Status::invalid_argument("unknown kind of call"))?;
+        if kind.needs_voter() && self.directory.is_recovery_holder(peer.node) {
+            return Err(recovery_holder());
+        }
         let answer = self.raft.call(peer.node, group, kind, body).await;
         let body = answer.map_err(|error| status::of_raft(&error))?;
         Ok(Response::new(RaftCallResponse { body }))
@@ -138,7 +157,7 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         &self,
         request: Request<Streaming<RaftAppendRequest>>,
     ) -> Result<Response<Self::RaftAppendStream>, Status> {
-        let peer = identity(&request)?;
+        let peer = self.full_node(&request)?;
         let mut requests = request.into_inner();
         let (raft, directory) = (Arc::clone(&self.raft), self.directory.clone());
         let answers = async move {
@@ -168,7 +187,7 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         &self,
         request: Request<Streaming<RaftSnapshotRequest>>,
     ) -> Result<Response<RaftSnapshotResponse>, Status> {
-        let peer = identity(&request)?;
+        let peer = self.full_node(&request)?;
         let mut pieces = request.into_inner();
         let Some(first) = pieces.message().await? else {
             return Err(Status::invalid_argument("a snapshot must start with its header"));
@@ -380,7 +399,7 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
     }
 
     async fn retire(&self, request: Request<RetireRequest>) -> Result<Response<RetireResponse>, Status> {
-        if self.handler.retire(identity(&request)?.node).await {
+        if self.handler.retire(self.full_node(&request)?.node).await {
             Ok(Response::new(RetireResponse {}))
         } else {
             Err(Status::aborted(

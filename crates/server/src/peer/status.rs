@@ -66,7 +66,7 @@ pub(super) fn of_raft(error: &ServeError) -> Status {
     let code = match error {
         ServeError::UnknownGroup => Code::NotFound,
         ServeError::Malformed(_) => Code::InvalidArgument,
-        ServeError::Impersonation => Code::PermissionDenied,
+        ServeError::Impersonation | ServeError::NotVoter => Code::PermissionDenied,
         ServeError::Snapshot(_) => Code::DataLoss,
         ServeError::Io(_) => Code::Internal,
         ServeError::Read(ReadError::Overloaded) => Code::ResourceExhausted,

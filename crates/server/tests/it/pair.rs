@@ -55,6 +55,7 @@ pub(crate) struct Echo {
 fn check_sender(from: NodeId, group: GroupId) -> Result<(), ServeError> {
     match (from, group) {
         (_, GroupId(9)) => Err(ServeError::UnknownGroup),
+        (_, GroupId(10)) => Err(ServeError::Malformed(eunoe_types::DecodeError::Range)),
         (NodeId(2), GroupId(id)) if id < 8 => Ok(()),
         _ => Err(ServeError::Impersonation),
     }

@@ -13,7 +13,7 @@ use eunoe_node::peer::outcome::{
 };
 use eunoe_proto::peer::PossessRequest;
 use eunoe_proto::peer::peer_service_client::PeerServiceClient;
-use eunoe_raft::{Channel, PeerTransport as _, Removal, TransportError};
+use eunoe_raft::{CallKind, Channel, PeerTransport as _, Removal, TransportError};
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
 use futures::stream::{self, StreamExt as _};
 use rustls::version::TLS13;
@@ -296,6 +296,61 @@ async fn raft_calls_are_answered_or_refused() {
     assert_eq!(pair.call(9).await, Err(TransportError::Refused));
     // The mock treats group 8 as impersonation of another node.
     assert_eq!(pair.call(8).await, Err(TransportError::Refused));
+}
+
+#[tokio::test]
+async fn a_peer_that_does_not_know_the_voter_question_gives_an_empty_answer() {
+    let pair = Pair::new().await;
+    let ask = |group| {
+        let (to, kind) = (pair.target(Channel::Control), CallKind::IsVoter);
+        pair.transport
+            .call(to, GroupId(group), kind, Bytes::new(), CALL_TIMEOUT)
+    };
+    // For group 10 the mock returns the status that earlier releases return for an unknown kind of call.
+    assert_eq!(ask(10).await, Ok(Bytes::new()));
+    assert_eq!(pair.call(10).await, Err(TransportError::Broken));
+    assert_eq!(ask(8).await, Err(TransportError::Refused));
+}
+
+#[tokio::test]
+async fn a_recovery_holder_only_follows_the_control_group() {
+    let pair = Pair::new().await;
+    pair.server_directory.set_recovery_holders(vec![pair.caller.id]);
+    let (control, refused) = (GroupId::CONTROL, Err(TransportError::Refused));
+    let call = |group, kind| {
+        let to = pair.target(Channel::Control);
+        pair.transport.call(to, group, kind, Bytes::new(), CALL_TIMEOUT)
+    };
+    for kind in [
+        CallKind::Vote,
+        CallKind::PreVote,
+        CallKind::Heartbeat,
+        CallKind::TransferLeader,
+    ] {
+        assert_eq!(call(control, kind).await, refused);
+    }
+    for kind in [CallKind::ReadPosition, CallKind::IsVoter] {
+        assert!(call(control, kind).await.is_ok());
+        assert_eq!(call(GroupId(1), kind).await, refused);
+    }
+    let (to, requests) = (pair.target(Channel::Append), stream::pending().boxed());
+    let opened = pair
+        .transport
+        .open_append_stream(to, control, requests, CALL_TIMEOUT);
+    assert_eq!(opened.await.err(), Some(TransportError::Refused));
+    let (to, chunks) = (pair.target(Channel::Bulk), stream::empty().boxed());
+    let sent = pair
+        .transport
+        .send_snapshot(to, control, Bytes::new(), chunks, CALL_TIMEOUT);
+    assert_eq!(sent.await, refused);
+    assert_eq!(
+        pair.client.drain(pair.server.id).await,
+        Err(TransportError::Refused)
+    );
+    assert_eq!(
+        pair.client.retire(pair.server.id).await,
+        Err(TransportError::Refused)
+    );
 }
 
 #[tokio::test]

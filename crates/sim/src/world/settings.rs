@@ -62,6 +62,7 @@ pub(super) fn node(id: NodeId, bootstrap_nodes: &[NodeId], round_interval_ms: u3
         development: true,
         join,
         recovery: false,
+        trusted_voters: Vec::new(),
         placement: Policy::Eu27,
         listen: Listen {
             client: unused,

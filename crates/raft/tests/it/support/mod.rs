@@ -33,6 +33,7 @@ pub(crate) fn config() -> RaftConfig {
         heartbeat_interval: Duration::from_millis(100),
         election_timeout_min: Duration::from_millis(1_000),
         election_timeout_max: Duration::from_millis(2_000),
+        configured_members: (1..=7).map(NodeId).collect(),
         ..RaftConfig::fast()
     }
 }

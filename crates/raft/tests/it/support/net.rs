@@ -27,6 +27,7 @@ pub(crate) struct Net {
     /// The delay before each append request, by receiver.
     append_delays: Mutex<BTreeMap<u64, Duration>>,
     damages_snapshots: AtomicBool,
+    is_earlier_release: AtomicBool,
     snapshots_paused: watch::Sender<bool>,
     /// Whether a snapshot was ever paused.
     has_paused: AtomicBool,
@@ -73,6 +74,11 @@ impl Net {
     fn append_delay(&self, to: u64) -> Duration {
         let delays = self.append_delays.lock().unwrap();
         delays.get(&to).copied().unwrap_or_default()
+    }
+
+    /// Makes all nodes respond as those of a release without [`CallKind::IsVoter`].
+    pub(crate) fn answer_as_earlier_release(&self) {
+        self.is_earlier_release.store(true, Ordering::SeqCst);
     }
 
     /// Sets whether a bit is flipped in every snapshot chunk.
@@ -182,6 +188,9 @@ impl PeerTransport for Link {
         *net.calls.lock().unwrap().entry(key).or_default() += 1;
         Box::pin(async move {
             let node = net.node(from, to.id)?;
+            if kind == CallKind::IsVoter && net.is_earlier_release.load(Ordering::SeqCst) {
+                return Ok(Bytes::new());
+            }
             let answer =
                 tokio::time::timeout(timeout, node.handle_call(NodeId(from), group, kind, body)).await;
             if net.is_cut(to.id.0, from) {

@@ -141,6 +141,13 @@ impl Cluster {
                 "the node is being removed; finish the removal, or add it again unchanged to keep it",
             ));
         }
+        let control = self.control();
+        if !control.leadership().members.is_voter(control.node_id()) {
+            return Err(ApiError {
+                retry: Retry::OtherNode,
+                ..ApiError::unavailable("ASK_ANOTHER_NODE", "a learner cannot promote a node; use a voter")
+            });
+        }
         self.change_all(&GroupChange::Promote(NodeId(request.node_id)), PROMOTE_TIMEOUT)
             .await?;
         Ok(proto::PromoteNodeResponse {
