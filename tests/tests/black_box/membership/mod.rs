@@ -5,4 +5,5 @@ mod approvals;
 pub(crate) mod catch_up;
 pub(crate) mod keys;
 mod members;
+mod promotion;
 mod quorum;

@@ -96,28 +96,38 @@ impl NewNode {
 
     /// Configures and starts a recovery holder, and adds it to `cluster`.
     pub(crate) async fn recovery(cluster: &Cluster, id: u64) -> Self {
+        Self::added(cluster, id, true).await
+    }
+
+    /// Configures and starts a node, and adds it to `cluster` as a learner.
+    pub(crate) async fn learner(cluster: &Cluster, id: u64) -> Self {
+        Self::added(cluster, id, false).await
+    }
+
+    async fn added(cluster: &Cluster, id: u64, is_recovery: bool) -> Self {
         let text = fs::read_to_string(cluster.config(1)).unwrap();
         let existing: Table = toml::from_str(&text).unwrap();
         let existing = existing["members"].as_array().unwrap().clone();
-        let mut holder = Self::configure_with(cluster, id, &[], |config| {
+        let mut node = Self::configure_with(cluster, id, &[], |config| {
             config.insert("join".to_owned(), true.into());
-            config.insert("recovery".to_owned(), true.into());
+            config.insert("recovery".to_owned(), is_recovery.into());
             config["members"].as_array_mut().unwrap().extend(existing);
         });
-        holder.start();
-        until_listening(&holder.of_member("peer")).await;
+        node.start();
+        until_listening(&node.of_member("peer")).await;
         let arguments = [
-            ("--certificate", holder.certificate()),
-            ("--client", holder.of_member("client")),
-            ("--peer", holder.of_member("peer")),
+            ("--certificate", node.certificate()),
+            ("--client", node.of_member("client")),
+            ("--peer", node.of_member("peer")),
         ];
         let arguments = arguments.iter().flat_map(|(name, value)| [*name, value.as_str()]);
-        let command = ["cluster", "add", "--recovery", "--role", "operator"];
+        let command = ["cluster", "add", "--role", "operator"];
+        let arguments = arguments.chain(is_recovery.then_some("--recovery"));
         let added = cluster
             .cli(&command.into_iter().chain(arguments).collect::<Vec<_>>())
             .await;
-        assert_eq!(added[0]["recovery"], true, "{added:?}");
-        holder
+        assert_eq!(added[0]["recovery"] == true, is_recovery, "{added:?}");
+        node
     }
 
     fn of_member(&self, name: &str) -> String {

@@ -9,6 +9,7 @@ mod erasure;
 mod hostile;
 mod identity;
 mod issuer;
+mod non_voters;
 mod policy;
 mod reads;
 mod revisions;

@@ -1,4 +1,4 @@
-//! Checks the statements in docs/design/threat-model.md about an attacker who has a node's certificate and
+//! Checks the statements in docs/design/threat-model.md about an attacker who has a voter's certificate and
 //! its key, possibly also its signing key, and can reach the other nodes' peer listeners.
 
 use std::fs;
@@ -33,7 +33,29 @@ const ATTACKER_BOOT: BootId = BootId([0xb7; 16]);
 /// The kind of a heartbeat among the Raft calls.
 const HEARTBEAT: u32 = 3;
 /// A term higher than any that an election reaches.
-const TERM: u64 = 1 << 20;
+pub(super) const TERM: u64 = 1 << 20;
+
+/// Connects to the peer listener of `node`.
+pub(super) fn peer_client(cluster: &Cluster, caller: &Caller, node: u64) -> PeerServiceClient<Http> {
+    let address = Address {
+        endpoint: format!("https://{}", cluster.peer_listener(node)),
+        ca: fs::read(cluster.dir().join("tls/ca.pem")).unwrap(),
+    };
+    PeerServiceClient::with_origin(caller.connect(&address), Uri::from_static("https://localhost"))
+}
+
+/// A heartbeat claiming that `leader` leads `group`, in a term that had no election.
+pub(super) fn claim(group: u32, leader: u64) -> RaftCallRequest {
+    let mut heartbeat = Encoder::new();
+    // The encoding version and a committed vote, then no previous entry, no committed entry and no entries to
+    // append.
+    heartbeat.u8(1).varint(TERM).varint(leader).fixed(&[1, 0, 0, 0]);
+    RaftCallRequest {
+        group,
+        kind: HEARTBEAT,
+        body: heartbeat.finish().into(),
+    }
+}
 
 struct Attacker<'a> {
     cluster: &'a Cluster,
@@ -59,14 +81,7 @@ impl<'a> Attacker<'a> {
     }
 
     fn connect(&self, node: u64) -> PeerServiceClient<Http> {
-        let address = Address {
-            endpoint: format!("https://{}", self.cluster.peer_listener(node)),
-            ca: fs::read(self.cluster.dir().join("tls/ca.pem")).unwrap(),
-        };
-        PeerServiceClient::with_origin(
-            self.caller.connect(&address),
-            Uri::from_static("https://localhost"),
-        )
+        peer_client(self.cluster, &self.caller, node)
     }
 
     async fn propose(&self, node: u64, group: GroupId, command: &[u8]) -> Outcome {
@@ -115,18 +130,9 @@ impl<'a> Attacker<'a> {
         assert_eq!(refused.code(), Code::PermissionDenied, "{refused}");
     }
 
-    /// Sends a node a heartbeat claiming that `leader` leads a data group, in a term that had no election.
+    /// Sends a node a heartbeat claiming that `leader` leads a data group.
     async fn claim_leadership(&self, node: u64, leader: u64) -> Result<Bytes, Status> {
-        let mut heartbeat = Encoder::new();
-        // The encoding version and a committed vote, then no previous entry, no committed entry and no
-        // entries to append.
-        heartbeat.u8(1).varint(TERM).varint(leader).fixed(&[1, 0, 0, 0]);
-        let request = RaftCallRequest {
-            group: 1,
-            kind: HEARTBEAT,
-            body: heartbeat.finish().into(),
-        };
-        let response = self.connect(node).raft_call(request).await?;
+        let response = self.connect(node).raft_call(claim(1, leader)).await?;
         Ok(response.into_inner().body)
     }
 
@@ -235,7 +241,7 @@ async fn stolen_certificate_acts_only_as_its_node_and_gets_no_root_while_it_runs
         .execute(GroupId::CONTROL, &Command::Seal(true).encode())
         .await;
     assert!(Reply::decode(&sealed) == Ok(Reply::Done));
-    // Worse, it can claim leadership in the name of the compromised node, without an election.
+    // Worse, the compromised node is a voter, so the attacker can claim leadership without an election.
     let accepted = attacker.claim_leadership(1, NODE).await.unwrap();
     assert_eq!(accepted[..], [1, 0, 0]);
 }
