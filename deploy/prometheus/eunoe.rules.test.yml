@@ -32,6 +32,8 @@ tests:
         values: '18446744073709551615x480'
       - series: 'eunoe_certificate_left_seconds{job="eunoe", instance="one"}'
         values: '2592000-15x480'
+      - series: 'eunoe_authority_left_seconds{job="eunoe", instance="one"}'
+        values: '2592000-15x480'
       - series: 'eunoe_log_stalled_seconds{job="eunoe", instance="one"}'
         values: '0x480'
     promql_expr_test:
@@ -261,6 +263,8 @@ tests:
         values: '604800-15x60'
       - series: 'eunoe_certificate_left_seconds{job="eunoe", instance="two"}'
         values: '-5-15x60'
+      - series: 'eunoe_authority_left_seconds{job="eunoe", instance="one"}'
+        values: '604830-15x60'
       - series: 'eunoe_reload_failures_total{job="eunoe", instance="one", files="certificates"}'
         values: '0+3x60'
     alert_rule_test:
@@ -300,6 +304,21 @@ tests:
           - exp_labels: {job: eunoe, instance: two, severity: critical}
             exp_annotations:
               summary: "The certificate of node two expires within a day, or has expired. Peers and clients reject an expired certificate."
+      - alertname: EunoeAuthorityEnds
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {job: eunoe, instance: one, severity: warning}
+            exp_annotations:
+              summary: "The certificate authority of node one expires within four weeks."
+      - alertname: EunoeAuthorityEndsSoon
+        eval_time: 15s
+        exp_alerts: []
+      - alertname: EunoeAuthorityEndsSoon
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: eunoe, instance: one, severity: critical}
+            exp_annotations:
+              summary: "The certificate authority of node one expires within a week, or has expired."
       - alertname: EunoeFilesUnusable
         eval_time: 8m
         exp_alerts:

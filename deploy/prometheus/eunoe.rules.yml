@@ -208,6 +208,18 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The certificate of node {{ $labels.instance }} expires within a day, or has expired. Peers and clients reject an expired certificate."
+      # cert-manager renews a 90-day authority when 30 days are left.
+      - alert: EunoeAuthorityEnds
+        expr: eunoe_authority_left_seconds < 28 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate authority of node {{ $labels.instance }} expires within four weeks."
+      - alert: EunoeAuthorityEndsSoon
+        expr: eunoe_authority_left_seconds < 7 * 86400
+        labels: {severity: critical}
+        annotations:
+          summary: "The certificate authority of node {{ $labels.instance }} expires within a week, or has expired."
       - alert: EunoeFilesUnusable
         expr: increase(eunoe_reload_failures_total[5m]) > 0
         for: 5m

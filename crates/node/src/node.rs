@@ -64,7 +64,7 @@ pub struct NodeComponents<L, F> {
     pub peers: Peers,
     /// The admitted nodes.
     pub directory: PeerDirectory,
-    /// The certificate authorities trusted for joining nodes.
+    /// The trusted certificate authorities.
     pub authorities: Authorities,
     /// Where blocking calls run.
     pub blocking: Blocking,

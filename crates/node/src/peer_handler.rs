@@ -194,6 +194,7 @@ pub fn state(shared: &NodeContext, requester: NodeId) -> PeerState {
         holds_share: shared.keeps_share(),
         vault_unresponsive: shared.vault_is_unresponsive(),
         vault: shared.vault.descriptor().class,
+        trust: (shared.authorities.trust)(),
         time: env::now(),
         clock: groups.as_ref().and_then(|groups| groups.clock().report()),
         lease_ms: shared.config.erasure.lease_ms(),

@@ -1,10 +1,18 @@
 //! A node that asks to join, and why its certificate may be rejected.
 
 use super::peer::{IdentityError, PeerIdentity};
+use super::trust::Trust;
 
-/// Validates a PEM certificate against the authorities that the node currently trusts, and returns the node
-/// that it identifies.
-pub type Authorities = Box<dyn Fn(&str) -> Result<Candidate, CertificateRejection> + Send + Sync>;
+/// Validates a PEM certificate, and returns the node that it identifies.
+pub type VerifyCandidate = Box<dyn Fn(&str) -> Result<Candidate, CertificateRejection> + Send + Sync>;
+
+/// The authorities that the node currently trusts.
+pub struct Authorities {
+    /// Validates a certificate against them.
+    pub verify: VerifyCandidate,
+    /// Describes them, if that is possible.
+    pub trust: Box<dyn Fn() -> Option<Trust> + Send + Sync>,
+}
 
 /// A joining node, as identified by its certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,3 +6,4 @@ pub mod candidate;
 pub mod directory;
 pub mod peer;
 pub mod requester;
+pub mod trust;

@@ -21,7 +21,7 @@ pub async fn approve_certificate(
     shared: &Arc<NodeContext>,
     certificate: &str,
 ) -> Result<(), ApprovalRefusal> {
-    let Candidate { identity, sha256 } = (shared.authorities)(certificate)?;
+    let Candidate { identity, sha256 } = (shared.authorities.verify)(certificate)?;
     if !shared.directory.allows(&identity.site) {
         return Err(ApprovalRefusal::SiteNotAllowed);
     }

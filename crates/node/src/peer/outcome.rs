@@ -9,6 +9,7 @@ use eunoe_vault::{Slot, VaultClass};
 
 use crate::identity::candidate::CertificateRejection;
 use crate::identity::peer::IdentityError;
+use crate::identity::trust::Trust;
 
 /// The outcome of a proposal.
 ///
@@ -250,6 +251,8 @@ pub struct PeerState {
     pub vault_unresponsive: bool,
     /// How reliably its vault erases.
     pub vault: VaultClass,
+    /// The authorities that it depends on. `None` from releases before cluster version 8.
+    pub trust: Option<Trust>,
     /// Its wall-clock time.
     pub time: TimeMs,
     /// The cluster's time as it keeps it. `None` until it has read the clocks, and from older releases.

@@ -163,6 +163,8 @@ metrics! {
              seen by the control group's leader; 0 on other nodes");
         CERTIFICATE_LEFT = ("eunoe_certificate_left_seconds", Kind::Gauge, "s", [], "Time until the node's current certificate or one of its \
              intermediates expires; negative once one has expired");
+        AUTHORITY_LEFT = ("eunoe_authority_left_seconds", Kind::Gauge, "s", [], "Time until the trusted authority that issued the node's \
+             certificate expires; negative once it has expired");
         DRAINING = ("eunoe_draining", Kind::Gauge, "1", [], "1 while the node is transferring its leaderships and accepting no new work");
         SERVING = ("eunoe_serving", Kind::Gauge, "1", [], "1 while the node is ready for clients, as reported by `/readyz`");
         KEYS = ("eunoe_keys_in_memory", Kind::Gauge, "1", [], "Keys in locked memory, across all caches");

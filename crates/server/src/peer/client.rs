@@ -6,6 +6,7 @@ use bytes::Bytes;
 use eunoe_core::Row;
 use eunoe_crypto::{Entropy as _, HandOver, SecretBytes, possession};
 use eunoe_node::env::SystemEntropy;
+use eunoe_node::identity::trust::{TRUSTED_MAX, Trust};
 use eunoe_node::peer::calls::PeerCalls;
 use eunoe_node::peer::handler::TransferSigner;
 use eunoe_node::peer::outcome::{
@@ -347,6 +348,7 @@ impl PeerCalls for PeerClient {
 
 /// Decodes the state that `from` reports, after checking that the response carries its node id.
 pub(super) fn read_state(from: NodeId, reply: PingResponse) -> Result<PeerState, TransportError> {
+    let trust = read_trust(&reply);
     let state = match NodeId(reply.node_id) {
         node if node == from => PeerState {
             node,
@@ -362,6 +364,7 @@ pub(super) fn read_state(from: NodeId, reply: PingResponse) -> Result<PeerState,
             vault_unresponsive: reply.vault_silent,
             vault: reply.vault_class.parse().map_err(|_| TransportError::Broken)?,
             boot: BootId::try_from(&reply.boot_id[..]).map_err(|_| TransportError::Broken)?,
+            trust,
             time: TimeMs(reply.time_ms),
             clock: reply.confirmed_time_ms.map(|confirmed| ClockReport {
                 confirmations: reply.time_confirmations,
@@ -380,6 +383,17 @@ pub(super) fn read_state(from: NodeId, reply: PingResponse) -> Result<PeerState,
     } else {
         Err(TransportError::Broken)
     }
+}
+
+/// Returns `None` for a release that does not report its authorities, or if a hash is malformed.
+fn read_trust(reply: &PingResponse) -> Option<Trust> {
+    let key = |bytes: &Bytes| <[u8; 32]>::try_from(&bytes[..]).ok();
+    let trusted = reply.trusted_sha256.iter().take(TRUSTED_MAX);
+    Some(Trust {
+        issuer: key(&reply.issuer_sha256)?,
+        expires: TimeMs(reply.issuer_expires_ms),
+        trusted: trusted.map(key).collect::<Option<_>>()?,
+    })
 }
 
 fn with_timeout<T>(message: T, timeout: Duration) -> Request<T> {

@@ -433,6 +433,8 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
 
     async fn ping(&self, request: Request<PingRequest>) -> Result<Response<PingResponse>, Status> {
         let state = self.handler.state(identity(&request)?.node);
+        let trust = state.trust.as_ref();
+        let trusted = trust.into_iter().flat_map(|trust| &trust.trusted);
         Ok(Response::new(PingResponse {
             node_id: self.own.0,
             unsealed: state.unsealed,
@@ -446,6 +448,9 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
             lease_left_ms: state.lease_left_ms,
             share_kept: state.holds_share,
             vault_class: state.vault.as_str().to_owned(),
+            issuer_sha256: trust.map_or_else(Bytes::new, |trust| Bytes::copy_from_slice(&trust.issuer)),
+            issuer_expires_ms: trust.map_or(0, |trust| trust.expires.0),
+            trusted_sha256: trusted.map(|key| Bytes::copy_from_slice(key)).collect(),
             time_ms: state.time.0,
             time_confirmations: state.clock.map_or(0, |clock| clock.confirmations),
             confirmed_time_ms: state.clock.map(|clock| clock.confirmed.0),

@@ -22,6 +22,7 @@ use eunoe_node::context::NodeContext;
 use eunoe_node::custody::seal_check;
 use eunoe_node::error::NodeError;
 use eunoe_node::health::HealthState;
+use eunoe_node::identity::candidate::Authorities;
 use eunoe_node::membership::{admission, drain};
 use eunoe_node::node::{DISK_HUNG, DISK_STALL_MAX, FirstRunMarker, Node, NodeComponents};
 use eunoe_node::peer_handler;
@@ -97,6 +98,7 @@ fn parts(config: Config, disk: Disk, network: &NetworkStack) -> NodeComponents<S
         ..RaftConfig::default()
     };
     let (identity, material) = (config.clone(), network.material.clone());
+    let described = material.clone();
     NodeComponents {
         config,
         raft,
@@ -107,7 +109,10 @@ fn parts(config: Config, disk: Disk, network: &NetworkStack) -> NodeComponents<S
         transport: Arc::new(GrpcTransport::new(network.links.clone())),
         peers: Arc::new(PeerClient::new(network.links.clone())),
         directory: network.directory.clone(),
-        authorities: Box::new(move |certificate| material.verify_candidate(certificate)),
+        authorities: Authorities {
+            verify: Box::new(move |certificate| material.verify_candidate(certificate)),
+            trust: Box::new(move || described.trust()),
+        },
         blocking: Blocking::Pool,
         signing: disk.signing,
         first_run_marker: disk

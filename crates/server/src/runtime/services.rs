@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime};
 
 use eunoe_node::backup::{Backups, key_export, setup};
 use eunoe_node::context::NodeContext;
+use eunoe_node::env;
 use eunoe_node::error::NodeError;
 use eunoe_node::health::HealthState;
 use eunoe_node::membership::tls_key;
@@ -85,6 +86,12 @@ fn watch_files(shared: &Arc<NodeContext>, network: &NetworkStack) {
     let observed_material = material.clone();
     observe(&metrics::CERTIFICATE_LEFT, move |observed| {
         observed.set(observed_material.seconds_left(SystemTime::now()), &[]);
+    });
+    let described = material.clone();
+    observe(&metrics::AUTHORITY_LEFT, move |observed| {
+        if let Some(trust) = described.trust() {
+            observed.set(trust.seconds_left(env::now()) as f64, &[]);
+        }
     });
     let (presented, directory) = (material.clone(), network.directory.clone());
     shared.spawn(tls_key::follow_keys(Arc::clone(shared), move || presented.own()));

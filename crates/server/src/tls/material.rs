@@ -10,6 +10,7 @@ use std::time::SystemTime;
 use eunoe_core::placement::Site;
 use eunoe_node::config::{Config, TlsConfig};
 use eunoe_node::identity::peer::{IdentityError, PeerIdentity};
+use eunoe_node::identity::trust::Trust;
 use eunoe_types::{NodeId, Realm};
 use rustls::RootCertStore;
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
@@ -21,8 +22,8 @@ use rustls::sign::CertifiedKey;
 use sha2::{Digest as _, Sha256};
 use tokio::sync::watch;
 
-use super::identity;
 use super::verifier::verify_server;
+use super::{identity, trust};
 use crate::data_files;
 use crate::reload::ReloadOutcome;
 
@@ -93,6 +94,7 @@ pub(super) struct Loaded {
     pub(super) certified: Arc<CertifiedKey>,
     /// The earliest expiry in the node's own chain.
     expires: SystemTime,
+    trust: Option<Trust>,
 }
 
 impl TlsMaterial {
@@ -212,6 +214,11 @@ impl TlsMaterial {
         }
     }
 
+    /// The authorities in the current files.
+    pub fn trust(&self) -> Option<Trust> {
+        self.current().trust.clone()
+    }
+
     /// This node, as identified by its certificate.
     pub fn own(&self) -> PeerIdentity {
         self.inner.current.borrow().own
@@ -281,8 +288,9 @@ impl Files {
         provider: &Arc<CryptoProvider>,
     ) -> Result<Loaded, TlsError> {
         let mut roots = RootCertStore::empty();
-        for certificate in certificates(self.ca.as_deref(), &config.ca)? {
-            roots.add(certificate)?;
+        let authorities = certificates(self.ca.as_deref(), &config.ca)?;
+        for certificate in &authorities {
+            roots.add(certificate.clone())?;
         }
         let chain = certificates(self.cert.as_deref(), &config.cert)?;
         let own = identity::short_lived_peer(
@@ -308,6 +316,7 @@ impl Files {
             roots,
             clients,
             expires: earliest_expiry(&certified.cert)?,
+            trust: trust::describe(&authorities, &certified.cert, provider),
             certified,
         };
         let checked = loaded.check(&loaded.certified.cert, provider);

@@ -22,6 +22,7 @@ pub(crate) mod fuzzing;
 pub mod identity;
 mod incoming;
 mod material;
+mod trust;
 mod validity;
 mod verifier;
 

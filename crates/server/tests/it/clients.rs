@@ -12,7 +12,7 @@ use eunoe_server::grpc::Gate;
 use eunoe_server::reload::ReloadOutcome;
 use eunoe_server::serve;
 use eunoe_server::tls::{Acceptor, ClientIdentity, HandshakeLimits, TlsError, TlsMaterial};
-use eunoe_types::Role;
+use eunoe_types::{Role, TimeMs};
 use futures::FutureExt as _;
 use rustls::SupportedProtocolVersion;
 use rustls::version::{TLS12, TLS13};
@@ -383,4 +383,22 @@ async fn certificate_expiry_is_reported_in_seconds() {
     let end = SystemTime::UNIX_EPOCH + Duration::from_secs(4_102_444_800);
     assert_eq!(material.seconds_left(end - Duration::from_secs(90)), 90.0);
     assert_eq!(material.seconds_left(end + Duration::from_secs(5)), -5.0);
+}
+
+#[tokio::test]
+async fn the_issuer_is_found_among_the_trusted_authorities() {
+    let authorities = [2100, 2101].map(Authority::until);
+    let mut trusted = Vec::from_iter(authorities.iter().map(Authority::key_hash));
+    trusted.sort_unstable();
+    let bundle = Node::ca(&authorities[0]) + &Node::ca(&authorities[1]);
+    // 2100-01-01T00:00:00Z, and a year later.
+    let start = TimeMs(4_102_444_800_000);
+    for (issuer, seconds_left) in authorities.iter().zip([0, 365 * 86_400]) {
+        let (node, dir) = (Node::new(issuer, 1).await, tempfile::tempdir().unwrap());
+        node.write(dir.path(), &bundle);
+        let material = TlsMaterial::load(&node.config(dir.path(), 1)).unwrap();
+        let trust = material.trust().unwrap();
+        assert_eq!((trust.issuer, &trust.trusted), (issuer.key_hash(), &trusted));
+        assert_eq!(trust.seconds_left(start), seconds_left);
+    }
 }

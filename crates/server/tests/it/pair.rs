@@ -9,6 +9,7 @@ use eunoe_core::placement::Policy;
 use eunoe_crypto::SecretBytes;
 use eunoe_evidence::{Attester, Statement};
 use eunoe_node::identity::directory::PeerDirectory;
+use eunoe_node::identity::trust::Trust;
 use eunoe_node::peer::calls::PeerCalls as _;
 use eunoe_node::peer::handler::{PeerHandler, TransferSigner};
 use eunoe_node::peer::inbound::RaftInbound;
@@ -283,6 +284,11 @@ pub(crate) fn state() -> PeerState {
         holds_share: Some(false),
         vault_unresponsive: true,
         vault: VaultClass::Hsm,
+        trust: Some(Trust {
+            issuer: [7; 32],
+            expires: TimeMs(1_900_000_000_000),
+            trusted: vec![[6; 32], [7; 32]],
+        }),
         time: TimeMs(1_700_000_000_000),
         clock: Some(ClockReport {
             confirmations: 3,

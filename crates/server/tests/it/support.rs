@@ -37,12 +37,23 @@ pub(crate) struct Credentials {
 
 impl Authority {
     pub(crate) fn new() -> Self {
+        Self::until(4096)
+    }
+
+    /// An authority that expires at the start of `year`.
+    pub(crate) fn until(year: i32) -> Self {
         let mut params = CertificateParams::new(Vec::new()).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params.not_after = date_time_ymd(year, 1, 1);
         let key = KeyPair::generate().unwrap();
         Self {
             issuer: CertifiedIssuer::self_signed(params, key).unwrap(),
         }
+    }
+
+    /// The SHA-256 of its public key.
+    pub(crate) fn key_hash(&self) -> [u8; 32] {
+        spki_sha256(self.issuer.der()).unwrap()
     }
 
     /// An intermediate authority signed by this one.

@@ -7,6 +7,7 @@ use std::time::Duration;
 use eunoe_core::Machine;
 use eunoe_node::config::Config;
 use eunoe_node::custody::attester::SigningParts;
+use eunoe_node::identity::candidate::Authorities;
 use eunoe_node::identity::directory::PeerDirectory;
 use eunoe_node::node::{Node as RealNode, NodeComponents};
 use eunoe_node::peer::calls::Peers;
@@ -110,7 +111,10 @@ impl Node {
         let config = self.config.clone();
         let parts = NodeComponents {
             directory: PeerDirectory::new(config.placement, config.peer_entries()),
-            authorities: Box::new(settings::candidate),
+            authorities: Authorities {
+                verify: Box::new(settings::candidate),
+                trust: Box::new(|| None),
+            },
             config,
             raft: settings::raft(&self.config.limits),
             log: self.disk.log.clone(),

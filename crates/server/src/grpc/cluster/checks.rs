@@ -9,7 +9,7 @@ use eunoe_node::env;
 use eunoe_proto::accountability::Finding;
 use eunoe_proto::cluster::{CheckClusterResponse, GetStatusResponse as Status, Node, NodeState};
 
-use super::Cluster;
+use super::{Cluster, authorities};
 use crate::grpc::backups;
 
 /// Clock offset from which a node gets a warning.
@@ -255,6 +255,7 @@ impl Cluster {
             groups(&status),
             root(&status, &survival.fatal_sites),
             vaults(&status),
+            authorities::check(members(&status)),
             backups(&status),
             clocks(&status),
             erasures(&status, fence_age_ms),

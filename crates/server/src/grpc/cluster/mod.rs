@@ -2,6 +2,7 @@
 
 mod addresses;
 mod approval;
+mod authorities;
 mod backup;
 mod checks;
 mod clock;
@@ -168,6 +169,7 @@ impl Cluster {
         let pending = self
             .control()
             .with_view(|view| control::pending_tls_key(view, row.id))??;
+        let trust = state.and_then(|state| state.trust.as_ref());
         Ok(proto::Node {
             id: row.id.0,
             suspension: self.suspension(row.id)?,
@@ -188,6 +190,10 @@ impl Cluster {
             lease_left_ms: state.map(|state| state.lease_left_ms),
             share_kept: state.and_then(|state| state.holds_share),
             vault_class: state.map_or_else(String::new, |state| state.vault.to_string()),
+            issuer_sha256: trust.map_or_else(String::new, |trust| hex::encode(trust.issuer)),
+            issuer_left_seconds: trust.map(|trust| trust.seconds_left(env::now())),
+            trusted_sha256: trust
+                .map_or_else(Vec::new, |trust| trust.trusted.iter().map(hex::encode).collect()),
             recovery: false,
         })
     }
