@@ -280,7 +280,10 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     ("governor", &["eunoe-node", "eunoe-server"]),
     ("tracing-subscriber", &["eunoe-server"]),
     ("jsonwebtoken", &["eunoe-server", "eunoe-cli"]),
-    ("x509-parser", &["eunoe-server", "eunoe-kubernetes"]),
+    (
+        "x509-parser",
+        &["eunoe-server", "eunoe-cli-common", "eunoe-kubernetes"],
+    ),
     (
         "rustls",
         &["eunoe-server", "eunoe-client", "eunoe-http", COMMAND_LINE],

@@ -5,17 +5,20 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use eunoe_types::{Role, TenantId};
 use rcgen::{
-    BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
+    BasicConstraints, Certificate, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, PublicKeyData, SanType, SerialNumber, SubjectPublicKeyInfo, date_time_ymd,
 };
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::server::ParsedCertificate;
 use sha2::{Digest as _, Sha256};
+use x509_parser::parse_x509_certificate;
+use x509_parser::time::ASN1Time;
 
 use crate::encoding::{hex, random};
 use crate::failure::Failure;
 use crate::files::{self, Access};
+use crate::output::{self, Output};
 
 /// The file name of the authority's certificate.
 pub const CA_CERT: &str = "ca.pem";
@@ -47,28 +50,32 @@ pub struct Validity {
 pub struct Signer {
     realm: String,
     issuer: Issuer<'static, KeyPair>,
+    certificate: CertificateDer<'static>,
+    expires: ASN1Time,
 }
 
 impl Signer {
     /// Returns the certificate and the key of a new authority, as PEM.
     pub fn generate(name: &str, validity: Validity) -> Result<(String, String), Failure> {
-        let mut params = params(name, validity)?;
-        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-        params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         let key = generate_key()?;
-        let cert = params.self_signed(&key).map_err(certificate_error)?;
-        Ok((cert.pem(), key.serialize_pem()))
+        Ok((self_signed(name, &key, validity)?.pem(), key.serialize_pem()))
     }
 
-    /// Opens an authority, or returns why it is unusable.
+    /// Opens the authority whose certificate is the first in `cert`, or returns why it is unusable.
     pub fn from_pem(realm: &str, cert: &str, key: &str) -> Result<Self, &'static str> {
         let key = KeyPair::from_pem(key).map_err(|_| "its key is not a private key in PEM")?;
         let unusable = "its certificate is not usable";
         if pin(&public_key_in(cert).ok_or(unusable)?) != pin(&key) {
             return Err("its key is not the key of its certificate");
         }
+        let certificate = CertificateDer::from_pem_slice(cert.as_bytes()).map_err(|_| unusable)?;
+        let expires = parse_x509_certificate(&certificate)
+            .map(|(_, parsed)| parsed.validity().not_after)
+            .map_err(|_| unusable)?;
         Ok(Self {
             realm: realm.to_owned(),
+            certificate,
+            expires,
             issuer: Issuer::from_ca_cert_pem(cert, key).map_err(|_| unusable)?,
         })
     }
@@ -91,6 +98,41 @@ impl Signer {
                 &problem,
             )
         })
+    }
+
+    /// Returns the start of the hash of the authority's key, by which `eunoe doctor` names it.
+    pub fn id(&self) -> String {
+        pin(self.issuer.key()).chars().take(16).collect()
+    }
+
+    /// Returns a new certificate of the authority as PEM. It differs from the present one only in its dates
+    /// and serial number, so it verifies the same certificates.
+    pub fn renew(&self, validity: Validity) -> Result<String, Failure> {
+        let foreign =
+            || Failure::usage("Eunoe did not create this authority: renew it with the tool that did");
+        let (_, old) = parse_x509_certificate(&self.certificate).map_err(|_| foreign())?;
+        let name = old.subject().iter_common_name().next();
+        let name = name.and_then(|name| name.as_str().ok()).ok_or_else(foreign)?;
+        let renewed = self_signed(name, self.issuer.key(), validity)?;
+        let (_, new) = parse_x509_certificate(renewed.der()).map_err(|_| foreign())?;
+        let is_same = old.subject().as_raw() == new.subject().as_raw()
+            && old.issuer().as_raw() == new.issuer().as_raw()
+            && old.extensions() == new.extensions();
+        is_same.then(|| renewed.pem()).ok_or_else(foreign)
+    }
+
+    /// Warns if a certificate that is signed now would outlive the authority. That is not refused, because
+    /// renewing the authority repairs it, while a node without a current certificate stops serving.
+    pub fn warn_if_outlived(&self, output: Output, validity: Validity) {
+        let seconds_left = self.expires.timestamp() - ASN1Time::now().timestamp();
+        if u64::try_from(seconds_left).unwrap_or_default() < validity.days_after * 86_400 {
+            let message = format!(
+                "the authority is valid only until {}, so a new certificate outlives it: renew the authority \
+                 with `eunoe setup authority renew`",
+                self.expires.to_datetime().date()
+            );
+            output::warn(output, &message);
+        }
     }
 
     /// Returns a node's certificate as PEM. `hosts` are the DNS names and IP addresses that callers verify.
@@ -189,6 +231,13 @@ pub fn public_key_in(pem: &str) -> Option<SubjectPublicKeyInfo> {
 /// Returns the SHA-256 of a public key (SPKI) in hex.
 pub fn pin(key: &impl PublicKeyData) -> String {
     hex(&Sha256::digest(key.subject_public_key_info()))
+}
+
+fn self_signed(name: &str, key: &KeyPair, validity: Validity) -> Result<Certificate, Failure> {
+    let mut params = params(name, validity)?;
+    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+    params.self_signed(key).map_err(certificate_error)
 }
 
 fn params(common_name: &str, validity: Validity) -> Result<CertificateParams, Failure> {

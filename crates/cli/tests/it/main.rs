@@ -1,6 +1,7 @@
 //! The `eunoe` program, run as a user runs it.
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+mod authority;
 mod dev;
 mod erasure;
 mod import;

@@ -1,5 +1,6 @@
 //! Installation, lifecycle, telemetry, upgrades and vaults.
 
+mod authority;
 mod install;
 mod key_servers;
 mod lifecycle;

@@ -11,10 +11,10 @@ use eunoe_tests::wait::until_true;
 use serde_json::Value;
 use tokio::process::{Child, Command};
 
-const OPERATOR: &str = "--context c/clients/operator/context.toml";
+pub(super) const OPERATOR: &str = "--context c/clients/operator/context.toml";
 const PLATFORM: &str = "--context c/clients/platform-acme/context.toml --tenant acme";
 
-async fn eunoe(dir: &Path, line: &str) -> Output {
+pub(super) async fn eunoe(dir: &Path, line: &str) -> Output {
     let mut command = Command::new(programs::eunoe());
     command
         .current_dir(dir)
@@ -23,7 +23,7 @@ async fn eunoe(dir: &Path, line: &str) -> Output {
     command.output().await.expect("run eunoe")
 }
 
-async fn succeeds(dir: &Path, line: &str) -> Value {
+pub(super) async fn succeeds(dir: &Path, line: &str) -> Value {
     let output = eunoe(dir, line).await;
     assert!(
         output.status.success(),
@@ -42,15 +42,16 @@ async fn is_refused(dir: &Path, line: &str, reason: &str) {
     );
 }
 
-/// Returns the first ports of four free triples, above those of `eunoe dev` and below the ephemeral ones.
-fn free_ports() -> Vec<u16> {
+/// Returns the first ports of four free triples among the thousand ports from `from`. Each test has its own,
+/// above those of `eunoe dev` and below the ephemeral ones.
+pub(super) fn free_ports(from: u16) -> Vec<u16> {
     let is_free =
         |first: &u16| (*first..*first + 3).all(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok());
-    (30_000..32_000_u16).step_by(3).filter(is_free).take(4).collect()
+    (from..from + 997).step_by(3).filter(is_free).take(4).collect()
 }
 
 /// Copies files to a node's machine, where they must pass `eunoed check-config`.
-async fn send(dir: &Path, id: u64, names: &[&str]) {
+pub(super) async fn send(dir: &Path, id: u64, names: &[&str]) {
     let machine = dir.join(format!("etc-{id}"));
     fs::create_dir_all(&machine).expect("create the machine's directory");
     for name in names {
@@ -69,12 +70,12 @@ async fn send(dir: &Path, id: u64, names: &[&str]) {
 }
 
 /// Installs a node's files, and deletes its key from the setup directory.
-async fn install(dir: &Path, id: u64) {
+pub(super) async fn install(dir: &Path, id: u64) {
     send(dir, id, &["ca.pem", "node.pem", "node.key", "eunoed.toml"]).await;
     fs::remove_file(dir.join(format!("c/node-{id}/node.key"))).expect("delete the key");
 }
 
-fn start(dir: &Path, id: u64) -> Child {
+pub(super) fn start(dir: &Path, id: u64) -> Child {
     // A test machine may not allow locked memory, and may keep temporary files in memory.
     let config =
         fs::read_to_string(dir.join(format!("etc-{id}/eunoed.toml"))).expect("read the configuration");
@@ -89,7 +90,7 @@ fn start(dir: &Path, id: u64) -> Child {
     command.spawn().expect("start eunoed")
 }
 
-async fn until_succeeds(dir: &Path, line: &str) {
+pub(super) async fn until_succeeds(dir: &Path, line: &str) {
     until_true(line, async || eunoe(dir, line).await.status.success()).await;
 }
 
@@ -112,7 +113,7 @@ async fn change_key(dir: &Path, id: u64) {
 #[tokio::test]
 async fn the_files_run_a_cluster_that_is_renewed_and_extended() {
     let temp = tempfile::tempdir().unwrap();
-    let (dir, ports) = (temp.path(), free_ports());
+    let (dir, ports) = (temp.path(), free_ports(30_000));
     let sites = ["de/fra/fra1", "nl/ams/ams1", "fr/par/par1", "de/ber/ber1"];
     let at: Vec<String> = ports
         .iter()

@@ -29,7 +29,11 @@ pub(crate) enum SetupCommand {
         /// Directory that `eunoe setup cluster` created
         dir: PathBuf,
         /// Id of the node
-        id: u64,
+        #[arg(required_unless_present = "client")]
+        id: Option<u64>,
+        /// Forget this client instead, so that a new authority gives it no certificate
+        #[arg(long, value_name = "NAME", value_parser = name, conflicts_with = "id")]
+        client: Option<String>,
     },
     /// Issue new certificates for the nodes' existing keys. The private keys are not needed
     Renew {
@@ -41,6 +45,34 @@ pub(crate) enum SetupCommand {
         /// Create a new key and certificate for this node instead, for `eunoe cluster change-key`
         #[arg(long, value_name = "NODE", conflicts_with = "client")]
         new_key: Option<u64>,
+    },
+    /// Renew the certificate authority, or replace it in the stages trust, reissue and finish
+    #[command(subcommand)]
+    Authority(AuthorityCommand),
+}
+
+/// `eunoe setup authority …`
+#[derive(Subcommand)]
+pub(crate) enum AuthorityCommand {
+    /// Extend the authority to ten years from now, with the same key. Issued certificates stay valid
+    Renew {
+        /// Directory that `eunoe setup cluster` created
+        dir: PathBuf,
+    },
+    /// Stage 1 of a replacement: create a new authority, and write a ca.pem that trusts both
+    Trust {
+        /// Directory that `eunoe setup cluster` created
+        dir: PathBuf,
+    },
+    /// Stage 2: let the new authority certify the existing keys of all nodes and clients
+    Reissue {
+        /// Directory that `eunoe setup cluster` created
+        dir: PathBuf,
+    },
+    /// Stage 3: write a ca.pem that trusts only the new authority, and delete the old one's key
+    Finish {
+        /// Directory that `eunoe setup cluster` created
+        dir: PathBuf,
     },
 }
 

@@ -7,7 +7,7 @@ use eunoe_cli_common::context::{ContextFile, NodeEndpoint};
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::files::{self, Access};
 use eunoe_cli_common::options::Global;
-use eunoe_cli_common::output;
+use eunoe_cli_common::output::{self, Output};
 use eunoe_types::Role;
 use serde_json::json;
 
@@ -43,6 +43,7 @@ pub(super) fn run(global: &Global, arguments: &ClientArgs) -> Result<(), Failure
     create(&mut inventory, &signer, dir, &name, (role, identity.as_str()))?;
     let own = client_dir(dir, &name);
     inventory.write_or_remove(dir, &own)?;
+    signer.warn_if_outlived(global.output, VALIDITY);
     let (context, key) = (
         own.join(CONTEXT).display().to_string(),
         own.join(KEY).display().to_string(),
@@ -55,6 +56,21 @@ pub(super) fn run(global: &Global, arguments: &ClientArgs) -> Result<(), Failure
              secret {key} here",
             own.display()
         )
+    })
+}
+
+/// `eunoe setup forget --client`
+pub(super) fn forget(output: Output, dir: &Path, name: &str) -> Result<(), Failure> {
+    let (mut inventory, _lock) = Inventory::open_without_authority(dir)?;
+    if inventory.clients.remove(name).is_none() {
+        return Err(Failure::usage(format!(
+            "{} lists no client {name}",
+            dir.display()
+        )));
+    }
+    inventory.write(dir)?;
+    output::result(output, &json!({"forgotten": name}), || {
+        format!("client {name} is forgotten here; that does not make the nodes refuse its certificate")
     })
 }
 

@@ -10,10 +10,12 @@ use eunoe_cli_common::files::{self, Access};
 use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
 
+use super::replacement;
+
 const FILE: &str = "setup.toml";
 
 /// The contents of `setup.toml`.
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Inventory {
     pub(super) realm: String,
@@ -47,22 +49,33 @@ pub(super) struct Client {
 }
 
 impl Inventory {
-    /// Opens a setup directory and its authority. The returned file keeps other commands out until it is
-    /// dropped, so that two of them cannot assign the same id.
+    /// Opens and [locks](lock) a setup directory, with the authority that currently issues its certificates.
     pub(super) fn open(dir: &Path) -> Result<(Self, Signer, File), Failure> {
-        let path = dir.join(FILE);
-        if !path.is_file() {
+        let (inventory, lock) = Self::open_without_authority(dir)?;
+        let signer = replacement::signer(dir, &inventory.realm)?;
+        Ok((inventory, signer, lock))
+    }
+
+    /// Like [`open`](Self::open), for a command that signs nothing and must work if `ca.key` is lost.
+    pub(super) fn open_without_authority(dir: &Path) -> Result<(Self, File), Failure> {
+        if !Self::is_in(dir) {
             let dir = dir.display();
             return Err(Failure::usage(format!(
                 "{dir} has no {FILE}: give the directory that `eunoe setup cluster` created"
             )));
         }
-        let lock = File::open(dir).map_err(|error| Failure::file("open", dir, &error))?;
-        flock(&lock, FlockOperation::LockExclusive).map_err(|error| Failure::file("lock", dir, &error))?;
+        let lock = lock(dir)?;
+        Ok((Self::read(dir)?, lock))
+    }
+
+    pub(super) fn is_in(dir: &Path) -> bool {
+        dir.join(FILE).is_file()
+    }
+
+    pub(super) fn read(dir: &Path) -> Result<Self, Failure> {
+        let path = dir.join(FILE);
         let parsed = toml::from_str::<Self>(&files::read(&path)?);
-        let inventory = parsed.map_err(|error| Failure::file("read", &path, &error.message()))?;
-        let signer = Signer::open(dir, &inventory.realm)?;
-        Ok((inventory, signer, lock))
+        parsed.map_err(|error| Failure::file("read", &path, &error.message()))
     }
 
     pub(super) fn write(&self, dir: &Path) -> Result<(), Failure> {
@@ -78,6 +91,14 @@ impl Inventory {
             let _ = files::remove_dir(created);
         })
     }
+}
+
+/// Keeps other commands out until the returned file is dropped, so that two of them cannot assign the same id
+/// or sign with different authorities.
+pub(super) fn lock(dir: &Path) -> Result<File, Failure> {
+    let lock = File::open(dir).map_err(|error| Failure::file("open", dir, &error))?;
+    flock(&lock, FlockOperation::LockExclusive).map_err(|error| Failure::file("lock", dir, &error))?;
+    Ok(lock)
 }
 
 pub(super) fn node_dir(dir: &Path, id: u64) -> PathBuf {

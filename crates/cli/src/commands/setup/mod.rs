@@ -2,6 +2,7 @@
 //! cluster. It only writes local files, and contacts no node.
 
 mod args;
+mod authority;
 mod clients;
 mod cluster;
 mod directory;
@@ -9,6 +10,7 @@ mod inventory;
 mod location;
 mod nodes;
 mod renewal;
+mod replacement;
 
 pub(crate) use args::SetupCommand;
 
@@ -21,7 +23,11 @@ pub(crate) fn run(global: &Global, command: SetupCommand) -> Result<(), Failure>
         SetupCommand::Cluster(arguments) => cluster::run(global.output, arguments),
         SetupCommand::Client(arguments) => clients::run(global, &arguments),
         SetupCommand::Node { dir, location } => nodes::add(global.output, &dir, &location),
-        SetupCommand::Forget { dir, id } => nodes::forget(global.output, &dir, id),
+        SetupCommand::Forget { dir, id, client } => match id {
+            Some(id) => nodes::forget(global.output, &dir, id),
+            None => clients::forget(global.output, &dir, &client.unwrap_or_default()),
+        },
+        SetupCommand::Authority(command) => authority::run(global.output, command),
         SetupCommand::Renew { dir, client, new_key } => match new_key {
             Some(id) => renewal::replace_key(global.output, &dir, id),
             None => renewal::run(global.output, &dir, client.as_deref()),

@@ -50,6 +50,7 @@ pub(super) fn add(output: Output, dir: &Path, location: &Location) -> Result<(),
         Ok(node)
     })?;
     inventory.write_or_remove(dir, &own)?;
+    signer.warn_if_outlived(output, NODE_VALIDITY);
     let certificate = own.join(CERT).display().to_string();
     let mut json = describe(dir, &node);
     json["certificate"] = json!(certificate);
@@ -68,7 +69,7 @@ pub(super) fn add(output: Output, dir: &Path, location: &Location) -> Result<(),
 
 /// `eunoe setup forget`
 pub(super) fn forget(output: Output, dir: &Path, id: u64) -> Result<(), Failure> {
-    let (mut inventory, _, _lock) = Inventory::open(dir)?;
+    let (mut inventory, _lock) = Inventory::open_without_authority(dir)?;
     if !inventory.nodes.iter().any(|node| node.id == id) {
         return Err(Failure::usage(format!("{} lists no node {id}", dir.display())));
     }

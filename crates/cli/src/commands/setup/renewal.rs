@@ -14,7 +14,7 @@ use super::inventory::{Inventory, client_dir, node_dir};
 use super::{clients, nodes};
 
 /// A certificate's file and its new content.
-type Renewed = (PathBuf, String);
+pub(super) type Renewed = (PathBuf, String);
 
 pub(super) fn run(output: Output, dir: &Path, client: Option<&str>) -> Result<(), Failure> {
     let (inventory, signer, _lock) = Inventory::open(dir)?;
@@ -26,11 +26,8 @@ pub(super) fn run(output: Output, dir: &Path, client: Option<&str>) -> Result<()
         ),
         None => (renew_nodes(&inventory, &signer, dir)?, NODE_VALIDITY),
     };
-    let mut paths = Vec::new();
-    for (path, certificate) in &renewed {
-        files::write(path, certificate, Access::Public)?;
-        paths.push(path.display().to_string());
-    }
+    let paths = Vec::from_iter(write(renewed)?.iter().map(|path| path.display().to_string()));
+    signer.warn_if_outlived(output, validity);
     let days = validity.days_after;
     output::result(
         output,
@@ -55,6 +52,7 @@ pub(super) fn replace_key(output: Output, dir: &Path, id: u64) -> Result<(), Fai
     files::write(&path, &nodes::sign(&signer, node, &key)?, Access::Public)?;
     node.spki_sha256 = pin(&key);
     inventory.write(dir)?;
+    signer.warn_if_outlived(output, NODE_VALIDITY);
     let (key_path, path) = (key_path.display().to_string(), path.display().to_string());
     let days = NODE_VALIDITY.days_after;
     let json = json!({"certificates": [path], "key": key_path, "spki_sha256": pin(&key), "valid_days": days});
@@ -66,7 +64,21 @@ pub(super) fn replace_key(output: Output, dir: &Path, id: u64) -> Result<(), Fai
     })
 }
 
-fn renew_nodes(inventory: &Inventory, signer: &Signer, dir: &Path) -> Result<Vec<Renewed>, Failure> {
+/// Writes the files, and returns their paths.
+pub(super) fn write(renewed: Vec<Renewed>) -> Result<Vec<PathBuf>, Failure> {
+    let mut paths = Vec::new();
+    for (path, certificate) in renewed {
+        files::write(&path, &certificate, Access::Public)?;
+        paths.push(path);
+    }
+    Ok(paths)
+}
+
+pub(super) fn renew_nodes(
+    inventory: &Inventory,
+    signer: &Signer,
+    dir: &Path,
+) -> Result<Vec<Renewed>, Failure> {
     let mut renewed = Vec::new();
     for node in &inventory.nodes {
         let path = node_dir(dir, node.id).join(nodes::CERT);
@@ -76,7 +88,12 @@ fn renew_nodes(inventory: &Inventory, signer: &Signer, dir: &Path) -> Result<Vec
     Ok(renewed)
 }
 
-fn renew_client(inventory: &Inventory, signer: &Signer, dir: &Path, name: &str) -> Result<Renewed, Failure> {
+pub(super) fn renew_client(
+    inventory: &Inventory,
+    signer: &Signer,
+    dir: &Path,
+    name: &str,
+) -> Result<Renewed, Failure> {
     let client = inventory.clients.get(name);
     let client = client.ok_or_else(|| Failure::usage(format!("{} lists no client {name}", dir.display())))?;
     let role = Role::from_name(&client.role);
