@@ -4,13 +4,14 @@ use eunoe_cli_common::certificates::{
     AUTHORITY_VALIDITY, NODE_VALIDITY, SERVER_NAME, Signer, generate_key, node_identity,
 };
 use eunoe_cli_common::failure::Failure;
-use eunoe_cli_common::output;
+use eunoe_cli_common::output::{self, Output};
 use eunoe_types::Role;
 use kube::api::DynamicObject;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use serde_json::{Value, json};
 use x509_parser::extensions::GeneralName;
+use x509_parser::parse_x509_certificate;
 use x509_parser::pem::parse_x509_pem;
 
 use super::api::certificate_kind;
@@ -85,6 +86,7 @@ impl Issuer {
         let cert = secret.file(CERT)?;
         let signer = Signer::from_pem(&record.realm, &cert, &secret.file(KEY)?);
         let signer = signer.map_err(|problem| Failure::io(&format!("use the Secret {name}"), &problem))?;
+        signer.warn_if_outlived(Output::Text, NODE_VALIDITY);
         Ok(Self::BuiltIn {
             signer: Box::new(signer),
             own: cert.clone(),
@@ -158,10 +160,17 @@ fn sign(signer: &Signer, key: &impl rcgen::PublicKeyData, holder: &Holder<'_>) -
     }
 }
 
-/// Returns whether a bundle has the first certificate of `chain`.
+/// Returns whether a bundle has the name and key of the first certificate of `chain`. A renewal keeps both.
 fn contains(bundle: &str, chain: &str) -> bool {
-    let mut bundle = CertificateDer::pem_slice_iter(bundle.as_bytes()).flatten();
-    CertificateDer::from_pem_slice(chain.as_bytes()).is_ok_and(|first| bundle.any(|each| each == first))
+    let name_and_key = |der: CertificateDer<'_>| {
+        let (_, cert) = parse_x509_certificate(&der).ok()?;
+        Some((cert.subject().as_raw().to_vec(), cert.public_key().raw.to_vec()))
+    };
+    let bundle = CertificateDer::pem_slice_iter(bundle.as_bytes()).flatten();
+    let first = CertificateDer::from_pem_slice(chain.as_bytes())
+        .ok()
+        .and_then(name_and_key);
+    first.is_some_and(|first| bundle.filter_map(name_and_key).any(|each| each == first))
 }
 
 fn is_current(cert: &str, uri: &str) -> bool {
@@ -246,6 +255,14 @@ mod tests {
         let [one, two] = [(); 2].map(|()| Signer::generate("test", AUTHORITY_VALIDITY).unwrap().0);
         assert!(contains(&format!("{two}{}", one.replace('\n', "\r\n")), &one));
         assert!(!contains(&two, &one));
+    }
+
+    #[test]
+    fn a_renewed_authority_is_the_one_that_nodes_trust() {
+        let (cert, key) = Signer::generate("test", AUTHORITY_VALIDITY).unwrap();
+        let signer = Signer::from_pem("realm", &cert, &key).unwrap();
+        let renewed = signer.renew(AUTHORITY_VALIDITY).unwrap();
+        assert!(renewed != cert && contains(&cert, &renewed));
     }
 
     #[test]
