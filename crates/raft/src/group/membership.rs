@@ -67,18 +67,7 @@ impl GroupHandle {
         let guard = self.lock_membership()?;
         self.check_responsive(id).await?;
         let voter = ChangeMembers::AddVoterIds(BTreeSet::from([id.0]));
-        self.run_change(voter, false, guard).await
-    }
-
-    /// Makes exactly these members the voters. Other voters become learners.
-    ///
-    /// It also completes a change that an earlier leader left unfinished.
-    pub async fn change_voters(&self, voters: BTreeSet<NodeId>) -> Result<(), MembershipError> {
-        check_voters(voters.len())?;
-        let voters = voters.into_iter().map(|id| id.0).collect();
-        let guard = self.lock_membership()?;
-        self.run_change(ChangeMembers::ReplaceAllVoters(voters), true, guard)
-            .await
+        self.run_change(voter, guard).await
     }
 
     /// Removes a voter or learner. A leader that removes itself transfers leadership and steps down.
@@ -95,8 +84,7 @@ impl GroupHandle {
         }
         let guard = self.lock_membership()?;
         self.may_remove(removal).await?;
-        self.run_change(ChangeMembers::RemoveVoters(node), false, guard)
-            .await
+        self.run_change(ChangeMembers::RemoveVoters(node), guard).await
     }
 
     /// Checks whether [`Self::remove`] would be allowed now, without changing anything.
@@ -187,7 +175,7 @@ impl GroupHandle {
 
     async fn change(&self, changes: Changes) -> Result<(), MembershipError> {
         let guard = self.lock_membership()?;
-        self.run_change(changes, false, guard).await
+        self.run_change(changes, guard).await
     }
 
     /// Returns the index of the latest membership entry, committed or not.
@@ -204,15 +192,10 @@ impl GroupHandle {
 
     /// Runs a change to completion even if the caller is cancelled. A voter change takes two entries, and
     /// stopping between them would leave the group in joint consensus, needing two majorities for everything.
-    async fn run_change(
-        &self,
-        changes: Changes,
-        retain: bool,
-        guard: ChangeGuard,
-    ) -> Result<(), MembershipError> {
+    async fn run_change(&self, changes: Changes, guard: ChangeGuard) -> Result<(), MembershipError> {
         let (raft, before) = (self.inner.raft.clone(), self.membership_index());
         let change = tokio::spawn(async move {
-            let changed = raft.change_membership(changes, retain).await;
+            let changed = raft.change_membership(changes, false).await;
             drop(guard);
             changed.map(drop)
         });

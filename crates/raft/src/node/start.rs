@@ -12,8 +12,8 @@ use openraft::errors::Fatal;
 use super::{NodeParts, TaskSet, recovery};
 use crate::admission::Admission;
 use crate::group::{
-    Barrier, GroupFailure, GroupInner, LeaderContact, Senders, campaign_at_startup, follow_successors,
-    watch_leadership,
+    Barrier, GroupFailure, GroupInner, LeaderContact, Senders, campaign_at_startup,
+    complete_interrupted_changes, follow_successors, watch_leadership,
 };
 use crate::log_store::{LogMeter, LogStore};
 use crate::network::{Followers, Network};
@@ -177,13 +177,14 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
             transfers,
             config.clone(),
         ));
-        let watched = raft.clone();
-        tasks.spawn(async move {
-            if let Some(failure) = watch_leadership(group, watched, leadership_tx).await {
-                tracing::error!(%group, what = failure.what, "the group failed; this node must stop");
-                failures.send_replace(Some(failure));
-            }
-        });
+        tasks.spawn(watch_group(group, raft.clone(), leadership_tx, failures));
+        let change_lock = Arc::new(tokio::sync::Mutex::new(()));
+        tasks.spawn(complete_interrupted_changes(
+            (group, raft.clone()),
+            Arc::clone(&change_lock),
+            leadership.clone(),
+            config.election_timeout_min,
+        ));
         let admission = Admission::new(
             config.proposals_in_flight_max,
             config.proposal_bytes_in_flight_max,
@@ -199,7 +200,7 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
             applied,
             leadership,
             admission,
-            change_lock: Arc::default(),
+            change_lock,
             barrier,
             meter,
             tasks,
@@ -212,5 +213,18 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
         GroupHandle {
             inner: Arc::new(inner),
         }
+    }
+}
+
+/// Publishes the group's leadership until it stops, and then its failure, if there was one.
+async fn watch_group(
+    group: GroupId,
+    raft: GroupRaft,
+    leadership: watch::Sender<Leadership>,
+    failures: Failures,
+) {
+    if let Some(failure) = watch_leadership(group, raft, leadership).await {
+        tracing::error!(%group, what = failure.what, "the group failed; this node must stop");
+        failures.send_replace(Some(failure));
     }
 }

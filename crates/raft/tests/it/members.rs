@@ -114,12 +114,8 @@ async fn a_group_is_initialised_once_and_voter_counts_are_bounded() {
         group.remove(Removal::of(NodeId(1))).await,
         Err(MembershipError::Voters(0))
     );
-    assert_eq!(
-        group.change_voters([].into()).await,
-        Err(MembershipError::Voters(0))
-    );
-    let eight = (1..=8).map(NodeId).collect();
-    assert_eq!(group.change_voters(eight).await, Err(MembershipError::Voters(8)));
+    let eight = (1..=8).map(|id| (NodeId(id), peer(id))).collect();
+    assert_eq!(group.initialize(eight).await, Err(MembershipError::Voters(8)));
     cluster.acknowledge(&[1], 1, 100).await;
     cluster.shutdown().await;
 }
@@ -194,5 +190,37 @@ async fn an_unresponsive_learner_is_not_promoted_even_if_caught_up() {
     cluster.net.heal();
     group.promote(NodeId(2), TIMEOUT).await.unwrap();
     cluster.assert_all_contain([1, 2]).await;
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_next_leader_completes_an_interrupted_change_of_voters() {
+    let cluster = Cluster::start(4, config()).await;
+    cluster.acknowledge(&[1, 2, 3, 4], 1, 100).await;
+    cluster.assert_all_contain([1]).await;
+    let old = cluster.leader().await;
+    let remaining: Vec<u64> = (1..=4).filter(|id| *id != old).collect();
+    // Only one follower gets the change's first entry. The next leader needs its vote, so it has that entry.
+    cluster.net.hold_appends(&remaining[1..]);
+    let group = cluster.group(old);
+    let removing = tokio::spawn(async move { group.remove(Removal::of(NodeId(old))).await });
+    eventually("the change starts", || {
+        cluster.group(remaining[0]).leadership().members.is_changing()
+    })
+    .await;
+    cluster.isolate(old);
+    cluster.net.hold_appends(&[]);
+
+    let expected: Vec<NodeId> = remaining.iter().copied().map(NodeId).collect();
+    for id in &remaining {
+        eventually("the change is complete", || {
+            let members = cluster.group(*id).leadership().members;
+            !members.is_changing() && members.voters == expected && members.learners().count() == 0
+        })
+        .await;
+    }
+    cluster.acknowledge(&remaining, 2, 100).await;
+    removing.abort();
+    cluster.net.heal();
     cluster.shutdown().await;
 }

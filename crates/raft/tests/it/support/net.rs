@@ -26,6 +26,8 @@ pub(crate) struct Net {
     snapshots: Mutex<BTreeMap<(u64, bool), u64>>,
     /// The delay before each append request, by receiver.
     append_delays: Mutex<BTreeMap<u64, Duration>>,
+    /// The nodes whose append requests are held back.
+    held: Mutex<BTreeSet<u64>>,
     damages_snapshots: AtomicBool,
     is_earlier_release: AtomicBool,
     snapshots_paused: watch::Sender<bool>,
@@ -69,6 +71,15 @@ impl Net {
     /// Makes `to` a slow follower: its streams accept one request per `delay`, and no request times out.
     pub(crate) fn delay_appends(&self, to: u64, delay: Duration) {
         self.append_delays.lock().unwrap().insert(to, delay);
+    }
+
+    /// Holds back the append requests of exactly these nodes. They still answer heartbeats.
+    pub(crate) fn hold_appends(&self, to: &[u64]) {
+        *self.held.lock().unwrap() = to.iter().copied().collect();
+    }
+
+    fn is_held(&self, to: u64) -> bool {
+        self.held.lock().unwrap().contains(&to)
     }
 
     fn append_delay(&self, to: u64) -> Duration {
@@ -161,7 +172,7 @@ fn until_cut<T: Send + 'static>(
     passed.boxed()
 }
 
-/// Waits for the append delay of `to` before it takes each request.
+/// Waits for the append delay of `to` before it takes each request, and keeps the request while it is held.
 fn delayed(net: Arc<Net>, to: u64, requests: BoxStream<'static, Bytes>) -> BoxStream<'static, Bytes> {
     let passed = stream::unfold((net, requests), move |(net, mut requests)| async move {
         let started = tokio::time::Instant::now();
@@ -169,6 +180,9 @@ fn delayed(net: Arc<Net>, to: u64, requests: BoxStream<'static, Bytes>) -> BoxSt
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
         let request = requests.next().await?;
+        while net.is_held(to) {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
         Some((request, (net, requests)))
     });
     passed.boxed()

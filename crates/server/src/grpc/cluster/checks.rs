@@ -72,7 +72,7 @@ fn groups(status: &Status) -> Vec<Finding> {
             spare = spare.min(up - majority);
         }
         if !group.joint.is_empty() {
-            let fix = "Repeat the interrupted `eunoe cluster promote` or `eunoe cluster remove`.";
+            let fix = "It ends by itself once majorities of the old and of the new voters respond.";
             check.warn(
                 format!("Group {} is in the middle of a membership change.", group.id),
                 fix,
