@@ -14,6 +14,7 @@ use super::erasure::purge::AttestPurged;
 use super::keys::command::{NewKey, Page};
 use super::membership::addresses::AddressCommand;
 use super::membership::approval::NodeApproval;
+use super::membership::removal::RemovalCommand;
 use super::membership::tls_key::KeyCommand;
 use super::residency::distance_limit::LimitDistance;
 use super::residency::documents::RecordDocument;
@@ -66,6 +67,8 @@ pub enum Command<'a> {
     },
     /// Marks a node as leaving before its removal. It gets no share of new roots.
     MarkLeaving(NodeId),
+    /// Starts a removal that any node can complete, or withdraws one.
+    Removal(RemovalCommand),
     /// Removes a node permanently.
     RemoveNode(NodeId),
     /// Changes a node's addresses, or records those in its configuration.
@@ -244,6 +247,7 @@ impl<'a> Command<'a> {
             Self::Sweep => drop(e.u8(15)),
             Self::CancelErasure(cancel) => cancel.encode(&mut e),
             Self::MarkLeaving(node) => drop(e.u8(17).varint(node.0)),
+            Self::Removal(payload) => payload.encode(e.u8(115)),
             Self::Addresses(payload) => payload.encode(e.u8(80)),
             Self::TlsKey(payload) => payload.encode(e.u8(81)),
             Self::ShareEpoch(share) => share.encode(e.u8(20)),
@@ -317,6 +321,7 @@ impl<'a> Command<'a> {
                 Self::CancelErasure(CancelErasure::decode(&mut d, tag)?)
             }
             17 => Self::MarkLeaving(NodeId(d.varint()?)),
+            115 => Self::Removal(RemovalCommand::decode(&mut d)?),
             20 => Self::ShareEpoch(ShareEpoch::decode(&mut d)?),
             21 => Self::VerifyEpoch(VerifyEpoch::decode(&mut d)?),
             22 => Self::LeaseExpired(LeaseExpired::decode(&mut d)?),

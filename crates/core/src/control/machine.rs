@@ -11,7 +11,7 @@ use super::genesis::apply_genesis;
 use super::keys::apply::create::create_keys;
 use super::keys::apply::pages::stage_pages;
 use super::membership::apply::lifecycle::{mark_leaving, remove};
-use super::membership::apply::{addresses, approval, recovery, tls_key};
+use super::membership::apply::{addresses, approval, recovery, removal, tls_key};
 use super::reply::Reply;
 use super::residency::apply::{distance_limit, documents, egress, entries, latency, suspension};
 use super::transparency::apply::log_key;
@@ -33,6 +33,7 @@ impl Machine for ControlMachine {
             Command::AdmitNode { time, node } => recovery::admit(txn, node, false, *time)?,
             Command::AdmitRecovery { time, node } => recovery::admit(txn, node, true, *time)?,
             Command::MarkLeaving(node) => mark_leaving(txn, *node)?,
+            Command::Removal(command) => removal::apply(txn, *command)?,
             Command::RemoveNode(node) => remove(txn, *node)?,
             Command::Addresses(change) => addresses::apply(txn, change)?,
             Command::TlsKey(change) => tls_key::apply(txn, change)?,

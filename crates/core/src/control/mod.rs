@@ -68,6 +68,7 @@ pub use machine::ControlMachine;
 pub use membership::addresses::{AddressCommand, Addresses, ReportAddresses, SetAddresses};
 pub use membership::approval::{NodeApproval, approvers, certificate_approvers};
 pub use membership::recovery::recovery_holders;
+pub use membership::removal::{RemovalCommand, RemovalRequest, pending_removal};
 pub use membership::tls_key::{
     KeyChange, KeyCommand, TlsKeyStatus, is_retired_tls_key, pending_tls_key, tls_key_status,
 };

@@ -14,6 +14,7 @@ use super::custody::rotation::RotationRow;
 use super::erasure::full_rekey::FullRekeyRow;
 use super::membership::addresses::ReportRow;
 use super::membership::approval::ApprovalRow;
+use super::membership::removal::RemovalRequest;
 use super::membership::tls_key::PendingKeyRow;
 use super::query::index_of;
 use super::residency::latency::coordinates_of;
@@ -42,6 +43,7 @@ pub(crate) fn check_row(
         table::NODE => node(pass, key, value)?,
         table::ADDRESS_REPORT => of_node(pass, view, key, ReportRow::decode(value)?)?,
         table::PENDING_TLS_KEY => of_node(pass, view, key, PendingKeyRow::decode(value)?)?,
+        table::REMOVAL => of_node(pass, view, key, RemovalRequest::decode(value)?)?,
         table::RESIDENCY_ENTRY => log::residency_entry(pass, view, key, value)?,
         table::RESIDENCY => log::residency(pass, view, value)?,
         table::CLAIMS if value.len() != CLAIMS_BYTES => return Err(Unchecked::Malformed),
@@ -49,8 +51,8 @@ pub(crate) fn check_row(
         table::APPROVAL => approval(pass, view, key, value)?,
         table::SITE => drop(coordinates_of(value)?),
         table::ROUND_TRIPS => log::round_trips(pass, view, key, value)?,
-        table::READS | table::NEWEST_TENANT => drop(index_of(value)?),
-        table::DISTANCE_LIMIT | table::SAFE_FROM => drop(index_of(value)?),
+        table::READS | table::NEWEST_TENANT | table::TIME_CONFIRMATIONS => drop(index_of(value)?),
+        table::DISTANCE_LIMIT | table::SAFE_FROM | table::PURGE_ROUND => drop(index_of(value)?),
         table::VERSION => version(pass, value)?,
         table::PLACEMENT => drop(placement::decode(value)?),
         table::EVENT => log::leaf(pass, view, u64::from_be_bytes(part(key, 0)?), value)?,
@@ -85,7 +87,6 @@ pub(crate) fn check_row(
         table::RETENTION => retention::rule(pass, view, key, value)?,
         table::BUCKET => retention::bucket(pass, view, key)?,
         table::TIME_PASSED => drop(passed_of(value)?),
-        table::TIME_CONFIRMATIONS | table::PURGE_ROUND => drop(index_of(value)?),
         table::ERASED_SEQ => purging::erased(pass, view, key, value)?,
         table::UNPURGED => purging::unpurged(pass, view, key)?,
         table::PURGE_STATUS => purging::files(pass, view, key, value)?,

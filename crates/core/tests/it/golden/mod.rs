@@ -12,6 +12,7 @@ mod data_rows;
 mod desk;
 mod egress;
 mod purge_rounds;
+mod removal;
 mod replies;
 mod residency;
 mod retention;

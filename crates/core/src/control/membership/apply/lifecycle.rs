@@ -5,6 +5,7 @@ use eunoe_types::{Fault, NodeId, TimeMs};
 use super::approval;
 use crate::control::erasure::apply::epoch::abort_if_shared_with;
 use crate::control::erasure::apply::purge;
+use crate::control::membership::removal::RemovalRequest;
 use crate::control::query::{genesis, is_admitted, node};
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::residency::apply::{latency, suspension};
@@ -26,10 +27,12 @@ pub(crate) fn admit(
         ..new.clone()
     };
     match node(txn, new.id)? {
-        // A retry of the same admission after a lost reply.
-        Some(known) if known == row => return Ok(Ok(Reply::Done)),
+        // A retry of the same admission after a lost reply. It also cancels a removal as lost.
+        Some(known) if known == row => return forget_removal(txn, new.id).map(|()| Ok(Reply::Done)),
         // The node was marked as leaving; admitting it again cancels that.
-        Some(known) if known.state == NodeState::Leaving && known.eq_ignoring_state(&row) => {}
+        Some(known) if known.state == NodeState::Leaving && known.eq_ignoring_state(&row) => {
+            forget_removal(txn, new.id)?;
+        }
         Some(_) => return Ok(Err(Rejection::NodeIdUsed)),
         None => {}
     }
@@ -70,6 +73,14 @@ pub(crate) fn remove(txn: &mut Txn<'_>, id: NodeId) -> Result<Answer, Fault> {
     advance_node(txn, id, NodeState::Removed, "eunoe/node-removed@v1")
 }
 
+fn forget_removal(txn: &mut Txn<'_>, id: NodeId) -> Result<(), Fault> {
+    let key = RemovalRequest::key(id);
+    if txn.contains(&key)? {
+        txn.delete(key);
+    }
+    Ok(())
+}
+
 /// Advances a node to a later lifecycle state. A removed node stays removed.
 fn advance_node(txn: &mut Txn<'_>, id: NodeId, state: NodeState, event: &str) -> Result<Answer, Fault> {
     let Some(mut row) = node(txn, id)? else {
@@ -84,6 +95,7 @@ fn advance_node(txn: &mut Txn<'_>, id: NodeId, state: NodeState, event: &str) ->
         suspension::forget(txn, id);
         latency::forget(txn, id);
         approval::forget(txn, id)?;
+        forget_removal(txn, id)?;
     }
     Event::new()
         .number("node", id.0)

@@ -4,4 +4,5 @@ pub(crate) mod addresses;
 pub(crate) mod approval;
 pub(crate) mod lifecycle;
 pub(crate) mod recovery;
+pub(crate) mod removal;
 pub(crate) mod tls_key;

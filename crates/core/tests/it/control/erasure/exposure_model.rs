@@ -63,6 +63,7 @@ impl ExposureModel {
             | Command::AdmitNode { .. }
             | Command::AdmitRecovery { .. }
             | Command::MarkLeaving(_)
+            | Command::Removal(_)
             | Command::RemoveNode(_)
             | Command::RaiseVersion(_)
             | Command::RequestErasure(_)

@@ -3,4 +3,5 @@
 mod addresses;
 mod approval;
 mod recovery;
+mod removal;
 mod tls_key;
