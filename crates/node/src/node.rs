@@ -26,7 +26,7 @@ use crate::groups::Groups;
 use crate::health::HealthState;
 use crate::identity::candidate::Authorities;
 use crate::identity::directory::PeerDirectory;
-use crate::membership::{addresses, bootstrap, drain, peer_entries, step_down, version};
+use crate::membership::{addresses, bootstrap, drain, peer_entries, resume, step_down, version};
 use crate::peer::calls::Peers;
 use crate::peer::handler::PeerHandler;
 use crate::peer_handler::Handler;
@@ -204,6 +204,7 @@ impl Node {
         starting("waiting for the root key");
         shared.spawn(report::report_destination(Arc::clone(shared)));
         shared.spawn(drain::step_down_while_suspended(Arc::clone(shared)));
+        shared.spawn(resume::resume_changes(Arc::clone(shared)));
         shared.spawn(verify::verify_attempts(Arc::clone(shared)));
         shared.spawn(unseal::keep_unsealed(Arc::clone(shared)));
         // Holds are measured when they are first seen, so the re-key driver needs the time from its start.

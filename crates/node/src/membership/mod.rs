@@ -3,8 +3,11 @@
 pub mod addresses;
 pub mod admission;
 pub(crate) mod bootstrap;
+pub mod changes;
 pub mod drain;
 pub mod peer_entries;
+pub mod removal;
+pub(crate) mod resume;
 pub(crate) mod retire;
 pub(crate) mod step_down;
 pub mod tls_key;

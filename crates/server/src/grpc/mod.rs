@@ -18,7 +18,6 @@ mod gate;
 mod input;
 mod methods;
 mod policy;
-mod removal;
 mod response;
 mod rights;
 mod roots;

@@ -246,6 +246,7 @@ fn cluster_context(
 ) -> Result<ClusterContext, NodeError> {
     let (own, for_vaults, for_approval) = (Arc::clone(shared), Arc::clone(shared), Arc::clone(shared));
     Ok(ClusterContext {
+        shared: Arc::clone(shared),
         groups: shared.groups()?,
         peers: shared.peers.clone(),
         realm: shared.config.realm,

@@ -4,9 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use eunoe_core::control::{self, Command, NodeRow, NodeState, Reply};
+use eunoe_core::control::{self, Command, NodeRow, NodeState, RemovalRequest, Reply};
+use eunoe_node::context::NodeContext;
 use eunoe_node::env;
 use eunoe_node::groups::{Groups, change};
+use eunoe_node::membership::removal;
 use eunoe_node::peer::calls::Peers;
 use eunoe_node::peer::outcome::GroupChange;
 use eunoe_raft::{Node as Peer, Removal};
@@ -116,7 +118,10 @@ pub(super) fn remove(world: &mut World) {
     if world.shape.load(Ordering::Relaxed) != Shape::Grown as u8 {
         return;
     }
-    let Some((at, groups, peers)) = operator(world) else {
+    let Some((at, ..)) = operator(world) else {
+        return;
+    };
+    let Some(shared) = world.nodes[at].core().map(|core| Arc::clone(&core.shared)) else {
         return;
     };
     let leaving = (at + 1) % world.nodes.len();
@@ -128,7 +133,7 @@ pub(super) fn remove(world: &mut World) {
     removed.store(id.0, Ordering::Relaxed);
     let _runtime = world.nodes[at].enter();
     tokio::spawn(async move {
-        if shrink(&groups, &peers, id).await.is_some() {
+        if shrink(&shared, id).await.is_some() {
             coverage.count(Event::NodeRemoved);
             shape.store(Shape::Shrunk as u8, Ordering::Relaxed);
         }
@@ -152,27 +157,14 @@ pub(super) fn remove_halfway(world: &mut World, id: NodeId) {
     });
 }
 
-/// Removes a node gracefully: it gives up its share, leaves the groups, destroys its keys, and only then
-/// loses its admission.
-async fn shrink(groups: &Groups, peers: &Peers, id: NodeId) -> Option<()> {
-    propose(groups, &Command::MarkLeaving(id)).await?;
-    let mut attempts = 0..60;
-    while shares_root(groups, id)? {
-        attempts.next()?;
-        tokio::time::sleep(Duration::from_millis(500)).await;
-    }
-    change_all(groups, peers, &GroupChange::Remove(Removal::of(id))).await?;
+/// Removes a node gracefully, retrying as an operator would.
+async fn shrink(shared: &NodeContext, id: NodeId) -> Option<()> {
     let mut attempts = 0..20;
-    while peers.retire(id).await.is_err() {
+    while removal::remove(shared, RemovalRequest::of(id)).await.is_err() {
         attempts.next()?;
         tokio::time::sleep(Duration::from_millis(500)).await;
     }
-    propose(groups, &Command::RemoveNode(id)).await
-}
-
-fn shares_root(groups: &Groups, id: NodeId) -> Option<bool> {
-    let shares = groups.control().with_view(|view| control::shares_root(view, id));
-    shares.ok()?.ok()
+    Some(())
 }
 
 /// Applies a change to every group, retrying as an operator would. Retries are safe.
@@ -189,7 +181,7 @@ async fn change_all(groups: &Groups, peers: &Peers, wanted: &GroupChange) -> Opt
     Some(())
 }
 
-async fn propose(groups: &Groups, command: &Command<'_>) -> Option<()> {
+pub(super) async fn propose(groups: &Groups, command: &Command<'_>) -> Option<()> {
     for _ in 0..20 {
         match groups.propose_control(command.encode().into()).await {
             Ok(reply) => return matches!(Reply::decode(&reply), Ok(Reply::Done)).then_some(()),

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use eunoe_sim::world::coverage::{Coverage, Event};
+use eunoe_sim::world::faults::interrupted_changes::{Interruption, interrupted_change};
 use eunoe_sim::world::faults::scenarios::half_removed;
 use eunoe_sim::world::{InjectedBug, Options, run};
 
@@ -167,6 +168,22 @@ fn the_same_seed_gives_the_same_trace() {
 #[test]
 fn a_half_removed_node_does_not_block_erasures() {
     assert_eq!(half_removed(1), Ok(()));
+}
+
+#[test]
+fn an_interrupted_removal_completes_with_the_operators_choices() {
+    assert_eq!(interrupted_change(1, Interruption::Leaving), Ok(()));
+    assert_eq!(interrupted_change(1, Interruption::Lost), Ok(()));
+}
+
+#[test]
+fn the_removal_of_a_node_that_is_down_waits_for_its_attestation() {
+    assert_eq!(interrupted_change(1, Interruption::LeavingAndDown), Ok(()));
+}
+
+#[test]
+fn a_node_that_returns_during_its_removal_as_lost_is_added_and_promoted_again() {
+    assert_eq!(interrupted_change(1, Interruption::LostAndBack), Ok(()));
 }
 
 fn assert_detected(what: &str, options: Options) {

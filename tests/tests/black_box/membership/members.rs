@@ -1,5 +1,5 @@
 //! Membership changes by operators. A change that would leave the cluster without a majority is refused, an
-//! interrupted change can be resumed, and a removed node learns of its removal.
+//! interrupted change completes, and a removed node learns of its removal.
 
 use eunoe_client::input;
 use eunoe_tests::cluster::{Cluster, Setup};
@@ -97,7 +97,7 @@ async fn unsafe_removal_is_refused_and_a_removed_node_learns_of_its_removal() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
-async fn interrupted_removal_blocks_other_removals_until_it_is_finished() {
+async fn interrupted_removal_blocks_other_removals_until_it_completes_by_itself() {
     let cluster = Cluster::start_with(Setup {
         nodes: 4,
         arguments: URGENT_REKEYS_ONLY,
@@ -134,16 +134,12 @@ async fn interrupted_removal_blocks_other_removals_until_it_is_finished() {
     append_text(&client, &id, "anna", "still here").await.unwrap();
 
     process.signal(Signal::CONT);
-    let removed = until("the removal is finished", async || {
-        let output = cluster
-            .eunoe(&removal(&name, &[]))
-            .output()
-            .await
-            .expect("run eunoe");
-        output.status.success().then_some(output.stdout)
+    until_true("the removal is complete", async || {
+        let nodes = cluster.status_of(queried).await.nodes;
+        let node = nodes.iter().find(|node| node.id == leaving);
+        node.is_some_and(|node| node.state().as_str_name() == "NODE_STATE_REMOVED")
     })
     .await;
-    assert!(String::from_utf8_lossy(&removed).contains("\"REMOVED\""));
     let left: Vec<u64> = cluster
         .nodes()
         .into_iter()

@@ -19,9 +19,11 @@ use eunoe_core::control::{self, Command, NodeRow, NodeState, Rejection, Reply};
 use eunoe_core::placement::SiteError;
 use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_node::backup::Backups;
+use eunoe_node::context::NodeContext;
 use eunoe_node::env;
-use eunoe_node::groups::{Groups, SubmitError};
+use eunoe_node::groups::Groups;
 use eunoe_node::health::Faults;
+use eunoe_node::membership::changes::{self, CHANGE_TIMEOUT};
 use eunoe_node::peer::calls::Peers;
 use eunoe_node::peer::outcome::{ApprovalRefusal, GroupChange, PeerState};
 use eunoe_proto::cluster as proto;
@@ -40,11 +42,12 @@ const NOT_JUDGED: &str = "NOT_JUDGED";
 #[cfg(feature = "fuzzing")]
 pub(super) use members::new_node;
 
-pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(15);
 const PROBE_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// The dependencies of the cluster service.
 pub struct ClusterContext {
+    /// The state that the parts of the node share.
+    pub shared: Arc<NodeContext>,
     /// The groups.
     pub groups: Arc<Groups>,
     /// The other nodes.
@@ -226,13 +229,8 @@ impl Cluster {
             .map_err(|error| ApiError::from(error).after_the_effect())
     }
 
-    /// Fails if this node is suspended and does not lead `group`, because other nodes reject its requests. It
-    /// can still change a group that it leads.
     fn check_may_change(&self, group: &GroupHandle) -> ApiResult<()> {
-        if group.leadership().is_leader || self.suspension(group.node_id())?.is_none() {
-            return Ok(());
-        }
-        Err(SubmitError::OtherNode.into())
+        changes::check_may_change(&self.context.shared, group)
     }
 
     /// Seals the cluster, provided that it can be unsealed again.
@@ -296,8 +294,13 @@ impl Cluster {
                 "the node is suspended and cannot lead until it is readmitted",
             ));
         }
-        self.change(group, &GroupChange::TransferLeader(to), CHANGE_TIMEOUT)
-            .await?;
+        changes::change(
+            &self.context.shared,
+            group,
+            &GroupChange::TransferLeader(to),
+            CHANGE_TIMEOUT,
+        )
+        .await?;
         Ok(proto::TransferLeaderResponse {
             leader: group.leadership().leader.map(|leader| leader.0),
         })
@@ -333,11 +336,6 @@ fn cluster_rejection(rejection: Rejection) -> ApiError {
         Rejection::NodeAdmitted => {
             ApiError::precondition("NODE_ADMITTED", "the node is admitted; remove it first")
         }
-        Rejection::AnotherLeaving => ApiError::precondition(
-            "REMOVAL_UNDER_WAY",
-            "another node is being removed: repeat that removal to finish it, or add that node again \
-             unchanged to keep it",
-        ),
         Rejection::SiteNotAllowed => ApiError {
             field: Some("site".into()),
             ..ApiError::precondition(PLACEMENT, "the placement policy does not allow the site")

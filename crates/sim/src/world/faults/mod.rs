@@ -3,6 +3,7 @@
 pub(crate) mod day_jumps;
 pub mod failpoints;
 pub(crate) mod injected_bugs;
+pub mod interrupted_changes;
 mod late_cancellation;
 pub(crate) mod nemesis;
 pub mod scenarios;

@@ -8,13 +8,13 @@ use rand::RngExt as _;
 
 use super::nemesis::MS;
 use crate::history::{Erase, Request, Target};
-use crate::world::net::Micros;
+use crate::world::net::{Blocked, Micros};
 use crate::world::run::{BOOTSTRAP_MAX, Options, on_own_thread};
 use crate::world::workload::clients::Workload;
 use crate::world::{BOOTSTRAP_NODES, Shape, World, membership};
 
 /// Timeout for each step of a scenario.
-const STEP_MAX: Micros = 60_000 * MS;
+pub(super) const STEP_MAX: Micros = 60_000 * MS;
 
 /// Checks that an erasure completes despite a half-removed node. The node has left the control group, but it
 /// still runs, is still admitted, and never attests that it holds no root.
@@ -59,6 +59,9 @@ impl World {
                 })
             })
         })?;
+        // The other nodes would add it to the group again if it answered their calls.
+        let host = self.nodes[self.nodes.len() - 1].host();
+        self.net.set_uncallable(Some((host, Blocked::Refused)));
         self.erase_a_conversation();
         if self.ledger.state().erased.is_empty() {
             return Err("nothing was erased".to_owned());
@@ -66,7 +69,12 @@ impl World {
         self.await_erasures().map_or(Ok(()), Err)
     }
 
-    fn await_step(&mut self, what: &str, limit: Micros, holds: fn(&World) -> bool) -> Result<(), String> {
+    pub(super) fn await_step(
+        &mut self,
+        what: &str,
+        limit: Micros,
+        holds: fn(&World) -> bool,
+    ) -> Result<(), String> {
         match self.run_until(limit, holds) {
             true => Ok(()),
             false => Err(format!("never happened: {what}")),

@@ -84,7 +84,7 @@ impl World {
         Ok(())
     }
 
-    fn all_keep_shares(&self) -> bool {
+    pub(super) fn all_keep_shares(&self) -> bool {
         let mut cores = self.nodes.iter().map(|node| node.core());
         cores.all(|core| core.is_some_and(|core| core.shared.keeps_share() == Some(true)))
     }
