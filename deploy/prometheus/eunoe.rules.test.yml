@@ -479,3 +479,20 @@ tests:
           - exp_labels: {severity: warning, job: eunoe, instance: one}
             exp_annotations:
               summary: "one cannot store its access ledger fast enough. Reads wait at 65,536 entries."
+
+  # Two nodes with different destinations export in turn.
+  - interval: 1m
+    input_series:
+      - series: 'eunoe_backup_has_last_export{job="eunoe", instance="one"}'
+        values: '1x10 0x10'
+      - series: 'eunoe_backup_has_last_export{job="eunoe", instance="two"}'
+        values: '1x4 0x5 1x10'
+    alert_rule_test:
+      - alertname: EunoeBackupDestinationsDiffer
+        eval_time: 14m
+      - alertname: EunoeBackupDestinationsDiffer
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: eunoe}
+            exp_annotations:
+              summary: "A node's backup destination lacks the last export of the key trees. The nodes' destinations differ, or files were lost."

@@ -149,6 +149,13 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "This epoch's key trees are not in the backup destination. No erasure reaches DESTROYED, and a restore would use an older state."
+      # Which nodes lack the export changes with the node that makes it.
+      - alert: EunoeBackupDestinationsDiffer
+        expr: min by (job) (eunoe_backup_has_last_export) == 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "A node's backup destination lacks the last export of the key trees. The nodes' destinations differ, or files were lost."
       # Only shares on running nodes count. Single-node clusters are excluded: `eunoe cluster status` warns
       # about their only share.
       - alert: EunoeRootOneLossFromTheEnd

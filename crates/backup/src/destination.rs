@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use eunoe_core::control::BackupSetKind;
+use eunoe_core::control::{BackupSetKind, ExportRow};
 use eunoe_types::{NodeId, TimeMs};
 use futures::TryStreamExt as _;
 use object_store::local::LocalFileSystem;
@@ -85,6 +85,20 @@ impl Destination {
         let started = names.iter().filter_map(|name| Header::parse_name(name));
         let own = started.filter(|(_, by)| *by == node);
         Ok(own.map(|(created, _)| created).max())
+    }
+
+    /// Whether the destination has the complete backup set of this export of the key trees.
+    pub async fn has_export(&self, export: ExportRow) -> Result<bool, BackupError> {
+        let kind = BackupSetKind::Keys;
+        for name in self.names(kind).await? {
+            if Header::parse_name(&name).is_some_and(|(created, _)| created == export.time)
+                && let Some((set, _)) = self.find(kind, name).await?.manifest
+                && (set.header.epoch, set.header.control_index) == (export.epoch, export.index)
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Lists the backup sets of a kind by descending name, including unfinished ones.

@@ -71,6 +71,7 @@ pub struct NodeContext {
     pub(crate) reachability: Reachability,
     keeps_share: RwLock<Option<bool>>,
     vault_is_unresponsive: AtomicBool,
+    has_last_export: RwLock<Option<bool>>,
     pub(crate) granted_leases: GrantedLeases,
     pub(crate) signer: Signer,
     /// How long retention expiry is overdue, in milliseconds.
@@ -128,6 +129,7 @@ impl NodeContext {
             reachability: Reachability::default(),
             keeps_share: RwLock::new(None),
             vault_is_unresponsive: AtomicBool::new(false),
+            has_last_export: RwLock::new(None),
             granted_leases: GrantedLeases::default(),
             signer,
             overdue: AtomicU64::new(0),
@@ -222,6 +224,22 @@ impl NodeContext {
     /// Returns whether the vault was unresponsive or missing at the last scan.
     pub fn vault_is_unresponsive(&self) -> bool {
         self.vault_is_unresponsive.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_has_last_export(&self, has: Option<bool>) {
+        *self
+            .has_last_export
+            .write()
+            .unwrap_or_else(PoisonError::into_inner) = has;
+    }
+
+    /// Returns whether this node's backup destination had the last export of the key trees when the node last
+    /// looked. `None` without a destination or an export, and if the destination did not respond.
+    pub fn has_last_export(&self) -> Option<bool> {
+        *self
+            .has_last_export
+            .read()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn set_overdue(&self, overdue_ms: u64) {

@@ -193,6 +193,7 @@ pub fn state(shared: &NodeContext, requester: NodeId) -> PeerState {
         lease_left_ms: shared.keyring.lease().left_ms(),
         holds_share: shared.keeps_share(),
         vault_unresponsive: shared.vault_is_unresponsive(),
+        lacks_last_export: shared.has_last_export() == Some(false),
         vault: shared.vault.descriptor().class,
         trust: (shared.authorities.trust)(),
         time: env::now(),

@@ -5,6 +5,7 @@
 //! Every node has the state of every group, so one node writes a whole backup set. Data is saved first, so
 //! that every key it is encrypted under is in the key trees saved after it.
 
+pub mod comparison;
 mod drill;
 pub mod key_export;
 mod prune;

@@ -249,6 +249,8 @@ pub struct PeerState {
     /// Whether its vault did not respond to the last check or has lost its file. It then cannot store or
     /// destroy shares.
     pub vault_unresponsive: bool,
+    /// Whether the node's backup destination lacks the last export of the key trees.
+    pub lacks_last_export: bool,
     /// How reliably its vault erases.
     pub vault: VaultClass,
     /// The authorities that it depends on. `None` from releases before cluster version 8.

@@ -158,6 +158,9 @@ metrics! {
         KEYS_EXPORTED = ("eunoe_key_trees_exported", Kind::Gauge, "1", [], "1 if the current epoch's key trees are in the backup destination; \
              no erasure reaches DESTROYED while it is 0. Reported only if the \
              cluster uses backups");
+        HAS_LAST_EXPORT = ("eunoe_backup_has_last_export", Kind::Gauge, "1", [], "1 if this node's backup destination has the last export of \
+             the key trees; 0 if the nodes' destinations differ or files were \
+             lost. Absent while that is unknown");
         LOG_UNCOSIGNED = ("eunoe_log_uncosigned_seconds", Kind::Gauge, "s", [], "How long transparency log entries have waited for a checkpoint \
              with the node and witness signatures that the policy requires, as \
              seen by the control group's leader; 0 on other nodes");

@@ -73,7 +73,7 @@ pub(super) fn observe_all(shared: &Arc<NodeContext>, log: &SegmentLog, states: A
         }
         Ok(())
     });
-    of_node(shared, &metrics::KEYS_EXPORTED, observe_export);
+    observe_backups(shared);
     of_node(shared, &metrics::DRAINING, |shared, observed| {
         let draining = shared.is_draining() || shared.health.get() == HealthState::Draining;
         observed.set(f64::from(u8::from(draining)), &[]);
@@ -88,6 +88,15 @@ pub(super) fn observe_all(shared: &Arc<NodeContext>, log: &SegmentLog, states: A
     observe_residency(shared);
     observe_storage(log, states);
     observe_groups(shared);
+}
+
+fn observe_backups(shared: &Arc<NodeContext>) {
+    of_node(shared, &metrics::KEYS_EXPORTED, observe_export);
+    of_node(shared, &metrics::HAS_LAST_EXPORT, |shared, observed| {
+        if let Some(has) = shared.has_last_export() {
+            observed.set(f64::from(u8::from(has)), &[]);
+        }
+    });
 }
 
 fn observe_residency(shared: &Arc<NodeContext>) {

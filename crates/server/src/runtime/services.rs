@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use eunoe_node::backup::{Backups, key_export, setup};
+use eunoe_node::backup::{Backups, comparison, key_export, setup};
 use eunoe_node::context::NodeContext;
 use eunoe_node::env;
 use eunoe_node::error::NodeError;
@@ -167,6 +167,10 @@ pub(super) async fn clients(
         };
         unsealed?;
         if let Some(backups) = backups {
+            shared.spawn(comparison::look_for_exports(
+                Arc::clone(shared),
+                Arc::clone(&backups),
+            ));
             shared.spawn(key_export::export(Arc::clone(shared), backups));
         }
         shared.spawn(publisher::publish(Arc::clone(transparency_log)));

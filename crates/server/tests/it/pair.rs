@@ -283,6 +283,7 @@ pub(crate) fn state() -> PeerState {
         // `Some(false)` must stay distinct from `None` (unknown).
         holds_share: Some(false),
         vault_unresponsive: true,
+        lacks_last_export: true,
         vault: VaultClass::Hsm,
         trust: Some(Trust {
             issuer: [7; 32],

@@ -5,12 +5,18 @@ use eunoe_client::cluster_types::{BackupStatus, Node};
 use serde_json::{Value, json};
 
 /// Formats the state of the export as JSON.
-pub fn to_json(backups: &BackupStatus) -> Value {
+pub fn to_json(backups: &BackupStatus, nodes: &[Node]) -> Value {
     json!({
         "awaits_export": backups.awaits_export,
         "with_destination": backups.with_destination,
         "without_destination": backups.without_destination,
+        "without_last_export": without_last_export(nodes),
     })
+}
+
+fn without_last_export(nodes: &[Node]) -> Vec<u64> {
+    let lacking = nodes.iter().filter(|node| node.lacks_last_export);
+    lacking.map(|node| node.id).collect()
 }
 
 /// Describes in one line whether erasures wait for an export, and whether a node can make one.
@@ -19,8 +25,15 @@ pub fn to_text(backups: &BackupStatus, nodes: &[Node]) -> String {
         true => "backups: the current key trees are NOT EXPORTED yet, so erasures stay REKEYED",
         false => "backups: the current key trees are exported",
     };
+    let exported = match without_last_export(nodes).as_slice() {
+        [] => exported.to_owned(),
+        lacking => format!(
+            "{exported}; nodes whose destination LACKS THE LAST EXPORT: {}",
+            list(lacking)
+        ),
+    };
     if backups.without_destination.is_empty() {
-        return exported.to_owned();
+        return exported;
     }
     let can_export = |node: &Node| {
         node.reachable && node.suspension.is_none() && backups.with_destination.contains(&node.id)
@@ -38,6 +51,17 @@ pub fn to_text(backups: &BackupStatus, nodes: &[Node]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn text_names_the_nodes_that_lack_the_last_export() {
+        let nodes = [(1, false), (2, true)].map(|(id, lacks_last_export)| Node {
+            id,
+            lacks_last_export,
+            ..Default::default()
+        });
+        let text = to_text(&BackupStatus::default(), &nodes);
+        assert!(text.ends_with("exported; nodes whose destination LACKS THE LAST EXPORT: 2"));
+    }
 
     #[test]
     fn text_warns_if_no_reachable_node_has_a_destination() {

@@ -144,7 +144,7 @@ pub fn status_json(status: &GetStatusResponse) -> Value {
         "groups": status.groups.iter().map(group_json).collect::<Vec<_>>(),
         "epoch": status.epoch,
         "root": status.root.as_ref().map(root_json),
-        "backups": status.backups.as_ref().map(key_export::to_json),
+        "backups": status.backups.as_ref().map(|backups| key_export::to_json(backups, &status.nodes)),
         "clock": status.clock.as_ref().map(clock_json),
         "realm": status.realm,
         "placement_policy": status.placement_policy,

@@ -35,7 +35,12 @@ async fn start() -> World {
 }
 
 fn status(awaits_export: bool, with: &[u64], without: &[u64]) -> Value {
-    json!({"awaits_export": awaits_export, "with_destination": with, "without_destination": without})
+    json!({
+        "awaits_export": awaits_export,
+        "with_destination": with,
+        "without_destination": without,
+        "without_last_export": [],
+    })
 }
 
 async fn until_backups(world: &World, expected: &Value) {

@@ -172,6 +172,15 @@ fn backups(status: &Status) -> Vec<Finding> {
             "Give it the `[backup]` section of the others.",
         );
     }
+    for node in members(status).filter(|node| node.lacks_last_export) {
+        check.fail(
+            format!(
+                "The backup destination of node {} lacks the last export of the key trees.",
+                node.id
+            ),
+            "Give all nodes the same destination, and run `eunoe cluster backup`.",
+        );
+    }
     check.or_passed("The current key trees are in the backup destination.")
 }
 

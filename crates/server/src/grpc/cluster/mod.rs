@@ -197,6 +197,7 @@ impl Cluster {
             issuer_left_seconds: trust.map(|trust| trust.seconds_left(env::now())),
             trusted_sha256: trust
                 .map_or_else(Vec::new, |trust| trust.trusted.iter().map(hex::encode).collect()),
+            lacks_last_export: state.is_some_and(|state| state.lacks_last_export),
             recovery: false,
         })
     }

@@ -1,0 +1,53 @@
+//! Notices that the nodes' backup destinations differ. Each node looks for the last recorded export of the
+//! key trees at its own destination, so the result does not depend on how the destinations are spelled.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eunoe_core::control::{self, ExportRow};
+use tokio::time::{Instant, sleep};
+
+use super::Backups;
+use crate::context::NodeContext;
+use crate::error::NodeError;
+
+/// How often a node checks whether there is a new export.
+const INTERVAL: Duration = Duration::from_secs(5);
+/// How often it looks for the same export again.
+const REPEAT_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Keeps [`NodeContext::has_last_export`] current. Runs until the node shuts down.
+pub async fn look_for_exports(shared: Arc<NodeContext>, backups: Arc<Backups>) -> Result<(), NodeError> {
+    let mut last: Option<(ExportRow, Instant)> = None;
+    loop {
+        let recorded = backups.control().with_view(control::last_export)??;
+        if let Some(export) = recorded
+            && last.is_none_or(|(known, at)| known != export || at.elapsed() >= REPEAT_INTERVAL)
+        {
+            last = Some((export, Instant::now()));
+            // After a failed request, it is unknown what the destination has.
+            let found = backups.destination.has_export(export).await.ok();
+            // An export that was superseded in the meantime may have been pruned.
+            if found != Some(false) || backups.control().with_view(control::last_export)?? == recorded {
+                publish(&shared, export, found);
+            }
+        }
+        sleep(INTERVAL).await;
+    }
+}
+
+fn publish(shared: &NodeContext, export: ExportRow, found: Option<bool>) {
+    let was_missing = shared.has_last_export() == Some(false);
+    shared.set_has_last_export(found);
+    match found {
+        Some(false) if !was_missing => tracing::warn!(
+            epoch = export.epoch,
+            "this node's backup destination lacks the last export of the key trees; all nodes must use \
+             the same destination"
+        ),
+        Some(true) if was_missing => {
+            tracing::info!("this node's backup destination has the last export of the key trees");
+        }
+        Some(_) | None => {}
+    }
+}
