@@ -194,6 +194,7 @@ pub fn state(shared: &NodeContext, requester: NodeId) -> PeerState {
         holds_share: shared.keeps_share(),
         vault_unresponsive: shared.vault_is_unresponsive(),
         lacks_last_export: shared.has_last_export() == Some(false),
+        has_round_interval: shared.config.limits.round_interval_ms > 0,
         vault: shared.vault.descriptor().class,
         trust: (shared.authorities.trust)(),
         time: env::now(),

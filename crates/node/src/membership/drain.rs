@@ -131,8 +131,10 @@ async fn try_transfer(shared: &NodeContext, group: &GroupHandle, to: NodeId) {
     if !group.status().replication.iter().any(caught_up) {
         return;
     }
+    // A node that differs in the use of a round interval prefers another leader, and may hand the group back.
+    let has_round_interval = group.cadence().is_on();
     match shared.peers.ping(to).await {
-        Ok(state) if state.unsealed && !state.draining => {}
+        Ok(state) if state.unsealed && !state.draining && state.has_round_interval == has_round_interval => {}
         Ok(_) | Err(_) => return,
     }
     match group.transfer_leader(to, Duration::from_secs(5)).await {

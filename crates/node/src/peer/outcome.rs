@@ -251,6 +251,8 @@ pub struct PeerState {
     pub vault_unresponsive: bool,
     /// Whether the node's backup destination lacks the last export of the key trees.
     pub lacks_last_export: bool,
+    /// Whether the node's `limits.round_interval_ms` is above zero.
+    pub has_round_interval: bool,
     /// How reliably its vault erases.
     pub vault: VaultClass,
     /// The authorities that it depends on. `None` from releases before cluster version 8.

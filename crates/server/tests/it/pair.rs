@@ -284,6 +284,7 @@ pub(crate) fn state() -> PeerState {
         holds_share: Some(false),
         vault_unresponsive: true,
         lacks_last_export: true,
+        has_round_interval: true,
         vault: VaultClass::Hsm,
         trust: Some(Trust {
             issuer: [7; 32],
