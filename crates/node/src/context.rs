@@ -7,7 +7,7 @@ use eunoe_core::control::{self, Process};
 use eunoe_crypto::{Entropy, KeyArena, Locking};
 use eunoe_custody::{Keyring, KeyringLimits};
 use eunoe_raft::{Blocking, GroupHandle};
-use eunoe_types::{BootId, GroupId};
+use eunoe_types::{BootId, GroupId, NodeId};
 use eunoe_vault::ErasableVault;
 use tokio::sync::{Mutex, mpsc};
 
@@ -170,6 +170,12 @@ impl NodeContext {
     /// Returns one group, if it is running.
     pub fn group(&self, id: GroupId) -> Option<GroupHandle> {
         self.groups().ok()?.get(id).cloned()
+    }
+
+    /// Returns the leader of a group as operators see it: none once it has lost its quorum.
+    pub fn leader_of(&self, group: &GroupHandle) -> Option<NodeId> {
+        let leader = group.confirmed_leader();
+        leader.filter(|leader| !self.reachability.lacks_quorum(*leader, group.id()))
     }
 
     pub(crate) fn set_groups(&self, groups: Arc<Groups>) {

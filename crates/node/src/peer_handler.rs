@@ -180,6 +180,10 @@ fn has_started_before(shared: &NodeContext, node: NodeId) -> Option<bool> {
 pub fn state(shared: &NodeContext, requester: NodeId) -> PeerState {
     let groups = shared.groups().ok();
     let handles = groups.iter().flat_map(|groups| groups.all().cloned());
+    let without_quorum = groups
+        .iter()
+        .flat_map(|groups| groups.all())
+        .filter(|group| group.leads_without_quorum());
     PeerState {
         node: shared.config.node_id,
         unsealed: shared.keyring.unsealed().is_ok(),
@@ -195,6 +199,7 @@ pub fn state(shared: &NodeContext, requester: NodeId) -> PeerState {
         vault_unresponsive: shared.vault_is_unresponsive(),
         lacks_last_export: shared.has_last_export() == Some(false),
         has_round_interval: shared.config.limits.round_interval_ms > 0,
+        without_quorum: without_quorum.map(GroupHandle::id).collect(),
         vault: shared.vault.descriptor().class,
         trust: (shared.authorities.trust)(),
         time: env::now(),

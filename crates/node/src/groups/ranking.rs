@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use eunoe_core::VERSION_7;
-use eunoe_types::NodeId;
+use eunoe_types::{GroupId, NodeId};
 
 use crate::peer::outcome::PeerState;
 
@@ -19,6 +19,8 @@ struct Report {
     reaches: Option<Vec<NodeId>>,
     unsealed: bool,
     draining: bool,
+    /// The groups that it leads without a quorum.
+    without_quorum: Vec<GroupId>,
 }
 
 /// The voters that answered this node's last call to them, and their reports.
@@ -32,6 +34,7 @@ impl Reachability {
             reaches: (state.version >= VERSION_7).then_some(state.reaches),
             unsealed: state.unsealed,
             draining: state.draining,
+            without_quorum: state.without_quorum,
         });
         let mut reports = self.lock();
         match report {
@@ -50,6 +53,14 @@ impl Reachability {
         self.lock().keys().copied().collect()
     }
 
+    /// Whether `node` last reported that it leads `group` without a quorum.
+    pub(crate) fn lacks_quorum(&self, node: NodeId, group: GroupId) -> bool {
+        let reports = self.lock();
+        reports
+            .get(&node)
+            .is_some_and(|report| report.without_quorum.contains(&group))
+    }
+
     /// Ranks `voters` as seen by this node, `own`. Suspended nodes neither lead nor count as connected.
     pub(crate) fn rank(
         &self,
@@ -63,6 +74,7 @@ impl Reachability {
             reaches: Some(reports.keys().copied().collect()),
             unsealed,
             draining: false,
+            without_quorum: Vec::new(),
         };
         reports.insert(own, own_report);
         // Assume that a node of an earlier release can call this node and those that this node can call.
@@ -163,6 +175,7 @@ mod tests {
                 reaches: reaches.map(|ids| ids.into_iter().map(NodeId).collect()),
                 unsealed,
                 draining: false,
+                without_quorum: Vec::new(),
             };
             reachability.lock().insert(NodeId(id), report);
         }
@@ -200,6 +213,20 @@ mod tests {
         assert!(successors(3, true, vec![voter(2, &[1], true)]).is_empty());
         let cannot_call = vec![voter(2, &[1, 3], true), voter(3, &[], true)];
         assert!(successors(3, true, cannot_call).is_empty());
+    }
+
+    #[test]
+    fn a_leader_lacks_a_quorum_only_in_the_groups_that_it_reports() {
+        let reachability = Reachability::default();
+        let report = Report {
+            reaches: None,
+            unsealed: true,
+            draining: false,
+            without_quorum: vec![GroupId(1)],
+        };
+        reachability.lock().insert(NodeId(2), report);
+        let lacks = |(node, group)| reachability.lacks_quorum(NodeId(node), GroupId(group));
+        assert_eq!([(2, 1), (2, 0), (3, 1)].map(lacks), [true, false, false]);
     }
 
     #[test]

@@ -253,6 +253,8 @@ pub struct PeerState {
     pub lacks_last_export: bool,
     /// Whether the node's `limits.round_interval_ms` is above zero.
     pub has_round_interval: bool,
+    /// The groups that the node leads although no majority responds to it.
+    pub without_quorum: Vec<GroupId>,
     /// How reliably its vault erases.
     pub vault: VaultClass,
     /// The authorities that it depends on. `None` from releases before cluster version 8.

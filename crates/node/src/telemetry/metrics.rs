@@ -177,8 +177,8 @@ metrics! {
         LOG_RECORDS = ("eunoe_log_records_total", Kind::Counter, "1", [], "Records written to the Raft log");
         LOG_BYTES = ("eunoe_log_written_bytes_total", Kind::Counter, "By", [], "Bytes written to the Raft log");
         LOG_STALLED = ("eunoe_log_stalled_seconds", Kind::Gauge, "s", [], "How long the oldest pending write to the Raft log has waited; the node shuts down at 20");
-        GROUP_LEADER = ("eunoe_group_leader", Kind::Gauge, "1", ["group"], "1 if this node leads the group");
-        GROUP_HAS_LEADER = ("eunoe_group_has_leader", Kind::Gauge, "1", ["group"], "1 if this node knows a leader of the group");
+        GROUP_LEADER = ("eunoe_group_leader", Kind::Gauge, "1", ["group"], "1 if this node leads the group and has a quorum");
+        GROUP_HAS_LEADER = ("eunoe_group_has_leader", Kind::Gauge, "1", ["group"], "1 if this node knows a leader of the group that has a quorum");
         GROUP_JOINT = ("eunoe_group_joint", Kind::Gauge, "1", ["group"], "1 while the group's voters are changing and it needs majorities \
              of both the old and the new voters");
         GROUP_VOTERS = ("eunoe_group_voters", Kind::Gauge, "1", ["group"], "Voters of the group known to this node, running or not; during a \

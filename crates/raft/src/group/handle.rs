@@ -205,6 +205,20 @@ impl GroupHandle {
             .map(|at| openraft::Instant::elapsed(&*at))
     }
 
+    /// Returns the leader, if this node had evidence of a quorum within the election timeout. Raft itself
+    /// keeps the last leader until another is elected.
+    pub fn confirmed_leader(&self) -> Option<NodeId> {
+        let is_recent = self.time_since_quorum()? < self.inner.election_timeout_max;
+        self.leadership().leader.filter(|_| is_recent)
+    }
+
+    /// Whether this node leads, and no majority has responded to it within the election timeout. Its
+    /// remaining followers do not notice that, because it keeps sending heartbeats.
+    pub fn leads_without_quorum(&self) -> bool {
+        let is_old = |elapsed: Duration| elapsed >= self.inner.election_timeout_max;
+        self.leadership().is_leader && self.time_since_quorum().is_some_and(is_old)
+    }
+
     fn replication(&self, metrics: &Metrics) -> Vec<Replication> {
         let next = metrics.last_log_index.map_or(0, |last| last + 1);
         let others = metrics

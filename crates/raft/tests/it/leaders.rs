@@ -396,3 +396,22 @@ fn without_timeouts() -> RaftConfig {
         ..config()
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn no_leader_is_confirmed_without_a_quorum() {
+    let cluster = Cluster::start(3, config()).await;
+    let leader = cluster.leader().await;
+    let all_confirm = |expected: Option<u64>| {
+        (1..=3).all(|id| cluster.group(id).confirmed_leader() == expected.map(NodeId))
+    };
+    eventually("all confirm the leader", || all_confirm(Some(leader))).await;
+    (1..=3).for_each(|id| cluster.isolate(id));
+    eventually("none confirms a leader", || all_confirm(None)).await;
+    assert!(cluster.group(leader).leads_without_quorum());
+    cluster.net.heal();
+    eventually("all confirm one leader again", || {
+        (1..=3).any(|id| all_confirm(Some(id)))
+    })
+    .await;
+    cluster.shutdown().await;
+}

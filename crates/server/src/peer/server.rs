@@ -449,6 +449,7 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
             share_kept: state.holds_share,
             lacks_last_export: state.lacks_last_export,
             has_round_interval: state.has_round_interval,
+            without_quorum: state.without_quorum.iter().map(|group| group.0).collect(),
             vault_class: state.vault.as_str().to_owned(),
             issuer_sha256: trust.map_or_else(Bytes::new, |trust| Bytes::copy_from_slice(&trust.issuer)),
             issuer_expires_ms: trust.map_or(0, |trust| trust.expires.0),

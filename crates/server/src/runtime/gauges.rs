@@ -16,7 +16,7 @@ use eunoe_node::telemetry::attribute::Attribute;
 use eunoe_node::telemetry::metrics::{self, Definition, Observed, observe};
 use eunoe_raft::GroupStatus;
 use eunoe_store::{LogStats, RocksStates, SegmentLog};
-use eunoe_types::{Fault, GroupId};
+use eunoe_types::{Fault, GroupId, NodeId};
 use tokio::time::Instant;
 
 /// Registers the gauges. They report values for as long as `shared` exists.
@@ -135,12 +135,8 @@ fn observe_storage(log: &SegmentLog, states: Arc<RocksStates>) {
 }
 
 fn observe_groups(shared: &Arc<NodeContext>) {
-    of_groups(shared, &metrics::GROUP_LEADER, |group| {
-        Some(u64::from(group.leadership.is_leader))
-    });
-    of_groups(shared, &metrics::GROUP_HAS_LEADER, |group| {
-        Some(u64::from(group.leadership.leader.is_some()))
-    });
+    of_leaders(shared, &metrics::GROUP_LEADER, |own, leader| leader == Some(own));
+    of_leaders(shared, &metrics::GROUP_HAS_LEADER, |_, leader| leader.is_some());
     of_groups(shared, &metrics::GROUP_JOINT, |group| {
         Some(u64::from(group.leadership.members.is_changing()))
     });
@@ -235,6 +231,21 @@ fn of_groups(
             if let Some(value) = value(&group) {
                 observed.set(value as f64, &[Attribute::Group(group.group)]);
             }
+        }
+    });
+}
+
+/// Reports for each group whether `holds` for this node and the group's leader.
+fn of_leaders(
+    shared: &Arc<NodeContext>,
+    definition: &'static Definition,
+    holds: fn(NodeId, Option<NodeId>) -> bool,
+) {
+    of_node(shared, definition, move |shared, observed| {
+        let Ok(groups) = shared.groups() else { return };
+        for group in groups.all() {
+            let value = holds(group.node_id(), shared.leader_of(group));
+            observed.set(f64::from(u8::from(value)), &[Attribute::Group(group.id())]);
         }
     });
 }

@@ -285,6 +285,7 @@ pub(crate) fn state() -> PeerState {
         vault_unresponsive: true,
         lacks_last_export: true,
         has_round_interval: true,
+        without_quorum: vec![GroupId(3)],
         vault: VaultClass::Hsm,
         trust: Some(Trust {
             issuer: [7; 32],

@@ -8,7 +8,8 @@ use eunoe_client::{ClientError, Outcome, input};
 use eunoe_proto::chat::chat_service_client::ChatServiceClient;
 use eunoe_proto::chat::{AppendMessageRequest, ListMessagesRequest};
 use eunoe_tests::cluster::Cluster;
-use eunoe_tests::wait::WAIT_TIMEOUT;
+use eunoe_tests::exposition;
+use eunoe_tests::wait::{WAIT_TIMEOUT, until_true};
 use tonic::codegen::http::Uri;
 use tonic::{Response, Status};
 
@@ -89,6 +90,20 @@ async fn assert_rejects_calls(cluster: &Cluster, progress: &Progress, message: &
     unwritten
 }
 
+/// Waits until neither the status nor the metrics of the remaining node name a leader.
+async fn until_no_leader_is_named(cluster: &Cluster) {
+    until_true("the status names no leader", async || {
+        let status = cluster.status_of(SURVIVOR).await;
+        status.groups.iter().all(|group| group.leader.is_none())
+            && status.nodes.iter().all(|node| node.leader_of.is_empty())
+    })
+    .await;
+    let families = exposition::parse(&cluster.metrics(SURVIVOR).await).unwrap();
+    for name in ["eunoe_group_leader", "eunoe_group_has_leader"] {
+        assert_eq!(families[name].sum(name, &[]), 0.0, "{name}");
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn minority_acks_nothing_and_no_acked_message_is_lost_after_recovery() {
     let mut cluster = start(URGENT_REKEYS_ONLY).await;
@@ -106,6 +121,7 @@ async fn minority_acks_nothing_and_no_acked_message_is_lost_after_recovery() {
         cluster.kill(node).await;
     }
     let refused = assert_rejects_calls(&cluster, &progress, &message).await;
+    until_no_leader_is_named(&cluster).await;
 
     // Restart the nodes on their own disks, in any order. Two of three are enough.
     for node in [3, 2] {

@@ -1,11 +1,16 @@
 //! Raft groups as reported to operators.
 
+use eunoe_node::context::NodeContext;
 use eunoe_proto::cluster as proto;
 use eunoe_raft::GroupHandle;
 use eunoe_types::{Fault, LogPosition, NodeId};
 
 /// Describes a group as this node sees it. `nodes` holds the results of a fresh probe.
-pub(super) fn group(handle: &GroupHandle, nodes: &[proto::Node]) -> Result<proto::Group, Fault> {
+pub(super) fn group(
+    shared: &NodeContext,
+    handle: &GroupHandle,
+    nodes: &[proto::Node],
+) -> Result<proto::Group, Fault> {
     let status = handle.status();
     let members = &status.leadership.members;
     let index = |position: Option<LogPosition>| position.map_or(0, |at| at.index);
@@ -17,7 +22,7 @@ pub(super) fn group(handle: &GroupHandle, nodes: &[proto::Node]) -> Result<proto
             "data"
         }
         .into(),
-        leader: leader(status.leadership.leader, nodes),
+        leader: leader(shared.leader_of(handle), nodes),
         voters: members.voters.iter().map(|voter| voter.0).collect(),
         joint: members.joint.iter().map(|side| voters(side)).collect(),
         learners: members.learners().map(|learner| learner.0).collect(),
@@ -31,8 +36,8 @@ pub(super) fn group(handle: &GroupHandle, nodes: &[proto::Node]) -> Result<proto
     })
 }
 
-/// Returns the leader unless it is unreachable. An unreachable node remains the last known leader until
-/// another is elected.
+/// Returns the leader unless it is unreachable. An unreachable node remains the known leader for an
+/// election timeout.
 fn leader(last_known: Option<NodeId>, nodes: &[proto::Node]) -> Option<u64> {
     let is_unreachable = |id: u64| nodes.iter().any(|node| node.id == id && !node.reachable);
     last_known

@@ -106,7 +106,10 @@ impl Cluster {
         let log = self.context.log.stats();
         let nodes = self.nodes().await?;
         let root = roots::status(self.control(), &nodes)?;
-        let groups = self.groups().all().map(|handle| groups::group(handle, &nodes));
+        let groups = self
+            .groups()
+            .all()
+            .map(|handle| groups::group(&self.context.shared, handle, &nodes));
         let groups: Vec<_> = groups.collect::<Result<_, _>>()?;
         Ok(proto::GetStatusResponse {
             node_id: self.control().node_id().0,
@@ -159,8 +162,9 @@ impl Cluster {
     }
 
     fn node(&self, row: NodeRow, state: Option<&PeerState>) -> ApiResult<proto::Node> {
-        // An unreachable node remains the last known leader until another is elected.
-        let leads = |group: &&GroupHandle| state.is_some() && group.leadership().leader == Some(row.id);
+        // An unreachable node remains the known leader for an election timeout.
+        let shared = &self.context.shared;
+        let leads = |group: &&GroupHandle| state.is_some() && shared.leader_of(group) == Some(row.id);
         let node_state = match row.state {
             NodeState::Removed => proto::NodeState::Removed,
             NodeState::Leaving => proto::NodeState::Leaving,
