@@ -94,6 +94,7 @@ impl StateObserver for Custodian {
 
     fn replacing(&self, group: GroupId) {
         let Some(shared) = self.node() else { return };
+        tracing::info!(%group, "installing a snapshot");
         // The files exist before they are announced.
         shared.record_snapshot_install();
         if group.is_control() {
@@ -111,5 +112,6 @@ impl StateObserver for Custodian {
         }
         shared.record_snapshot_install();
         shared.hub.replaced(group);
+        tracing::info!(%group, "the snapshot is installed");
     }
 }

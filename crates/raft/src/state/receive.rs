@@ -35,6 +35,8 @@ pub(crate) async fn receive(
         incoming: None,
         _guard: Arc::clone(&snapshots.receiving).lock_owned().await,
     };
+    let directory = snapshots.root().to_string_lossy().into_owned();
+    tracing::info!(directory, "receiving a snapshot from the leader");
     while let Some(chunk) = next(&mut chunks).await? {
         let chunk = decode_chunk(&chunk)?;
         transfer = blocking(mode, move || {

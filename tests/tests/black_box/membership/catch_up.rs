@@ -50,6 +50,13 @@ async fn a_node_catches_up_by_snapshot_and_a_lost_one_is_replaced() {
     let jumped = groups_caught_up_by_snapshot(&cluster, 3, &applied_before).await;
     eprintln!("{jumped} groups caught up by snapshot");
     assert!(jumped > 0, "no group caught up by snapshot");
+    for step in [
+        "receiving a snapshot",
+        "installing a snapshot",
+        "the snapshot is installed",
+    ] {
+        assert!(cluster.log(3).contains(step), "{step}");
+    }
     assert_log_is_bounded(&cluster).await;
     writer_state.assert_complete_on(&cluster, 3, &conversations).await;
 
