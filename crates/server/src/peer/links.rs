@@ -1,7 +1,7 @@
 //! Connections to peers. Each is opened on first use and replaced when the peer's directory entry or this
 //! node's key changes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -11,10 +11,12 @@ use eunoe_node::identity::peer::{PeerEntry, SpkiHash};
 use eunoe_proto::peer::peer_service_client::PeerServiceClient;
 use eunoe_raft::{Channel, TransportError};
 use eunoe_types::NodeId;
+use tokio::time::Instant;
 use tonic::transport::{Channel as GrpcChannel, Endpoint, Uri};
 use tower::Service as _;
 
 use super::PEER_MESSAGE_BYTES_MAX;
+use super::outages::Outages;
 use crate::tls::{LastBinding, PeerConnector, TlsMaterial};
 
 /// A placeholder that is never resolved, because the connector has the address.
@@ -61,8 +63,7 @@ struct Inner {
     /// The members in this node's configuration.
     configured: BTreeMap<NodeId, PeerEntry>,
     links: Mutex<BTreeMap<(NodeId, LinkChannel), Link>>,
-    /// Nodes that did not respond to the last call.
-    unresponsive: Mutex<BTreeSet<NodeId>>,
+    outages: Outages,
 }
 
 /// A connection that connects and reconnects on demand.
@@ -95,7 +96,7 @@ impl PeerLinks {
                 directory,
                 configured,
                 links: Mutex::default(),
-                unresponsive: Mutex::default(),
+                outages: Outages::default(),
             }),
         }
     }
@@ -105,21 +106,17 @@ impl PeerLinks {
         &self.inner.directory
     }
 
-    /// Records whether a node responded. Logs only changes, not every attempt.
+    /// Records whether a node responded. Logs only the start and the end of an outage.
     pub(super) fn record_outcome<T>(&self, node: NodeId, result: &Result<T, TransportError>) {
-        let mut unresponsive = self
-            .inner
-            .unresponsive
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let (outages, now) = (&self.inner.outages, Instant::now());
         match result {
             Ok(_) | Err(TransportError::Refused | TransportError::Removed) => {
-                if unresponsive.remove(&node) {
+                if outages.record_response(node, now) {
                     tracing::info!(%node, "a peer is responding again");
                 }
             }
             Err(error @ (TransportError::Unreachable | TransportError::Timeout | TransportError::Broken)) => {
-                if unresponsive.insert(node) {
+                if outages.record_failure(node, now) {
                     let entry = self.inner.directory.get(node);
                     let address = entry.as_ref().map(|entry| entry.address.as_str());
                     let configured_address =
@@ -149,12 +146,7 @@ impl PeerLinks {
         let mut links = self.inner.links.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(entry) = self.inner.directory.get(node) else {
             links.retain(|(id, _), _| *id != node);
-            let mut unresponsive = self
-                .inner
-                .unresponsive
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner);
-            unresponsive.remove(&node);
+            self.inner.outages.forget(node);
             return Err(TransportError::Refused);
         };
         let own_key = self.inner.material.own().spki_sha256;

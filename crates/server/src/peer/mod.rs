@@ -9,6 +9,7 @@ mod client;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
 mod links;
+mod outages;
 mod server;
 mod share_transfers;
 mod status;
