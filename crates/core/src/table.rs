@@ -227,6 +227,13 @@ pub(crate) const ACTIVITY: u8 = 0x9e;
 /// Data groups: conversations by tenant, and by the number of their last change.
 pub(crate) const CHANGE: u8 = 0x9f;
 
+/// Control group: revoked TLS keys of clients and nodes.
+pub(crate) const REVOKED_KEY: u8 = 0xa0;
+/// Control group: revoked tokens, by a keyed hash of their subject.
+pub(crate) const REVOKED_TOKENS: u8 = 0xa1;
+/// Control group: the counts of revocations, and the epoch of the latest.
+pub(crate) const REVOCATIONS: u8 = 0xa2;
+
 /// Builds a key of `table` from its parts.
 pub(crate) fn key(table: u8, parts: &[&[u8]]) -> Vec<u8> {
     let mut key = Vec::with_capacity(1 + parts.iter().map(|part| part.len()).sum::<usize>());

@@ -106,3 +106,5 @@ pub const HOLDS_MAX: usize = 1_000;
 pub const LINKED_VISITORS_MAX: usize = 64;
 /// Maximum private notes per conversation.
 pub const NOTES_MAX: usize = 1_000;
+/// Maximum revoked keys of a realm, and maximum subjects whose tokens are revoked at the same time.
+pub const REVOCATIONS_MAX: u64 = 10_000;

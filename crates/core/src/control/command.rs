@@ -15,6 +15,7 @@ use super::keys::command::{NewKey, Page};
 use super::membership::addresses::AddressCommand;
 use super::membership::approval::NodeApproval;
 use super::membership::removal::RemovalCommand;
+use super::membership::revocation::RevocationCommand;
 use super::membership::tls_key::KeyCommand;
 use super::residency::distance_limit::LimitDistance;
 use super::residency::documents::RecordDocument;
@@ -75,6 +76,8 @@ pub enum Command<'a> {
     Addresses(AddressCommand),
     /// Changes a node's TLS key.
     TlsKey(KeyCommand),
+    /// Revokes a TLS key or a subject's tokens.
+    Revocation(RevocationCommand),
     /// Records that a process is about to receive the root. Committed before the root is sent.
     GrantRoot {
         /// The process.
@@ -250,6 +253,7 @@ impl<'a> Command<'a> {
             Self::Removal(payload) => payload.encode(e.u8(115)),
             Self::Addresses(payload) => payload.encode(e.u8(80)),
             Self::TlsKey(payload) => payload.encode(e.u8(81)),
+            Self::Revocation(payload) => payload.encode(e.u8(110)),
             Self::ShareEpoch(share) => share.encode(e.u8(20)),
             Self::VerifyEpoch(verify) => verify.encode(e.u8(21)),
             Self::LeaseExpired(expired) => expired.encode(e.u8(22)),
@@ -346,6 +350,7 @@ impl<'a> Command<'a> {
             60 => Self::RotateRoot(d.varint()?),
             80 => Self::Addresses(AddressCommand::decode(&mut d)?),
             81 => Self::TlsKey(KeyCommand::decode(&mut d)?),
+            110 => Self::Revocation(RevocationCommand::decode(&mut d)?),
             100 => Self::Rights(RightsCommand::decode(&mut d)?),
             tag => Self::decode_residency(tag, &mut d)?,
         };

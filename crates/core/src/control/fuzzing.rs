@@ -5,6 +5,7 @@ use eunoe_types::fuzzing::Form;
 use super::custody::rotation::RotationRow;
 use super::erasure::full_rekey::FullRekeyRow;
 use super::membership::approval::ApprovalRow;
+use super::membership::revocation::{RevocationCounts, RevokedKey, RevokedTokens};
 use super::residency::entries::ResidencyRow;
 use super::residency::placement;
 use super::row::GenesisRow;
@@ -64,6 +65,15 @@ pub(crate) const FORMS: &[Form] = &[
     }),
     ("verdict row", |bytes| {
         Ok(ApprovalRow::decode(bytes)?.encode().into())
+    }),
+    ("revoked key row", |bytes| {
+        Ok(RevokedKey::decode(bytes)?.encode().into())
+    }),
+    ("revoked tokens row", |bytes| {
+        Ok(RevokedTokens::decode(bytes)?.encode().into())
+    }),
+    ("revocation counts row", |bytes| {
+        Ok(RevocationCounts::decode(bytes)?.encode().into())
     }),
     ("places row", |bytes| {
         Ok(ResidencyRow::decode(bytes)?.encode().into())

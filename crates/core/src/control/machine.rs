@@ -11,7 +11,7 @@ use super::genesis::apply_genesis;
 use super::keys::apply::create::create_keys;
 use super::keys::apply::pages::stage_pages;
 use super::membership::apply::lifecycle::{mark_leaving, remove};
-use super::membership::apply::{addresses, approval, recovery, removal, tls_key};
+use super::membership::apply::{addresses, approval, recovery, removal, revocation, tls_key};
 use super::reply::Reply;
 use super::residency::apply::{distance_limit, documents, egress, entries, latency, suspension};
 use super::transparency::apply::log_key;
@@ -37,6 +37,7 @@ impl Machine for ControlMachine {
             Command::RemoveNode(node) => remove(txn, *node)?,
             Command::Addresses(change) => addresses::apply(txn, change)?,
             Command::TlsKey(change) => tls_key::apply(txn, change)?,
+            Command::Revocation(change) => revocation::apply(txn, change)?,
             Command::GrantRoot { process, epoch } => grant(txn, process, *epoch)?,
             Command::RaiseVersion(version) => raise(txn, *version)?,
             Command::RequestErasure(request) => fence::request(txn, at, request)?,

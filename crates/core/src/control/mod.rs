@@ -69,6 +69,11 @@ pub use membership::addresses::{AddressCommand, Addresses, ReportAddresses, SetA
 pub use membership::approval::{NodeApproval, approvers, certificate_approvers};
 pub use membership::recovery::recovery_holders;
 pub use membership::removal::{RemovalCommand, RemovalRequest, pending_removal};
+pub use membership::revocation::{
+    RevocationCommand, RevocationCounts, RevokedKey, RevokedTokens, has_unsaved_revocation,
+    revocation_awaits_export, revocation_counts, revoked_key, revoked_keys, revoked_subject,
+    revoked_subjects,
+};
 pub use membership::tls_key::{
     KeyChange, KeyCommand, TlsKeyStatus, is_retired_tls_key, pending_tls_key, tls_key_status,
 };

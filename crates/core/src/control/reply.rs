@@ -110,6 +110,12 @@ pub enum Rejection {
     AnotherLeaving,
     /// The address belongs to another member, or to the node's other listener.
     AddressInUse,
+    /// The node's TLS key is revoked.
+    KeyRevoked,
+    /// The realm has the maximum number of revocations of this kind.
+    TooManyRevocations,
+    /// Another key was revoked after the proposer checked the quorum.
+    RevocationRaced,
     /// An admitted node still has a backup destination.
     DestinationConfigured,
     /// The lease length of a process is zero or exceeds the maximum.
@@ -175,6 +181,9 @@ impl Rejection {
         (101, Self::Held),
         (102, Self::TooManyHolds),
         (103, Self::NoSuchHold),
+        (110, Self::KeyRevoked),
+        (111, Self::TooManyRevocations),
+        (112, Self::RevocationRaced),
     ];
 
     fn tag(self) -> u8 {

@@ -248,6 +248,19 @@ fn parse_other_leaf(role: &str, leaf: &Object<'_>) -> Result<Leaf, JsonError> {
             leaf.numbers("absent")?;
             Leaf::Other { is_known: true }
         }
+        "tls-key-revoked" => {
+            leaf.expect_only(&["spki_sha256", "t", "time"])?;
+            leaf.array::<32>("spki_sha256")?;
+            leaf.number("time")?;
+            Leaf::Other { is_known: true }
+        }
+        "tokens-revoked" => {
+            leaf.expect_only(&["end", "issued_before", "t", "time"])?;
+            for name in ["end", "issued_before", "time"] {
+                leaf.number(name)?;
+            }
+            Leaf::Other { is_known: true }
+        }
         "backup"
         | "distance-limit"
         | "node-claims"

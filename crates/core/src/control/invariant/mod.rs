@@ -15,6 +15,7 @@ use super::erasure::full_rekey::FullRekeyRow;
 use super::membership::addresses::ReportRow;
 use super::membership::approval::ApprovalRow;
 use super::membership::removal::RemovalRequest;
+use super::membership::revocation::{RevocationCounts, RevokedKey, RevokedTokens};
 use super::membership::tls_key::PendingKeyRow;
 use super::query::index_of;
 use super::residency::latency::coordinates_of;
@@ -44,6 +45,7 @@ pub(crate) fn check_row(
         table::ADDRESS_REPORT => of_node(pass, view, key, ReportRow::decode(value)?)?,
         table::PENDING_TLS_KEY => of_node(pass, view, key, PendingKeyRow::decode(value)?)?,
         table::REMOVAL => of_node(pass, view, key, RemovalRequest::decode(value)?)?,
+        table::REVOKED_KEY..=table::REVOCATIONS => revocation(table, value)?,
         table::RESIDENCY_ENTRY => log::residency_entry(pass, view, key, value)?,
         table::RESIDENCY => log::residency(pass, view, value)?,
         table::CLAIMS if value.len() != CLAIMS_BYTES => return Err(Unchecked::Malformed),
@@ -145,6 +147,15 @@ fn of_node<Row>(pass: &mut Pass, view: &dyn StateView, key: &[u8], _row: Row) ->
     let node = NodeId(u64::from_be_bytes(part(key, 0)?));
     pass.expect(row_exists(view, &NodeRow::key(node))?, Rule::NodesStored);
     Ok(())
+}
+
+fn revocation(table: u8, value: &[u8]) -> Result<(), Unchecked> {
+    let decoded = match table {
+        table::REVOKED_KEY => RevokedKey::decode(value).map(drop),
+        table::REVOKED_TOKENS => RevokedTokens::decode(value).map(drop),
+        _ => RevocationCounts::decode(value).map(drop),
+    };
+    Ok(decoded?)
 }
 
 fn suspension(pass: &mut Pass, view: &dyn StateView, key: &[u8], value: &[u8]) -> Result<(), Unchecked> {

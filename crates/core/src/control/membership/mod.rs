@@ -5,4 +5,5 @@ pub(crate) mod apply;
 pub(crate) mod approval;
 pub(crate) mod recovery;
 pub(crate) mod removal;
+pub(crate) mod revocation;
 pub(crate) mod tls_key;

@@ -5,6 +5,7 @@
 
 use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, TimeMs};
 
+use crate::control::membership::revocation::revoked_key;
 use crate::control::query::{cluster_version, node, nodes};
 use crate::state_view::decoded;
 use crate::{FORMAT, StateView, VERSION_7, known_format, table};
@@ -38,7 +39,7 @@ pub enum TlsKeyStatus {
     Pending,
     /// It may be announced for the node.
     New,
-    /// It is retired, or belongs to another node.
+    /// It is retired or revoked, or belongs to another node.
     Used,
     /// The node is not a member.
     NoMember,
@@ -115,6 +116,9 @@ pub fn tls_key_status(view: &dyn StateView, id: NodeId, key: &[u8; 32]) -> Resul
     let Some(member) = node(view, id)?.filter(|row| row.state.is_admitted()) else {
         return Ok(TlsKeyStatus::NoMember);
     };
+    if revoked_key(view, key)?.is_some() {
+        return Ok(TlsKeyStatus::Used);
+    }
     if member.spki_sha256 == *key {
         return Ok(TlsKeyStatus::Current);
     }

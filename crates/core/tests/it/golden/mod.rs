@@ -16,5 +16,6 @@ mod removal;
 mod replies;
 mod residency;
 mod retention;
+mod revocation;
 mod rights;
 mod tls_key;

@@ -8,6 +8,7 @@ use crate::control::custody::apply::seal;
 use crate::control::epoch;
 use crate::control::erasure::apply::{epoch, purge};
 use crate::control::membership::apply::lifecycle;
+use crate::control::membership::revocation::revoked_key;
 use crate::control::query::{cluster_version, genesis, node};
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::residency::apply::entries;
@@ -71,6 +72,9 @@ pub(crate) fn start_incarnation(
     };
     if node(txn, new.node.id)?.is_some() {
         return Ok(Err(Rejection::NodeIdUsed));
+    }
+    if revoked_key(txn, &new.node.spki_sha256)?.is_some() {
+        return Ok(Err(Rejection::KeyRevoked));
     }
     if let Err(rejection) = placement::check_site(txn, &new.node.site, new.time)? {
         return Ok(Err(rejection));

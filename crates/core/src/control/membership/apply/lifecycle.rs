@@ -6,6 +6,7 @@ use super::approval;
 use crate::control::erasure::apply::epoch::abort_if_shared_with;
 use crate::control::erasure::apply::purge;
 use crate::control::membership::removal::RemovalRequest;
+use crate::control::membership::revocation::revoked_key;
 use crate::control::query::{genesis, is_admitted, node};
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::residency::apply::{latency, suspension};
@@ -111,6 +112,9 @@ fn advance_node(txn: &mut Txn<'_>, id: NodeId, state: NodeState, event: &str) ->
 pub(super) fn admit_allowed(txn: &mut Txn<'_>, new: &NodeRow, time: TimeMs) -> Result<Answer, Fault> {
     if genesis(txn)?.is_none() {
         return Ok(Err(Rejection::NoGenesis));
+    }
+    if revoked_key(txn, &new.spki_sha256)?.is_some() {
+        return Ok(Err(Rejection::KeyRevoked));
     }
     // A known node is not checked again, because the command may be a retry.
     if node(txn, new.id)?.is_none()

@@ -55,8 +55,7 @@ impl ExposureModel {
             Command::Decommission(payload) => self.record_attestation(payload.node, HOLDS_NONE),
             Command::LeaseExpired(payload) => forget(&mut self.memory, payload.node, payload.epoch),
             Command::StartIncarnation(start) if start.is_behind => {
-                let last_attempt = row.map_or(0, |row| row.last_attempt);
-                self.assume_unknown_roots(before, (current, last_attempt.into()));
+                self.assume_unknown_roots(before, (current, row.map_or(0, |row| row.last_attempt).into()));
             }
             Command::StagePages { .. }
             | Command::CreateKeys { .. }
@@ -101,6 +100,7 @@ impl ExposureModel {
             | Command::RecordDocument(_)
             | Command::Addresses(_)
             | Command::TlsKey(_)
+            | Command::Revocation(_)
             | Command::ApproveNode(_)
             | Command::Rights(_)
             | Command::Egress(_) => {}

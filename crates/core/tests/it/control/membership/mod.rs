@@ -4,4 +4,5 @@ mod addresses;
 mod approval;
 mod recovery;
 mod removal;
+mod revocation;
 mod tls_key;
