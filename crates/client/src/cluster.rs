@@ -5,10 +5,12 @@ use eunoe_proto::cluster::cluster_service_client::ClusterServiceClient;
 use eunoe_proto::cluster::{
     AddNodeRequest, ChangeNodeKeyRequest, CheckClusterRequest, Clock, ConfirmTimeRequest, DeclareNodeRequest,
     DecommissionNodeRequest, DocumentKind, DrainNodeRequest, GetStatusRequest, GetStatusResponse,
-    LimitDistanceRequest, ListNodesRequest, ListShardsRequest, Node, PromoteNodeRequest, ReadmitNodeRequest,
-    RecordDocumentRequest, RecordSiteRequest, RecordTransferRequest, RemoveNodeRequest, RotateRootRequest,
-    RotateRootResponse, SealRequest, SetNodeAddressRequest, ShardRange, SuspendNodeRequest, SuspensionReason,
-    TransferLeaderRequest, UnsealRequest,
+    LimitDistanceRequest, ListNodesRequest, ListRevocationsRequest, ListRevocationsResponse,
+    ListShardsRequest, Node, PromoteNodeRequest, ReadmitNodeRequest, RecordDocumentRequest,
+    RecordSiteRequest, RecordTransferRequest, RemoveNodeRequest, RevokeKeyRequest, RevokeKeyResponse,
+    RevokeTokensRequest, RevokeTokensResponse, RotateRootRequest, RotateRootResponse, SealRequest,
+    SetNodeAddressRequest, ShardRange, SuspendNodeRequest, SuspensionReason, TransferLeaderRequest,
+    UnsealRequest,
 };
 
 use crate::channels::Connection;
@@ -112,6 +114,42 @@ impl<'a> Cluster<'a> {
         let request = ChangeNodeKeyRequest { certificate };
         let rpc = |channel, request| async move { stub(channel).change_node_key(request).await };
         present(self.client.call(Repeat::Safe, request, rpc).await?.node)
+    }
+
+    /// Permanently revokes the client's or node's public key with this SHA-256, and returns once the responding
+    /// nodes refuse it. Idempotent.
+    ///
+    /// # Errors
+    ///
+    /// `FAILED_PRECONDITION` with one of the reasons that the protocol's `RevokeKey` lists.
+    pub async fn revoke_key(&self, key_sha256: [u8; 32]) -> Result<RevokeKeyResponse, ClientError> {
+        let request = RevokeKeyRequest {
+            key_sha256: key_sha256.to_vec().into(),
+        };
+        let rpc = |channel, request| async move { stub(channel).revoke_key(request).await };
+        self.client.call(Repeat::Safe, request, rpc).await
+    }
+
+    /// Revokes a subject's tokens, and returns once the responding nodes refuse them. Repeating the call can
+    /// only extend the revocation.
+    ///
+    /// # Errors
+    ///
+    /// `FAILED_PRECONDITION` with one of the reasons that the protocol's `RevokeTokens` lists.
+    pub async fn revoke_tokens(
+        &self,
+        request: RevokeTokensRequest,
+    ) -> Result<RevokeTokensResponse, ClientError> {
+        let rpc = |channel, request| async move { stub(channel).revoke_tokens(request).await };
+        self.client.call(Repeat::Safe, request, rpc).await
+    }
+
+    /// Returns the revocations that the responding node enforces.
+    pub async fn revocations(&self) -> Result<ListRevocationsResponse, ClientError> {
+        let rpc = |channel, request| async move { stub(channel).list_revocations(request).await };
+        self.client
+            .call(Repeat::Safe, ListRevocationsRequest {}, rpc)
+            .await
     }
 
     /// Moves all leaderships off a node, and returns the groups that it still leads.

@@ -157,9 +157,10 @@ pub mod cluster_types {
     pub use eunoe_proto::cluster::{
         AddNodeRequest, BackupKind, BackupSet, BackupStatus, Clock, ConfirmTimeRequest, CreateBackupResponse,
         DeclareNodeRequest, DecommissionNodeRequest, DocumentKind, DrillResult, EvidenceKind,
-        GetStatusResponse, Group, Limit, ListBackupsResponse, Node, NodeClock, NodeState,
-        PruneBackupsResponse, RecordSiteRequest, RecordTransferRequest, RemoveNodeRequest, Root,
-        RotateRootResponse, SetNodeAddressRequest, ShardRange, Survival, Suspension, SuspensionReason,
-        TransferInstrument, Voters,
+        GetStatusResponse, Group, Limit, ListBackupsResponse, ListRevocationsResponse, Node, NodeClock,
+        NodeState, PruneBackupsResponse, RecordSiteRequest, RecordTransferRequest, RemoveNodeRequest,
+        Revocation, RevokeKeyResponse, RevokeTokensRequest, RevokeTokensResponse, Root, RotateRootResponse,
+        SetNodeAddressRequest, ShardRange, Survival, Suspension, SuspensionReason, TransferInstrument,
+        Voters,
     };
 }

@@ -68,4 +68,10 @@ impl LocatorKey {
         let name = crate::SecretBytes::new(name.finish());
         Locator(keyed(&self.0, &[name.expose()]))
     }
+
+    /// Computes the name under which the revocation of a subject's tokens is stored. It equals no locator,
+    /// because no [`IndexKind`] is 0.
+    pub fn token_subject(&self, subject: &str) -> [u8; 32] {
+        keyed(&self.0, &[&[0], subject.as_bytes()])
+    }
 }

@@ -43,6 +43,7 @@ impl Custodian {
             let _guard = shared.keyring.update_lock();
             let (former, mut rules_changed) = (shared.keyring.unsealed().ok(), false);
             let reconciled = control.with_view(|view| {
+                shared.directory.revocations().reconcile(view)?;
                 rules_changed = shared.rules.reconcile(view)?;
                 if shared.keyring.holds_any_root()
                     && control::suspension(view, shared.config.node_id)?.is_some()

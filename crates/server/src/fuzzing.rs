@@ -33,6 +33,9 @@ pub const TEXTS: &[Reader] = &[
         text(bytes).is_ok_and(eunoe_node::telemetry::trace::is_traceparent)
     }),
     ("timeout", crate::grpc::fuzzing::is_timeout),
+    ("revoked keys", |bytes| {
+        crate::revocation::file::parse(bytes).is_ok()
+    }),
     ("hex", |bytes| {
         text(bytes).is_ok_and(|text| eunoe_node::hex_bytes::parse_hex::<16>(text).is_some())
     }),

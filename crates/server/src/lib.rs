@@ -13,6 +13,7 @@ pub mod peer;
 pub mod process;
 pub mod reload;
 pub mod restore;
+pub mod revocation;
 pub mod runtime;
 pub mod serve;
 pub mod telemetry;

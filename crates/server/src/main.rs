@@ -6,9 +6,11 @@ use clap::{Args, Parser, Subcommand};
 use eunoe_node::backup::space;
 use eunoe_node::config::Config;
 use eunoe_node::error;
+use eunoe_node::identity::revocations::Revocations;
 use eunoe_node::residency::policy;
 use eunoe_server::oidc::Issuer;
 use eunoe_server::restore::{self, hand_over};
+use eunoe_server::revocation::RevokedFile;
 use eunoe_server::runtime::{self, fsck};
 use eunoe_server::tls::TlsMaterial;
 use eunoe_server::{process, telemetry};
@@ -131,6 +133,7 @@ fn check_config(path: &Path) -> Outcome {
         );
     }
     config.oidc.as_ref().map(Issuer::load).transpose()?;
+    RevokedFile::load(&config.tls, &Revocations::default())?;
     if let Some(backup) = &config.backup {
         backup.check_key_files()?;
     }

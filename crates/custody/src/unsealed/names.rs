@@ -65,6 +65,11 @@ impl Unsealed {
         name_slots(&self.root_locator, IndexKind::Tenant, id, b"")
     }
 
+    /// The keyed hash under which the revocation of a subject's tokens is stored.
+    pub fn token_subject(&self, subject: &str) -> [u8; 32] {
+        self.root_locator.token_subject(subject)
+    }
+
     /// Looks up a tenant by name.
     pub fn tenant(&self, view: &dyn StateView, id: &TenantId) -> Result<Option<Arc<Tenant>>, KeyringError> {
         if let Some(cached) = self.held_tenant(id) {

@@ -14,6 +14,7 @@ use crate::context::NodeContext;
 use crate::error::NodeError;
 use crate::groups::Groups;
 use crate::peer::calls::Peers;
+use crate::retention::token_revocations;
 
 /// Interval between rounds.
 const ROUND_INTERVAL: Duration = Duration::from_secs(2);
@@ -30,6 +31,7 @@ pub(crate) async fn keep_time(shared: Arc<NodeContext>) -> Result<(), NodeError>
         was_wrong = log_change(&groups, was_wrong);
         if groups.control().leadership().is_leader {
             confirm_after_grace(&groups, &clocks).await?;
+            token_revocations::delete_ended(&groups, shared.directory.revocations()).await;
         }
     }
 }

@@ -18,6 +18,8 @@ pub struct TlsConfig {
     pub cert: PathBuf,
     /// Its private key.
     pub key: PathBuf,
+    /// A file with the hashes of keys that this node refuses.
+    pub revoked: Option<PathBuf>,
     /// Maximum lifetime in days of any node's certificate, including this node's: 1 to 1,000,000. Client
     /// certificates may last longer.
     pub certificate_days_max: u32,
@@ -32,6 +34,10 @@ pub(super) struct TlsFile {
     cert: PathBuf,
     /// PEM file with this node's private key.
     key: PathBuf,
+    /// File with the keys of clients and nodes that this node refuses, in addition to those revoked with
+    /// `eunoe cluster revoke`. Each line has the SHA-256 of a public key in hex, and `#` starts a comment. The
+    /// node reloads the file when it changes.
+    revoked: Option<PathBuf>,
     /// Longest validity of a node's certificate, including this node's, in days: 1 to 1,000,000. Client
     /// certificates may be valid for longer.
     certificate_days_max: Option<u32>,
@@ -49,6 +55,7 @@ impl TlsFile {
             ca: self.ca,
             cert: self.cert,
             key: self.key,
+            revoked: self.revoked,
             certificate_days_max,
         })
     }

@@ -1,6 +1,6 @@
 //! Schedules the re-key that saves withdrawals, restrictions and holds. Key trees are exported once per
 //! epoch, and a new epoch also makes older exports unusable, so no restore can then bring back an earlier
-//! status.
+//! status. A revocation is saved in the same way, but without a wait.
 
 use std::time::Duration;
 
@@ -20,8 +20,11 @@ impl UnsavedTimer {
         Self { period, since: None }
     }
 
-    /// Returns whether a change has waited for a whole period.
+    /// Returns whether a change has waited for a whole period, or is a revocation.
     pub(super) fn is_due(&mut self, view: &dyn StateView) -> Result<bool, Fault> {
+        if control::has_unsaved_revocation(view)? {
+            return Ok(true);
+        }
         if !control::has_unsaved_rights(view)? {
             return Ok(false);
         }

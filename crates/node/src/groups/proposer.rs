@@ -1,6 +1,6 @@
 //! Which commands the control group's leader accepts from other nodes.
 
-use eunoe_core::control::{Command, EgressCommand, KeyCommand};
+use eunoe_core::control::{Command, EgressCommand, KeyCommand, RevocationCommand};
 use eunoe_types::NodeId;
 
 /// Returns whether the control group's leader accepts this command from `from`. Only a node itself may
@@ -13,6 +13,7 @@ pub fn may_propose(from: NodeId, is_suspended: bool, command: &[u8]) -> bool {
             command,
             Command::LeaseExpired(_)
                 | Command::Expire(_)
+                | Command::Revocation(RevocationCommand::Expire(_))
                 | Command::RaiseVersion(_)
                 | Command::StartIncarnation(_)
                 | Command::ResetPurged(_)

@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use eunoe_core::placement::{Policy, Site};
 use eunoe_types::{GroupId, NodeId};
-use futures::future::{BoxFuture, FutureExt as _};
+use futures::future::{BoxFuture, FutureExt as _, select};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
 use super::peer::{PeerEntry, PeerIdentity};
+use super::revocations::Revocations;
 use crate::residency::policy::allowed;
 
 /// How often waiters recheck whether a site's legal basis has expired. Expiry does not modify the directory,
@@ -58,20 +59,26 @@ impl DirectoryState {
 ///
 /// The directory starts with the configured members and policy, and then follows the control group. A node
 /// that is not listed is neither served nor called, and a connection that was open at its removal serves no
-/// further requests.
+/// further requests. A revoked key is never admitted.
 #[derive(Clone, Debug)]
-pub struct PeerDirectory(Arc<watch::Sender<DirectoryState>>);
+pub struct PeerDirectory(Arc<watch::Sender<DirectoryState>>, Revocations);
 
 impl PeerDirectory {
     /// Creates a directory of these nodes. Only those that `policy` allows are treated as admitted.
     pub fn new(policy: Policy, entries: impl IntoIterator<Item = (NodeId, PeerEntry)>) -> Self {
-        Self(Arc::new(watch::Sender::new(DirectoryState {
+        let state = DirectoryState {
             policy,
             nodes: entries.into_iter().collect(),
             removed: BTreeMap::new(),
             trusted: BTreeMap::new(),
             recovery_holders: Vec::new(),
-        })))
+        };
+        Self(Arc::new(watch::Sender::new(state)), Revocations::default())
+    }
+
+    /// The revoked keys and tokens.
+    pub fn revocations(&self) -> &Revocations {
+        &self.1
     }
 
     /// Sets the placement policy. Nodes at sites that it forbids are rejected from now on.
@@ -133,8 +140,11 @@ impl PeerDirectory {
         self.0.borrow().recovery_holders.contains(&node)
     }
 
-    /// Whether `peer` was permanently removed and still has the same key and site.
+    /// Whether `peer` was permanently removed and still has the same site and key, which is not revoked.
     pub fn was_removed(&self, peer: &PeerIdentity) -> bool {
+        if self.1.has_key(&peer.spki_sha256) {
+            return false;
+        }
         let known = self.0.borrow();
         let entry = known.removed.get(&peer.node);
         entry.is_some_and(|entry| entry.matches(peer) && allowed(known.policy, &entry.site).is_ok())
@@ -152,6 +162,9 @@ impl PeerDirectory {
 
     /// Whether `peer` is admitted with this key and at this site, and the policy allows the site.
     pub fn admits(&self, peer: &PeerIdentity) -> bool {
+        if self.1.has_key(&peer.spki_sha256) {
+            return false;
+        }
         let admitted = self.0.borrow();
         if let Err(refusal) = allowed(admitted.policy, &peer.site) {
             tracing::warn!(node = %peer.node, %refusal, "rejected a node because the placement policy forbids its site");
@@ -169,12 +182,15 @@ impl PeerDirectory {
 
     /// Whether `peer` is admitted, and may take part in `group`.
     pub fn admits_to(&self, peer: &PeerIdentity, group: GroupId) -> bool {
-        self.0.borrow().admits_to(peer, group)
+        !self.1.has_key(&peer.spki_sha256) && self.0.borrow().admits_to(peer, group)
     }
 
     /// Completes when `peer` may no longer take part in `group`.
     pub fn until_rejected(&self, peer: PeerIdentity, group: GroupId) -> BoxFuture<'static, ()> {
-        self.until(Box::new(move |admitted| !admitted.admits_to(&peer, group)))
+        let rejected = self.until(Box::new(move |admitted| !admitted.admits_to(&peer, group)));
+        select(rejected, self.1.until_key(peer.spki_sha256))
+            .map(drop)
+            .boxed()
     }
 
     /// Completes when the entry of `node` differs from `entry` or stops being allowed.
@@ -245,6 +261,21 @@ mod tests {
         assert!(!directory.admits(&peer_at(1, 1, "ch/zrh/zrh1")));
         assert_eq!(directory.get(NodeId(2)), Some(entry(2, 2)));
         assert_eq!(directory.nodes(), [NodeId(1), NodeId(2)]);
+    }
+
+    #[tokio::test]
+    async fn a_revoked_key_is_refused_and_the_nodes_other_key_is_not() {
+        let changing = PeerEntry {
+            other_keys: vec![[2; 32]],
+            ..entry(1, 1)
+        };
+        let directory = PeerDirectory::new(Policy::Eu27, [(NodeId(1), changing)]);
+        let mut open = directory.until_rejected(peer(1, 1), GroupId(1));
+        assert!((&mut open).now_or_never().is_none());
+        assert!(directory.revocations().set_file_keys([[1; 32]].into()));
+        open.await;
+        assert!(!directory.admits(&peer(1, 1)) && !directory.admits_to(&peer(1, 1), GroupId::CONTROL));
+        assert!(directory.admits(&peer(1, 2)));
     }
 
     #[test]

@@ -6,4 +6,5 @@ pub mod candidate;
 pub mod directory;
 pub mod peer;
 pub mod requester;
+pub mod revocations;
 pub mod trust;

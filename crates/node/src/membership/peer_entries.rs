@@ -23,6 +23,7 @@ pub(crate) fn update_directory(shared: &NodeContext, control: &GroupHandle) -> R
     let knows_keys = knows_keys.unwrap_or_else(PoisonError::into_inner);
     let (mut admitted, mut removed) = (Vec::new(), Vec::new());
     control.with_view(|view| {
+        shared.directory.revocations().reconcile(view)?;
         let suspended = control::suspended(view)?;
         for row in control::nodes(view)? {
             let configured = shared.config.member(row.id).filter(|_| !*knows_keys);

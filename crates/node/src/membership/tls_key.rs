@@ -31,11 +31,12 @@ pub async fn follow_keys(
         let is_refused = shared
             .directory
             .get(own.node)
-            .is_some_and(|entry| !entry.matches(&own));
+            .is_some_and(|entry| !entry.matches(&own))
+            || shared.directory.revocations().has_key(&own.spki_sha256);
         if is_refused && !was_refused {
             tracing::error!(
-                "the cluster has not admitted this node's key, or has retired it; install the current key, \
-                 or announce a new one with `eunoe cluster change-key`"
+                "the cluster has not admitted this node's key, or has retired or revoked it; install the \
+                 current key, or announce a new one with `eunoe cluster change-key`"
             );
         }
         was_refused = is_refused;

@@ -114,7 +114,7 @@ metrics! {
         RECEIPTS_INCOMPLETE: Counter<u64> = ("eunoe_receipts_incomplete_total", Kind::Counter, "1", [], "Receipts requested for a DESTROYED erasure that could not be \
              built from the transparency log's entries; this means a bug, or \
              more nodes than fit in a receipt");
-        RELOADS_FAILED: Counter<u64> = ("eunoe_reload_failures_total", Kind::Counter, "1", ["files"], "Failed reloads of changed files (`certificates`, `issuer_keys`); \
+        RELOADS_FAILED: Counter<u64> = ("eunoe_reload_failures_total", Kind::Counter, "1", ["files"], "Failed reloads of changed files (`certificates`, `issuer_keys`, `revoked_keys`); \
              increases every 5 seconds while the files are unusable");
         CONNECTIONS_CLOSED: Counter<u64> = ("eunoe_connections_over_limit_total", Kind::Counter, "1", [], "Connections closed because their source address reached \
              `limits.client_connections_per_address`; behind a proxy or NAT, \

@@ -119,6 +119,8 @@ mod tests {
             subject,
             country: None,
             until: None,
+            issued: None,
+            key: None,
         };
         let anna = Some("a".repeat(REFERENCE_BYTES_MAX));
         for role in [Role::Agent, Role::Subject] {

@@ -94,5 +94,7 @@ fn caller(role: Role) -> ClientIdentity {
         subject: Some("visitor/1".to_owned()),
         country: None,
         until: None,
+        issued: None,
+        key: None,
     }
 }

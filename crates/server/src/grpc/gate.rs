@@ -14,7 +14,7 @@ use eunoe_node::telemetry::attribute::Attribute;
 use eunoe_node::telemetry::trace;
 use eunoe_types::{ErrorCode, Retry, Role};
 use futures::FutureExt as _;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, select};
 use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::http::header::AUTHORIZATION;
@@ -26,6 +26,7 @@ use super::methods::{is_chat, reads_content, works_sealed};
 use super::response::{deadline, respond};
 use super::status::to_status;
 use crate::oidc::{Issuer, TokenError};
+use crate::revocation::RevokedCallers;
 use crate::tls::{Authenticated, ClientConnection, ClientIdentity, TenantScope};
 
 /// Returns the roles that may call a method, by its path. `None` if the method does not exist.
@@ -38,6 +39,7 @@ pub struct Gate {
     roles: Roles,
     health: Health,
     readers: TransferPolicy,
+    revoked: RevokedCallers,
     faults: Faults,
 }
 
@@ -68,8 +70,16 @@ impl Gate {
             roles,
             health,
             readers,
+            revoked: RevokedCallers::default(),
             faults: Faults::default(),
         }
+    }
+
+    /// Also refuses revoked keys and tokens, and ends their calls in progress.
+    #[must_use]
+    pub fn refusing(mut self, revoked: RevokedCallers) -> Self {
+        self.revoked = revoked;
+        self
     }
 
     fn admit<B>(&self, request: &Request<B>) -> Result<Caller, Status> {
@@ -109,11 +119,14 @@ impl Gate {
         let certified = connection.and_then(|connection| connection.certified.as_ref());
         let Some(token) = bearer(headers)? else {
             let certified = certified.ok_or_else(unauthenticated)?;
+            self.revoked.check(certified)?;
             return Ok(Caller::new(certified.clone(), None));
         };
         // An invalid token fails the call. There is never a fallback to the certificate.
         let issuer = self.issuer.as_ref().ok_or(TokenError::Issuer)?;
-        let from_token = issuer.verify(token)?;
+        let mut from_token = issuer.verify(token)?;
+        from_token.key = certified.and_then(|certified| certified.key);
+        self.revoked.check(&from_token)?;
         if let Some(certified) = certified {
             covers(certified, &from_token)?;
         }
@@ -221,16 +234,26 @@ where
                 request.headers_mut().remove(AUTHORIZATION);
                 trace::set_on_current(Attribute::Role(identity.role));
                 let refusal = self.gate.readers.revocation(recipients);
+                let mut revoked = self.gate.revoked.until_refused(identity.clone());
                 request.extensions_mut().insert(identity);
                 let (deadline, faults) = (deadline(request.headers()), self.gate.faults.clone());
                 let result = respond(self.inner.call(request), deadline, faults.clone());
-                let Some(refusal) = refusal else {
-                    return result.boxed();
-                };
-                let end = refusal.map(move |error| to_status(&error, &faults)).boxed();
-                result
-                    .map(|result| result.map(|response| until(response, end)))
-                    .boxed()
+                async move {
+                    let result = tokio::select! {
+                        biased;
+                        error = &mut revoked => return Ok(to_status(&error, &faults).into_http()),
+                        result = result => result,
+                    };
+                    let end = match refusal {
+                        Some(refusal) => select(revoked, refusal)
+                            .map(|first| first.factor_first().0)
+                            .boxed(),
+                        None => revoked,
+                    };
+                    let end = end.map(move |error| to_status(&error, &faults)).boxed();
+                    result.map(|response| until(response, end))
+                }
+                .boxed()
             }
             Err(status) => std::future::ready(Ok(status.into_http())).boxed(),
         }
@@ -257,6 +280,8 @@ mod tests {
             subject: None,
             country: None,
             until: None,
+            issued: None,
+            key: None,
         }
     }
 

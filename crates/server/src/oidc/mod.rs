@@ -17,7 +17,7 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 use eunoe_core::placement::Country;
 use eunoe_node::api_error::ApiError;
 use eunoe_node::config::Oidc;
-use eunoe_types::{ErrorCode, Role, TenantId, limits};
+use eunoe_types::{ErrorCode, Role, TenantId, TimeMs, limits};
 use jsonwebtoken::errors::{Error, ErrorKind};
 use jsonwebtoken::{Validation, decode, decode_header};
 use serde_json::{Map, Value};
@@ -299,6 +299,7 @@ impl Issuer {
         let until = Duration::try_from_secs_f64(seconds)
             .ok()
             .and_then(|after| UNIX_EPOCH.checked_add(after));
+        let issued = claims.get("iat").and_then(Value::as_f64);
         let country = config.country_claim.as_ref();
         let country = match country.and_then(|name| claim(name)) {
             None => None,
@@ -315,6 +316,8 @@ impl Issuer {
             subject,
             country,
             until,
+            issued: issued.map(|seconds| TimeMs((seconds * 1_000.0) as u64)),
+            key: None,
         })
     }
 }

@@ -106,6 +106,22 @@ impl TestIssuer {
 }
 
 #[test]
+fn only_a_number_in_iat_is_a_time_of_issue() {
+    let (fixture, mut claims) = (TestIssuer::new(), valid_claims());
+    for (iat, issued) in [
+        (json!(1_700_000_000), Some(1_700_000_000_000)),
+        (json!(1.5), Some(1_500)),
+        (json!(-1), Some(0)),
+        (json!("1700000000"), None),
+        (Value::Null, None),
+    ] {
+        claims["iat"] = iat;
+        let identity = fixture.issuer().verify(&fixture.token(&claims)).unwrap();
+        assert_eq!(identity.issued, issued.map(TimeMs));
+    }
+}
+
+#[test]
 fn a_token_names_tenant_role_and_person() {
     let fixture = TestIssuer::new();
     let claims = valid_claims();

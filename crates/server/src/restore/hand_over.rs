@@ -31,6 +31,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status};
 
 use crate::data_files;
+use crate::revocation::RevokedFile;
 use crate::serve::{GRACE, peer_server, serve};
 use crate::tls::{Acceptor, HandshakeLimits, TlsMaterial};
 
@@ -61,6 +62,7 @@ pub async fn hand_over(config: Config, bootstrap_node: &Config) -> Result<(), No
             .peer_entries()
             .filter(|(node, _)| *node == to.node_id),
     );
+    RevokedFile::load(&config.tls, directory.revocations())?;
     let address = config.listen.peer;
     let listener = TcpListener::bind(address).await;
     let listener = listener.map_err(|source| NodeError::Listen { address, source })?;

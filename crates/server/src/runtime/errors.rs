@@ -2,12 +2,19 @@
 
 use eunoe_node::error::NodeError;
 
+use crate::revocation::RevokedFileError;
 use crate::serve::ServerFailed;
 use crate::telemetry::TelemetryError;
 use crate::tls::TlsError;
 
 impl From<TlsError> for NodeError {
     fn from(error: TlsError) -> Self {
+        Self::Setup(error.into())
+    }
+}
+
+impl From<RevokedFileError> for NodeError {
+    fn from(error: RevokedFileError) -> Self {
         Self::Setup(error.into())
     }
 }

@@ -250,6 +250,8 @@ fn cluster_context(
         groups: shared.groups()?,
         peers: shared.peers.clone(),
         realm: shared.config.realm,
+        revocations: shared.directory.revocations().clone(),
+        keyring: Arc::clone(&shared.keyring),
         own_state: Box::new(move || peer_handler::state(&own, own.config.node_id)),
         check_vaults: Box::new(move || {
             let shared = Arc::clone(&for_vaults);

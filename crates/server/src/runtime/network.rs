@@ -1,17 +1,21 @@
 //! A node's network stack: its certificates, its token issuer and its links to peers.
 
+use std::sync::Arc;
+
 use eunoe_node::config::Config;
 use eunoe_node::error::NodeError;
 use eunoe_node::identity::directory::PeerDirectory;
 
 use crate::oidc::Issuer;
 use crate::peer::PeerLinks;
+use crate::revocation::RevokedFile;
 use crate::tls::TlsMaterial;
 
 /// The components that listeners and connections are built from.
 pub(super) struct NetworkStack {
     pub(super) material: TlsMaterial,
     pub(super) issuer: Option<Issuer>,
+    pub(super) revoked_file: Option<Arc<RevokedFile>>,
     pub(super) directory: PeerDirectory,
     pub(super) links: PeerLinks,
 }
@@ -22,11 +26,13 @@ impl NetworkStack {
         let material = TlsMaterial::load_for_member(config)?;
         let issuer = config.oidc.as_ref().map(Issuer::load_or_reject_all);
         let directory = PeerDirectory::new(config.placement, config.peer_entries());
+        let revoked_file = RevokedFile::load(&config.tls, directory.revocations())?.map(Arc::new);
         let configured = config.peer_entries().collect();
         let links = PeerLinks::with_configured(material.clone(), directory.clone(), configured);
         Ok(Self {
             material,
             issuer,
+            revoked_file,
             directory,
             links,
         })

@@ -43,6 +43,7 @@ use tonic_health::server::HealthReporter;
 use super::network::NetworkStack;
 use crate::grpc::{self, Accountability, Audits, Chat, Cluster, Desk, Erasures, Gate, Policies, Rights};
 use crate::peer::PeerServer;
+use crate::revocation::RevokedCallers;
 use crate::serve::{GRACE, REQUEST_BYTES_MAX, client_server, peer_server, serve};
 use crate::tls::{Acceptor, HandshakeLimits};
 use crate::transparency::audit::Audit;
@@ -102,6 +103,9 @@ fn watch_files(shared: &Arc<NodeContext>, network: &NetworkStack) {
     if let Some(issuer) = network.issuer.clone() {
         let keys = reload::poll_files("issuer_keys", move || issuer.reload());
         shared.spawn(keys.map(Ok));
+    }
+    if let Some(file) = network.revoked_file.clone() {
+        shared.spawn(reload::poll_files("revoked_keys", move || file.reload()).map(Ok));
     }
 }
 
@@ -210,6 +214,13 @@ fn with_accountability(routes: Routes, service: Accountability) -> Routes {
         .add_service(ReportServiceServer::new(service).max_decoding_message_size(REQUEST_BYTES_MAX))
 }
 
+fn gate(shared: &NodeContext, network: &NetworkStack) -> Gate {
+    let revocations = shared.directory.revocations().clone();
+    let (health, readers) = (shared.health.clone(), shared.readers.clone());
+    Gate::new(network.issuer.clone(), grpc::roles, health, readers)
+        .refusing(RevokedCallers::new(revocations, Arc::clone(&shared.keyring)))
+}
+
 /// Opens the client listener and builds its services.
 async fn client_service(
     shared: &Arc<NodeContext>,
@@ -249,14 +260,10 @@ async fn client_service(
         connections_per_address: limits.client_connections_per_address,
         ..HandshakeLimits::default()
     };
-    let acceptor = Acceptor::clients(&network.material, network.issuer.is_some(), handshakes)?;
+    let (revocations, tokens) = (shared.directory.revocations(), network.issuer.is_some());
+    let acceptor = Acceptor::clients(&network.material, revocations, tokens, handshakes)?;
     let listener = listen(shared.config.listen.client).await?;
-    let gate = Gate::new(
-        network.issuer.clone(),
-        grpc::roles,
-        shared.health.clone(),
-        shared.readers.clone(),
-    );
+    let gate = gate(shared, network);
     let services = with_accountability(with_rights(Routes::new(health), rights), accountability)
         .add_service(reflection_v1)
         .add_service(reflection_v1alpha)

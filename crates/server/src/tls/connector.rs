@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use eunoe_node::identity::directory::PeerDirectory;
 use eunoe_node::identity::peer::{PeerEntry, PeerIdentity};
+use eunoe_node::identity::revocations::Revocations;
 use eunoe_types::NodeId;
 use futures::future::{BoxFuture, Either, FutureExt as _, select, select_ok};
 use hyper_util::rt::TokioIo;
@@ -56,6 +57,8 @@ pub(crate) struct PeerConnector {
     material: TlsMaterial,
     tls: TlsConnector,
     binding: LastBinding,
+    /// A connection closes when the peer's key is revoked.
+    revocations: Revocations,
 }
 
 impl PeerConnector {
@@ -66,9 +69,12 @@ impl PeerConnector {
         node: NodeId,
         entry: &PeerEntry,
     ) -> Result<Self, TlsError> {
-        let expected = entry.clone();
+        let (expected, revocations) = (entry.clone(), directory.revocations().clone());
         let admits = move |peer: &PeerIdentity| expected.matches(peer) && directory.admits(peer);
-        Self::admitting(material, node, &entry.address, admits)
+        Ok(Self {
+            revocations,
+            ..Self::admitting(material, node, &entry.address, admits)?
+        })
     }
 
     /// The identity of whatever answers at `address` with a valid certificate for `node`, whichever its key.
@@ -110,6 +116,7 @@ impl PeerConnector {
             material: material.clone(),
             tls: TlsConnector::from(Arc::new(config)),
             binding: LastBinding::default(),
+            revocations: Revocations::default(),
         })
     }
 
@@ -163,7 +170,9 @@ impl PeerConnector {
         self.binding.set(binding.clone());
         let identity = self.identity_of(&stream);
         let identity = identity.ok_or_else(|| ConnectError::Tls(io::ErrorKind::PermissionDenied.into()))?;
-        let close = validity::until_server_invalid(self.material, chain.collect()).boxed();
+        let revoked = self.revocations.until_key(identity.spki_sha256);
+        let invalid = validity::until_server_invalid(self.material, chain.collect()).boxed();
+        let close = select(invalid, revoked).map(drop).boxed();
         let authenticated = Authenticated { identity, binding };
         Ok(TokioIo::new(TlsConnection::new(
             stream,

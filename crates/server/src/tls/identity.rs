@@ -10,7 +10,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use eunoe_core::placement::{Country, Site};
 use eunoe_node::identity::peer::{IdentityError, PeerIdentity, SpkiHash};
 use eunoe_node::identity::requester::RequesterIdentity;
-use eunoe_types::{NodeId, Realm, Role, TenantId};
+use eunoe_types::{NodeId, Realm, Role, TenantId, TimeMs};
 use sha2::{Digest as _, Sha256};
 use tokio_util::sync::CancellationToken;
 use x509_parser::extensions::GeneralName;
@@ -54,6 +54,10 @@ pub struct ClientIdentity {
     /// When the credential expires. A stream that is still open ends then. Certificate expiry is watched by
     /// the connection.
     pub until: Option<SystemTime>,
+    /// When its token was issued. `None` without a token, or if the token does not state it.
+    pub issued: Option<TimeMs>,
+    /// The key that its connection presented, if any.
+    pub key: Option<SpkiHash>,
 }
 
 /// Omits the person's reference.
@@ -236,6 +240,8 @@ fn client_path(path: &str) -> Result<ClientIdentity, IdentityError> {
         subject: name,
         country: country.transpose()?,
         until: None,
+        issued: None,
+        key: None,
     })
 }
 
@@ -271,6 +277,8 @@ mod tests {
             tenant: TenantScope::Any,
             country: None,
             until: None,
+            issued: None,
+            key: None,
             role,
             by_token: subject.is_some(),
             subject: subject.map(str::to_owned),
@@ -294,6 +302,8 @@ mod tests {
                 subject: None,
                 country: None,
                 until: None,
+                issued: None,
+                key: None,
             };
             assert_eq!(read_client(&uri), Ok(expected.clone()));
             let country = Country::from_lower_case("ch");

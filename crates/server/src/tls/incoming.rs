@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use eunoe_node::identity::directory::PeerDirectory;
 use eunoe_node::identity::peer::PeerIdentity;
+use eunoe_node::identity::revocations::Revocations;
 use eunoe_node::telemetry::metrics::{self, count};
 use eunoe_types::GroupId;
 use futures::Stream;
@@ -36,6 +37,9 @@ const TOKEN_DEADLINE: Duration = Duration::from_secs(10);
 /// How long the connection of a node that stops being admitted stays open, so that it can learn of its
 /// removal.
 const EVICTION_GRACE: Duration = Duration::from_secs(5);
+/// How long a revoked client's connection stays open, so that its calls can end with the reason. It is served
+/// nothing in that time.
+const REVOCATION_GRACE: Duration = Duration::from_secs(1);
 /// Backoff after `accept` fails, usually for lack of file descriptors.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 /// Minimum interval between log lines about connections closed at the per-address limit.
@@ -103,18 +107,33 @@ impl ConnectionIdentity for ClientConnection {
 
 impl Acceptor<ClientConnection> {
     /// An acceptor for the client listener, which admits clients of the realm. With `tokens`, it also admits
-    /// connections without a certificate, whose requests then need a token. An invalid certificate is always
-    /// rejected.
-    pub fn clients(material: &TlsMaterial, tokens: bool, limits: HandshakeLimits) -> Result<Self, TlsError> {
-        let realm = material.realm();
+    /// connections without a certificate, whose requests then need a token. An invalid certificate or a revoked
+    /// key is always rejected.
+    pub fn clients(
+        material: &TlsMaterial,
+        revocations: &Revocations,
+        tokens: bool,
+        limits: HandshakeLimits,
+    ) -> Result<Self, TlsError> {
+        let (realm, revoked, watched) = (material.realm(), revocations.clone(), revocations.clone());
         let admit = move |certificate: Option<&[u8]>| match certificate {
             Some(certificate) => {
-                let identity = identity::client(certificate, realm).ok()?;
-                Some(ClientConnection::new(Some(identity)))
+                let mut identity = identity::client(certificate, realm).ok()?;
+                let key = identity::spki_sha256(certificate).ok()?;
+                identity.key = Some(key);
+                (!revoked.has_key(&key)).then(|| ClientConnection::new(Some(identity)))
             }
             None => tokens.then(|| ClientConnection::new(None)),
         };
-        let eviction = |_: &ClientConnection| std::future::pending::<()>().boxed();
+        let eviction = move |client: &ClientConnection| -> BoxFuture<'static, ()> {
+            let Some(key) = client.certified.as_ref().and_then(|identity| identity.key) else {
+                return std::future::pending::<()>().boxed();
+            };
+            watched
+                .until_key(key)
+                .then(|()| tokio::time::sleep(REVOCATION_GRACE))
+                .boxed()
+        };
         Self::new(material, limits, !tokens, (Arc::new(admit), Arc::new(eviction)))
     }
 }
@@ -131,7 +150,8 @@ impl Acceptor<PeerIdentity> {
         let eviction = move |peer: &PeerIdentity| {
             let refused = known.until_rejected(*peer, GroupId::CONTROL);
             let after_grace = refused.then(|()| tokio::time::sleep(EVICTION_GRACE));
-            after_grace.boxed()
+            let revoked = known.revocations().until_key(peer.spki_sha256);
+            select(after_grace.boxed(), revoked).map(drop).boxed()
         };
         let admit = move |certificate: Option<&[u8]>| {
             let peer = own.peer(certificate?).ok()?;

@@ -9,7 +9,7 @@
 //!
 //! Certificates, keys and the authority are reloaded when their files change. Handshakes use the new ones
 //! immediately, and a connection is closed once its certificate expires or stops chaining to a trusted
-//! authority.
+//! authority. A revoked key fails the handshake, and its open connections are closed.
 
 mod addresses;
 mod binding;

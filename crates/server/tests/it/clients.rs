@@ -7,6 +7,7 @@ use std::time::{Duration, SystemTime};
 use axum::Extension;
 use axum::routing::get;
 use eunoe_node::health::{Health, HealthState};
+use eunoe_node::identity::revocations::Revocations;
 use eunoe_node::residency::transfers::TransferPolicy;
 use eunoe_server::grpc::Gate;
 use eunoe_server::reload::ReloadOutcome;
@@ -54,7 +55,7 @@ impl Server {
         let dir = tempfile::tempdir().unwrap();
         node.write(dir.path(), &Node::ca(&authority));
         let material = TlsMaterial::load(&node.config(dir.path(), 1)).unwrap();
-        let acceptor = Acceptor::clients(&material, false, limits).unwrap();
+        let acceptor = Acceptor::clients(&material, &Revocations::default(), false, limits).unwrap();
         let mut routes = Routes::default();
         let router = routes.axum_router_mut();
         *router = std::mem::take(router)

@@ -73,6 +73,7 @@ pub(super) fn node(id: NodeId, bootstrap_nodes: &[NodeId], round_interval_ms: u3
             ca: PathBuf::new(),
             cert: PathBuf::new(),
             key: PathBuf::new(),
+            revoked: None,
             certificate_days_max: 31,
         },
         oidc: None,

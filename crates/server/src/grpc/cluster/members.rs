@@ -34,6 +34,7 @@ impl Cluster {
         let (recovery, certificate) = (request.recovery, request.certificate.clone());
         let row = new_node(request, self.context.realm)?;
         self.check_placement(&row)?;
+        self.check_not_revoked(&row.spki_sha256)?;
         let time = env::now();
         let node = row.clone();
         let admit = match recovery {

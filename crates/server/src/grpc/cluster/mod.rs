@@ -9,6 +9,7 @@ mod clock;
 mod groups;
 mod members;
 mod residency;
+mod revocation;
 mod service;
 mod tls_key;
 
@@ -17,12 +18,14 @@ use std::time::Duration;
 
 use eunoe_core::control::{self, Command, NodeRow, NodeState, Rejection, Reply};
 use eunoe_core::placement::SiteError;
+use eunoe_custody::Keyring;
 use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_node::backup::Backups;
 use eunoe_node::context::NodeContext;
 use eunoe_node::env;
 use eunoe_node::groups::Groups;
 use eunoe_node::health::Faults;
+use eunoe_node::identity::revocations::Revocations;
 use eunoe_node::membership::changes::{self, CHANGE_TIMEOUT};
 use eunoe_node::peer::calls::Peers;
 use eunoe_node::peer::outcome::{ApprovalRefusal, GroupChange, PeerState};
@@ -54,6 +57,10 @@ pub struct ClusterContext {
     pub peers: Peers,
     /// Identity of the data.
     pub realm: Realm,
+    /// The revocations that this node enforces.
+    pub revocations: Revocations,
+    /// The keys that this node holds.
+    pub keyring: Arc<Keyring>,
     /// Returns this node's state.
     pub own_state: Box<dyn Fn() -> PeerState + Send + Sync>,
     /// Fails if the root could not currently be reconstructed from the vaults.
@@ -337,6 +344,9 @@ fn cluster_rejection(rejection: Rejection) -> ApiError {
     match rejection {
         Rejection::NodeIdUsed => addresses::id_used(),
         Rejection::AddressInUse => addresses::in_use(),
+        Rejection::KeyRevoked => revocation::key_revoked(),
+        Rejection::TooManyRevocations => revocation::too_many(),
+        Rejection::RevocationRaced => revocation::raced(),
         Rejection::NoSuchNode => ApiError::not_found("node_id", "no such node"),
         Rejection::NodeAdmitted => {
             ApiError::precondition("NODE_ADMITTED", "the node is admitted; remove it first")

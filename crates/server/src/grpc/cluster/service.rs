@@ -42,6 +42,9 @@ service! {
         remove_node(RemoveNodeRequest) -> RemoveNodeResponse = remove(body);
         set_node_address(SetNodeAddressRequest) -> SetNodeAddressResponse = set_addresses(body);
         change_node_key(ChangeNodeKeyRequest) -> ChangeNodeKeyResponse = change_key(body);
+        revoke_key(RevokeKeyRequest) -> RevokeKeyResponse = handle_revoke_key(caller, body);
+        revoke_tokens(RevokeTokensRequest) -> RevokeTokensResponse = handle_revoke_tokens(caller, body);
+        list_revocations(ListRevocationsRequest) -> ListRevocationsResponse = revocations();
         drain_node(DrainNodeRequest) -> DrainNodeResponse = drain(body);
         transfer_leader(TransferLeaderRequest) -> TransferLeaderResponse = transfer(body);
         decommission_node(DecommissionNodeRequest) -> DecommissionNodeResponse = decommission(body);

@@ -30,7 +30,7 @@ impl Cluster {
             TlsKeyStatus::Used => {
                 return Err(ApiError::precondition(
                     "KEY_USED",
-                    "the key is retired or belongs to another node; generate a new one",
+                    "the key is retired or revoked, or belongs to another node; generate a new one",
                 ));
             }
             TlsKeyStatus::Current => {}

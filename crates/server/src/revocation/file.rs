@@ -1,0 +1,136 @@
+//! `tls.revoked`: keys that this node refuses regardless of the control group.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::Read as _;
+use std::path::PathBuf;
+use std::sync::{Mutex, PoisonError};
+
+use eunoe_node::config::TlsConfig;
+use eunoe_node::hex_bytes::parse_hex;
+use eunoe_node::identity::peer::SpkiHash;
+use eunoe_node::identity::revocations::Revocations;
+use eunoe_types::text_file;
+
+use crate::reload::ReloadOutcome;
+
+const FILE_BYTES_MAX: u64 = 1 << 20;
+
+/// Why the file cannot be used. Errors never quote its contents.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum RevokedFileError {
+    /// The file is missing, unreadable or too large.
+    #[error("tls.revoked: {0} is not a readable file of at most 1 MiB")]
+    Unreadable(PathBuf),
+    /// The line with this number is malformed.
+    #[error("tls.revoked: line {1} of {0} is neither a comment nor 64 hex digits")]
+    Malformed(PathBuf, usize),
+}
+
+/// The file, and the revocations that it feeds.
+pub struct RevokedFile {
+    path: PathBuf,
+    revocations: Revocations,
+    /// The error of the last reload, so that it is reported only once.
+    last_error: Mutex<Option<RevokedFileError>>,
+}
+
+impl RevokedFile {
+    /// Loads the file into `revocations`, if one is configured.
+    pub fn load(config: &TlsConfig, revocations: &Revocations) -> Result<Option<Self>, RevokedFileError> {
+        let Some(path) = config.revoked.clone() else {
+            return Ok(None);
+        };
+        let file = Self {
+            path,
+            revocations: revocations.clone(),
+            last_error: Mutex::default(),
+        };
+        revocations.set_file_keys(file.read()?);
+        Ok(Some(file))
+    }
+
+    /// Reloads the file. If it is unusable, the previous keys stay revoked. Blocks on disk I/O.
+    pub fn reload(&self) -> Result<ReloadOutcome, RevokedFileError> {
+        let read = self.read();
+        let mut last_error = self.last_error.lock().unwrap_or_else(PoisonError::into_inner);
+        let previous = std::mem::replace(&mut *last_error, read.as_ref().err().cloned());
+        match read.map(|keys| self.revocations.set_file_keys(keys)) {
+            Ok(true) => Ok(ReloadOutcome::Reloaded),
+            Ok(false) => Ok(ReloadOutcome::Unchanged),
+            Err(error) if previous.as_ref() == Some(&error) => Ok(ReloadOutcome::StillInvalid),
+            Err(error) => Err(error),
+        }
+    }
+
+    fn read(&self) -> Result<BTreeSet<SpkiHash>, RevokedFileError> {
+        let mut bytes = Vec::new();
+        let read =
+            File::open(&self.path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
+        if read.is_err() || bytes.len() as u64 > FILE_BYTES_MAX {
+            return Err(RevokedFileError::Unreadable(self.path.clone()));
+        }
+        parse(&bytes).map_err(|line| RevokedFileError::Malformed(self.path.clone(), line))
+    }
+}
+
+/// Returns the keys, or the number of the first malformed line. Colons are ignored, because OpenSSL prints them.
+pub(crate) fn parse(bytes: &[u8]) -> Result<BTreeSet<SpkiHash>, usize> {
+    let text = text_file::normalize(bytes);
+    let mut keys = BTreeSet::new();
+    for (number, line) in (1_usize..).zip(String::from_utf8_lossy(&text).lines()) {
+        let digits = line.split_once('#').map_or(line, |(before, _)| before).trim();
+        if !digits.is_empty() {
+            keys.insert(parse_hex::<32>(&digits.replace(':', "")).ok_or(number)?);
+        }
+    }
+    Ok(keys)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[test]
+    fn comments_colons_and_windows_line_endings_are_accepted() {
+        let (plain, colons) = ("0a".repeat(32), ["0B"; 32].join(":"));
+        let text = format!("\u{feff}# stolen\r\n\r\n {plain} # laptop\r\n{colons}");
+        assert_eq!(parse(text.as_bytes()), Ok([[10; 32], [11; 32]].into()));
+        assert_eq!(parse(b""), Ok(BTreeSet::new()));
+        assert_eq!(parse(format!("{plain}\n{plain}0\n").as_bytes()), Err(2));
+    }
+
+    #[test]
+    fn an_unusable_file_lifts_no_revocation_and_is_reported_once() {
+        let dir = tempfile::tempdir().unwrap();
+        let (path, revocations) = (dir.path().join("revoked"), Revocations::default());
+        let config = TlsConfig {
+            ca: PathBuf::new(),
+            cert: PathBuf::new(),
+            key: PathBuf::new(),
+            revoked: Some(path.clone()),
+            certificate_days_max: 31,
+        };
+        let missing = RevokedFileError::Unreadable(path.clone());
+        assert_eq!(
+            RevokedFile::load(&config, &revocations).err(),
+            Some(missing.clone())
+        );
+        fs::write(&path, "01".repeat(32)).unwrap();
+        let file = RevokedFile::load(&config, &revocations).unwrap().unwrap();
+        assert_eq!(file.reload(), Ok(ReloadOutcome::Unchanged));
+
+        fs::write(&path, "01").unwrap();
+        assert_eq!(file.reload(), Err(RevokedFileError::Malformed(path.clone(), 1)));
+        assert_eq!(file.reload(), Ok(ReloadOutcome::StillInvalid));
+        fs::remove_file(&path).unwrap();
+        assert_eq!(file.reload(), Err(missing));
+        assert!(revocations.has_key(&[1; 32]));
+
+        fs::write(&path, "02".repeat(32)).unwrap();
+        assert_eq!(file.reload(), Ok(ReloadOutcome::Reloaded));
+        assert!(revocations.has_key(&[2; 32]) && !revocations.has_key(&[1; 32]));
+    }
+}
