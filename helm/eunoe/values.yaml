@@ -82,6 +82,10 @@ residency:
 # Number of Raft groups that store messages. Fixed permanently at the first start. Defaults to 4.
 dataGroups: null
 
+# Hashes of keys that every node refuses (`tls.revoked`). Changing null to a list restarts the nodes, and later
+# changes do not, so set it to [] before you need it.
+revokedKeys: null
+
 # Whole tables of eunoed.toml, applied to all nodes, such as `[backup]`, `[vault]` and `[limits]`.
 # The chart sets `[listen]` and `[tls]`.
 config: ""

@@ -209,6 +209,16 @@ class Chart(unittest.TestCase):
                 self.assertEqual(context["capabilities"], {"drop": ["ALL"]})
             self.assertTrue({"europe-west3", "europe-west4"} & set(terms(spec)[0][REGION]))
 
+    def test_revoked_keys_reach_the_nodes_without_changing_their_pods(self) -> None:
+        keys = ["ab" * 32, "cd" * 32]
+        empty, listed = render(**ISSUED, revokedKeys=[]), render(**ISSUED, revokedKeys=keys)
+        self.assertEqual(empty["StatefulSet/chats-1"], listed["StatefulSet/chats-1"])
+        files = listed["ConfigMap/chats"]["data"]
+        self.assertEqual(files["revoked"].split("\n"), keys)
+        self.assertIn('revoked = "/etc/eunoe-chart/revoked"', files["node-1.toml"])
+        self.assertIn("'path': 'revoked'", str(pod(listed)["volumes"]))
+        self.assertNotIn("revoked", render(**ISSUED)["ConfigMap/chats"]["data"]["node-1.toml"])
+
     def test_the_jobs_get_the_values(self) -> None:
         issuer = {"kind": "Issuer", "name": "own"}
         objects = render(**ISSUED, certManager={"issuerRef": issuer}, lostNodes=[7], storage={"size": "1Ti"})

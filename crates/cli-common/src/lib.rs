@@ -12,6 +12,7 @@ pub mod failure;
 pub mod files;
 pub mod https;
 pub mod json;
+pub mod key_hash;
 pub mod kubernetes;
 pub mod options;
 pub mod output;

@@ -21,6 +21,9 @@ pub const READERS: &[Reader] = &[
     ("seconds", |bytes| {
         text(bytes).is_ok_and(|text| eunoe_cli_common::options::seconds(text).is_ok())
     }),
+    ("certificate file", |file| {
+        eunoe_cli_common::key_hash::of_certificate(file).is_ok()
+    }),
     ("chatwoot", |file| fuzzing::is_good(file, "chatwoot")),
     ("intercom", |file| fuzzing::is_good(file, "intercom")),
     ("zendesk", |file| fuzzing::is_good(file, "zendesk")),

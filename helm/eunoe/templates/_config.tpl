@@ -12,6 +12,9 @@ data:
   {{- end }}
   {{- if not (include "eunoe.checksMachine" .) }}{{ $_ := set $table "regions" dict }}{{ end }}
   regions.json: {{ pick $table "regions" "aliases" | toJson | quote }}
+  {{- if kindIs "slice" .Values.revokedKeys }}
+  revoked: {{ join "\n" .Values.revokedKeys | quote }}
+  {{- end }}
 {{- $old := (.Values.restore).from | default list }}
 {{- range $place, $node := concat .Values.nodes $old }}
   {{- $isAlone := and $old (or (eq $place 0) (ge $place (len $.Values.nodes))) }}
@@ -36,6 +39,9 @@ data:
     ca = "/etc/eunoe/ca.crt"
     cert = "/etc/eunoe/tls.crt"
     key = "/etc/eunoe/tls.key"
+    {{- if kindIs "slice" $.Values.revokedKeys }}
+    revoked = "/etc/eunoe{{ if include "eunoe.automated" $ }}-chart{{ end }}/revoked"
+    {{- end }}
     {{- range $other := ternary (list $node) $.Values.nodes (not (empty $isAlone)) }}
     {{- if or (not $other.join) $node.join }}
 

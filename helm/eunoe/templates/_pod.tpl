@@ -87,6 +87,9 @@ volumeMounts:
           items:
             - {key: node-{{ (index . 1).id }}.toml, path: eunoed.toml}
             - {key: regions.json, path: regions.json}
+            {{- if kindIs "slice" $root.Values.revokedKeys }}
+            - {key: revoked, path: revoked}
+            {{- end }}
             {{- range slice . 3 }}
             - {key: node-{{ .id }}.toml, path: to.toml}
             {{- end }}

@@ -3,6 +3,7 @@
 mod backup;
 mod clock;
 mod members;
+mod revoke;
 mod rotate;
 
 use std::path::PathBuf;
@@ -76,6 +77,10 @@ pub(crate) enum ClusterCommand {
         #[arg(long, value_name = "FILE")]
         certificate: PathBuf,
     },
+    /// Refuse a stolen key or a subject's tokens on every node, and end their open calls
+    Revoke(revoke::RevokeArgs),
+    /// List the revoked keys and tokens
+    Revocations,
     /// Record evidence that a removed node's vault and memory are permanently gone
     Decommission {
         /// Id of the removed node
@@ -195,6 +200,7 @@ fn timeout_for(command: &ClusterCommand) -> Option<Duration> {
         command,
         ClusterCommand::Add(_)
             | ClusterCommand::ChangeKey { .. }
+            | ClusterCommand::Revoke(_)
             | ClusterCommand::Promote { .. }
             | ClusterCommand::Remove { .. }
             | ClusterCommand::Drain { .. }
@@ -231,6 +237,13 @@ async fn drain(global: &Global, cluster: &Cluster<'_>, id: u64) -> Result<(), Fa
     }
 }
 
+async fn seal(global: &Global, cluster: &Cluster<'_>) -> Result<(), Failure> {
+    cluster.seal().await?;
+    output::result(global.output, &json!({"sealed": true}), || {
+        "sealed: every node drops the root key; run `eunoe cluster unseal` to resume".to_owned()
+    })
+}
+
 async fn backups(
     global: &Global,
     cluster: &Cluster<'_>,
@@ -257,6 +270,8 @@ pub(crate) async fn run(global: &Global, command: ClusterCommand) -> Result<(), 
         ClusterCommand::ChangeKey { certificate } => {
             members::change_key(global, &cluster, &certificate).await
         }
+        ClusterCommand::Revoke(args) => revoke::run(global, &cluster, args).await,
+        ClusterCommand::Revocations => revoke::list_all(global, &cluster).await,
         ClusterCommand::Promote { id } => members::promote(global, &cluster, id).await,
         ClusterCommand::Remove {
             id: node_id,
@@ -291,12 +306,7 @@ pub(crate) async fn run(global: &Global, command: ClusterCommand) -> Result<(), 
         ClusterCommand::Site(args) => controls::record_site(global, &cluster, args).await,
         ClusterCommand::DistanceLimit(limit) => controls::limit_distance(global, &cluster, &limit).await,
         ClusterCommand::TransferInstrument(args) => controls::record_transfer(global, &cluster, args).await,
-        ClusterCommand::Seal => {
-            cluster.seal().await?;
-            output::result(global.output, &json!({"sealed": true}), || {
-                "sealed: every node drops the root key; run `eunoe cluster unseal` to resume".to_owned()
-            })
-        }
+        ClusterCommand::Seal => seal(global, &cluster).await,
         ClusterCommand::Unseal => {
             cluster.unseal().await?;
             output::result(global.output, &json!({"sealed": false}), || {

@@ -41,6 +41,7 @@ struct Claims<'a> {
     iss: &'static str,
     aud: &'static str,
     exp: u64,
+    iat: u64,
     tenant: &'a str,
     role: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -105,11 +106,13 @@ fn token(layout: &Layout, global: &Global, arguments: &TokenArgs) -> Result<Stri
             "--subject is missing: role recipient needs the recipient's name",
         ));
     }
-    let expiry = SystemTime::now() + arguments.ttl;
+    let now = SystemTime::now();
+    let expiry = now + arguments.ttl;
     let claims = Claims {
         iss: ISSUER,
         aud: AUDIENCE,
         exp: expiry.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs(),
+        iat: now.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs(),
         tenant,
         role: role.name(),
         sub: subject,

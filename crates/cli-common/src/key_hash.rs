@@ -1,0 +1,123 @@
+//! Identifies a client's or node's key by its SHA-256, from a certificate file or from hex digits.
+
+use eunoe_types::text_file;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use sha2::{Digest as _, Sha256};
+use x509_parser::prelude::{FromDer as _, X509Certificate};
+
+const NO_CERTIFICATE: &str = "it is not a certificate in PEM or DER";
+const PRIVATE_KEY: &str = "it is a private key; give the certificate of that key";
+const AUTHORITY: &str = "it is an authority's certificate, and only the key of a client or a node can be \
+                         revoked; to distrust an authority, remove it from `tls.ca`";
+const SEVERAL: &str = "it has the certificates of several clients or nodes; revoke them one at a time";
+
+/// Returns the hash of the key in a DER certificate, or in the one certificate of a PEM text that is not an
+/// authority's. The certificate need not be valid.
+pub fn of_certificate(file: &[u8]) -> Result<[u8; 32], &'static str> {
+    if let Some(key) = leaf_key(file) {
+        return key.ok_or(AUTHORITY);
+    }
+    let normalized = text_file::normalize(file);
+    let text = String::from_utf8_lossy(&normalized);
+    // A certificate that was copied from YAML or from a message is indented.
+    let text = Vec::from_iter(text.lines().map(str::trim)).join("\n");
+    let (mut keys, mut has_authority) = (Vec::new(), false);
+    for der in CertificateDer::pem_slice_iter(text.as_bytes()) {
+        match der.ok().and_then(|der| leaf_key(&der)).ok_or(NO_CERTIFICATE)? {
+            Some(key) => keys.push(key),
+            None => has_authority = true,
+        }
+    }
+    keys.dedup();
+    match keys[..] {
+        [key] => Ok(key),
+        [_, _, ..] => Err(SEVERAL),
+        [] if has_authority => Err(AUTHORITY),
+        [] if text.contains("PRIVATE KEY") || PrivateKeyDer::try_from(file).is_ok() => Err(PRIVATE_KEY),
+        [] => Err(NO_CERTIFICATE),
+    }
+}
+
+/// Returns `None` if `der` is not a certificate, and `Some(None)` if it is an authority's.
+fn leaf_key(der: &[u8]) -> Option<Option<[u8; 32]>> {
+    let (_, certificate) = X509Certificate::from_der(der).ok()?;
+    Some((!certificate.is_ca()).then(|| Sha256::digest(certificate.public_key().raw).into()))
+}
+
+/// Parses 64 hex digits. Colons are ignored, because OpenSSL prints them.
+pub fn of_hex(text: &str) -> Result<[u8; 32], String> {
+    let digits = text.trim().chars().filter(|c| *c != ':');
+    let digits: Option<Vec<u32>> = digits.map(|c| c.to_digit(16)).collect();
+    let digits = digits.filter(|digits| digits.len() == 64);
+    let digits = digits.ok_or_else(|| "expected the SHA-256 of a public key, as 64 hex digits".to_owned())?;
+    Ok(std::array::from_fn(|at| {
+        (digits[2 * at] * 16 + digits[2 * at + 1]) as u8
+    }))
+}
+
+#[cfg(test)]
+mod tests {
+    use eunoe_types::Role;
+    use rcgen::KeyPair;
+
+    use super::*;
+    use crate::certificates::{AUTHORITY_VALIDITY, NODE_VALIDITY, Signer, generate_key, pin};
+
+    /// Returns an authority's certificate, and a new key with its certificate.
+    fn issue() -> (String, KeyPair, String) {
+        let (authority, authority_key) = Signer::generate("test", AUTHORITY_VALIDITY).unwrap();
+        let signer = Signer::from_pem("realm", &authority, &authority_key).unwrap();
+        let key = generate_key().unwrap();
+        let leaf = signer.sign_client(&key, Role::Dpo, "tenant/acme/role/dpo", NODE_VALIDITY);
+        (authority, key, leaf.unwrap())
+    }
+
+    fn der(pem: &str) -> Vec<u8> {
+        CertificateDer::from_pem_slice(pem.as_bytes()).unwrap().to_vec()
+    }
+
+    #[test]
+    fn the_leaf_is_found_however_the_file_was_saved() {
+        let (authority, key, leaf) = issue();
+        let files: [Vec<u8>; 9] = [
+            leaf.clone().into(),
+            format!("\u{feff}{}", leaf.replace('\n', "\r\n")).into(),
+            leaf.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            format!("Bag Attributes\nsubject=CN = dpo\n{leaf}").into(),
+            format!("  {}", leaf.replace('\n', "\n  ")).into(),
+            format!("{leaf}{authority}").into(),
+            format!("{authority}{leaf}").into(),
+            format!("{}{leaf}", key.serialize_pem()).into(),
+            der(&leaf),
+        ];
+        for (number, file) in files.iter().enumerate() {
+            assert_eq!(of_certificate(file), Ok(of_hex(&pin(&key)).unwrap()), "{number}");
+        }
+    }
+
+    #[test]
+    fn other_files_are_refused_with_their_cause() {
+        let (authority, key, leaf) = issue();
+        let files: [(Vec<u8>, &str); 7] = [
+            (der(&authority), AUTHORITY),
+            (authority.into(), AUTHORITY),
+            (key.serialize_pem().into(), PRIVATE_KEY),
+            (key.serialize_der(), PRIVATE_KEY),
+            (format!("{leaf}{}", issue().2).into(), SEVERAL),
+            (leaf.as_bytes()[..leaf.len() / 2].to_vec(), NO_CERTIFICATE),
+            (Vec::new(), NO_CERTIFICATE),
+        ];
+        for (file, problem) in files {
+            assert_eq!(of_certificate(&file), Err(problem));
+        }
+    }
+
+    #[test]
+    fn a_hash_has_exactly_64_digits() {
+        assert_eq!(of_hex(&["aB"; 32].join(":")), Ok([0xab; 32]));
+        for bad in [String::new(), "a".repeat(63), "a".repeat(65), "g".repeat(64)] {
+            assert!(of_hex(&bad).is_err(), "{bad}");
+        }
+    }
+}
