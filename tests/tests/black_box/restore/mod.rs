@@ -10,6 +10,7 @@ mod missing_destination;
 mod outage;
 mod pruning;
 mod recovery;
+mod revocation;
 mod volume;
 pub(crate) mod world;
 

@@ -6,3 +6,4 @@ mod canaries;
 pub(crate) mod forensics;
 mod identity;
 mod records;
+pub(crate) mod revocation;

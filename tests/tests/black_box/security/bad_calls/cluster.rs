@@ -1,11 +1,12 @@
 //! Cluster changes that must be rejected.
 
+use eunoe_client::types::Timestamp;
 use eunoe_proto::cluster::{
     AddNodeRequest, ChangeNodeKeyRequest, ConfirmTimeRequest, CreateBackupRequest, DisableBackupsRequest,
     DocumentKind, DrainNodeRequest, DrillRestoreRequest, GetStatusRequest, LimitDistanceRequest,
-    ListBackupsRequest, ListNodesRequest, ListShardsRequest, PromoteNodeRequest, PruneBackupsRequest,
-    RecordDocumentRequest, RecordSiteRequest, RemoveNodeRequest, RotateRootRequest, SetNodeAddressRequest,
-    TransferLeaderRequest,
+    ListBackupsRequest, ListNodesRequest, ListRevocationsRequest, ListShardsRequest, PromoteNodeRequest,
+    PruneBackupsRequest, RecordDocumentRequest, RecordSiteRequest, RemoveNodeRequest, RevokeKeyRequest,
+    RevokeTokensRequest, RotateRootRequest, SetNodeAddressRequest, TransferLeaderRequest,
 };
 use tonic::Code;
 
@@ -20,6 +21,9 @@ const PROMOTE: &str = "/eunoe.cluster.v1.ClusterService/PromoteNode";
 const REMOVE: &str = "/eunoe.cluster.v1.ClusterService/RemoveNode";
 const SET_ADDRESS: &str = "/eunoe.cluster.v1.ClusterService/SetNodeAddress";
 const CHANGE_KEY: &str = "/eunoe.cluster.v1.ClusterService/ChangeNodeKey";
+const REVOKE_KEY: &str = "/eunoe.cluster.v1.ClusterService/RevokeKey";
+const REVOKE_TOKENS: &str = "/eunoe.cluster.v1.ClusterService/RevokeTokens";
+const REVOCATIONS: &str = "/eunoe.cluster.v1.ClusterService/ListRevocations";
 const DRAIN: &str = "/eunoe.cluster.v1.ClusterService/DrainNode";
 const ROTATE: &str = "/eunoe.cluster.v1.ClusterService/RotateRoot";
 const CONFIRM_TIME: &str = "/eunoe.cluster.v1.ClusterService/ConfirmTime";
@@ -109,6 +113,33 @@ fn keys(rows: &mut Rows) {
             &ChangeNodeKeyRequest { certificate },
             "certificate",
         );
+    }
+}
+
+/// Adds rows for malformed revocations.
+fn revocations(rows: &mut Rows) {
+    for (name, bytes) in [("no hash", 0), ("a short hash", 31), ("a hash in hex", 64)] {
+        let key_sha256 = vec![1; bytes].into();
+        rows.invalid(name, REVOKE_KEY, &RevokeKeyRequest { key_sha256 }, "key_sha256");
+    }
+    let tokens = |subject: &str, seconds: Option<i64>, lifetime_days| RevokeTokensRequest {
+        subject: subject.to_owned(),
+        issued_before_time: seconds.map(|seconds| Timestamp { seconds, nanos: 0 }),
+        lifetime_days,
+    };
+    for (name, call, field) in [
+        ("no subject", tokens("", None, 0), "subject"),
+        ("a long subject", tokens(&"x".repeat(4_096), None, 0), "subject"),
+        ("before 1970", tokens("a", Some(-1), 0), "issued_before_time"),
+        ("already ended", tokens("a", Some(1), 0), "issued_before_time"),
+        (
+            "in the future",
+            tokens("a", Some(1 << 36), 0),
+            "issued_before_time",
+        ),
+        ("a long lifetime", tokens("a", None, 3_651), "lifetime_days"),
+    ] {
+        rows.invalid(name, REVOKE_TOKENS, &call, field);
     }
 }
 
@@ -209,6 +240,7 @@ pub(super) fn changes(world: &World) -> Vec<Row> {
     removals(&mut rows);
     addresses(&mut rows);
     keys(&mut rows);
+    revocations(&mut rows);
     sites(&mut rows);
     times(&mut rows);
     rows.invalid("no epoch", ROTATE, &RotateRootRequest { epoch: None }, "epoch");
@@ -271,6 +303,9 @@ pub(super) fn unauthorised(world: &World) -> Vec<Row> {
         rows.refused(role, DRILL, &DrillRestoreRequest {}, refused);
         rows.refused(role, PRUNE, &PruneBackupsRequest { keep: 1 }, refused);
         rows.refused(role, DISABLE_BACKUPS, &DisableBackupsRequest {}, refused);
+        rows.refused(role, REVOKE_KEY, &RevokeKeyRequest::default(), refused);
+        rows.refused(role, REVOKE_TOKENS, &RevokeTokensRequest::default(), refused);
+        rows.refused(role, REVOCATIONS, &ListRevocationsRequest {}, refused);
     }
     rows.refused("subject", PROMOTE, &PromoteNodeRequest { node_id }, refused);
     rows.refused("subject", DRAIN, &DrainNodeRequest { node_id }, refused);
