@@ -376,7 +376,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: eunoe}
             exp_annotations:
-              summary: "The root key has no spare share. If one more is lost, stopping all nodes loses all data."
+              summary: "The root key has no spare share. If one more is lost, stopping all nodes loses all data, unless an absent holder returns with its vault."
       - alertname: EunoeVaultRolledBack
         eval_time: 59m
       - alertname: EunoeVaultRolledBack

@@ -165,7 +165,7 @@ groups:
         for: 15m
         labels: {severity: critical}
         annotations:
-          summary: "The root key has no spare share. If one more is lost, stopping all nodes loses all data."
+          summary: "The root key has no spare share. If one more is lost, stopping all nodes loses all data, unless an absent holder returns with its vault."
       # The series first appears with its first event, which increase() would miss. A restart resets it.
       - alert: EunoeVaultRolledBack
         expr: eunoe_vault_rollbacks_total > 0
