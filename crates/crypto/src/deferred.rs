@@ -49,7 +49,7 @@ impl RootShare {
 
     /// Encrypts the share to a share key. `root` names the root that the share belongs to.
     ///
-    /// The result depends only on the arguments, so whoever has reconstructed the root can check it.
+    /// The result depends only on the arguments, so a node that has reconstructed the root can check it.
     pub fn defer(&self, to: &[u8; PUBLIC_BYTES], root: &[u8]) -> Result<DeferredShare, SealError> {
         let share = self.encode_own();
         let sender = KeyPair::derive("eunoe v1 deferred share sender", &[to, share.expose(), root]);

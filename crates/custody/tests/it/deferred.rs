@@ -24,9 +24,9 @@ struct Root {
 impl Root {
     fn new(epoch: u64, holders: u64, absent: &[ShareKey]) -> Self {
         let sharing = share_among(nodes(1..=holders), 1);
-        let dealt = sharing_params(&sharing).unwrap();
-        let dealt = dealt.deal(&arena(), &mut Seeded(epoch + 1)).unwrap();
-        let keys = derive_share_keys(&dealt, (epoch, 1), &sharing.holders, absent).unwrap();
+        let dealt = sharing_params(&sharing).expect("valid");
+        let dealt = dealt.deal(&arena(), &mut Seeded(epoch + 1)).expect("valid");
+        let keys = derive_share_keys(&dealt, (epoch, 1), &sharing.holders, absent).expect("valid");
         let row = RootRow {
             unwraps_epoch: epoch,
             commitments: Some(root_commitments(&dealt, Vec::new())),
@@ -44,18 +44,18 @@ impl Root {
 
     /// The vault slot of the holder at a position.
     fn slot(&self, position: usize) -> SecretBytes {
-        self.slot_with(position, defer_shares(&self.dealt, &self.keys).unwrap())
+        self.slot_with(position, defer_shares(&self.dealt, &self.keys).expect("valid"))
     }
 
     fn slot_with(&self, position: usize, deferred: Vec<DeferredShare>) -> SecretBytes {
-        let share = self.dealt.share(position).unwrap();
+        let share = self.dealt.share(position).expect("valid");
         share.with_deferred(deferred).encode()
     }
 
     fn combine(&self, slots: &[(u64, SecretBytes)]) -> ShareCombiner {
-        let mut combiner = ShareCombiner::new(&self.row).unwrap().unwrap();
+        let mut combiner = ShareCombiner::new(&self.row).expect("valid").expect("valid");
         for (node, slot) in slots {
-            combiner.add(NodeId(*node), slot).unwrap();
+            combiner.add(NodeId(*node), slot).expect("valid");
         }
         combiner
     }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use eunoe_cli_common::certificates::{AUTHORITY_VALIDITY, CA_CERT, CA_KEY, Signer, public_key};
 use eunoe_cli_common::failure::Failure;
-use eunoe_cli_common::files::{self, Access};
+use eunoe_cli_common::files::{self};
 use eunoe_cli_common::output::{self, Output};
 use serde_json::json;
 

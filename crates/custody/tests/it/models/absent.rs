@@ -407,7 +407,7 @@ impl History {
         destroyed.any(remains).then_some(SHARE_RETAINED)
     }
 
-    /// The first combination of node states that fails a check. `is_worse` says that a state fails whenever
+    /// The first combination of node states that fails a check. `is_worse` means that a state fails whenever
     /// another does, which then needs no check.
     fn find(
         &self,
@@ -545,17 +545,17 @@ fn assert_holds(nodes: usize, attempts: usize, aborts: usize, has_backups: bool)
 }
 
 #[test]
-fn e26_any_two_of_three_vaults_keep_the_root_whoever_was_absent() {
+fn e26_any_two_of_three_vaults_keep_the_root_after_any_absence() {
     assert_holds(3, 5, 2, false);
 }
 
 #[test]
-fn e26_any_two_of_three_vaults_keep_the_exported_root_whoever_was_absent() {
+fn e26_any_two_of_three_vaults_keep_the_exported_root_after_any_absence() {
     assert_holds(3, 4, 1, true);
 }
 
 #[test]
-fn e26_any_three_of_five_vaults_keep_both_roots_whoever_was_absent() {
+fn e26_any_three_of_five_vaults_keep_both_roots_after_any_absence() {
     assert_holds(5, 3, 1, false);
     assert_holds(5, 2, 1, true);
 }

@@ -1,6 +1,7 @@
 //! Adding and removing nodes. A change that could leave a group without a responsive quorum is refused before
 //! anything is changed. An interrupted change resumes by itself, or when the call is repeated.
 
+use eunoe_types::Retry;
 use eunoe_core::control::{self, Command, Decommission, EvidenceKind, NodeRow, NodeState, RemovalRequest};
 use eunoe_core::placement::Site;
 use eunoe_node::api_error::{ApiError, ApiResult};

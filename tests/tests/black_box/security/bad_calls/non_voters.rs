@@ -49,16 +49,16 @@ async fn assert_refused_by(cluster: &Cluster, node: u64) {
     .await;
     for group in cluster.status_of(node).await.groups {
         for id in [LEARNER, HOLDER] {
-            let refused = connect(id).raft_call(claim(group.id, id)).await.unwrap_err();
+            let refused = connect(id).raft_call(claim(group.id, id)).await.map(drop).unwrap_err();
             assert_eq!(refused.code(), Code::PermissionDenied, "{refused}");
         }
         let answer = connect(LEARNER).change_group(promotion(group.id, LEARNER)).await;
         assert_eq!(answer.unwrap().into_inner().refused(), ChangeRefusal::Members);
         let answer = connect(HOLDER).change_group(promotion(group.id, HOLDER)).await;
-        assert_eq!(answer.unwrap_err().code(), Code::PermissionDenied);
+        assert_eq!(answer.map(drop).unwrap_err().code(), Code::PermissionDenied);
     }
     for group in cluster.status_of(node).await.groups {
-        assert!(group.term < TERM && group.voters == [1, 2, 3], "{group:?}");
+        assert!(group.term < TERM && group.voters == [1, 2, 3], "term {}, voters {:?}", group.term, group.voters);
     }
 }
 

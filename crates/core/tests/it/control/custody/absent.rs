@@ -12,6 +12,9 @@ use crate::support::table::unhex;
 
 const BAD: Reply = Reply::Rejected(Rejection::BadSharing);
 
+/// Makes share keys invalid, given a root that node 3 missed.
+type Change = fn(&mut ShareKeys, (u64, u32));
+
 fn group() -> Group {
     let mut group = Group::with_subjects(0);
     assert_eq!(group.propose(&Command::RaiseVersion(VERSION_8)), Reply::Done);
@@ -65,8 +68,8 @@ fn rekey(group: &mut Group, earlier: Option<(u64, u32)>) {
 }
 
 fn last_absence(group: &Group) -> Option<String> {
-    let index = control::absence_before(&group.rows, u64::MAX).unwrap()?;
-    String::from_utf8(control::event(&group.rows, index).unwrap()?).ok()
+    let index = control::absence_before(&group.rows, u64::MAX).expect("reads")?;
+    String::from_utf8(control::event(&group.rows, index).expect("reads")?).ok()
 }
 
 #[test]
@@ -92,7 +95,7 @@ fn a_share_is_deferred_only_to_the_key_that_its_holder_retains() {
     rekey(&mut group, Some(first));
     let missed = current(&group);
     let valid = start(&mut group, Some(first));
-    let changes: [fn(&mut ShareKeys, (u64, u32)); 4] = [
+    let changes: [Change; 4] = [
         |keys, missed| keys.keys[2].root = missed,
         |keys, _| keys.keys[2].public = [9; 32],
         |keys, _| keys.keys.truncate(2),
