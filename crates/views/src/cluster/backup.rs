@@ -95,6 +95,13 @@ pub fn survival_text(survival: &Survival) -> Vec<String> {
             left + 1
         ),
     };
+    let vaults = match root.absent.as_slice() {
+        [] => vaults,
+        absent => format!(
+            "{vaults}; the vaults of these absent nodes count too if they are intact: {}",
+            list(absent)
+        ),
+    };
     let sites = match survival.fatal_sites.as_slice() {
         [] => "no single site holds so many vaults that losing it would lose all data".to_owned(),
         sites => {
@@ -140,7 +147,7 @@ mod tests {
             threshold: 2,
             present: vec![1, 2, 3],
             losses_left,
-            absent: Vec::new(),
+            absent: if losses_left == Some(0) { vec![4] } else { Vec::new() },
             sealed: false,
         };
         let survival = Survival {
@@ -161,6 +168,7 @@ mod tests {
         assert!(good.contains("survives the loss of all disks") && good.contains("no single site"));
         assert!(survival(Some(3), Some(1), &[]).contains("only those of epoch 3"));
         assert!(survival(None, Some(1), &[]).contains("nothing to restore from"));
+        assert!(survival(Some(4), Some(0), &[]).contains("absent nodes count too if they are intact: 4"));
         assert!(survival(Some(4), None, &[]).contains("BUT 2 ARE NEEDED"));
         assert!(survival(Some(4), Some(0), &["de/fra/fra1"]).ends_with("LOSES ALL DATA: de/fra/fra1"));
     }

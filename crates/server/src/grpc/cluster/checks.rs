@@ -109,7 +109,8 @@ fn root(status: &Status, fatal_sites: &[String]) -> Vec<Finding> {
         );
         check.warn(
             message,
-            "Bring back or add share holders, and run `eunoe cluster rotate-root`.",
+            "Bring back or add share holders; the root key is then reshared automatically. Keep the disk and the \
+             vault of a node that is away, because they still protect the data.",
         );
     } else {
         for site in fatal_sites {
