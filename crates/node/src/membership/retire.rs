@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use eunoe_core::control::{Command, HOLDS_NONE, Reply};
+use eunoe_core::control::{self, Command, HOLDS_NONE, NodeState, Reply};
 use eunoe_types::{GroupId, NodeId};
 use eunoe_vault::VaultError;
 use tokio::time::{Instant, sleep, timeout};
@@ -24,6 +24,10 @@ const ATTEST_RETRY_DELAY: Duration = Duration::from_millis(100);
 /// Destroys every root and attests to that, asking `by` for the leader. Returns false on timeout; the request
 /// can be repeated. The node stays sealed until it restarts.
 pub(crate) async fn retire(shared: &Arc<NodeContext>, by: NodeId) -> bool {
+    if !may_retire(shared, by).unwrap_or_default() {
+        tracing::error!(%by, "refused to destroy all roots: this node is not leaving, and the requester is no voter");
+        return false;
+    }
     tracing::info!(%by, "the node is being removed; destroying all its roots");
     match destroy_all_roots(shared).await {
         Ok(true) => attest(shared, by).await,
@@ -36,6 +40,14 @@ pub(crate) async fn retire(shared: &Arc<NodeContext>, by: NodeId) -> bool {
             false
         }
     }
+}
+
+/// Whether this node knows that it is leaving. It may have left the control group before it applied that, so
+/// the word of a voter counts too. Otherwise the key of any learner could empty every vault.
+fn may_retire(shared: &NodeContext, by: NodeId) -> Result<bool, NodeError> {
+    let control = shared.groups()?.control().clone();
+    let own = control.with_view(|view| control::node(view, shared.config.node_id))??;
+    Ok(own.is_some_and(|own| own.state == NodeState::Leaving) || control.leadership().members.is_voter(by))
 }
 
 /// Destroys all roots and returns whether nothing of them remains on this node.

@@ -147,7 +147,11 @@ mod tests {
             threshold: 2,
             present: vec![1, 2, 3],
             losses_left,
-            absent: if losses_left == Some(0) { vec![4] } else { Vec::new() },
+            absent: if losses_left == Some(0) {
+                vec![4]
+            } else {
+                Vec::new()
+            },
             sealed: false,
         };
         let survival = Survival {

@@ -60,7 +60,8 @@ async fn nodes_compare_what_their_destinations_contain_and_not_their_names() {
             .contains("backup destination lacks the last export")
     );
     let operator = world.cluster.operator_of(1).await;
-    let findings = format!("{:?}", operator.cluster().check().await.unwrap());
+    let findings = operator.cluster().check().await.unwrap().into_iter();
+    let findings: String = findings.map(|finding| finding.message).collect();
     assert!(
         findings.contains("The backup destination of node 3 lacks"),
         "{findings}"

@@ -1,7 +1,6 @@
 //! Adding and removing nodes. A change that could leave a group without a responsive quorum is refused before
 //! anything is changed. An interrupted change resumes by itself, or when the call is repeated.
 
-use eunoe_types::Retry;
 use eunoe_core::control::{self, Command, Decommission, EvidenceKind, NodeRow, NodeState, RemovalRequest};
 use eunoe_core::placement::Site;
 use eunoe_node::api_error::{ApiError, ApiResult};
@@ -11,6 +10,7 @@ use eunoe_node::membership::{changes, removal};
 use eunoe_node::peer::outcome::GroupChange;
 use eunoe_node::residency::policy::allowed;
 use eunoe_proto::cluster as proto;
+use eunoe_types::Retry;
 use eunoe_types::{ErrorCode, NodeId, Realm};
 
 use super::residency::digest;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use eunoe_proto::peer::change_group_request::Change;
-use eunoe_proto::peer::{ChangeGroupRequest, ChangeRefusal, PingRequest, ProposeRequest};
+use eunoe_proto::peer::{ChangeGroupRequest, ChangeRefusal, PingRequest, ProposeRequest, RetireRequest};
 use eunoe_tests::cluster::Cluster;
 use eunoe_tests::wait::until_true;
 use tonic::Code;
@@ -49,16 +49,29 @@ async fn assert_refused_by(cluster: &Cluster, node: u64) {
     .await;
     for group in cluster.status_of(node).await.groups {
         for id in [LEARNER, HOLDER] {
-            let refused = connect(id).raft_call(claim(group.id, id)).await.map(drop).unwrap_err();
+            let refused = connect(id)
+                .raft_call(claim(group.id, id))
+                .await
+                .map(drop)
+                .unwrap_err();
             assert_eq!(refused.code(), Code::PermissionDenied, "{refused}");
         }
         let answer = connect(LEARNER).change_group(promotion(group.id, LEARNER)).await;
-        assert_eq!(answer.unwrap().into_inner().refused(), ChangeRefusal::Members);
+        assert!(answer.unwrap().into_inner().refused() == ChangeRefusal::Members);
         let answer = connect(HOLDER).change_group(promotion(group.id, HOLDER)).await;
         assert_eq!(answer.map(drop).unwrap_err().code(), Code::PermissionDenied);
     }
-    for group in cluster.status_of(node).await.groups {
-        assert!(group.term < TERM && group.voters == [1, 2, 3], "term {}, voters {:?}", group.term, group.voters);
+    let retired = connect(LEARNER).retire(RetireRequest {}).await;
+    assert_eq!(retired.map(drop).unwrap_err().code(), Code::Aborted);
+    let status = cluster.status_of(node).await;
+    assert!(status.nodes.iter().any(|it| it.id == node && it.unsealed));
+    for group in status.groups {
+        assert!(
+            group.term < TERM && group.voters == [1, 2, 3],
+            "term {}, voters {:?}",
+            group.term,
+            group.voters
+        );
     }
 }
 
