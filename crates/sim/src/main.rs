@@ -29,8 +29,8 @@ struct Arguments {
     /// Number of seeds to run in parallel.
     #[arg(long, default_value_t = 2)]
     threads: usize,
-    /// Disable attachments, day jumps, rights and the uncallable node. Regression seeds recorded without
-    /// them need this.
+    /// Disable attachments, day jumps, rights, the uncallable node and directed absences. Regression seeds
+    /// recorded without them need this.
     #[arg(long)]
     narrow: bool,
     /// Print each seed's trace and client history.

@@ -74,6 +74,16 @@ events! {
     ShareLost "a lost share of the current root";
     /// A new root took effect without an erasure, because its holders changed or one lost its share.
     Reshared "the root reshared without an erasure";
+    /// A root took effect with a deferred share for a holder that was away.
+    ShareDeferred "a share deferred for an absent holder";
+    /// The same holder was away for two successive roots.
+    AwayForSeveralRoots "a holder away for several re-keys";
+    /// Different holders were away for two successive roots.
+    AwayInTurn "holders away in turn";
+    /// A holder responded to the leader of a re-key, and crashed before it stored its share.
+    CrashedBeforeStoring "a holder that crashed before it stored its share";
+    /// A holder returned as a second node was lost and the third restarted, and the two survivors served.
+    SecondNodeLost "a returning holder that served without a second node";
     /// An erasure was destroyed while a holder was unresponsive.
     DestroyedByThreshold "an erasure destroyed by a threshold of holders";
     /// A node faulted and shut down.

@@ -177,6 +177,9 @@ impl World {
             .lose_syncs(self.bug == Some(InjectedBug::SkippedSync));
         if self.bug == Some(InjectedBug::ReusedNodeId) && how == Crash::Power {
             let (id, initialised) = (node.id, Arc::clone(&node.disk.initialised));
+            for slot in node.disk.vault.slots() {
+                self.roots.record_loss(id, slot);
+            }
             self.nodes[at].disk = self.disk_of(id);
             self.nodes[at].disk.initialised = initialised;
         }

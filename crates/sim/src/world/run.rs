@@ -50,8 +50,8 @@ pub struct Options {
     pub keeps_trace: bool,
     /// A bug to inject into the simulated environment.
     pub bug: Option<InjectedBug>,
-    /// Whether attachments, day jumps, rights, the desk and an uncallable node may occur. Regression seeds
-    /// recorded without them need this off.
+    /// Whether attachments, day jumps, rights, the desk, an uncallable node and directed absences may occur.
+    /// Regression seeds recorded without them need this off.
     pub wide: bool,
     /// A bug to inject into the nodes' code.
     #[cfg(feature = "sabotage")]
@@ -188,6 +188,10 @@ impl World {
         }
         let has_uncallable_node = options.wide && self.random.random_ratio(2, 5);
         if has_uncallable_node && let Err(violation) = self.outlast_uncallable_node() {
+            return self.report(vec![violation]);
+        }
+        let has_absences = options.wide && !has_uncallable_node && self.random.random_ratio(1, 2);
+        if has_absences && let Err(violation) = self.outlast_absences() {
             return self.report(vec![violation]);
         }
         let stop = self.start_clients();

@@ -33,6 +33,28 @@ impl MemVault {
         self.lock().secrets.contains_key(&slot)
     }
 
+    /// The occupied slots, even while the vault is failing.
+    pub(super) fn slots(&self) -> Vec<Slot> {
+        self.lock().secrets.keys().copied().collect()
+    }
+
+    /// The contents of a slot, even while the vault is failing.
+    pub(super) fn peek(&self, slot: Slot) -> Option<SecretBytes> {
+        let state = self.lock();
+        state
+            .secrets
+            .get(&slot)
+            .map(|stored| SecretBytes::from(stored.expose()))
+    }
+
+    /// The contents of all slots, even while the vault is failing.
+    pub(super) fn secrets(&self) -> Vec<SecretBytes> {
+        self.slots()
+            .into_iter()
+            .filter_map(|slot| self.peek(slot))
+            .collect()
+    }
+
     /// Loses the contents of a slot.
     pub(super) fn lose(&self, slot: Slot) {
         self.lock().secrets.remove(&slot);

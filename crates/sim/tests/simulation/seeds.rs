@@ -314,6 +314,15 @@ mod sabotage {
     }
 
     #[test]
+    fn an_absent_holder_that_is_left_out_is_found() {
+        assert_reported(
+            Sabotage::AbsentHolderLeftOut,
+            narrow(),
+            "a majority of machines cannot rebuild the current root",
+        );
+    }
+
+    #[test]
     fn a_premature_destroyed_state_is_found() {
         assert_sabotage_detected(Sabotage::DestroyedEarly);
     }
@@ -328,18 +337,17 @@ mod sabotage {
         assert_sabotage_detected(Sabotage::StaleSwitch);
     }
 
-    /// Requires the rights oracle to report this breach, so that another failure does not count as detection.
     fn assert_breach_detected(sabotage: Sabotage, breach: Breach) {
+        assert_reported(sabotage, Options::default(), &format!("{breach:?}"));
+    }
+
+    /// Requires a violation that starts with `breach`, so that another failure does not count as detection.
+    fn assert_reported(sabotage: Sabotage, options: Options, breach: &str) {
         let options = Options {
             sabotage: Some(sabotage),
-            ..Options::default()
+            ..options
         };
-        let breach = format!("{breach:?}");
-        let reports = |seed: &u64| {
-            violations(*seed, options)
-                .iter()
-                .any(|it| it.starts_with(&breach))
-        };
+        let reports = |seed: &u64| violations(*seed, options).iter().any(|it| it.starts_with(breach));
         let found = DETECTION_SEEDS.into_iter().find(reports);
         let seed = found.unwrap_or_else(|| panic!("{sabotage:?} never caused {breach}"));
         eprintln!("{sabotage:?}: found with seed {seed}");

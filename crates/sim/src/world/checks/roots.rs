@@ -6,9 +6,12 @@ use std::sync::atomic::Ordering;
 
 use eunoe_core::StateView;
 use eunoe_core::control::{self, DestructionStatus};
-use eunoe_types::{Fault, GroupId};
+use eunoe_crypto::{DeferredShare, RootShare};
+use eunoe_custody::open_deferred;
+use eunoe_types::{Fault, GroupId, NodeId};
 use eunoe_vault::Slot;
 
+use super::majorities::Majorities;
 use crate::world::coverage::{Coverage, Event};
 use crate::world::{Shape, World};
 
@@ -18,6 +21,8 @@ pub(crate) struct Roots {
     known: BTreeMap<Slot, Root>,
     /// The applied index of the state that was last read.
     applied: u64,
+    /// The highest index that a node has applied. Its vault may reflect that, even if it has since crashed.
+    reached: u64,
     current: Option<Slot>,
     /// The attempt that became each epoch.
     switched: BTreeMap<u64, u32>,
@@ -25,6 +30,19 @@ pub(crate) struct Roots {
     switched_twice: Vec<u64>,
     /// The last attempt that was seen to erase nothing (a reshare).
     resharing: Option<Slot>,
+    destroyed_before: u64,
+    full_before: u64,
+    majorities: Majorities,
+    /// What the last check depended on. Decrypting deferred shares is too slow to repeat without a change.
+    checked: CheckInputs,
+}
+
+#[derive(Default, PartialEq)]
+struct CheckInputs {
+    /// The slots of each vault. A slot's content never changes.
+    vaults: Vec<Vec<Slot>>,
+    current: Option<Slot>,
+    known: usize,
     destroyed_before: u64,
     full_before: u64,
 }
@@ -41,7 +59,12 @@ fn slot(epoch: u64, attempt: u64) -> Result<Slot, Fault> {
 }
 
 impl Roots {
-    fn read(&mut self, view: &dyn StateView, coverage: &Coverage) -> Result<(), Fault> {
+    /// Records that the simulator took a share from a vault.
+    pub(crate) fn record_loss(&mut self, node: NodeId, slot: Slot) {
+        self.majorities.record_loss(node, slot);
+    }
+
+    fn read(&mut self, view: &dyn StateView, voters: &[NodeId], coverage: &Coverage) -> Result<(), Fault> {
         let Some(epoch) = control::epoch(view)? else {
             return Ok(());
         };
@@ -62,6 +85,7 @@ impl Roots {
             if first != slot.attempt {
                 self.switched_twice.push(slot.epoch);
             }
+            self.majorities.read(view, slot, voters, coverage)?;
         }
         if control::pending_epoch(view)?.is_some_and(|list| list.keys.is_empty()) {
             let preparing = epoch.preparing();
@@ -80,15 +104,31 @@ impl Roots {
 }
 
 impl World {
-    /// The number of vaults that hold a share of a root, including those of stopped nodes.
+    /// The number of shares of a root that all vaults yield, including those of stopped nodes: the stored
+    /// shares, and the deferred ones that any slot of any vault decrypts.
     fn shares(&self, slot: Slot) -> usize {
-        self.nodes.iter().filter(|node| node.disk.vault.has(slot)).count()
+        let vaults = || self.nodes.iter().map(|node| &node.disk.vault);
+        let stored: Vec<_> = vaults().filter_map(|vault| vault.peek(slot)).collect();
+        let mut deferred: Vec<DeferredShare> = Vec::new();
+        for share in stored.iter().filter_map(|share| RootShare::decode(share).ok()) {
+            deferred.extend_from_slice(share.deferred());
+        }
+        // Every holder that was present stores the same ones.
+        deferred.sort_by(|one, other| one.as_bytes().cmp(other.as_bytes()));
+        deferred.dedup();
+        let opens = |share: &&DeferredShare| {
+            vaults()
+                .flat_map(|vault| vault.secrets())
+                .any(|earlier| open_deferred(&earlier, share, slot.into()).is_some())
+        };
+        stored.len() + deferred.iter().filter(opens).count()
     }
 
     /// Checks the shares (docs/design/erasure.md#erasure-states). The current root always has at least its
-    /// threshold. A root that could unwrap keys reported as destroyed has fewer than its threshold, and none
-    /// if every node attested its destruction. Each epoch has only one switch. Returns whether the check
-    /// could run, since the most advanced node's disk may be unreadable.
+    /// threshold, and any majority of machines can rebuild it. A root that could unwrap keys reported as
+    /// destroyed has fewer than its threshold, and none if every node attested its destruction. Each epoch
+    /// has only one switch. Returns whether the check could run, since the most advanced node's disk may be
+    /// unreadable.
     pub(crate) fn check_roots(&mut self) -> bool {
         let ahead = self.nodes.iter().filter_map(|node| {
             let group = node.core()?.raft().group(GroupId::CONTROL)?;
@@ -98,22 +138,32 @@ impl World {
         let ahead = ahead.max_by_key(|(applied, _)| *applied);
         // Vaults also change between entries, so the known roots are rechecked even if no new entry was
         // applied.
-        let newer = ahead.filter(|(applied, _)| *applied > roots.applied);
-        let is_known = newer.is_none_or(|(applied, group)| {
-            let read = group.with_view(|view| roots.read(view, &self.coverage));
-            let is_read = matches!(read, Ok(Ok(())));
-            if is_read {
+        if let Some((applied, group)) = ahead.filter(|(applied, _)| *applied > roots.applied) {
+            roots.reached = roots.reached.max(applied);
+            let voters = group.leadership().members.voters;
+            let read = group.with_view(|view| roots.read(view, &voters, &self.coverage));
+            if matches!(read, Ok(Ok(()))) {
                 roots.applied = applied;
             }
-            is_read
-        });
+        }
+        let is_known = roots.applied == roots.reached;
         if is_known {
             if self.traced_root != roots.current {
                 self.traced_root = roots.current;
                 self.trace
                     .note(self.now, format_args!("the current root is {:?}", roots.current));
             }
-            self.check_shares(&roots);
+            let inputs = CheckInputs {
+                vaults: self.nodes.iter().map(|node| node.disk.vault.slots()).collect(),
+                current: roots.current,
+                known: roots.known.len(),
+                destroyed_before: roots.destroyed_before,
+                full_before: roots.full_before,
+            };
+            if inputs != roots.checked {
+                roots.checked = inputs;
+                self.check_shares(&roots);
+            }
         }
         self.roots = roots;
         is_known && self.roots.current.is_some()
@@ -124,6 +174,7 @@ impl World {
         let mut violations: Vec<String> = switched_twice
             .map(|epoch| format!("two attempts became epoch {epoch}"))
             .collect();
+        violations.extend(roots.majorities.check(&self.nodes));
         for (slot, root) in &roots.known {
             let shares = self.shares(*slot);
             let name = format!("{}.{}", slot.epoch, slot.attempt);
@@ -151,9 +202,9 @@ impl World {
         }
     }
 
-    /// Makes a vault lose its share of the current root, provided that enough shares remain. A node that
-    /// leaves the control group stops releasing its share, so the others cannot afford to lose one until they
-    /// have reshared the root.
+    /// Makes a vault lose its share of the current root, provided that enough stored or deferred shares
+    /// remain. A node that leaves the control group stops releasing its share, so the others cannot afford to
+    /// lose one until they have reshared the root.
     pub(crate) fn lose_share(&mut self, node: usize) {
         let shape = self.shape.load(Ordering::Relaxed);
         if shape == Shape::Shrinking as u8 || shape == Shape::Grown as u8 {
@@ -166,6 +217,7 @@ impl World {
         let vault = &self.nodes[node].disk.vault;
         if vault.has(current) && self.shares(current) > root.threshold {
             vault.lose(current);
+            self.roots.record_loss(self.nodes[node].id, current);
             self.trace.note(
                 self.now,
                 format_args!(

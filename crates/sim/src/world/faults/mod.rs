@@ -1,5 +1,6 @@
 //! Fault injection: random faults, scripted scenarios, clock jumps, failpoints and injected bugs.
 
+mod absences;
 pub(crate) mod day_jumps;
 pub mod failpoints;
 pub(crate) mod injected_bugs;

@@ -8,7 +8,7 @@ use eunoe_raft::GroupHandle;
 use rand::RngExt as _;
 
 use super::nemesis::{Heal, MS};
-use crate::history::{Append, Outcome, Person, Profile, Tenant};
+use crate::history::{Append, Outcome, Person, Profile, Target, Tenant};
 use crate::world::World;
 use crate::world::coverage::Event;
 use crate::world::disk::Crash;
@@ -126,13 +126,16 @@ impl World {
     }
 }
 
-fn known_chats(workload: &Workload) -> Vec<KnownChat> {
-    workload.caller.ledger.state().chats.values().cloned().collect()
+/// The conversations that no client has erased.
+pub(super) fn known_chats(workload: &Workload) -> Vec<KnownChat> {
+    let book = workload.caller.ledger.state();
+    let is_live = |chat: &&KnownChat| !book.erased.contains_key(&Target::Chat(chat.create.chat));
+    book.chats.values().filter(is_live).cloned().collect()
 }
 
 /// Creates conversations, then appends to and reads every conversation. Each call is retried until it
 /// succeeds.
-async fn use_every_chat(mut workload: Workload) {
+pub(super) async fn use_every_chat(mut workload: Workload) {
     let node = workload.node();
     let goal = known_chats(&workload).len() + CHATS;
     while known_chats(&workload).len() < goal {
