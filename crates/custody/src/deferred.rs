@@ -6,7 +6,7 @@ use eunoe_types::{Fault, NodeId};
 
 use crate::KeyringError;
 
-/// Returns the share keys of `root`. A holder that has a key in `absent` keeps that one.
+/// Returns the share keys of `root`. A node that has a key in `absent` keeps that one.
 pub fn derive_share_keys(
     dealt: &DealtRoot,
     root: (u64, u32),
@@ -27,6 +27,11 @@ pub fn derive_share_keys(
     Ok(ShareKeys {
         root,
         keys: keys.collect::<Result<_, KeyringError>>()?,
+        reserve: absent
+            .iter()
+            .filter(|key| !holders.contains(&key.node))
+            .copied()
+            .collect(),
     })
 }
 

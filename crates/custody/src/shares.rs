@@ -127,7 +127,7 @@ impl ShareCombiner {
             return Ok(false);
         };
         let absent = recorded.keys.iter().filter(|key| key.root != recorded.root);
-        let absent: Vec<ShareKey> = absent.copied().collect();
+        let absent: Vec<ShareKey> = absent.chain(&recorded.reserve).copied().collect();
         let keys = derive_share_keys(&dealt, recorded.root, &self.holders, &absent)?;
         let expected = defer_shares(&dealt, &keys)?;
         let mut stored = self

@@ -21,7 +21,7 @@ use crate::peer::outcome::PeerState;
 pub(super) struct Recipients {
     pub(super) processes: Vec<Process>,
     pub(super) sharing: control::Sharing,
-    /// The keys of the holders whose shares are deferred. `None` before cluster version 8, which has none.
+    /// The keys of the absent nodes. `None` before cluster version 8, which defers no shares.
     pub(super) absent: Option<Vec<ShareKey>>,
 }
 
@@ -90,7 +90,6 @@ pub(super) async fn recipients(
     }
     let absent: Vec<NodeId> = keys.iter().map(|key: &ShareKey| key.node).collect();
     let sharing = share_with_absent(&present, &absent, voters);
-    keys.retain(|key| sharing.holders.contains(&key.node));
     let processes = [shared.process()]
         .into_iter()
         .chain(states.iter().map(PeerState::process));
@@ -119,7 +118,7 @@ async fn current_share_keys(
         ))
     })??;
     let (None, Some(epoch), Some(root)) = (&recorded, epoch, root) else {
-        return Ok(recorded.map_or_else(Vec::new, |recorded| recorded.keys));
+        return Ok(recorded.map_or_else(Vec::new, |recorded| [recorded.keys, recorded.reserve].concat()));
     };
     let stored_by = root.commitments.as_ref().map_or(&[][..], |made| &made.stored_by);
     let shares = states.iter().map(|state| (state.node, state.holds_share));

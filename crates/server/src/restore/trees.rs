@@ -366,6 +366,7 @@ mod tests {
         let keys = ShareKeys {
             root: slot(5).into(),
             keys: [(1, 5), (2, 5), (3, 2)].map(key).to_vec(),
+            reserve: Vec::new(),
         };
         let needed = NeededShares::new(&sharing(), slot(5), Some(&keys));
         for (epoch, expected) in [(2, ShareSufficiency::Enough), (1, ShareSufficiency::Undetermined)] {

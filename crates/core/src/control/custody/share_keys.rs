@@ -29,17 +29,21 @@ pub struct ShareKeys {
     pub root: (u64, u32),
     /// A key for each holder, in order. An absent holder's is that of the last share that it stored.
     pub keys: Vec<ShareKey>,
+    /// The keys of absent nodes that this root does not need as holders. A later one may.
+    pub reserve: Vec<ShareKey>,
 }
 
 impl ShareKeys {
-    /// The key of a holder.
+    /// The key of a node.
     pub fn of(&self, node: NodeId) -> Option<&ShareKey> {
-        self.keys.iter().find(|key| key.node == node)
+        self.keys.iter().chain(&self.reserve).find(|key| key.node == node)
     }
 
     /// The key of a holder whose share is deferred.
     pub fn of_absent(&self, node: NodeId) -> Option<&ShareKey> {
-        self.of(node).filter(|key| key.root != self.root)
+        self.keys
+            .iter()
+            .find(|key| key.node == node && key.root != self.root)
     }
 
     /// The holders whose shares are deferred, in order.
@@ -55,10 +59,12 @@ impl ShareKeys {
 
     pub(crate) fn encode(&self, e: &mut Encoder) {
         e.varint(self.root.0).varint(self.root.1.into());
-        e.varint(self.keys.len() as u64);
-        for key in &self.keys {
-            e.varint(key.node.0).varint(key.root.0).varint(key.root.1.into());
-            e.fixed(&key.public);
+        for keys in [&self.keys, &self.reserve] {
+            e.varint(keys.len() as u64);
+            for key in keys {
+                e.varint(key.node.0).varint(key.root.0).varint(key.root.1.into());
+                e.fixed(&key.public);
+            }
         }
     }
 
@@ -73,6 +79,7 @@ impl ShareKeys {
         Ok(Self {
             root: (d.varint()?, d.varint_u32()?),
             keys: d.list(limits::ROOT_HOLDERS_MAX, key)?,
+            reserve: d.list(limits::ROOT_HOLDERS_MAX, key)?,
         })
     }
 

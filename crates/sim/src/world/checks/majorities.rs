@@ -11,8 +11,6 @@
 //! 2. A root from before cluster version 8 left it without a share.
 //! 3. It was away when a root without recorded share keys was replaced, and the holders that were present had
 //!    too few shares of that root to derive its key.
-//! 4. A root left it out because the other machines tolerated as many losses without it, which this check
-//!    confirmed, and one of those then left before it had a new share.
 
 use std::collections::BTreeSet;
 
@@ -32,7 +30,7 @@ pub(super) struct Majorities {
     machines: BTreeSet<NodeId>,
     /// Machines that have been leaving, removed, suspended or not a voter since they last stored a share.
     departing: BTreeSet<NodeId>,
-    /// Machines that count as lost until they store a share (cases 2 to 4).
+    /// Machines that count as lost until they store a share (cases 2 and 3).
     excused: BTreeSet<NodeId>,
     /// The shares that the simulator took from vaults (case 1).
     taken: BTreeSet<(NodeId, Slot)>,
@@ -116,15 +114,14 @@ impl Majorities {
 
     fn switch_to(&mut self, new: Root, coverage: &Coverage) {
         let old = self.root.take();
-        let before = self.machines.len();
         self.machines
             .retain(|id| new.holders().contains(id) || !self.departing.contains(id));
-        let has_shrunk = self.machines.len() < before;
         self.machines.extend(new.holders());
         if let Some(old) = &old {
             let could_defer = new.keys.is_some() && self.has_known_keys(old, new.stored_by());
-            let is_excused = |id: &&NodeId| !could_defer || (has_shrunk && !old.holders().contains(id));
-            self.excused.extend(self.machines.iter().filter(is_excused));
+            if !could_defer {
+                self.excused.extend(&self.machines);
+            }
             count_absences(&old.absent(), &new.absent(), coverage);
         }
         self.departing.retain(|id| !new.stored_by().contains(id));

@@ -34,6 +34,9 @@ pub(crate) fn record(txn: &mut Txn<'_>, new: &ShareKeys) -> Result<Answer, Fault
     for key in &new.keys {
         is_valid &= key.root == new.root || is_retained(txn, &now, key)?;
     }
+    for key in &new.reserve {
+        is_valid &= !root.sharing.holders.contains(&key.node) && is_retained(txn, &now, key)?;
+    }
     if !is_valid {
         return Ok(Err(Rejection::BadSharing));
     }

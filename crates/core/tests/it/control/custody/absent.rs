@@ -47,7 +47,11 @@ fn start(group: &mut Group, earlier: Option<(u64, u32)>) -> ShareKeys {
     };
     assert_eq!(group.propose(&Command::StartEpoch(start)), Reply::Done);
     let keys = vec![key(1, root), key(2, root), key(3, earlier.unwrap_or(root))];
-    ShareKeys { root, keys }
+    ShareKeys {
+        root,
+        keys,
+        reserve: Vec::new(),
+    }
 }
 
 fn record(group: &mut Group, keys: &ShareKeys) -> Reply {
@@ -79,6 +83,7 @@ fn share_keys_need_version_8() {
     let keys = ShareKeys {
         root: (1, 1),
         keys: [1, 2, 3].map(|node| key(node, (1, 1))).to_vec(),
+        reserve: Vec::new(),
     };
     assert_eq!(
         record(&mut group, &keys),
@@ -95,7 +100,9 @@ fn a_share_is_deferred_only_to_the_key_that_its_holder_retains() {
     rekey(&mut group, Some(first));
     let missed = current(&group);
     let valid = start(&mut group, Some(first));
-    let changes: [Change; 4] = [
+    let changes: [Change; 6] = [
+        |keys, _| keys.reserve.push(keys.keys[2]),
+        |keys, missed| keys.reserve.push(key(4, missed)),
         |keys, missed| keys.keys[2].root = missed,
         |keys, _| keys.keys[2].public = [9; 32],
         |keys, _| keys.keys.truncate(2),
@@ -177,6 +184,23 @@ fn a_holder_retains_its_key_until_neither_the_current_nor_the_exported_root_need
 }
 
 #[test]
+fn an_absent_node_that_one_root_does_not_need_keeps_its_key_for_the_next() {
+    let mut group = group();
+    let first = current(&group);
+    assert_eq!(group.start_rekey_for(1..=2, Vec::new(), Vec::new()), Reply::Done);
+    let keys = ShareKeys {
+        root: (1, 1),
+        keys: vec![key(1, (1, 1)), key(2, (1, 1))],
+        reserve: vec![key(3, first)],
+    };
+    assert_eq!(record(&mut group, &keys), Reply::Done);
+    group.switch();
+    assert_eq!(last_absence(&group), None);
+    assert_eq!(control::retained_shares(&group.rows, NodeId(3)).unwrap(), [first]);
+    rekey(&mut group, Some(first));
+}
+
+#[test]
 fn the_log_names_absent_holders_also_if_their_removal_aborts_the_attempt() {
     let mut group = group();
     rekey(&mut group, None);
@@ -205,7 +229,7 @@ fn share_keys_match_golden_bytes() {
     let keys = start(&mut group, Some((1, 1)));
     assert_eq!(record(&mut group, &keys), Reply::Done);
     let [one, two, three] = ["01", "02", "03"].map(|byte| byte.repeat(32));
-    let fields = format!("020203010202{one}020202{two}030101{three}");
+    let fields = format!("020203010202{one}020202{two}030101{three}00");
     let command = Command::RecordShareKeys(keys);
     assert_eq!(command.encode(), unhex(&format!("011b{fields}")));
     assert_eq!(Command::decode(&command.encode()), Ok(command));
