@@ -101,7 +101,7 @@ mod tests {
             (-1, Severity::Failure),
         ] {
             let found = check([node(1, "a", seconds)].iter());
-            assert_eq!(found[0].severity(), severity, "{seconds}");
+            assert!(found[0].severity() == severity, "{seconds}");
         }
     }
 }
