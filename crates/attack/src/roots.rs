@@ -1,15 +1,18 @@
-//! Roots that are found whole, or reconstructed from enough shares.
+//! Roots that are found whole, or reconstructed from enough shares, including deferred ones.
 
 use std::collections::BTreeMap;
 
-use eunoe_crypto::{Commitment, SecretBytes, SecretKey, root_commitment, sub_key_commitment};
+use eunoe_crypto::{
+    Commitment, DeferredShare, RootShare, SecretBytes, SecretKey, root_commitment, sub_key_commitment,
+};
 use eunoe_types::Decoder;
 use eunoe_vault::Slot;
 
-/// The version byte that starts a vault's secret, and the tags of the two encodings that can follow.
+/// The version byte that starts a vault's secret, and the tags of the encodings that can follow.
 const VERSION: u8 = 1;
 const WHOLE: u8 = 0;
 const SHARE: u8 = 1;
+const SHARE_WITH_DEFERRED: u8 = 2;
 /// The number of holders in the largest cluster. A set of holders is a bit mask.
 const HOLDERS_MAX: u8 = 9;
 /// The maximum number of candidate roots per slot when holders' shares contradict each other.
@@ -35,16 +38,39 @@ type SubKeys = BTreeMap<u16, Vec<SecretKey>>;
 pub struct Roots {
     whole: Vec<SecretKey>,
     shares: BTreeMap<SharingId, SubKeys>,
+    /// The deferred shares that are not decrypted yet, each with the slot that it was found in.
+    deferred: Vec<(Slot, DeferredShare)>,
     /// The number of secrets in an unknown encoding.
     pub(crate) unrecognised: u64,
 }
 
 impl Roots {
-    /// Adds the secret from a vault's slot, which is a root or a share of one.
+    /// Adds the secret from a vault's slot, which is a root or a share of one. Also adds every deferred share
+    /// that can be decrypted now.
     pub fn add_secret(&mut self, slot: Slot, secret: &SecretBytes) {
-        if self.parse_secret(slot, secret.expose()).is_none() {
-            self.unrecognised += 1;
+        let mut next = Some((slot, SecretBytes::from(secret.expose())));
+        while let Some((slot, secret)) = next {
+            if self.parse_secret(slot, secret.expose()).is_none() {
+                self.unrecognised += 1;
+            }
+            next = self.take_decrypted();
         }
+    }
+
+    /// Tries the key of every known share on every deferred share, and removes the first that it decrypts.
+    fn take_decrypted(&mut self) -> Option<(Slot, SecretBytes)> {
+        let known = self.shares.iter();
+        let known = known.flat_map(|(shared, sub_keys)| assemble(*shared, sub_keys));
+        let known: Vec<RootShare> = known.collect();
+        let (at, slot, share) = known.iter().find_map(|key| {
+            let mut deferred = self.deferred.iter().enumerate();
+            deferred.find_map(|(at, (slot, deferred))| {
+                let share = key.open_deferred(deferred, &name_of(*slot)).ok()?;
+                Some((at, *slot, share.encode()))
+            })
+        })?;
+        self.deferred.swap_remove(at);
+        Some((slot, share))
     }
 
     fn parse_secret(&mut self, slot: Slot, secret: &[u8]) -> Option<()> {
@@ -56,7 +82,7 @@ impl Roots {
                 d.finish().ok()?;
                 add(&mut self.whole, key);
             }
-            SHARE => {
+            form @ (SHARE | SHARE_WITH_DEFERRED) => {
                 let (holders, threshold, position) = (d.u8().ok()?, d.u8().ok()?, d.u8().ok()?);
                 let sets = sets(holders, threshold)?;
                 // The position comes from the evidence. One beyond the holders could overflow the shift.
@@ -65,7 +91,14 @@ impl Roots {
                 let own = own
                     .map(|set| Some((set, key(&mut d)?)))
                     .collect::<Option<Vec<_>>>()?;
+                let mut deferred = Vec::new();
+                if form == SHARE_WITH_DEFERRED {
+                    let shares = d.list(holders.into(), |d| d.bytes().map(DeferredShare::from_bytes));
+                    deferred = shares.ok()?;
+                }
                 d.finish().ok()?;
+                self.deferred
+                    .extend(deferred.into_iter().map(|share| (slot, share)));
                 let shared = (slot.epoch, slot.attempt, holders, threshold);
                 let sub_keys = self.shares.entry(shared).or_default();
                 for (set, key) in own {
@@ -139,6 +172,32 @@ fn rebuild((_, _, holders, threshold): SharingId, sub_keys: &SubKeys) -> Vec<Sec
         sums = pairs.take(COMBINATIONS_MAX).collect();
     }
     sums
+}
+
+/// Every holder's share that the sub-keys combine to, whether or not that holder's vault was found.
+fn assemble((_, _, holders, threshold): SharingId, sub_keys: &SubKeys) -> Vec<RootShare> {
+    let sets = sets(holders, threshold).unwrap_or_default();
+    let mut shares = Vec::new();
+    for position in 0..holders {
+        let mut encodings = vec![vec![VERSION, SHARE, holders, threshold, position]];
+        for set in sets.iter().filter(|set| **set & (1 << position) == 0) {
+            let values = sub_keys.get(set).map(Vec::as_slice).unwrap_or_default();
+            let longer = encodings.iter().flat_map(|head| {
+                values
+                    .iter()
+                    .map(move |value| [&head[..], &value.expose()[..]].concat())
+            });
+            encodings = longer.take(COMBINATIONS_MAX).collect();
+        }
+        let encodings = encodings.into_iter().map(SecretBytes::new);
+        shares.extend(encodings.filter_map(|bytes| RootShare::decode(&bytes).ok()));
+    }
+    shares
+}
+
+/// The name of a slot's root, to which its deferred shares are bound.
+fn name_of(slot: Slot) -> Vec<u8> {
+    [&slot.epoch.to_be_bytes()[..], &slot.attempt.to_be_bytes()].concat()
 }
 
 fn xor(one: &SecretKey, other: &SecretKey) -> SecretKey {

@@ -75,3 +75,57 @@ fn share_with_a_position_beyond_the_holders_is_counted_as_unknown() {
     }
     assert_eq!((roots.shared().count(), roots.unrecognised), (0, 3));
 }
+
+/// A holder's share of an epoch's root, which is shared two of three. The root's bytes are `16 * epoch + 7`.
+fn share_of(epoch: u8, position: u8) -> RootShare {
+    RootShare::decode(&share((3, 2, position), |set| 16 * epoch + set as u8)).expect("a share")
+}
+
+fn slot_of(epoch: u8) -> Slot {
+    Slot {
+        epoch: epoch.into(),
+        attempt: 9,
+    }
+}
+
+/// The first holder's share of an epoch, with the share of `absent` deferred to its share of `earlier`.
+fn with_deferred(epoch: u8, absent: u8, earlier: u8) -> (u8, RootShare) {
+    let key = share_of(earlier, absent).public_key().expect("a key");
+    let deferred = share_of(epoch, absent).defer(&key, &name_of(slot_of(epoch)));
+    let deferred = vec![deferred.expect("encrypts")];
+    (epoch, share_of(epoch, 0).with_deferred(deferred))
+}
+
+/// The epochs whose roots are found.
+fn found_epochs<'a>(shares: impl Iterator<Item = &'a (u8, RootShare)>) -> Vec<u8> {
+    let mut roots = Roots::default();
+    shares.for_each(|(epoch, share)| roots.add_secret(slot_of(*epoch), &share.encode()));
+    assert_eq!(roots.unrecognised, 0);
+    let bytes: Vec<u8> = roots.found().iter().map(|root| root.key.expose()[31]).collect();
+    assert!(bytes.iter().all(|byte| byte % 16 == 7), "{bytes:?}");
+    bytes.iter().map(|byte| byte / 16).collect()
+}
+
+#[test]
+fn deferred_share_counts_only_with_the_share_that_defines_its_key() {
+    for (position, expected) in [(2, vec![2, 3]), (1, Vec::new())] {
+        let old = (1, share_of(1, position));
+        let shares = [old, with_deferred(2, 2, 1), with_deferred(3, 2, 1)];
+        assert_eq!(found_epochs(shares.iter()), expected);
+        assert_eq!(found_epochs(shares.iter().rev()), expected);
+    }
+}
+
+/// No vault of the second holder is found. Its keys follow from the roots, each of which leads to the next.
+#[test]
+fn shares_of_reconstructed_roots_decrypt_further_deferred_shares() {
+    let shares = [
+        (1, share_of(1, 2)),
+        with_deferred(2, 2, 1),
+        with_deferred(3, 1, 2),
+        with_deferred(4, 1, 3),
+    ];
+    assert_eq!(found_epochs(shares.iter()), [2, 3, 4]);
+    assert_eq!(found_epochs(shares.iter().rev()), [2, 3, 4]);
+    assert_eq!(found_epochs(shares[1..].iter()), [0; 0]);
+}
