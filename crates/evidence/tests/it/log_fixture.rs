@@ -92,6 +92,10 @@ pub(crate) fn aborted(epoch: u64, holders: &str, memory: &[u64]) -> String {
     )
 }
 
+pub(crate) fn holders_absent(epoch: u64, absent: &str) -> String {
+    format!(r#"{{"absent":{absent},"attempt":1,"epoch":{epoch},"t":"eunoe/holders-absent@v1"}}"#)
+}
+
 fn processes(nodes: &[u64]) -> String {
     let process = |node: &u64| {
         let boot = base64(&boot(*node));
@@ -402,13 +406,15 @@ pub(crate) fn receipt_of(status: &str, grade: &str, entries: &[(Vec<u8>, Proof)]
         format!(r#"{{"entry":"{leaf}","proof":"{proof}","role":"{role}"}}"#)
     };
     let entries: Vec<String> = entries.iter().map(entry).collect();
+    let has_absence = entries.iter().any(|entry| entry.contains("holders-absent"));
     format!(
         concat!(
-            r#"{{"assumptions":["A1","A2","A3","A4","A5","A6","A7","A8","A9","A10"],"commit":"{}","entries":[{}],"#,
+            r#"{{"assumptions":["A1","A2","A3","A4","A5","A6","A7","A8","A9","A10"{}],"commit":"{}","entries":[{}],"#,
             r#""epoch":0,"format":"eunoe/erasure-receipt@v1","grade":"{}","key_commit":"{}","kind":"SUBJECT","#,
             r#""next_epoch":1,"origin":"{}","policy_sha256":"{}","realm":"07070707070707070707070707070707","#,
             r#""request":"{}","status":"{}","strength":"file"}}"#
         ),
+        if has_absence { r#","A11""# } else { "" },
         base64(&commit()),
         entries.join(","),
         grade,

@@ -8,8 +8,8 @@ use eunoe_evidence::{
 use crate::log_fixture::{
     KEY, LogFixture, NEW_ROOT, OLD_ROOT, ORIGIN, aborted, attest_key, attested, attested_by, base64, clean,
     commit, created, decommissioned, destroyed, erased, expired, expired_after, expired_by, granted,
-    key_commit, node_keys, node_keys_by, purged, restored, rolled_back, root_commit, switched,
-    with_unattested,
+    holders_absent, key_commit, node_keys, node_keys_by, purged, restored, rolled_back, root_commit,
+    switched, with_unattested,
 };
 
 pub(crate) fn run_monitor(fixture: &LogFixture) -> (Monitor, Vec<Problem>) {
@@ -46,6 +46,30 @@ fn honest_log_raises_no_alarm() {
     let new_type = LogFixture::in_full().and(r#"{"t":"eunoe/tide@v1"}"#.to_owned());
     let (monitor, problems) = run_monitor(&new_type);
     assert_eq!((problems, monitor.summary().unknown), (Vec::new(), 1));
+}
+
+/// Node 3 is granted no root key of epoch 1, but is one of its holders.
+#[test]
+fn absent_holder_raises_no_alarm_and_still_counts_as_a_holder() {
+    let mut fixture = LogFixture::at_threshold()
+        .without("new3")
+        .before("attest1", holders_absent(1, "[3]"));
+    for node in [1, 2, 4] {
+        fixture.add("granted", granted(2, node));
+    }
+    fixture.add("second", switched(2, "[1,2,3]", &[1, 2, 4]));
+    fixture.add("absent", holders_absent(2, "[3]"));
+    fixture.add("attest", attested(1, 2));
+    for node in [2, 3, 4] {
+        fixture.add("lease", expired(node, 2));
+    }
+    // Nodes 2 and 3 could still reconstruct the root key of epoch 1.
+    let early = fixture.clone().and(destroyed(2, 0));
+    assert_eq!(problems(&early), [Problem::EarlyDestroyed { said: 2, shown: 1 }]);
+    let (monitor, quiet) = run_monitor(&fixture.and(attested(2, 2)).and(destroyed(2, 0)));
+    assert_eq!(quiet, []);
+    let summary = monitor.summary();
+    assert_eq!((summary.destroyed_before, summary.unknown), (2, 0));
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! A receipt proves one erasure under one policy, and is invalid if it is modified or incomplete.
 
+mod absent_holders;
 pub(crate) mod destruction;
 mod encoding;
 mod facts;
