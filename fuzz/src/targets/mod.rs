@@ -51,7 +51,7 @@ pub const TARGETS: &[Target] = &[
     ),
     #[cfg(feature = "nodes")]
     Target {
-        refused: &["forged page", "forged envelope"],
+        refused: &["forged page", "forged deferred share", "forged envelope"],
         ..target(
             "crypto",
             &[eunoe_crypto::fuzzing::FORMS],

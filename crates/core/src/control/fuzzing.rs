@@ -3,6 +3,7 @@
 use eunoe_types::fuzzing::Form;
 
 use super::custody::rotation::RotationRow;
+use super::custody::share_keys::ShareKeys;
 use super::erasure::full_rekey::FullRekeyRow;
 use super::membership::approval::ApprovalRow;
 use super::membership::revocation::{RevocationCounts, RevokedKey, RevokedTokens};
@@ -39,6 +40,9 @@ pub(crate) const FORMS: &[Form] = &[
         Ok(HolderRow::decode(bytes)?.encode().into())
     }),
     ("root row", |bytes| Ok(RootRow::decode(bytes)?.encode().into())),
+    ("share keys row", |bytes| {
+        Ok(ShareKeys::decode_row(bytes)?.encode_row().into())
+    }),
     ("returned row", |bytes| {
         Ok(ReinstatedRow::decode(bytes)?.encode().into())
     }),

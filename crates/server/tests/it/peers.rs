@@ -4,7 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use bytes::Bytes;
-use eunoe_crypto::SecretBytes;
+use eunoe_crypto::{DeferredShare, SecretBytes};
 use eunoe_node::identity::peer::PeerEntry;
 use eunoe_node::peer::calls::PeerCalls as _;
 use eunoe_node::peer::outcome::{
@@ -114,6 +114,10 @@ async fn a_part_of_a_root_is_released_or_refused_with_the_reason() {
     assert_eq!(ask(pair.server.id, 0).await.unwrap().expose(), [7; 69]);
     let whole = ask_for(RootPart::Whole, pair.server.id, 0).await.unwrap();
     assert_eq!(whole.expose(), [7; 34]);
+    // The handler returns a deferred share reversed.
+    let deferred = RootPart::Deferred(DeferredShare::from_bytes(&[1, 2, 3]));
+    let opened = ask_for(deferred, pair.server.id, 0).await.unwrap();
+    assert_eq!(opened.expose(), [3, 2, 1]);
     for (first, refused) in [
         (1, RefusedGrant::Sealed),
         (2, RefusedGrant::NotAdmitted),
