@@ -1,5 +1,6 @@
 //! Programs and data of earlier releases, against this build. `make compat` builds those releases.
 
+mod absent;
 mod commands;
 mod data;
 mod interface;

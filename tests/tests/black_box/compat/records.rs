@@ -11,7 +11,7 @@ use super::shop::{self, LEDGER, Printed};
 use super::{BASELINE, Cli, stdout_of};
 
 /// The newest cluster version of the last release.
-const BASELINE_VERSION: u32 = 7;
+pub(super) const BASELINE_VERSION: u32 = 7;
 
 /// Command lines that the stored records forbid, and the reasons.
 const REFUSED: &[(&str, &str)] = &[

@@ -1,5 +1,6 @@
 //! The guarantees of FENCED, REKEYED and DESTROYED, checked on every node.
 
+pub(crate) mod absent;
 mod bulk;
 mod cancel;
 mod fences;

@@ -17,9 +17,11 @@ use eunoe_client::cluster_types::NodeState;
 use eunoe_tests::cluster::{Cluster, Setup};
 use eunoe_tests::wait::{WAIT_TIMEOUT, until_true};
 
+use super::key_servers::policy_for_all_nodes;
+use crate::erasure::absent::History;
 use crate::erasure::{
-    TENANT, URGENT_REKEYS_ONLY, assert_erased, assert_intact, create_chat, erase, read_conversation, start,
-    subject, until_full_grade, until_shared_among,
+    SHORT_LEASE, TENANT, URGENT_REKEYS_ONLY, assert_erased, assert_intact, create_chat, erase,
+    read_conversation, start, subject, until_full_grade, until_shared_among,
 };
 use crate::load::Load;
 use openbao::OpenBao;
@@ -97,6 +99,38 @@ async fn a_cluster_with_vaults_of_all_kinds_destroys_starts_cold_and_survives_th
         Vec::<String>::new()
     );
     assert_intact(&node_client, &bert).await;
+}
+
+/// Node 3 misses erasures and node 2 is lost, so node 1's vault stores the deferred share and node 3's has the
+/// share that decrypts it.
+async fn survive_an_absence(token_node: u64, server_node: u64) {
+    let temp_dir = tempfile::tempdir().unwrap();
+    let (token, server) = (Token::new(temp_dir.path().to_owned()), OpenBao::start());
+    server.request("PUT", "sys/policies/acl/node", &policy_for_all_nodes());
+    let mut cluster = Cluster::start_with(Setup {
+        arguments: SHORT_LEASE,
+        tables_of: BTreeMap::from([
+            (token_node, token_config(&token)),
+            (server_node, server_config(&server)),
+        ]),
+        environment: vec![("SOFTHSM2_CONF", token.settings())],
+        ..Setup::default()
+    })
+    .await;
+    let history = History::with_absence(&cluster, &[3]).await;
+    history.assert_survives_loss_of(&mut cluster, &[2]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn a_token_stores_the_deferred_share_of_a_node_with_a_key_server() {
+    survive_an_absence(1, 3).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn a_key_server_stores_the_deferred_share_of_a_node_with_a_token() {
+    survive_an_absence(3, 1).await;
 }
 
 fn token_config(token: &Token) -> String {

@@ -1,6 +1,7 @@
 //! Backup and restore. A restore yields the data as backed up and the keys as they are now, and a realm has
 //! one incarnation at a time.
 
+mod absent;
 mod different_destinations;
 mod drills;
 mod incarnations;

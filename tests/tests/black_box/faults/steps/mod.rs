@@ -5,6 +5,7 @@ mod cold;
 mod crashes;
 mod cuts;
 mod late_append;
+mod unstored_share;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

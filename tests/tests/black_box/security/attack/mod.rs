@@ -1,5 +1,6 @@
 //! Checks what an attacker can read with everything that nodes ever stored and the remaining keys.
 
+mod absent;
 mod disks;
 mod memory;
 mod records;
