@@ -64,7 +64,12 @@ async fn assert_refused_by(cluster: &Cluster, node: u64) {
     let retired = connect(LEARNER).retire(RetireRequest {}).await;
     assert_eq!(retired.map(drop).unwrap_err().code(), Code::Aborted);
     let status = cluster.status_of(node).await;
-    assert!(status.nodes.iter().any(|it| it.id == node && it.unsealed));
+    assert!(
+        status
+            .nodes
+            .iter()
+            .any(|it| it.id == node && it.unsealed == Some(true))
+    );
     for group in status.groups {
         assert!(
             group.term < TERM && group.voters == [1, 2, 3],
