@@ -25,7 +25,8 @@ async fn share_of_a_holder_that_dies_before_storing_it_is_deferred_by_a_second_a
     until_absent(&stage.cluster, &[3]).await;
     let vault = |node| list(&stage.cluster.data_dir(node).join("vault"));
     assert_eq!(vault(3), [before]);
-    assert_eq!(vault(1), [Slot::from((before.epoch + 1, before.attempt + 2))]);
+    // The attempts after genesis are numbered from 1.
+    assert_eq!(vault(1), [Slot { epoch: 1, attempt: 2 }]);
 
     let history = History {
         live,
