@@ -42,6 +42,11 @@ pub(super) fn status(group: &GroupHandle, nodes: &[proto::Node]) -> ApiResult<Op
         present,
         losses_left,
         sealed,
+        reserve: keys
+            .iter()
+            .flat_map(|keys| &keys.reserve)
+            .map(|key| key.node.0)
+            .collect(),
         absent: keys
             .iter()
             .flat_map(|keys| keys.absent())

@@ -152,6 +152,7 @@ mod tests {
             } else {
                 Vec::new()
             },
+            reserve: Vec::new(),
             sealed: false,
         };
         let survival = Survival {

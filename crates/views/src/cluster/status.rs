@@ -87,6 +87,7 @@ pub(crate) fn root_json(root: &Root) -> Value {
         "losses_left": root.losses_left,
         "sealed": root.sealed,
         "absent": root.absent,
+        "reserve": root.reserve,
     })
 }
 

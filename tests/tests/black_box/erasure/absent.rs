@@ -154,6 +154,10 @@ async fn two_nodes_of_five_that_missed_erasures_replace_two_lost_ones() {
 async fn a_returning_node_gets_a_share_of_its_own_and_destroys_the_old_one() {
     let mut cluster = start(SHORT_LEASE).await;
     let history = History::with_absence(&cluster, &[3]).await;
+    let rotated = cluster
+        .cli(&["cluster", "rotate-root", "--role", "operator"])
+        .await;
+    assert_eq!(rotated[0]["absent"], serde_json::json!([3]));
     let vaults = [1, 2, 3].map(|node| cluster.data_dir(node).join("vault"));
     let (old, missed) = (list(&vaults[2]), cluster.status_of(1).await.epoch);
     assert!(!old.is_empty());

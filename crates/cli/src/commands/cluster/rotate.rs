@@ -55,7 +55,9 @@ pub(super) async fn run(
         rotated = cluster.rotate_root(replaced).await?;
     }
     let (epoch, current, left) = (rotated.epoch, rotated.current, rotated.pages_left);
-    let json = json!({"replaced": replaced, "epoch": epoch, "current": current, "pages_left": left});
+    let root = cluster.status().await?.root.unwrap_or_default();
+    let absent = [root.absent, root.reserve].concat();
+    let json = json!({"replaced": replaced, "epoch": epoch, "current": current, "pages_left": left, "absent": absent});
     output::result(global.output, &json, || {
         let how = if current { "replaced" } else { "being replaced" };
         let pages = match left {
@@ -63,5 +65,14 @@ pub(super) async fn run(
             left => format!("{left} pages of the key trees still have old keys"),
         };
         format!("root of epoch {replaced} {how} by the root of epoch {epoch}; {pages}")
-    })
+    })?;
+    if !absent.is_empty() {
+        let warning = format!(
+            "these nodes are away, so their earlier shares, and any copy of them, still count towards the new \
+             root: {}. Start or remove them to end that",
+            output::list(&absent)
+        );
+        output::warn(global.output, &warning);
+    }
+    Ok(())
 }
