@@ -60,7 +60,9 @@ pub enum TlsError {
     #[error("the node's own key is not the one in `members`")]
     OtherKey,
     /// The files have a key that the cluster does not accept for this node.
-    #[error("the node's new key is not announced; run `eunoe cluster change-key` with its certificate")]
+    #[error(
+        "the node's new key is not announced; run `eunoe cluster change-key` with its certificate, and restart the node if its old key is revoked"
+    )]
     NotAnnounced,
 }
 

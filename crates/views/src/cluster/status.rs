@@ -4,7 +4,7 @@ use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::json::short;
 use eunoe_cli_common::options::Global;
 use eunoe_cli_common::output::{self, list, printable};
-use eunoe_client::cluster_types::{GetStatusResponse, Group, Node, Root, Suspension, Voters};
+use eunoe_client::cluster_types::{GetStatusResponse, Group, Node, NodeState, Root, Suspension, Voters};
 use serde_json::{Map, Value, json};
 
 use super::clock::{clock_json, clock_text};
@@ -34,6 +34,9 @@ pub fn node_json(node: &Node) -> Value {
     insert("spki_sha256", node.spki_sha256.clone().into());
     if let Some(pending) = &node.pending_spki_sha256 {
         insert("pending_spki_sha256", pending.clone().into());
+    }
+    if node.key_revoked {
+        insert("key_revoked", true.into());
     }
     if node.recovery {
         insert("recovery", true.into());
@@ -207,7 +210,8 @@ pub fn node_text(node: &Node) -> String {
         class => format!("vault {}", printable(class)),
     };
     let site = printable(&node.site);
-    let state = match node.recovery {
+    let revoked = if node.key_revoked { ", KEY REVOKED" } else { "" };
+    let state = match node.recovery && node.state() != NodeState::Removed {
         true => "RECOVERY HOLDER",
         false => state_name(node),
     };
@@ -220,7 +224,7 @@ pub fn node_text(node: &Node) -> String {
         None => String::new(),
     };
     format!(
-        "node {}  {site}  {}  {state}{suspended}  {reach}, {seal}, {vault}, {leads}{pending}",
+        "node {}  {site}  {}  {state}{suspended}{revoked}  {reach}, {seal}, {vault}, {leads}{pending}",
         node.id, node.client_address
     )
 }
@@ -271,7 +275,6 @@ pub fn print_node(global: &Global, node: &Node) -> Result<(), Failure> {
 
 #[cfg(test)]
 mod tests {
-    use eunoe_client::cluster_types::NodeState;
 
     use super::*;
 

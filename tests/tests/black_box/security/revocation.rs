@@ -334,7 +334,8 @@ async fn a_revoked_leader_leads_no_group_and_is_removed_as_lost() {
             .groups
             .iter()
             .all(|group| group.leader.is_some_and(|id| id != leader));
-        is_led && !status.nodes[leader as usize - 1].reachable
+        let revoked = &status.nodes[leader as usize - 1];
+        is_led && !revoked.reachable && revoked.key_revoked
     })
     .await;
     until_true("the revoked node has no lease", async || {

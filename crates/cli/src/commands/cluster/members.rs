@@ -35,6 +35,7 @@ pub(super) async fn add(global: &Global, cluster: &Cluster<'_>, node: AddNodeReq
     let added = cluster.add_node(node).await;
     report_change(global, added, |node| match node.state() {
         NodeState::Voter => "the node is already a voter and stays in the cluster".to_owned(),
+        NodeState::Learner if node.recovery => "next: start the node, which then receives a share".to_owned(),
         NodeState::Unspecified | NodeState::Learner | NodeState::Leaving | NodeState::Removed => {
             format!(
                 "next: run `eunoe cluster promote {}` once the node is running",
@@ -72,6 +73,11 @@ pub(super) async fn change_key(
         .change_node_key(files::read_certificate(certificate)?)
         .await;
     report_change(global, announced, |node| match node.pending_spki_sha256 {
+        Some(_) if node.key_revoked => format!(
+            "next: install the announced key and its certificate on node {}, and restart it, because it cannot \
+             learn of the announcement with its revoked key",
+            node.id
+        ),
         Some(_) => format!(
             "next: install the announced key and its certificate on node {}, then run `eunoe cluster status` \
              until it shows no pending key",

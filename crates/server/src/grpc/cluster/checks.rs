@@ -33,6 +33,9 @@ fn nodes(status: &Status) -> Vec<Finding> {
         if node.suspension.is_some() {
             let fix = "Resolve the cause, and run `eunoe cluster admit`, or remove the node.";
             check.fail(format!("Node {id} is suspended."), fix);
+        } else if node.key_revoked {
+            let fix = "Give it a new key with `eunoe cluster change-key` and restart it, or run `eunoe cluster remove --lost`.";
+            check.fail(format!("The key of node {id} is revoked."), fix);
         } else if !node.reachable {
             let fix = "Start it, and check its log and the network. If it is lost, run `eunoe cluster remove --lost`.";
             check.fail(format!("Node {id} does not respond."), fix);

@@ -196,6 +196,7 @@ impl Cluster {
             client_address: row.client_address,
             peer_address: row.peer_address,
             spki_sha256: hex::encode(row.spki_sha256),
+            key_revoked: self.context.revocations.has_key(&row.spki_sha256),
             pending_spki_sha256: pending.filter(|_| row.state.is_admitted()).map(hex::encode),
             site: row.site,
             state: node_state.into(),
