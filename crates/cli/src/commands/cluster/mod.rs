@@ -200,7 +200,6 @@ fn timeout_for(command: &ClusterCommand) -> Option<Duration> {
         command,
         ClusterCommand::Add(_)
             | ClusterCommand::ChangeKey { .. }
-            | ClusterCommand::Revoke(_)
             | ClusterCommand::Promote { .. }
             | ClusterCommand::Remove { .. }
             | ClusterCommand::Drain { .. }
