@@ -45,9 +45,14 @@ fn leaf_key(der: &[u8]) -> Option<Option<[u8; 32]>> {
     Some((!certificate.is_ca()).then(|| Sha256::digest(certificate.public_key().raw).into()))
 }
 
-/// Parses 64 hex digits. Colons are ignored, because OpenSSL prints them.
+/// Parses 64 hex digits. The colons that OpenSSL prints and the final hyphen of `sha256sum` are ignored.
 pub fn of_hex(text: &str) -> Result<[u8; 32], String> {
-    let digits = text.trim().chars().filter(|c| *c != ':');
+    let text = text.trim();
+    let digits = text
+        .strip_suffix(" -")
+        .map_or(text, str::trim_end)
+        .chars()
+        .filter(|c| *c != ':');
     let digits: Option<Vec<u32>> = digits.map(|c| c.to_digit(16)).collect();
     let digits = digits.filter(|digits| digits.len() == 64);
     let digits = digits.ok_or_else(|| "expected the SHA-256 of a public key, as 64 hex digits".to_owned())?;
@@ -119,5 +124,10 @@ mod tests {
         for bad in [String::new(), "a".repeat(63), "a".repeat(65), "g".repeat(64)] {
             assert!(of_hex(&bad).is_err(), "{bad}");
         }
+    }
+
+    #[test]
+    fn the_output_of_sha256sum_is_a_hash() {
+        assert_eq!(of_hex(&format!("{}  -\n", "0a".repeat(32))), Ok([10; 32]));
     }
 }

@@ -74,12 +74,14 @@ impl RevokedFile {
     }
 }
 
-/// Returns the keys, or the number of the first malformed line. Colons are ignored, because OpenSSL prints them.
+/// Returns the keys, or the number of the first malformed line. The colons that OpenSSL prints and the
+/// final hyphen of `sha256sum` are ignored.
 pub(crate) fn parse(bytes: &[u8]) -> Result<BTreeSet<SpkiHash>, usize> {
     let text = text_file::normalize(bytes);
     let mut keys = BTreeSet::new();
     for (number, line) in (1_usize..).zip(String::from_utf8_lossy(&text).lines()) {
         let digits = line.split_once('#').map_or(line, |(before, _)| before).trim();
+        let digits = digits.strip_suffix(" -").map_or(digits, str::trim_end);
         if !digits.is_empty() {
             keys.insert(parse_hex::<32>(&digits.replace(':', "")).ok_or(number)?);
         }
@@ -98,6 +100,7 @@ mod tests {
         let (plain, colons) = ("0a".repeat(32), ["0B"; 32].join(":"));
         let text = format!("\u{feff}# stolen\r\n\r\n {plain} # laptop\r\n{colons}");
         assert_eq!(parse(text.as_bytes()), Ok([[10; 32], [11; 32]].into()));
+        assert_eq!(parse(format!("{plain}  -\n").as_bytes()), Ok([[10; 32]].into()));
         assert_eq!(parse(b""), Ok(BTreeSet::new()));
         assert_eq!(parse(format!("{plain}\n{plain}0\n").as_bytes()), Err(2));
     }
