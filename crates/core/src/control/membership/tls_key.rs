@@ -7,6 +7,7 @@ use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, TimeMs};
 
 use crate::control::membership::revocation::revoked_key;
 use crate::control::query::{cluster_version, node, nodes};
+use crate::control::scan::prefixed;
 use crate::state_view::decoded;
 use crate::{FORMAT, StateView, VERSION_7, known_format, table};
 
@@ -106,6 +107,11 @@ pub fn pending_tls_key(view: &dyn StateView, node: NodeId) -> Result<Option<[u8;
 /// Returns whether a node has replaced this key.
 pub fn is_retired_tls_key(view: &dyn StateView, spki_sha256: &[u8; 32]) -> Result<bool, Fault> {
     Ok(view.get(&retired_row_key(spki_sha256))?.is_some())
+}
+
+/// Returns whether any node has ever replaced its key.
+pub fn has_retired_tls_key(view: &dyn StateView) -> Result<bool, Fault> {
+    Ok(!prefixed(view, &[table::RETIRED_TLS_KEY], 1)?.is_empty())
 }
 
 /// Returns what a key is to node `id`.

@@ -220,8 +220,10 @@ impl AccountabilityService {
                 let row = row.ok_or_else(|| ApiError::not_found("node_id", "no such node"))?;
                 breach.node_id = row.id.0;
                 // The key is stored, because the node may get a new one, which is not to be revoked.
+                // After a change of key, the current one may already be that replacement.
                 if request.scope() == BreachScope::Node
                     && group.with_view(control::cluster_version)?? >= Some(VERSION_8)
+                    && !group.with_view(control::has_retired_tls_key)??
                 {
                     breach.node_key_sha256 = hex::encode(row.spki_sha256);
                 }

@@ -85,7 +85,9 @@ fn an_unused_key_is_replaced_by_the_next() {
 fn a_retired_key_another_nodes_key_and_another_site_are_not_approved() {
     let mut group = group_at(VERSION_7);
     announce_approved(&mut group, 20);
+    assert!(!control::has_retired_tls_key(&group.rows).unwrap());
     assert_eq!(step(&mut group, KeyCommand::Adopt, 20), Reply::Done);
+    assert!(control::has_retired_tls_key(&group.rows).unwrap());
     assert!(control::is_retired_tls_key(&group.rows, &[2; 32]).unwrap());
     let moved = NodeApproval {
         site: "de/fra/fra2".to_owned(),
