@@ -21,6 +21,7 @@ use zeroize::Zeroizing;
 use crate::api_error::{ApiError, ApiResult};
 use crate::custody::keys::{BARRIER_TIMEOUT, Keys};
 use crate::env::SystemEntropy;
+use crate::gate::permitted::Permitted;
 use crate::groups::{Groups, SubmitError, wait_changed};
 
 /// The reason of the error for a write that another one overtook.
@@ -29,6 +30,21 @@ const CONFLICT: &str = "RECORD_CHANGED";
 const ATTEMPTS: usize = 16;
 /// How long a call waits for a new cluster to raise its version, and a write for queue capacity.
 const WAIT_MAX: Duration = Duration::from_secs(6);
+
+/// A kind of record that the policy check does not withhold: rules, evidence and bookkeeping. Attributes, labels,
+/// fields and automated decisions are content, and are read only under a [`Permitted`] name.
+pub(crate) trait Ungated: Message + Default {}
+
+macro_rules! ungated {
+    ($($module:ident::{$($record:ident),*}),*) => {$($(impl Ungated for eunoe_proto::$module::$record {})*)*};
+}
+
+ungated! {
+    policy::{ProcessingPolicy},
+    record::{CaseFacts, Deliveries, ErasureNote, ImportedLine, Job, LedgerEntry, OutboxItem, ReadMarker},
+    record::{ReaderProfile, Reference, Settings, Status, StoredBreach, StoredDocument},
+    rights::{Case, Hold, NoticeShown, PurposeDecision}
+}
 
 /// A decrypted record.
 pub(crate) struct Opened<T> {
@@ -95,15 +111,37 @@ impl<'a> Records<'a> {
     }
 
     /// Returns a record, unless it does not exist or one of its keys is fenced or erased.
-    pub(crate) fn get<T: Message + Default>(self, name: &RecordName) -> ApiResult<Option<Opened<T>>> {
+    pub(crate) fn get<T: Ungated>(self, name: &RecordName) -> ApiResult<Option<Opened<T>>> {
+        self.read(name)
+    }
+
+    /// Like [`get`](Self::get), for a record with content.
+    pub(crate) fn get_permitted<T: Message + Default>(
+        self,
+        name: &Permitted<RecordName>,
+    ) -> ApiResult<Option<Opened<T>>> {
+        self.read(name)
+    }
+
+    fn read<T: Message + Default>(self, name: &RecordName) -> ApiResult<Option<Opened<T>>> {
         let stored = self.group(name).with_view(|view| record::get(view, name))??;
-        stored.map_or(Ok(None), |stored| self.open(name.clone(), stored))
+        stored.map_or(Ok(None), |stored| self.decrypt(name.clone(), stored))
     }
 
     /// Returns a page of the records whose names start with `prefix`.
-    pub(crate) fn page<T: Message + Default>(
+    pub(crate) fn page<T: Ungated>(
         self,
         prefix: &RecordName,
+        after: Option<&RecordName>,
+        size: usize,
+    ) -> ApiResult<Page<T>> {
+        self.open_all(self.rows(prefix, after, size)?)
+    }
+
+    /// Like [`page`](Self::page), for records with content.
+    pub(crate) fn page_permitted<T: Message + Default>(
+        self,
+        prefix: &Permitted<RecordName>,
         after: Option<&RecordName>,
         size: usize,
     ) -> ApiResult<Page<T>> {
@@ -121,7 +159,7 @@ impl<'a> Records<'a> {
     }
 
     /// Returns all records whose names start with `prefix`, in a collection whose size is limited.
-    pub(crate) fn all<T: Message + Default>(self, prefix: &RecordName) -> ApiResult<Vec<Opened<T>>> {
+    pub(crate) fn all<T: Ungated>(self, prefix: &RecordName) -> ApiResult<Vec<Opened<T>>> {
         let (mut found, mut after) = (Vec::new(), None);
         loop {
             let (page, last) = self.page(prefix, after.as_ref(), limits::PAGE_MAX)?;
@@ -134,7 +172,7 @@ impl<'a> Records<'a> {
     }
 
     /// Like [`page`](Self::page), for all owners of a collection of the control group.
-    pub(crate) fn page_of_all<T: Message + Default>(
+    pub(crate) fn page_of_all<T: Ungated>(
         self,
         collection: Collection,
         after: Option<&RecordName>,
@@ -148,12 +186,20 @@ impl<'a> Records<'a> {
         let last = rows.last().map(|(name, _)| name.clone());
         let opened = rows
             .into_iter()
-            .filter_map(|(name, row)| self.open(name, row).transpose());
+            .filter_map(|(name, row)| self.decrypt(name, row).transpose());
         Ok((opened.collect::<ApiResult<_>>()?, last))
     }
 
     /// Decrypts a record, unless one of its keys is fenced or erased.
-    pub(crate) fn open<T: Message + Default>(
+    pub(crate) fn open<T: Ungated>(
+        self,
+        name: RecordName,
+        stored: StoredRecord,
+    ) -> ApiResult<Option<Opened<T>>> {
+        self.decrypt(name, stored)
+    }
+
+    fn decrypt<T: Message + Default>(
         self,
         name: RecordName,
         StoredRecord { sealed, written }: StoredRecord,

@@ -104,6 +104,11 @@ impl CachedConversation {
     }
 }
 
+/// Returns the lookup name for an external reference. The first byte distinguishes it from request ids.
+pub(crate) fn by_external_ref(reference: &str) -> Vec<u8> {
+    [&[0], reference.as_bytes()].concat()
+}
+
 /// The error for a conversation that does not exist or that the caller may not access. The two cases must be
 /// indistinguishable.
 pub(crate) fn conversation_not_found(field: &'static str) -> ApiError {
@@ -162,7 +167,7 @@ impl ConversationCache {
     ) -> ApiResult<ConversationId> {
         let reference = match name {
             ConversationName::Id(id) => return Ok(*id),
-            ConversationName::ExternalRef(reference) => super::conversations::by_external_ref(reference),
+            ConversationName::ExternalRef(reference) => by_external_ref(reference),
         };
         if let Some(id) = self.context.keys.known_conversation(tenant, &reference)? {
             return Ok(id);

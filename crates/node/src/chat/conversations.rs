@@ -1,21 +1,22 @@
 //! Conversations: read, listed by participant, and closed.
 
 use eunoe_core::control;
-use eunoe_core::data::{
-    self, ConversationRow, ConversationState, HeadRow, Operation, ParticipantRow, Profile, Reply,
-};
+use eunoe_core::data::{self, ConversationState, Operation, Profile, Reply};
 use eunoe_proto::record::{ChangeKind, Details};
 use eunoe_types::{ConversationId, Fault, Kid, Seq, TenantId, TimeMs};
 
-use super::content::{Naming, ROW_CONVERSATION};
+use super::cache::{CachedConversation, conversation_not_found};
+use super::content::Naming;
+use super::decrypt::EncryptedView;
 use super::rejection::rejection_error;
-use super::scan::served_person;
 use super::tokens::{decode_conversation, encode_conversation};
 use super::{Caller, ChatService, ConversationName, MaybeErased, ParticipantView, Reader, page_size};
-use crate::accountability::ledger::buffer::Object;
 use crate::api_error::{ApiError, ApiResult};
+use crate::gate::participation::Viewer;
+use crate::gate::permitted::Permitted;
+use crate::gate::permitted_read::PermittedRead;
 use crate::groups::SubmitError;
-use crate::rights::permit::{Involvement, Refusal, Rules};
+use crate::rights::permit::{Involvement, is_permitted};
 
 /// Maximum conversations scanned for one page, including those filtered out.
 const SCAN_MAX: usize = 4_000;
@@ -59,14 +60,6 @@ pub struct DeskView {
     pub read_markers: Vec<(usize, Seq)>,
 }
 
-/// Returns the lookup name for an external reference. The first byte distinguishes it from request ids.
-pub(crate) fn by_external_ref(reference: &str) -> Vec<u8> {
-    [&[0], reference.as_bytes()].concat()
-}
-
-/// The rows of a conversation, still encrypted.
-pub(crate) type Rows = (ConversationRow, HeadRow, Vec<ParticipantRow>);
-
 impl ChatService {
     /// Submits an operation and waits for its reply.
     pub(crate) async fn execute(&self, id: &ConversationId, operation: Vec<u8>) -> ApiResult<Reply> {
@@ -82,16 +75,9 @@ impl ChatService {
         name: &ConversationName,
         purpose: &str,
     ) -> ApiResult<ConversationView> {
-        let reader = &caller.reader()?;
-        let cached = self.readable(tenant, reader, name, purpose).await?;
-        let visit = self
-            .ledger
-            .visit(tenant, caller, Object::Conversation(cached.id), purpose)
-            .await?;
-        let rows = self.rows(&cached.id)?;
-        self.ledger.note_participants(visit.as_ref(), &rows.0, &rows.2)?;
-        let mut view = self.permitted_view(&cached.id, rows, (reader, Some(purpose)))?;
-        self.add_read_markers(&mut view, reader)?;
+        let read = self.readable(tenant, &caller.reader()?, name, purpose).await?;
+        let mut view = self.serve_view(tenant, caller, &read).await?;
+        self.add_read_markers(&mut view, read.viewer())?;
         Ok(view)
     }
 
@@ -124,7 +110,7 @@ impl ChatService {
         let Reply::Closed { .. } = reply else {
             return Err(reply_error(&reply));
         };
-        self.view(&cached.id).await.map_err(ApiError::after_the_effect)
+        self.view(&cached).await.map_err(ApiError::after_the_effect)
     }
 
     /// Lists the conversations that a subject participates in or that have parts about the subject, starting
@@ -163,21 +149,12 @@ impl ChatService {
             if page.len() == size {
                 return Ok((page, cursor.map(encode_conversation)));
             }
-            let rows = self.rows(&id)?;
-            if rows.0.purposes.iter().any(|allowed| allowed == purpose)
-                && self.may_read(&tenant, reader, &id)?
-                && is_permitted(self.gate.permit_served(
-                    &rules,
-                    self.served_by(&rules, &id, &rows.0)?,
-                    purpose,
-                ))?
-            {
-                let visit = self
-                    .ledger
-                    .visit(tenant.id(), caller, Object::Conversation(id), purpose)
-                    .await?;
-                self.ledger.note_participants(visit.as_ref(), &rows.0, &rows.2)?;
-                let view = self.permitted_view(&id, rows, (reader, Some(purpose)))?;
+            let cached = self
+                .conversations
+                .conversation(&tenant, &id, "conversation")
+                .await?;
+            if let Some(read) = self.gate.read_if_permitted((&tenant, reader), cached, purpose)? {
+                let view = self.serve_view(tenant.id(), caller, &read).await?;
                 bytes += view.response_bytes();
                 // The next page starts with this conversation: the cursor is still at the previous one.
                 if bytes > page_size::RESPONSE_BYTES_MAX && !page.is_empty() {
@@ -205,92 +182,66 @@ impl ChatService {
     }
 
     /// Returns a conversation's current state, for the response to the caller that changed it.
-    pub(crate) async fn view(&self, id: &ConversationId) -> ApiResult<ConversationView> {
-        self.context.barriers(id).await?;
-        self.permitted_view(id, self.rows(id)?, (&Reader::Tenant, None))
+    pub(crate) async fn view(&self, cached: &CachedConversation) -> ApiResult<ConversationView> {
+        self.context.barriers(&cached.id).await?;
+        self.decrypt_view(
+            &self.gate.permit_changed_view(cached, self.rows(&cached.id)?)?,
+            Viewer::TENANT,
+        )
     }
 
-    /// Returns the person whom a SUPPORT conversation is about, if the tenant has rules that depend on it.
-    fn served_by(&self, rules: &Rules, id: &ConversationId, row: &ConversationRow) -> ApiResult<Option<Kid>> {
-        let is_needed = rules.is_active && row.profile == Profile::Support;
-        Ok(is_needed
-            .then(|| served_person(&self.context.groups, id, row.principal))
-            .transpose()?)
-    }
-
-    /// Decrypts a conversation without the references of restricted people, and without the title of one.
-    pub(crate) fn permitted_view(
+    /// Returns what a reader may see of a conversation, and notes the read in the ledger.
+    async fn serve_view(
         &self,
-        id: &ConversationId,
-        rows: Rows,
-        (reader, purpose): (&Reader, Option<&str>),
+        tenant: &TenantId,
+        caller: &Caller,
+        read: &PermittedRead,
     ) -> ApiResult<ConversationView> {
-        let rules = self.gate.rules(rows.0.tenant)?;
-        let people = rows
-            .2
-            .iter()
-            .map(|row| self.gate.is_concealed(&rules, row.kid, purpose));
-        let concealed = people.collect::<ApiResult<Vec<bool>>>()?;
-        let served = self.served_by(&rules, id, &rows.0)?.unwrap_or(id.kid());
-        let is_served_concealed = self.gate.is_concealed(&rules, served, purpose)?;
-        let mut view = self.decrypt_conversation(id, rows)?;
-        let people = view.participants.iter_mut().zip(concealed);
-        people
-            .filter(|(_, is_concealed)| *is_concealed)
-            .for_each(|(person, _)| person.conceal());
-        if is_served_concealed && matches!(view.naming, MaybeErased::Ok(_)) {
-            (view.naming, view.withheld) = (MaybeErased::Erased, true);
-        }
-        self.add_desk(&mut view, reader)?;
-        Ok(view)
+        let visit = self.ledger.visit_conversation(tenant, caller, read).await?;
+        let permitted = self.gate.permit_view(read, self.rows(&read.conversation().id)?)?;
+        self.ledger.note_view(visit.as_ref(), &permitted);
+        self.decrypt_view(&permitted, read.viewer())
     }
 
-    pub(crate) fn rows(&self, id: &ConversationId) -> ApiResult<Rows> {
-        let rows = self.context.groups.of(id).with_view(|view| {
+    /// Reads a conversation from this node's state.
+    pub(crate) fn rows(&self, id: &ConversationId) -> ApiResult<EncryptedView> {
+        let (rows, participants) = self.context.groups.of(id).with_view(|view| {
             let (row, head) = (data::conversation(view, id)?, data::head(view, id)?);
             Ok::<_, Fault>((row.zip(head), data::participants(view, id)?))
         })??;
-        match rows {
-            (Some((row, head)), participants) => Ok((row, head, participants)),
-            (None, _) => Err(ApiError::not_found("conversation", "no such conversation")),
-        }
-    }
-
-    pub(crate) fn decrypt_conversation(
-        &self,
-        id: &ConversationId,
-        rows: Rows,
-    ) -> ApiResult<ConversationView> {
-        let (row, head, participants) = rows;
-        let naming = match self.cipher.decrypt_row(id, ROW_CONVERSATION, &row.sealed)? {
-            MaybeErased::Ok(content) => MaybeErased::Ok(Naming::decode(&content).map_err(Fault::from)?),
-            MaybeErased::Erased => MaybeErased::Erased,
-        };
-        let participants = participants
-            .iter()
-            .map(|row| self.cipher.decrypt_participant(id, row))
-            .collect::<ApiResult<_>>()?;
-        Ok(ConversationView {
+        let (row, head) = rows.ok_or_else(|| conversation_not_found("conversation"))?;
+        Ok(EncryptedView {
             id: *id,
-            profile: row.profile,
-            naming,
+            row,
+            head,
             participants,
-            state: head.state,
-            retention_class: self.retention.retention_name(&row.tenant, row.retention)?,
-            purposes: row.purposes,
-            created: row.created,
-            head: head.last_seq,
-            withheld: false,
-            desk: DeskView::default(),
+            is_withheld: false,
+            concealed: Vec::new(),
         })
     }
-}
 
-/// Converts the result of a policy check into whether it passed.
-pub(crate) fn is_permitted(checked: ApiResult<()>) -> ApiResult<bool> {
-    match checked {
-        Err(error) if Refusal::caused(&error) => Ok(false),
-        checked => checked.map(|()| true),
+    /// Decrypts a conversation, with as much of what a desk has stored as the viewer may see.
+    pub(crate) fn decrypt_view(
+        &self,
+        permitted: &Permitted<EncryptedView>,
+        viewer: Viewer,
+    ) -> ApiResult<ConversationView> {
+        let (row, (naming, withheld)) = (&permitted.row, self.cipher.decrypt_naming(permitted)?);
+        let mut view = ConversationView {
+            id: permitted.id,
+            profile: row.profile,
+            naming,
+            participants: self.cipher.decrypt_participants(permitted)?,
+            state: permitted.head.state,
+            retention_class: self.retention.retention_name(&row.tenant, row.retention)?,
+            purposes: row.purposes.clone(),
+            created: row.created,
+            head: permitted.head.last_seq,
+            withheld,
+            desk: DeskView::default(),
+        };
+        self.add_desk(&mut view, permitted.details(), viewer)?;
+        Ok(view)
     }
 }
 

@@ -6,8 +6,9 @@ use eunoe_core::data::{
 use eunoe_custody::Tenant;
 use eunoe_types::{ConversationId, Kid, RetentionClass, Seq, TenantId, TimeMs};
 
+use super::cache::by_external_ref;
 use super::content::{Naming, ROW_CONVERSATION};
-use super::conversations::{ConversationView, by_external_ref, reply_error};
+use super::conversations::{ConversationView, reply_error};
 use super::rejection::rejection_error;
 use super::{ChatService, ParticipantView, Person};
 use crate::api_error::{ApiError, ApiResult};
@@ -95,7 +96,7 @@ impl ChatService {
         {
             drop(tenant);
             self.store_origin(tenant_kid, origin, &id).await?;
-            return Ok((self.view(&id).await.map_err(ApiError::after_the_effect)?, false));
+            return Ok((self.view_of_existing(&id).await?, false));
         }
         // During an upgrade, a retry may reach a node that expects the first participant to be the principal.
         if found.first > 0 && (found.id.is_some() || self.context.records().are_supported().await?) {
@@ -127,9 +128,22 @@ impl ChatService {
         origin_stored.map_err(ApiError::after_the_effect)?;
         let view = match is_new {
             true => self.view_of_new(id, new, &encrypted).await,
-            false => self.view(&id).await,
+            false => self.view_of_existing(&id).await,
         };
         Ok((view.map_err(ApiError::after_the_effect)?, is_new))
+    }
+
+    /// Returns the response to a repeated creation.
+    async fn view_of_existing(&self, id: &ConversationId) -> ApiResult<ConversationView> {
+        let view = async {
+            let cached = self
+                .conversations
+                .cached(id)
+                .await?
+                .ok_or_else(ApiError::erased)?;
+            self.view(&cached).await
+        };
+        view.await.map_err(ApiError::after_the_effect)
     }
 
     /// Checks a creation against the policy and against a conversation with the same name.

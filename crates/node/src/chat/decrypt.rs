@@ -5,14 +5,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use eunoe_core::data::{
-    KeySetRow, MessageRow, ParticipantKind, ParticipantRow, RevisionState, StoredSection,
+    ConversationRow, HeadRow, KeySetRow, MessageRow, ParticipantKind, ParticipantRow, RevisionState,
+    StoredSection,
 };
 use eunoe_crypto::{ContentKey, EditAad, MessageAad, SecretBytes, open};
 use eunoe_types::{ConversationId, Day, Fault, MessageId, Realm, Seq, TimeMs};
 
 use super::Cipher;
-use super::content::{self, PartContent, ROW_PARTICIPANT};
+use super::content::{self, Naming, PartContent, ROW_CONVERSATION, ROW_PARTICIPANT};
 use crate::api_error::ApiResult;
+use crate::gate::permitted::Permitted;
 
 /// A value that may have been erased.
 #[derive(Clone, PartialEq, Eq)]
@@ -49,14 +51,6 @@ pub struct ParticipantView {
     pub kind: ParticipantKind,
     /// Whether the reference is missing because it is withheld, and not because it is erased.
     pub withheld: bool,
-}
-
-impl ParticipantView {
-    /// Removes the reference of a restricted person.
-    pub(crate) fn conceal(&mut self) {
-        self.withheld = matches!(self.subject, MaybeErased::Ok(_));
-        self.subject = MaybeErased::Erased;
-    }
 }
 
 /// A part of a message.
@@ -127,6 +121,18 @@ pub(crate) struct EncryptedPage {
     pub(crate) notes: Vec<Seq>,
 }
 
+/// The rows of a conversation apart from its messages, still encrypted.
+pub(crate) struct EncryptedView {
+    pub(crate) id: ConversationId,
+    pub(crate) row: ConversationRow,
+    pub(crate) head: HeadRow,
+    pub(crate) participants: Vec<ParticipantRow>,
+    /// Whether the title, the external reference, labels and fields must not be served.
+    pub(crate) is_withheld: bool,
+    /// The participants whose references must not be served.
+    pub(crate) concealed: Vec<u32>,
+}
+
 /// Decrypts the sections of one key set. A page looks it up once per key set.
 struct SectionDecryptor {
     day: Day,
@@ -139,15 +145,14 @@ impl Cipher {
     pub(crate) fn decrypt_page(
         &self,
         id: &ConversationId,
-        page: EncryptedPage,
+        page: &Permitted<EncryptedPage>,
     ) -> ApiResult<Vec<MessageView>> {
         let mut authors = BTreeMap::new();
         for (number, row) in &page.participants {
-            let mut author = self.decrypt_participant(id, row)?;
-            if page.concealed.contains(number) {
-                author.conceal();
-            }
-            authors.insert(*number, author);
+            authors.insert(
+                *number,
+                self.participant(id, row, page.concealed.contains(number))?,
+            );
         }
         let realm = self.context.keys.unsealed()?.realm();
         let decryptor = |(number, set): (&u32, &KeySetRow)| {
@@ -186,12 +191,54 @@ impl Cipher {
         Ok(messages)
     }
 
+    /// Decrypts a conversation's title and external reference. Also returns whether they are withheld.
+    pub(crate) fn decrypt_naming(
+        &self,
+        view: &Permitted<EncryptedView>,
+    ) -> ApiResult<(MaybeErased<Naming>, bool)> {
+        if view.is_withheld {
+            return Ok((MaybeErased::Erased, !self.is_erased(&view.row.sealed)?));
+        }
+        let decrypted = self.decrypt_row(&view.id, ROW_CONVERSATION, &view.row.sealed)?;
+        Ok((
+            decrypted.map(|content| Ok(Naming::decode(&content).map_err(Fault::from)?))?,
+            false,
+        ))
+    }
+
+    /// Decrypts the references of a conversation's participants.
+    pub(crate) fn decrypt_participants(
+        &self,
+        view: &Permitted<EncryptedView>,
+    ) -> ApiResult<Vec<ParticipantView>> {
+        (0..)
+            .zip(&view.participants)
+            .map(|(number, row)| self.participant(&view.id, row, view.concealed.contains(&number)))
+            .collect()
+    }
+
     /// Decrypts a participant's reference.
     pub(crate) fn decrypt_participant(
         &self,
         id: &ConversationId,
-        row: &ParticipantRow,
+        row: &Permitted<ParticipantRow>,
     ) -> ApiResult<ParticipantView> {
+        self.participant(id, row, false)
+    }
+
+    fn participant(
+        &self,
+        id: &ConversationId,
+        row: &ParticipantRow,
+        is_concealed: bool,
+    ) -> ApiResult<ParticipantView> {
+        if is_concealed {
+            return Ok(ParticipantView {
+                subject: MaybeErased::Erased,
+                kind: row.kind,
+                withheld: !self.is_erased(&row.sealed)?,
+            });
+        }
         let decrypted = self.decrypt_row(id, ROW_PARTICIPANT, &row.sealed)?;
         let subject =
             decrypted.map(|content| Ok(content::decode_reference(&content).map_err(Fault::from)?))?;
@@ -202,8 +249,13 @@ impl Cipher {
         })
     }
 
+    /// Returns whether a conversation row was purged, or one of its keys is erased.
+    pub(crate) fn is_erased(&self, encrypted: &[u8]) -> ApiResult<bool> {
+        Ok(encrypted.is_empty() || self.unless_erased(encrypted, ())? == MaybeErased::Erased)
+    }
+
     /// Decrypts a conversation row.
-    pub(crate) fn decrypt_row(
+    fn decrypt_row(
         &self,
         id: &ConversationId,
         row: u8,

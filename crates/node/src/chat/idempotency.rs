@@ -12,9 +12,11 @@ use super::content::PartInput;
 use super::decrypt::{EncryptedPage, MessageView, PartView};
 use super::rejection::rejection_error;
 use super::sight::Sight;
-use super::{Ack, ChatService, MaybeErased, MessageInput, Person, Reader};
+use super::{Ack, ChatService, MaybeErased, MessageInput, Person};
 use crate::api_error::{ApiError, ApiResult};
 use crate::env::SystemEntropy;
+use crate::gate::participation::Viewer;
+use crate::gate::permitted::Permitted;
 use crate::rights::permit::Refusal;
 
 /// Returns the id by which a retry of the request is recognised.
@@ -75,7 +77,7 @@ impl ChatService {
             let purposes = data::conversation(view, &conversation)?.map(|row| row.purposes);
             let purpose = purposes.and_then(|all| all.get(usize::from(row.purpose)).cloned());
             Ok::<_, Fault>(Some((
-                Sight::read(view, &conversation, &Reader::Tenant)?.page_of(
+                Sight::read(view, &conversation, Viewer::TENANT)?.page_of(
                     view,
                     &conversation,
                     vec![(seq, row)],
@@ -83,17 +85,16 @@ impl ChatService {
                 purpose,
             )))
         })??;
-        let Some((mut page, purpose)) = found else {
+        let Some((page, purpose)) = found else {
             return Ok(None);
         };
-        // Withheld content is not compared either, because the result would reveal it.
         let cached = self
             .conversations
             .cached(&conversation)
             .await?
             .ok_or_else(missing)?;
-        self.gate.withhold(&cached, &message.purpose, &mut page)?;
-        let first = self.original_result(&conversation, page)?;
+        let page = self.gate.permit_comparison(&cached, &message.purpose, page)?;
+        let first = self.original_result(&conversation, &page)?;
         let is_same = purpose.as_ref() == Some(&message.purpose)
             && first.is_by(&message.author)
             && first.view.is_private == message.is_private
@@ -121,7 +122,7 @@ impl ChatService {
     pub(crate) fn original_result(
         &self,
         conversation: &ConversationId,
-        page: EncryptedPage,
+        page: &Permitted<EncryptedPage>,
     ) -> ApiResult<OriginalResult> {
         let is_empty = page.messages.iter().all(|(_, row)| row.sections.is_empty());
         let view = self

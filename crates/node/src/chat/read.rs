@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use eunoe_core::data::{self, DeskOf, MessageRow, ParticipantKind, Query as _};
+use eunoe_core::data::{self, MessageRow};
 use eunoe_core::{StateView, VERSION_6, control};
 use eunoe_custody::Tenant;
 use eunoe_types::{ConversationId, Fault, MessageId, Seq, TenantId, TimeMs};
@@ -15,8 +15,9 @@ use super::rejection::no_such_message;
 use super::sight::Sight;
 use super::tokens::MessagesPage;
 use super::{Caller, ChatService, ConversationName, MessageView, Position, Reader, page_size};
-use crate::accountability::ledger::buffer::Object;
+use crate::accountability::ledger::buffer::Visit;
 use crate::api_error::{ApiError, ApiResult};
+use crate::gate::permitted_read::PermittedRead;
 
 /// How a caller identifies a message.
 pub enum MessageRef {
@@ -71,14 +72,11 @@ impl ChatService {
         purpose: &str,
     ) -> ApiResult<MessageView> {
         let reader = &caller.reader()?;
-        let cached = self.readable(tenant, reader, name, purpose).await?;
-        let visit = self
-            .ledger
-            .visit(tenant, caller, Object::Conversation(cached.id), purpose)
-            .await?;
-        let id = cached.id;
-        let mut page = self.context.groups.of(&id).with_view(|view| {
-            let sight = Sight::read(view, &id, reader)?;
+        let read = self.readable(tenant, reader, name, purpose).await?;
+        let visit = self.ledger.visit_conversation(tenant, caller, &read).await?;
+        let id = read.conversation().id;
+        let page = self.context.groups.of(&id).with_view(|view| {
+            let sight = Sight::read(view, &id, read.viewer())?;
             let seq = match message {
                 MessageRef::Seq(seq) => Some(sight.stored(*seq)),
                 MessageRef::Id(message) => data::message_seq(view, &id, message)?,
@@ -89,9 +87,7 @@ impl ChatService {
         if page.messages.is_empty() {
             return Err(no_such_message());
         }
-        self.gate.withhold(&cached, purpose, &mut page)?;
-        self.ledger.note_page(visit.as_ref(), &cached, &page)?;
-        let message = self.cipher.decrypt_page(&id, page)?.pop();
+        let message = self.serve_page(&read, visit.as_ref(), page)?.pop();
         message.ok_or_else(no_such_message)
     }
 
@@ -109,12 +105,9 @@ impl ChatService {
             PageStart::Token(token) => Some(MessagesPage::decode(token)?),
             PageStart::End | PageStart::Seq(_) | PageStart::Time(_) => None,
         };
-        let cached = self.readable(tenant, reader, name, purpose).await?;
-        let visit = self
-            .ledger
-            .visit(tenant, caller, Object::Conversation(cached.id), purpose)
-            .await?;
-        let id = cached.id;
+        let read = self.readable(tenant, reader, name, purpose).await?;
+        let visit = self.ledger.visit_conversation(tenant, caller, &read).await?;
+        let id = read.conversation().id;
         if let Some(token) = token {
             self.context.check_incarnation(token.incarnation)?;
         }
@@ -126,11 +119,11 @@ impl ChatService {
         }
         let control_index = token.and_then(|token| token.control_index);
         let control_index = control_index.unwrap_or_else(|| self.context.control_index());
-        let (end, mut encrypted) = self.context.groups.of(&id).with_view(|view| {
+        let (end, encrypted) = self.context.groups.of(&id).with_view(|view| {
             let head = data::head(view, &id)?;
             let revisions = head.as_ref().map_or(0, |head| head.revisions);
             let (sight, last) = (
-                Sight::read(view, &id, reader)?,
+                Sight::read(view, &id, read.viewer())?,
                 head.map_or(Seq(0), |head| head.last_seq),
             );
             let head = sight.shown(last);
@@ -156,18 +149,29 @@ impl ChatService {
             };
             Ok::<_, Fault>((end, page))
         })??;
-        self.gate.withhold(&cached, purpose, &mut encrypted)?;
-        self.ledger.note_page(visit.as_ref(), &cached, &encrypted)?;
-        let mut page = self.page(&id, end, encrypted, request.backward)?;
-        page.position.seq = self.position_seq(reader, page.position.seq)?;
+        let messages = self.serve_page(&read, visit.as_ref(), encrypted)?;
+        let mut page = self.page(&id, end, messages, request.backward)?;
+        page.position.seq = self.position_seq(read.viewer(), page.position.seq)?;
         Ok(page)
+    }
+
+    /// Decrypts what the policy permits of a page, and notes the read in the ledger.
+    pub(crate) fn serve_page(
+        &self,
+        read: &PermittedRead,
+        visit: Option<&Arc<Visit>>,
+        page: EncryptedPage,
+    ) -> ApiResult<Vec<MessageView>> {
+        let page = self.gate.permit_page(read, page)?;
+        self.ledger.note_page(visit, read.conversation(), &page)?;
+        self.cipher.decrypt_page(&read.conversation().id, &page)
     }
 
     fn page(
         &self,
         id: &ConversationId,
         end: End,
-        encrypted: EncryptedPage,
+        mut messages: Vec<MessageView>,
         backward: bool,
     ) -> ApiResult<MessagePage> {
         let End {
@@ -175,7 +179,6 @@ impl ChatService {
             revision,
             control_index,
         } = end;
-        let mut messages = self.cipher.decrypt_page(id, encrypted)?;
         page_size::truncate(&mut messages);
         let seqs = || messages.iter().map(|message| message.seq);
         // An empty forward page means that the caller has read everything up to the head.
@@ -234,10 +237,9 @@ impl ChatService {
         reader: &Reader,
         name: &ConversationName,
         purpose: &str,
-    ) -> ApiResult<Arc<CachedConversation>> {
-        let cached = self.accessible(tenant, reader, name, purpose).await?;
-        self.gate.permit_read(&cached, purpose)?;
-        Ok(cached)
+    ) -> ApiResult<PermittedRead> {
+        let (tenant, cached) = self.locate(tenant, reader, name).await?;
+        self.gate.permit_read((&tenant, reader), cached, purpose)
     }
 
     /// Like [`readable`](Self::readable) without the policy check, for calls that neither serve nor add
@@ -249,6 +251,21 @@ impl ChatService {
         name: &ConversationName,
         purpose: &str,
     ) -> ApiResult<Arc<CachedConversation>> {
+        let (tenant, cached) = self.locate(tenant, reader, name).await?;
+        if self.gate.viewer(&tenant, reader, &cached.id)?.is_none() {
+            return Err(conversation_not_found("conversation"));
+        }
+        cached.purpose(purpose)?;
+        Ok(cached)
+    }
+
+    /// Finds a tenant's conversation, and passes both barriers.
+    async fn locate(
+        &self,
+        tenant: &TenantId,
+        reader: &Reader,
+        name: &ConversationName,
+    ) -> ApiResult<(Arc<Tenant>, Arc<CachedConversation>)> {
         let tenant = self.context.known_tenant(tenant).await?;
         let id = self
             .conversations
@@ -268,56 +285,7 @@ impl ChatService {
             .conversations
             .conversation(&tenant, &id, "conversation")
             .await?;
-        if !self.may_read(&tenant, reader, &id)? {
-            return Err(conversation_not_found("conversation"));
-        }
-        cached.purpose(purpose)?;
-        Ok(cached)
-    }
-
-    /// Returns whether `reader` may read a conversation of its tenant, according to this node's state. Pass
-    /// the barriers first.
-    pub(crate) fn may_read(&self, tenant: &Tenant, reader: &Reader, id: &ConversationId) -> ApiResult<bool> {
-        Ok(*reader == Reader::Tenant || self.member(tenant, reader, id)?.is_some())
-    }
-
-    /// Returns the participant number of a person who may read a conversation.
-    pub(crate) fn member(
-        &self,
-        tenant: &Tenant,
-        reader: &Reader,
-        id: &ConversationId,
-    ) -> ApiResult<Option<u32>> {
-        let (subject, visitors_only) = match reader {
-            Reader::Tenant => return Ok(None),
-            Reader::Participant(subject) => (subject, false),
-            Reader::Visitor(subject) => (subject, true),
-        };
-        let Some(kid) = self.gate.find_subject(tenant, subject)? else {
-            return Ok(None);
-        };
-        Ok(self.context.groups.of(id).with_view(|view| {
-            let Some(number) = data::participant_number(view, id, &kid)? else {
-                return Ok(None);
-            };
-            let row = data::participant(view, id, number)?;
-            let may_read = row.is_some_and(|row| !visitors_only || row.kind == ParticipantKind::Visitor)
-                && !DeskOf(*id).run(view)?.removed.contains(&number);
-            Ok::<_, Fault>(may_read.then_some(number))
-        })??)
-    }
-
-    /// Like [`member`](Self::member), for a stream that must end when its reader is removed.
-    pub(crate) async fn streaming_member(
-        &self,
-        tenant: &TenantId,
-        reader: &Reader,
-        id: &ConversationId,
-    ) -> ApiResult<Option<u32>> {
-        match self.member(&*self.context.known_tenant(tenant).await?, reader, id)? {
-            None if *reader != Reader::Tenant => Err(conversation_not_found("conversation")),
-            member => Ok(member),
-        }
+        Ok((tenant, cached))
     }
 }
 

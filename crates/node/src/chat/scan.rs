@@ -12,8 +12,8 @@ use super::decrypt::EncryptedPage;
 use super::read::ReadLimit;
 use super::sight::Sight;
 use crate::api_error::ApiResult;
+use crate::gate::participation::Viewer;
 use crate::groups::Groups;
-use crate::identity::caller::Reader;
 use crate::rights::holds::held::legal_hold;
 
 /// Number of conversations read per batch.
@@ -89,13 +89,13 @@ pub(crate) fn served_person(groups: &Groups, id: &ConversationId, principal: Kid
 pub(crate) fn messages_after(
     groups: &Groups,
     id: &ConversationId,
-    reader: &Reader,
+    viewer: Viewer,
     after: Seq,
 ) -> Result<EncryptedPage, Fault> {
     let range = (Seq(after.0 + 1), Seq(u64::MAX / 2));
     groups
         .of(id)
-        .with_view(|view| Sight::read(view, id, reader)?.page(view, id, range, false, MESSAGES))?
+        .with_view(|view| Sight::read(view, id, viewer)?.page(view, id, range, false, MESSAGES))?
 }
 
 /// A message that still has content.
@@ -116,7 +116,7 @@ fn select(
     after: Seq,
     filter: Filter<'_>,
 ) -> Result<Option<(Vec<Seq>, Seq)>, Fault> {
-    let page = messages_after(groups, id, &Reader::Tenant, after)?;
+    let page = messages_after(groups, id, Viewer::TENANT, after)?;
     let missing = || Fault::broken("a message's author, key set or attachment is missing");
     let mut selected = Vec::new();
     for (seq, row) in &page.messages {

@@ -5,11 +5,12 @@ use eunoe_core::data::{self, DeskOf, DeskRow, MessageRow, Query as _};
 use eunoe_core::{StateView, VERSION_7, control};
 use eunoe_types::{ConversationId, Fault, Seq};
 
+use super::ChatService;
 use super::cache::conversation_not_found;
 use super::decrypt::EncryptedPage;
 use super::read::{ReadLimit, page_of};
-use super::{ChatService, Reader};
 use crate::api_error::ApiResult;
+use crate::gate::participation::Viewer;
 use crate::groups::ask;
 
 /// Marks the sequence number in a position as one that visitors see. Any reader can then resume from it.
@@ -18,27 +19,25 @@ const PUBLIC: u64 = 1 << 62;
 /// A conversation's notes, and whether they are hidden.
 pub(crate) struct Sight {
     pub(crate) desk: DeskRow,
-    hides_notes: bool,
+    viewer: Viewer,
 }
 
 impl Sight {
-    pub(crate) fn new(desk: DeskRow, reader: &Reader) -> Self {
-        let hides_notes = matches!(reader, Reader::Visitor(_));
-        Self { desk, hides_notes }
-    }
-
     /// Reads it in the same view as the messages, so that no note is missed.
-    pub(crate) fn read(view: &dyn StateView, id: &ConversationId, reader: &Reader) -> Result<Self, Fault> {
-        Ok(Self::new(DeskOf(*id).run(view)?, reader))
+    pub(crate) fn read(view: &dyn StateView, id: &ConversationId, viewer: Viewer) -> Result<Self, Fault> {
+        Ok(Self {
+            desk: DeskOf(*id).run(view)?,
+            viewer,
+        })
     }
 
     pub(crate) fn hides(&self, stored: Seq) -> bool {
-        self.hides_notes && self.desk.is_note(stored)
+        self.viewer.is_visitor && self.desk.is_note(stored)
     }
 
     /// Returns the reader's number for a stored message, or for the last visible one before it.
     pub(crate) fn shown(&self, stored: Seq) -> Seq {
-        if self.hides_notes {
+        if self.viewer.is_visitor {
             self.desk.public_seq(stored)
         } else {
             stored
@@ -47,7 +46,7 @@ impl Sight {
 
     /// Returns the stored number of the message that the reader sees under a number.
     pub(crate) fn stored(&self, shown: Seq) -> Seq {
-        if self.hides_notes {
+        if self.viewer.is_visitor {
             self.desk.stored_seq(shown)
         } else {
             shown
@@ -101,7 +100,7 @@ impl Sight {
         mut messages: Vec<(Seq, MessageRow)>,
     ) -> Result<EncryptedPage, Fault> {
         let mut notes = Vec::new();
-        if self.hides_notes {
+        if self.viewer.is_visitor {
             messages.retain(|(seq, _)| !self.desk.is_note(*seq));
             messages.iter_mut().for_each(|(seq, _)| *seq = self.shown(*seq));
         } else if !self.desk.notes.is_empty() {
@@ -118,9 +117,13 @@ impl Sight {
         })
     }
 
-    /// Fails if the participant with this number was removed.
-    pub(crate) fn admit(&self, member: Option<u32>) -> ApiResult<()> {
-        match member.is_some_and(|number| self.desk.removed.contains(&number)) {
+    /// Fails if the viewer was removed from the conversation.
+    pub(crate) fn admit(&self) -> ApiResult<()> {
+        match self
+            .viewer
+            .member
+            .is_some_and(|number| self.desk.removed.contains(&number))
+        {
             true => Err(conversation_not_found("conversation")),
             false => Ok(()),
         }
@@ -129,16 +132,18 @@ impl Sight {
 
 impl ChatService {
     /// Returns what a reader sees of a conversation, according to this node's state.
-    pub(crate) fn sight(&self, id: &ConversationId, reader: &Reader) -> ApiResult<Sight> {
-        Ok(Sight::new(ask(self.context.groups.of(id), &DeskOf(*id))?, reader))
+    pub(crate) fn sight(&self, id: &ConversationId, viewer: Viewer) -> ApiResult<Sight> {
+        Ok(Sight {
+            desk: ask(self.context.groups.of(id), &DeskOf(*id))?,
+            viewer,
+        })
     }
 
     /// Returns the sequence number for a reader's position. Before version 7 there is no note, and older nodes
     /// would not understand the mark.
-    pub(crate) fn position_seq(&self, reader: &Reader, shown: Seq) -> ApiResult<Seq> {
+    pub(crate) fn position_seq(&self, viewer: Viewer, shown: Seq) -> ApiResult<Seq> {
         let control = self.context.groups.control();
-        let is_marked = matches!(reader, Reader::Visitor(_))
-            && control.with_view(control::cluster_version)?? >= Some(VERSION_7);
+        let is_marked = viewer.is_visitor && control.with_view(control::cluster_version)?? >= Some(VERSION_7);
         Ok(Seq(shown.0 | if is_marked { PUBLIC } else { 0 }))
     }
 }

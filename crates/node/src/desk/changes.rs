@@ -39,7 +39,7 @@ impl DeskService {
         self.context.records().require_support().await?;
         self.cipher.newest(cached.id.kid())?;
         if !only_limits {
-            self.gate.permit_read(&cached, purpose)?;
+            self.gate.check_purpose(&cached, purpose)?;
         }
         Ok(cached)
     }
@@ -73,7 +73,7 @@ impl DeskService {
                 .await
         };
         retry_conflicts(attempt).await?;
-        self.chat.view(id).await.map_err(ApiError::after_the_effect)
+        self.chat.view(cached).await.map_err(ApiError::after_the_effect)
     }
 
     /// Makes a closed conversation accept messages again.
@@ -83,8 +83,8 @@ impl DeskService {
 
     async fn try_reopen(&self, target: Target<'_>, caller: &Caller) -> ApiResult<ConversationView> {
         let cached = self.changeable(target, &Reader::Tenant, false).await?;
-        let ConversationState::Closed(closed) = self.chat.rows(&cached.id)?.1.state else {
-            return self.chat.view(&cached.id).await;
+        let ConversationState::Closed(closed) = self.chat.rows(&cached.id)?.head.state else {
+            return self.chat.view(&cached).await;
         };
         let (now, control) = (self.context.groups.clock().date()?, self.context.groups.control());
         // A shorter rule may take effect within the margin.
@@ -172,7 +172,7 @@ impl DeskService {
         );
         self.gate.respell(&tenant, &rules, field, &mut person.subject)?;
         let known = self.context.keys.present_subject(&tenant, &person.subject)?;
-        let participants = self.chat.rows(&cached.id)?.2;
+        let participants = self.chat.rows(&cached.id)?.participants;
         match participants.iter().find(|row| Some(row.kid) == known) {
             Some(row) if row.kind != person.kind => {
                 return Err(ApiError::invalid(
@@ -215,7 +215,7 @@ impl DeskService {
         let is_visitor = self
             .chat
             .rows(&cached.id)?
-            .2
+            .participants
             .iter()
             .any(|row| row.kid == kid && row.kind == ParticipantKind::Visitor);
         if is_visitor && self.gate.served(&cached)? == Some(kid) {
@@ -239,7 +239,7 @@ impl DeskService {
             .gate
             .find_subject(&*self.context.known_tenant(tenant).await?, subject)?;
         let mut participants = (0..)
-            .zip(self.chat.rows(id)?.2)
+            .zip(self.chat.rows(id)?.participants)
             .map(|(number, row)| (number, row.kid));
         let found = participants.find(|(_, own)| Some(*own) == kid);
         found.ok_or_else(|| ApiError::not_found("subject", "no such participant"))

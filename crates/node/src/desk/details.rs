@@ -1,16 +1,20 @@
 //! A conversation's labels, custom fields and read markers. They are records under the conversation's key, and
 //! a marker also under its participant's.
 
+use std::sync::Arc;
+
 use eunoe_core::data::DeskAction;
 use eunoe_proto::desk::UpdateConversationRequest;
 use eunoe_proto::record::{ChangeKind, Details, ReadMarker};
-use eunoe_types::{ConversationId, Seq};
+use eunoe_types::Seq;
 
 use super::DeskService;
 use super::changes::Target;
 use crate::api_error::{ApiError, ApiResult};
+use crate::chat::cache::{CachedConversation, conversation_not_found};
 use crate::chat::desk_state::{details_name, marker_name};
 use crate::chat::{Caller, ConversationView, Reader};
+use crate::gate::permitted::Permitted;
 use crate::records::{retry_conflicts, unchanged};
 use crate::rights::permit::Involvement;
 use crate::wire::{bounded, required};
@@ -55,8 +59,8 @@ impl DeskService {
         caller: &Caller,
         change: &UpdateConversationRequest,
     ) -> ApiResult<ConversationView> {
-        let id = retry_conflicts(|| self.try_update(target, caller, change)).await?;
-        self.chat.view(&id).await.map_err(ApiError::after_the_effect)
+        let cached = retry_conflicts(|| self.try_update(target, caller, change)).await?;
+        self.chat.view(&cached).await.map_err(ApiError::after_the_effect)
     }
 
     async fn try_update(
@@ -64,9 +68,12 @@ impl DeskService {
         target: Target<'_>,
         caller: &Caller,
         change: &UpdateConversationRequest,
-    ) -> ApiResult<ConversationId> {
+    ) -> ApiResult<Arc<CachedConversation>> {
         let cached = self.changeable(target, &Reader::Tenant, false).await?;
-        let read = self.context.records().get::<Details>(&details_name(&cached.id))?;
+        let read = self
+            .context
+            .records()
+            .get_permitted::<Details>(&Permitted::for_write(details_name(&cached.id)))?;
         let expected = unchanged(read.as_ref());
         let details = updated(read.map(|it| it.value).unwrap_or_default(), change)?;
         let keys = [cached.tenant(), cached.principal];
@@ -79,7 +86,7 @@ impl DeskService {
             .await?;
         self.apply_action(&cached.id, DeskAction::Write(vec![write]))
             .await?;
-        Ok(cached.id)
+        Ok(cached)
     }
 
     /// Advances a participant's read marker to a message as the caller numbers it, or with 0 to the newest.
@@ -114,8 +121,14 @@ impl DeskService {
             target.2,
             Involvement::Mentioned,
         )?;
-        let last = self.chat.rows(&cached.id)?.1.last_seq;
-        let sight = self.chat.sight(&cached.id, reader)?;
+        let last = self.chat.rows(&cached.id)?.head.last_seq;
+        let viewer = self
+            .gate
+            .viewer(&*self.context.known_tenant(target.0).await?, reader, &cached.id)?;
+        let sight = self.chat.sight(
+            &cached.id,
+            viewer.ok_or_else(|| conversation_not_found("conversation"))?,
+        )?;
         if seq > sight.shown(last) {
             return Err(ApiError::invalid("seq", "must not be beyond the last message"));
         }

@@ -11,15 +11,14 @@ use eunoe_types::{ConversationId, Kid, Seq, TenantId, TimeMs, content_type, limi
 
 use super::DeskService;
 use super::details::NAME_BYTES_MAX;
-use crate::accountability::ledger::buffer::{Object, Visit};
+use crate::accountability::ledger::buffer::Visit;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::cache::CachedConversation;
-use crate::chat::conversations::is_permitted;
 use crate::chat::desk_state::marker_name;
 use crate::chat::read::ReadLimit;
-use crate::chat::sight::Sight;
 use crate::chat::{Caller, ConversationView, MaybeErased, MessageView, PartContent, ParticipantView, Reader};
-use crate::rights::permit::Involvement;
+use crate::gate::participation::Viewer;
+use crate::gate::permitted_read::PermittedRead;
+use crate::rights::permit::{Involvement, is_permitted};
 use crate::wire::bounded;
 
 /// Characters of a preview.
@@ -120,14 +119,14 @@ fn matches_state(wanted: State, state: ConversationState) -> bool {
 }
 
 impl DeskService {
-    /// Returns a conversation of a tenant and the purpose for which a reader may read it, which is `purpose`
-    /// unless that is empty. `None` if there is none, or the conversation is erased.
+    /// Permits reading a conversation of a tenant for a purpose, or for any if that is empty. `None` if the reader
+    /// may not read it, or it is erased.
     pub(super) async fn admitted(
         &self,
         (tenant, reader): (&Tenant, &Reader),
         id: &ConversationId,
         purpose: &str,
-    ) -> ApiResult<Option<(Arc<CachedConversation>, String)>> {
+    ) -> ApiResult<Option<PermittedRead>> {
         let cached = self
             .conversations
             .cached(id)
@@ -139,17 +138,7 @@ impl DeskService {
                 return Ok(None);
             }
         }
-        for name in cached
-            .purposes
-            .iter()
-            .filter(|name| purpose.is_empty() || *name == purpose)
-        {
-            if is_permitted(self.gate.permit_read(&cached, name))? {
-                let admitted = (Arc::clone(&cached), name.clone());
-                return Ok(self.chat.may_read(tenant, reader, id)?.then_some(admitted));
-            }
-        }
-        Ok(None)
+        self.gate.read_if_permitted((tenant, reader), cached, purpose)
     }
 
     /// Returns a conversation's entry from this node's state. Pass the barriers first.
@@ -161,13 +150,13 @@ impl DeskService {
         let (filter, rows, sight) = (
             &inbox.filter,
             self.chat.rows(id)?,
-            self.chat.sight(id, &inbox.reader)?,
+            self.chat.sight(id, Viewer::TENANT)?,
         );
         let tenant = self.context.known_tenant(&inbox.tenant_id).await?;
         let mut assignee = sight
             .desk
             .assignee
-            .and_then(|number| Some((number, rows.2.get(number as usize)?.kid)));
+            .and_then(|number| Some((number, rows.participants.get(number as usize)?.kid)));
         assignee =
             assignee.filter(|(_, kid): &(u32, Kid)| self.context.groups.is_in_use(*kid).unwrap_or(true));
         let has_assignee = match filter.assignee.as_str() {
@@ -178,50 +167,41 @@ impl DeskService {
                 .is_some_and(|kid| assignee.is_some_and(|it| it.1 == kid)),
         };
         if !has_assignee
-            || !matches_state(filter.state(), rows.1.state)
+            || !matches_state(filter.state(), rows.head.state)
             || !(filter.label.is_empty() || sight.desk.has_records)
         {
             return Ok(None);
         }
-        let Some((cached, purpose)) = self
+        let Some(read) = self
             .admitted((&tenant, &inbox.reader), id, &filter.purpose)
             .await?
         else {
             return Ok(None);
         };
         if let Some((_, kid)) = assignee.filter(|_| !filter.assignee.is_empty())
-            && !self.may_look_up(cached.tenant(), kid, &purpose)?
+            && !self.may_look_up(read.conversation().tenant(), kid, read.purpose())?
         {
             return Ok(None);
         }
-        let viewer = self
-            .chat
-            .member(&tenant, &inbox.reader, id)?
-            .or(assignee.map(|(number, _)| number));
         drop(tenant);
-        let conversation = self
-            .chat
-            .permitted_view(id, rows.clone(), (&inbox.reader, Some(&purpose)))?;
+        let permitted = self.gate.permit_view(&read, rows)?;
+        let conversation = self.chat.decrypt_view(&permitted, read.viewer())?;
         if !filter.label.is_empty() && !conversation.desk.details.labels.contains(&filter.label) {
             return Ok(None);
         }
         let visit = self
             .ledger
-            .visit(
-                &inbox.tenant_id,
-                &inbox.caller,
-                Object::Conversation(*id),
-                &purpose,
-            )
+            .visit_conversation(&inbox.tenant_id, &inbox.caller, &read)
             .await?;
-        self.ledger.note_participants(visit.as_ref(), &rows.0, &rows.2)?;
+        self.ledger.note_view(visit.as_ref(), &permitted);
         let mut entry = InboxEntry {
             conversation,
-            activity: rows.1.last_time,
+            activity: permitted.head.last_time,
             preview: None,
             unread: 0,
         };
-        self.add_latest(&mut entry, (&cached, &purpose, visit.as_ref()), &sight, viewer)?;
+        let viewer = read.viewer().member.or(assignee.map(|(number, _)| number));
+        self.add_latest(&mut entry, (&read, visit.as_ref()), viewer)?;
         Ok(Some(entry))
     }
 
@@ -239,11 +219,11 @@ impl DeskService {
     fn add_latest(
         &self,
         entry: &mut InboxEntry,
-        (cached, purpose, visit): (&CachedConversation, &str, Option<&Arc<Visit>>),
-        sight: &Sight,
+        (read, visit): (&PermittedRead, Option<&Arc<Visit>>),
         viewer: Option<u32>,
     ) -> ApiResult<()> {
-        let id = &cached.id;
+        let id = &read.conversation().id;
+        let sight = self.chat.sight(id, read.viewer())?;
         let marker = viewer
             .filter(|_| sight.desk.has_records)
             .map(|number| self.context.records().get::<ReadMarker>(&marker_name(id, number)));
@@ -251,14 +231,14 @@ impl DeskService {
         let (mut next, mut is_counting) = (entry.conversation.head, true);
         for rows in BATCHES {
             let group = self.context.groups.of(id);
-            let mut page = group
+            let page = group
                 .with_view(|view| sight.page(view, id, (Seq(1), next), true, ReadLimit::page(rows)))??;
-            self.gate.withhold(cached, purpose, &mut page)?;
+            let page = self.gate.permit_page(read, page)?;
             if entry.preview.is_none() && !page.messages.is_empty() {
-                self.ledger.note_page(visit, cached, &page)?;
+                self.ledger.note_page(visit, read.conversation(), &page)?;
             }
             let authors: Vec<u32> = page.messages.iter().map(|(_, row)| row.participant).collect();
-            for (message, author) in self.cipher.decrypt_page(id, page)?.into_iter().zip(authors) {
+            for (message, author) in self.cipher.decrypt_page(id, &page)?.into_iter().zip(authors) {
                 next = Seq(message.seq.0 - 1);
                 if !is_substantial(&message) {
                     continue;

@@ -5,7 +5,6 @@
 //! conversation gets its cursor when the scan reaches its last activity.
 
 use std::collections::{BTreeSet, BinaryHeap, HashSet};
-use std::sync::Arc;
 
 use eunoe_core::data::{self, Activity, ChangesAfter};
 use eunoe_proto::desk::SearchMessagesRequest;
@@ -17,14 +16,13 @@ use super::DeskService;
 use super::entry::texts;
 use super::inbox::{PAGE_MAX, Place, decode_place, encode_place};
 use super::index::Activities;
-use crate::accountability::ledger::buffer::Object;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::cache::CachedConversation;
 use crate::chat::page_size::RESPONSE_BYTES_MAX;
 use crate::chat::read::ReadLimit;
 use crate::chat::scan::Conversations;
 use crate::chat::sight::Sight;
 use crate::chat::{Caller, ConversationName, MessageView, Reader};
+use crate::gate::permitted_read::PermittedRead;
 use crate::groups::ask;
 use crate::wire::{bounded, optional_time, page_size};
 
@@ -142,12 +140,11 @@ impl Search<'_> {
     ) -> ApiResult<Option<(Kid, Vec<u64>)>> {
         let (desk, reader) = (self.desk, self.reader.clone());
         if let Some(name) = conversation {
-            self.open(
-                desk.chat
-                    .readable(self.tenant_id, &reader, &name, self.purpose)
-                    .await?
-                    .id,
-            )?;
+            let read = desk
+                .chat
+                .readable(self.tenant_id, &reader, &name, self.purpose)
+                .await?;
+            self.open(read.conversation().id).await?;
             return Ok(None);
         }
         let (name, is_indexed) = match (&reader, subject) {
@@ -182,14 +179,14 @@ impl Search<'_> {
         for kid in keys {
             let mut conversations = Conversations::of(desk.context.groups.data(), kid);
             while let Some((id, _)) = conversations.next().await? {
-                self.open(id)?;
+                self.open(id).await?;
             }
         }
         Ok(None)
     }
 
     /// Gives a conversation a cursor at its newest message in the range.
-    fn open(&mut self, id: ConversationId) -> ApiResult<()> {
+    async fn open(&mut self, id: ConversationId) -> ApiResult<()> {
         if self.opened.len() == CONVERSATIONS_MAX {
             let message = "the search spans more than 500,000 conversations; narrow it";
             return Err(ApiError::new(
@@ -201,12 +198,16 @@ impl Search<'_> {
         if !self.opened.insert(id) {
             return Ok(());
         }
+        let tenant = self.desk.context.known_tenant(self.tenant_id).await?;
+        let Some(viewer) = self.desk.gate.viewer(&tenant, &self.reader, &id)? else {
+            return Ok(());
+        };
         let (time, bound, seq) = self.range.1;
         let first = self.desk.context.groups.of(&id).with_view(|view| {
             let Some(head) = data::head(view, &id)? else {
                 return Ok(None);
             };
-            let sight = Sight::read(view, &id, &self.reader)?;
+            let sight = Sight::read(view, &id, viewer)?;
             let after = |time| {
                 Ok::<_, Fault>(sight.shown(Seq(data::seq_at_time(view, &id, time, head.last_seq)?.0 - 1)))
             };
@@ -244,7 +245,7 @@ impl Search<'_> {
                 )?;
                 for (number, id) in &batch {
                     *after = *number;
-                    self.open(*id)?;
+                    self.open(*id).await?;
                 }
                 if batch.len() < limits::PAGE_MAX {
                     break;
@@ -276,7 +277,7 @@ impl Search<'_> {
                 }
                 index.next(&desk.context.groups)?;
                 if created <= start.0 {
-                    self.open(id)?;
+                    self.open(id).await?;
                 }
             } else if let Some(cursor) = cursor {
                 // A page token must not name a conversation that the reader may not read.
@@ -292,24 +293,22 @@ impl Search<'_> {
         }
     }
 
-    /// Returns a conversation if the reader may read it.
-    async fn admit(&self, id: &ConversationId) -> ApiResult<Option<Arc<CachedConversation>>> {
+    /// Permits reading a conversation, if the reader may.
+    async fn admit(&self, id: &ConversationId) -> ApiResult<Option<PermittedRead>> {
         let tenant = self.desk.context.known_tenant(self.tenant_id).await?;
-        let admitted = self
-            .desk
+        self.desk
             .admitted((&tenant, &self.reader), id, self.purpose)
-            .await?;
-        Ok(admitted.map(|(cached, _)| cached))
+            .await
     }
 
     async fn scan_batch(&mut self, (_, id, seq): Place) -> ApiResult<()> {
         let desk = self.desk;
         self.spent += BATCH_COST;
-        let Some(cached) = self.admit(&id).await? else {
+        let Some(read) = self.admit(&id).await? else {
             return Ok(());
         };
         let (mut page, next) = desk.context.groups.of(&id).with_view(|view| {
-            let sight = Sight::read(view, &id, &self.reader)?;
+            let sight = Sight::read(view, &id, read.viewer())?;
             let page = sight.page(view, &id, (Seq(1), Seq(seq)), true, BATCH)?;
             let next = Seq(page.messages.last().map_or(0, |(oldest, _)| oldest.0 - 1));
             let row = (next > Seq(0))
@@ -320,8 +319,10 @@ impl Search<'_> {
         self.cursors.extend(next.filter(|place| place.0 >= self.range.0));
         self.spent += page.messages.len();
         page.messages.retain(|(_, row)| row.time >= self.range.0);
-        desk.gate.withhold(&cached, self.purpose, &mut page)?;
-        for message in desk.cipher.decrypt_page(&id, page)? {
+        for message in desk
+            .cipher
+            .decrypt_page(&id, &desk.gate.permit_page(&read, page)?)?
+        {
             if self.words.match_all(texts(&message), &mut self.buffer) {
                 self.matches.insert((message.time, id, message.seq.0));
                 if self.matches.len() > self.size {
@@ -349,30 +350,28 @@ impl Search<'_> {
         };
         desk.context.keys.barrier().await?;
         for place @ (_, id, seq) in places {
-            let Some(cached) = self.admit(&id).await? else {
+            let Some(read) = self.admit(&id).await? else {
                 continue;
             };
             let visit = desk
                 .ledger
-                .visit(self.tenant_id, caller, Object::Conversation(id), self.purpose)
+                .visit_conversation(self.tenant_id, caller, &read)
                 .await?;
             let (range, group) = ((Seq(seq), Seq(seq)), desk.context.groups.of(&id));
-            let mut page = group.with_view(|view| {
-                Sight::read(view, &id, &self.reader)?.page(view, &id, range, false, BATCH)
+            let page = group.with_view(|view| {
+                Sight::read(view, &id, read.viewer())?.page(view, &id, range, false, BATCH)
             })??;
-            desk.gate.withhold(&cached, self.purpose, &mut page)?;
-            desk.ledger.note_page(visit.as_ref(), &cached, &page)?;
-            let message = desk.cipher.decrypt_page(&id, page)?.pop();
+            let message = desk.chat.serve_page(&read, visit.as_ref(), page)?.pop();
             let Some(message) = message.filter(|it| self.words.match_all(texts(it), &mut self.buffer)) else {
                 continue;
             };
-            let view =
-                desk.chat
-                    .permitted_view(&id, desk.chat.rows(&id)?, (&self.reader, Some(self.purpose)))?;
+            let (naming, _) = desk
+                .cipher
+                .decrypt_naming(&desk.gate.permit_view(&read, desk.chat.rows(&id)?)?)?;
             bytes += message.response_bytes();
             hits.push(Hit {
                 conversation: id,
-                external_ref: view.naming.ok().unwrap_or_default().external_ref,
+                external_ref: naming.ok().unwrap_or_default().external_ref,
                 message,
             });
             if bytes > RESPONSE_BYTES_MAX / 2 {

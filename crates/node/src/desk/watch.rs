@@ -263,7 +263,13 @@ impl Watch {
             let own = desk
                 .gate
                 .find_subject(&*desk.context.known_tenant(&self.inbox.tenant_id).await?, name)?;
-            if desk.chat.rows(&id)?.2.iter().all(|row| Some(row.kid) != own) {
+            if desk
+                .chat
+                .rows(&id)?
+                .participants
+                .iter()
+                .all(|row| Some(row.kid) != own)
+            {
                 return Ok(());
             }
         }

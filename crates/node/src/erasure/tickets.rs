@@ -10,7 +10,7 @@ use super::ErasureService;
 use super::request::ErasureTarget;
 use crate::api_error::ApiResult;
 use crate::chat::ConversationName;
-use crate::chat::conversations::by_external_ref;
+use crate::chat::cache::by_external_ref;
 
 /// The data for a ticket, before the erasure has an id.
 pub(crate) struct CommitmentOpening {

@@ -1,9 +1,13 @@
 //! The policy gate, which every call with personal data passes (docs/design/rights.md#the-policy-check).
 
 pub(crate) mod ownership;
-pub(crate) mod reads;
+pub(crate) mod participation;
+pub(crate) mod permitted;
+pub(crate) mod permitted_read;
+mod reads;
 mod references;
 pub(crate) mod subject;
+mod withholding;
 
 use std::sync::Arc;
 

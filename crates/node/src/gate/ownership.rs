@@ -8,7 +8,7 @@ use eunoe_custody::Tenant;
 use eunoe_types::{Fault, KeyRefs, Kid, MessageId, limits};
 
 use super::PolicyGate;
-use super::reads::Content;
+use super::permitted_read::Content;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Person;
 use crate::chat::cache::CachedConversation;

@@ -1,27 +1,21 @@
-//! Applies the policy check to reads. A refusal for the principal fails the call, and a refusal for any other
-//! owner withholds that owner's parts.
+//! Decides whether a reader may read a conversation or a person's records for a purpose.
 
 use std::sync::Arc;
 
-use eunoe_core::data::{ParticipantKind, Profile};
-use eunoe_types::{KeyRefs, Kid};
+use eunoe_core::data::Profile;
+use eunoe_core::record::RecordName;
+use eunoe_custody::Tenant;
+use eunoe_types::Kid;
 
 use super::PolicyGate;
+use super::permitted::Permitted;
+use super::permitted_read::PermittedRead;
 use crate::api_error::ApiResult;
-use crate::chat::cache::CachedConversation;
-use crate::chat::decrypt::{EncryptedPage, SectionKind};
+use crate::chat::cache::{CachedConversation, conversation_not_found};
 use crate::chat::scan::served_person;
+use crate::identity::caller::Reader;
 use crate::rights::cache::CachedStatus;
-use crate::rights::permit::{self, Involvement, Refusal, Rules};
-
-/// Stored content, as far as the policy check depends on it.
-pub(crate) struct Content<'a> {
-    pub(crate) refs: &'a KeyRefs,
-    pub(crate) author: Kid,
-    pub(crate) is_by_visitor: bool,
-    /// The number of the purpose for which it was stored.
-    pub(crate) purpose: u8,
-}
+use crate::rights::permit::{Involvement, Refusal, Rules, is_permitted};
 
 impl PolicyGate {
     /// Returns a tenant's rules, according to this node's state.
@@ -68,121 +62,68 @@ impl PolicyGate {
         })
     }
 
-    /// Checks that a conversation may be read for a purpose.
-    pub(crate) fn permit_read(&self, cached: &CachedConversation, purpose: &str) -> ApiResult<()> {
-        let rules = self.rules(cached.tenant())?;
-        match rules.is_active {
-            true => self.permit_served(&rules, self.served(cached)?, purpose),
-            false => Ok(()),
-        }
-    }
-
-    /// Like [`permit_read`](Self::permit_read), for a conversation about this person, or about no single one.
-    pub(crate) fn permit_served(&self, rules: &Rules, served: Option<Kid>, purpose: &str) -> ApiResult<()> {
-        match served {
-            Some(_) => self.permit(rules, served, purpose, Involvement::Owner),
-            None => Ok(rules.permit_tenant(purpose)?),
-        }
-    }
-
-    /// Returns why content must not be served for a purpose, if it must not. Content that is erased is not
-    /// withheld.
-    pub(crate) fn refusal(
-        &self,
-        rules: &Rules,
-        cached: &CachedConversation,
-        content: &Content<'_>,
-        purpose: &str,
-    ) -> ApiResult<Option<Refusal>> {
-        let stored_for = cached.purpose_name(content.purpose);
-        let mut refusal = None;
-        // Older content may lack the key of the person served or of a visitor who wrote it.
-        let served = self.served(cached)?;
-        let unkeyed = served
-            .into_iter()
-            .chain(content.is_by_visitor.then_some(content.author));
-        let unkeyed = unkeyed.filter(|kid| !content.refs.contains(*kid));
-        for owner in content.refs.owners().map(|key| key.kid).chain(unkeyed) {
-            let is_own = owner == content.author && (content.is_by_visitor || served.is_none());
-            let involvement = match is_own || Some(owner) == served {
-                true => Involvement::Owner,
-                false => Involvement::Mentioned,
-            };
-            let cached_status = self.status(rules, owner)?;
-            let status = cached_status.as_ref().map(|cached| &cached.status);
-            let is_obsolete = permit::is_obsolete(status, stored_for, content.refs);
-            let own = rules.permit(status, purpose, involvement).err();
-            refusal = refusal.or(own).or(is_obsolete.then_some(Refusal::PurposeEnded));
-        }
-        let keys = &self.context.keys;
-        // The purpose key of an ended purpose exists until the re-key, and so does the content.
-        let is_ending = |kid: &Kid| refusal == Some(Refusal::PurposeEnded) && keys.is_fenced(kid);
-        let exists = || {
-            let is_readable = keys.content_key(content.refs)?.is_some();
-            ApiResult::Ok(is_readable || content.refs.owners().any(|key| is_ending(&key.kid)))
-        };
-        Ok(if refusal.is_some() && exists()? {
-            refusal
-        } else {
-            None
-        })
-    }
-
-    /// Returns whether a person's reference must not be served. Without a purpose, no exception applies.
-    pub(crate) fn is_concealed(&self, rules: &Rules, kid: Kid, purpose: Option<&str>) -> ApiResult<bool> {
-        let status = self.status(rules, kid)?;
-        let is_restricted = permit::is_restricted(status.as_ref().map(|cached| &cached.status));
-        let is_exempt = || {
-            purpose
-                .and_then(|name| rules.purpose(name))
-                .is_some_and(|it| it.restriction_exception)
-        };
-        Ok(rules.unconfirmed_since.is_some() || (is_restricted && !is_exempt()))
-    }
-
-    /// Marks the sections and authors of a page that must not be served for a purpose.
-    pub(crate) fn withhold(
-        &self,
-        cached: &CachedConversation,
-        purpose: &str,
-        page: &mut EncryptedPage,
-    ) -> ApiResult<()> {
+    /// Checks a purpose for a conversation as a whole.
+    pub(crate) fn check_purpose(&self, cached: &CachedConversation, purpose: &str) -> ApiResult<()> {
         let rules = self.rules(cached.tenant())?;
         if !rules.is_active {
             return Ok(());
         }
-        for (number, row) in &page.participants {
-            if self.is_concealed(&rules, row.kid, Some(purpose))? {
-                page.concealed.push(*number);
+        match self.served(cached)? {
+            None => Ok(rules.permit_tenant(purpose)?),
+            served => self.permit(&rules, served, purpose, Involvement::Owner),
+        }
+    }
+
+    /// Permits a reader to read a conversation of its tenant for a purpose. Pass the barriers first.
+    pub(crate) fn permit_read(
+        &self,
+        (tenant, reader): (&Tenant, &Reader),
+        conversation: Arc<CachedConversation>,
+        purpose: &str,
+    ) -> ApiResult<PermittedRead> {
+        let viewer = self.viewer(tenant, reader, &conversation.id)?;
+        let read = PermittedRead {
+            viewer: viewer.ok_or_else(|| conversation_not_found("conversation"))?,
+            purpose: conversation.purpose(purpose)?,
+            conversation,
+        };
+        self.check_purpose(&read.conversation, purpose)?;
+        Ok(read)
+    }
+
+    /// Like [`permit_read`](Self::permit_read), for a call that omits what it may not serve. An empty purpose
+    /// stands for the conversation's first permitted one.
+    pub(crate) fn read_if_permitted(
+        &self,
+        (tenant, reader): (&Tenant, &Reader),
+        conversation: Arc<CachedConversation>,
+        purpose: &str,
+    ) -> ApiResult<Option<PermittedRead>> {
+        let Some(viewer) = self.viewer(tenant, reader, &conversation.id)? else {
+            return Ok(None);
+        };
+        for (number, name) in (0..).zip(&conversation.purposes) {
+            if (purpose.is_empty() || name == purpose)
+                && is_permitted(self.check_purpose(&conversation, name))?
+            {
+                return Ok(Some(PermittedRead {
+                    conversation,
+                    viewer,
+                    purpose: number,
+                }));
             }
         }
-        // A page has few kinds of section, so each is checked once.
-        let mut checked: Vec<SectionKind> = Vec::new();
-        for (_, row) in &page.messages {
-            for section in &row.sections {
-                let kind = SectionKind::of(row, section);
-                if checked.iter().rev().any(|known| *known == kind) {
-                    continue;
-                }
-                checked.push(kind);
-                let (set, author) = (
-                    page.key_sets.get(&section.key_set),
-                    page.participants.get(&row.participant),
-                );
-                let Some((set, author)) = set.zip(author) else {
-                    continue;
-                };
-                let content = Content {
-                    refs: &set.refs,
-                    author: author.kid,
-                    is_by_visitor: author.kind == ParticipantKind::Visitor,
-                    purpose: row.purpose,
-                };
-                if self.refusal(&rules, cached, &content, purpose)?.is_some() {
-                    page.withheld.push(kind);
-                }
-            }
-        }
-        Ok(())
+        Ok(None)
+    }
+
+    /// Permits reading a person's records with this name or prefix for a purpose.
+    pub(crate) fn permit_records(
+        &self,
+        rules: &Rules,
+        name: RecordName,
+        purpose: &str,
+    ) -> ApiResult<Permitted<RecordName>> {
+        self.permit(rules, Some(name.owner), purpose, Involvement::Owner)?;
+        Ok(Permitted(name))
     }
 }

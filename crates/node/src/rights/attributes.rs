@@ -194,15 +194,14 @@ impl RightsService {
         purpose: &Purpose,
     ) -> ApiResult<Vec<Attribute>> {
         let rules = self.gate.rules(tenant)?;
-        self.gate
-            .permit(&rules, Some(kid), &purpose.name, Involvement::Owner)?;
+        let prefix = RecordName::new(Collection::Attribute, kid, attribute_id(&purpose.name, ""));
+        let prefix = self.gate.permit_records(&rules, prefix, &purpose.name)?;
         let cached = self.gate.status(&rules, kid)?;
         let status = cached.as_ref().map(|cached| &cached.status);
-        let prefix = RecordName::new(Collection::Attribute, kid, attribute_id(&purpose.name, ""));
-        let (mut page, _) = self
-            .context
-            .records()
-            .page::<Attribute>(&prefix, None, limits::PAGE_MAX)?;
+        let (mut page, _) =
+            self.context
+                .records()
+                .page_permitted::<Attribute>(&prefix, None, limits::PAGE_MAX)?;
         page.retain(|it| {
             purpose.attributes.contains(&it.value.name)
                 && !permit::is_obsolete(status, &purpose.name, &it.refs)

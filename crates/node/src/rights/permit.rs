@@ -7,7 +7,7 @@ use eunoe_proto::rights::PurposeState;
 use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{KeyRefs, Kid, TimeMs};
 
-use crate::api_error::ApiError;
+use crate::api_error::{ApiError, ApiResult};
 
 /// A tenant's rules.
 #[derive(Default)]
@@ -59,6 +59,14 @@ impl Refusal {
         Self::ALL
             .iter()
             .any(|refusal| ApiError::from(*refusal).reason == error.reason)
+    }
+}
+
+/// Converts the result of a policy check into whether it passed.
+pub(crate) fn is_permitted(checked: ApiResult<()>) -> ApiResult<bool> {
+    match checked {
+        Err(error) if Refusal::caused(&error) => Ok(false),
+        checked => checked.map(|()| true),
     }
 }
 

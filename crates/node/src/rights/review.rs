@@ -10,6 +10,7 @@ use eunoe_types::TenantId;
 use super::RightsService;
 use super::permit::Involvement;
 use crate::api_error::{ApiError, ApiResult};
+use crate::gate::permitted::Permitted;
 use crate::gate::subject::TEXT_BYTES_MAX;
 use crate::records::retry_conflicts;
 use crate::wire::bounded;
@@ -62,7 +63,10 @@ impl RightsService {
         self.gate.ensure_key(&mut subject).await?;
         let name = subject.record(Collection::AutomatedDecision, id)?;
         records.barriers(&name).await?;
-        if let Some(known) = records.get::<AutomatedDecision>(&name)?.map(|known| known.value) {
+        if let Some(known) = records
+            .get_permitted::<AutomatedDecision>(&Permitted::for_write(name.clone()))?
+            .map(|known| known.value)
+        {
             let is_retry = (&known.purpose, &known.outcome, &known.logic)
                 == (&given.purpose, &given.outcome, &given.logic);
             return is_retry.then_some(known).ok_or_else(ApiError::request_id_reused);

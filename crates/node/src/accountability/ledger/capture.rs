@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use eunoe_core::data::{ConversationRow, ParticipantKind, ParticipantRow, Profile};
+use eunoe_core::data::{ParticipantKind, Profile};
 use eunoe_types::{Kid, Role, TenantId};
 
 use super::AccessLedger;
@@ -10,7 +10,8 @@ use super::buffer::{HOUR_MS, Key, Object, ReaderId, Visit};
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Caller;
 use crate::chat::cache::CachedConversation;
-use crate::chat::decrypt::{EncryptedPage, SectionKind};
+use crate::chat::decrypt::{EncryptedPage, EncryptedView, SectionKind};
+use crate::gate::permitted_read::PermittedRead;
 
 fn unavailable() -> ApiError {
     let message = "the access ledger cannot be written, so nothing is served; try again";
@@ -48,6 +49,17 @@ impl AccessLedger {
             object,
             purpose: purpose.to_owned(),
         })))
+    }
+
+    /// Starts a read of a conversation.
+    pub(crate) async fn visit_conversation(
+        &self,
+        tenant: &TenantId,
+        caller: &Caller,
+        read: &PermittedRead,
+    ) -> ApiResult<Option<Arc<Visit>>> {
+        let object = Object::Conversation(read.conversation().id);
+        self.visit(tenant, caller, object, read.purpose()).await
     }
 
     /// Waits for a flush if the buffer is full, and fails if it still is.
@@ -142,20 +154,13 @@ impl AccessLedger {
     }
 
     /// Notes a read of a conversation's title and participants.
-    pub(crate) fn note_participants(
-        &self,
-        visit: Option<&Arc<Visit>>,
-        row: &ConversationRow,
-        participants: &[ParticipantRow],
-    ) -> ApiResult<()> {
-        let Some(visit) = visit else { return Ok(()) };
-        let rules = self.gate.rules(row.tenant)?;
-        for person in participants {
-            let is_owner = person.kind == ParticipantKind::Visitor || row.profile == Profile::Peer;
-            if is_owner && !self.gate.is_concealed(&rules, person.kid, Some(&visit.purpose))? {
-                self.note_reads(visit, [person.kid], &row.purposes);
+    pub(crate) fn note_view(&self, visit: Option<&Arc<Visit>>, view: &EncryptedView) {
+        let Some(visit) = visit else { return };
+        for (number, person) in (0..).zip(&view.participants) {
+            let is_owner = person.kind == ParticipantKind::Visitor || view.row.profile == Profile::Peer;
+            if is_owner && !view.concealed.contains(&number) {
+                self.note_reads(visit, [person.kid], &view.row.purposes);
             }
         }
-        Ok(())
     }
 }

@@ -11,6 +11,7 @@ use super::AccessLedger;
 use crate::accountability::keyed::keyed;
 use crate::api_error::ApiResult;
 use crate::chat::scan::Conversations;
+use crate::gate::permitted::Permitted;
 use crate::gate::subject::Subject;
 
 /// Number of conversations that are searched for a person's reference.
@@ -87,7 +88,10 @@ impl AccessLedger {
                 number.map_or(Ok(None), |number| data::participant(view, &id, number))
             })??;
             let person = row
-                .map(|row| self.cipher.decrypt_participant(&id, &row))
+                .map(|row| {
+                    self.cipher
+                        .decrypt_participant(&id, &Permitted::for_accountability(row))
+                })
                 .transpose()?;
             if let Some(reference) = person.and_then(|person| person.subject.ok()) {
                 return Ok(reference);

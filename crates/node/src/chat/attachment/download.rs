@@ -7,12 +7,12 @@ use eunoe_types::{AttachmentId, ConversationId, Fault, TenantId};
 use futures::stream::{self, BoxStream};
 
 use super::send::{CHUNK_BYTES, StoredAttachment, attachment_gone, stored};
-use crate::accountability::ledger::buffer::Object;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::cache::CachedConversation;
 use crate::chat::tail::guard::ErasureGuard;
-use crate::chat::{Caller, ChatService, ConversationName, Reader};
-use crate::gate::reads::Content;
+use crate::chat::{Caller, ChatService, ConversationName};
+use crate::gate::participation::Viewer;
+use crate::gate::permitted::Permitted;
+use crate::gate::permitted_read::PermittedRead;
 
 /// A piece of an attachment.
 pub struct Piece {
@@ -28,9 +28,8 @@ struct Download {
     chat: Arc<ChatService>,
     conversation: ConversationId,
     id: AttachmentId,
-    stored: StoredAttachment,
-    /// The reader's participant number, unless it may read the whole tenant.
-    member: Option<u32>,
+    stored: Permitted<StoredAttachment>,
+    viewer: Viewer,
     size: u64,
     at: u64,
     started: bool,
@@ -49,17 +48,14 @@ impl ChatService {
     ) -> ApiResult<BoxStream<'static, ApiResult<Piece>>> {
         let reader = &caller.reader()?;
         let permit = self.context.transfers.acquire(tenant, reader)?;
-        let cached = self.readable(tenant, reader, name, purpose).await?;
-        let visit = self
-            .ledger
-            .visit(tenant, caller, Object::Conversation(cached.id), purpose)
-            .await?;
-        let conversation = cached.id;
+        let read = self.readable(tenant, reader, name, purpose).await?;
+        let visit = self.ledger.visit_conversation(tenant, caller, &read).await?;
+        let (conversation, viewer) = (read.conversation().id, read.viewer());
         // Create the guard before decrypting anything.
-        let guard = ErasureGuard::new(Arc::clone(self), Arc::clone(&cached), purpose)?;
+        let guard = ErasureGuard::new(Arc::clone(self), read)?;
         let group = self.context.groups.of(&conversation);
         let stored = group.with_view(|view| stored(view, &conversation, &id))??;
-        let sight = self.sight(&conversation, reader)?;
+        let sight = self.sight(&conversation, viewer)?;
         let stored = stored.filter(|stored| stored.row.message.is_some_and(|seq| !sight.hides(seq)));
         let stored = stored.ok_or_else(|| {
             ApiError::not_found(
@@ -67,14 +63,14 @@ impl ChatService {
                 "no message in this conversation has this attachment",
             )
         })?;
-        self.permit_attachment(&cached, &stored, purpose)?;
+        let stored = self.permit_attachment(guard.read(), stored)?;
         let size = self.size(&conversation, &id, &stored)?;
         if offset > size {
             return Err(ApiError::invalid("offset", "must not be beyond the end"));
         }
         self.ledger.note_content(
             visit.as_ref(),
-            &cached,
+            guard.read().conversation(),
             stored.keys.refs.owners().map(|key| key.kid),
         )?;
         let download = Download {
@@ -82,7 +78,7 @@ impl ChatService {
             conversation,
             id,
             stored,
-            member: self.streaming_member(tenant, reader, &conversation).await?,
+            viewer,
             size,
             at: offset,
             started: false,
@@ -100,11 +96,10 @@ impl ChatService {
     /// Fails if an attachment's message is withheld, or is that of an erased visitor.
     fn permit_attachment(
         &self,
-        cached: &CachedConversation,
-        stored: &StoredAttachment,
-        purpose: &str,
-    ) -> ApiResult<()> {
-        let id = &cached.id;
+        read: &PermittedRead,
+        stored: StoredAttachment,
+    ) -> ApiResult<Permitted<StoredAttachment>> {
+        let id = &read.conversation().id;
         let rows = self.context.groups.of(id).with_view(|view| {
             let message = stored
                 .row
@@ -116,26 +111,10 @@ impl ChatService {
             Ok::<_, Fault>(message.zip(author))
         })??;
         let (message, author) = rows.ok_or_else(attachment_gone)?;
-        if author.kind == ParticipantKind::Visitor
-            && self
-                .cipher
-                .decrypt_participant(id, &author)?
-                .subject
-                .ok()
-                .is_none()
-        {
+        if author.kind == ParticipantKind::Visitor && self.cipher.is_erased(&author.sealed)? {
             return Err(ApiError::erased());
         }
-        let content = Content {
-            refs: &stored.keys.refs,
-            author: author.kid,
-            is_by_visitor: author.kind == ParticipantKind::Visitor,
-            purpose: message.purpose,
-        };
-        let refusal = self
-            .gate
-            .refusal(&*self.gate.rules(cached.tenant())?, cached, &content, purpose)?;
-        refusal.map_or(Ok(()), |refusal| Err(refusal.into()))
+        self.gate.permit_attachment(read, (&message, &author), stored)
     }
 }
 
@@ -151,9 +130,7 @@ impl Download {
         if offset < self.size {
             // Pass the barrier so that all current fences apply to this chunk.
             self.chat.context.keys.barrier().await?;
-            self.chat
-                .sight(&self.conversation, &Reader::Tenant)?
-                .admit(self.member)?;
+            self.chat.sight(&self.conversation, self.viewer)?.admit()?;
             let number = u32::try_from(offset / CHUNK_BYTES).map_err(|_| attachment_gone())?;
             let content = self
                 .chat

@@ -12,6 +12,7 @@ use crate::chat::cache::CachedConversation;
 use crate::chat::content::{PartContent, PartInput};
 use crate::chat::decrypt::decryption_fault;
 use crate::gate::ownership::Ownership;
+use crate::gate::permitted::Permitted;
 
 /// Size in bytes of every chunk except the last.
 pub(crate) const CHUNK_BYTES: u64 = limits::CHUNK_BYTES_MAX as u64;
@@ -88,6 +89,7 @@ impl ChatService {
                 continue;
             };
             // Decrypt first: the owners of an erased attachment cannot be determined.
+            let stored = Permitted::for_write(stored);
             *size = self.size(&cached.id, id, &stored)?;
             let owners = self.gate.owners(tenant, ownership, &part.about).await?;
             if !owners.admit(ownership, &stored.keys.owners(), stored.row.message.is_some()) {
@@ -133,7 +135,7 @@ impl ChatService {
         &self,
         conversation: &ConversationId,
         id: &AttachmentId,
-        stored: &StoredAttachment,
+        stored: &Permitted<StoredAttachment>,
     ) -> ApiResult<u64> {
         let last = stored.row.chunks.saturating_sub(1);
         let content = self.decrypt_chunk(conversation, id, last, stored)?;
@@ -146,7 +148,7 @@ impl ChatService {
         conversation: &ConversationId,
         id: &AttachmentId,
         number: u32,
-        stored: &StoredAttachment,
+        stored: &Permitted<StoredAttachment>,
     ) -> ApiResult<SecretBytes> {
         let group = self.context.groups.of(conversation);
         let chunk = group.with_view(|view| data::chunk(view, conversation, id, number))??;

@@ -22,6 +22,7 @@ use crate::chat::rejection::rejection_error;
 use crate::chat::service::CAPACITY_TIMEOUT;
 use crate::chat::{ChatService, MessageRef, Person, Reader, with_nonces};
 use crate::gate::ownership::Writer;
+use crate::gate::permitted::Permitted;
 use crate::groups::SubmitError;
 
 /// The header of an upload, already validated against the limits.
@@ -222,7 +223,7 @@ impl Upload {
         let (conversation, id) = (&self.conversation, &self.id);
         let group = self.chat.context.groups.of(conversation);
         let existing = group.with_view(|view| stored(view, conversation, id))??;
-        let existing = existing.ok_or_else(upload_gone)?;
+        let existing = Permitted::for_write(existing.ok_or_else(upload_gone)?);
         let content = self
             .chat
             .decrypt_chunk(conversation, id, self.number, &existing)?;
@@ -244,7 +245,7 @@ impl Upload {
         let (groups, asked) = (&self.chat.context.groups, Instant::now());
         let turn = groups.pacer.admit().await;
         let deadline = deadline + asked.elapsed();
-        self.chat.gate.permit_read(&self.purpose.0, &self.purpose.1)?;
+        self.chat.gate.check_purpose(&self.purpose.0, &self.purpose.1)?;
         let operation = self.operation()?;
         let submitted = groups
             .submit_bulk(&self.conversation, operation, deadline)

@@ -18,6 +18,7 @@ use crate::chat::read::page_of;
 use crate::chat::rejection::{no_such_message, rejection_error};
 use crate::chat::{Caller, ChatService, ConversationName, MessageRef, Person, Reader};
 use crate::gate::ownership::Writer;
+use crate::gate::permitted::Permitted;
 use crate::rights::holds::held;
 use crate::rights::permit::{self, Refusal};
 
@@ -130,7 +131,7 @@ impl ChatService {
         for _ in 0..ATTEMPTS {
             let cached = self.accessible(tenant_id, &Reader::Tenant, name, purpose).await?;
             if input.author.is_some() {
-                self.gate.permit_read(&cached, purpose)?;
+                self.gate.check_purpose(&cached, purpose)?;
             }
             let target = self.edit_target(&cached.id, message)?;
             let tenant = self.context.known_tenant(tenant_id).await?;
@@ -293,7 +294,7 @@ impl ChatService {
         let Some((applied_edit, page)) = entry else {
             return Ok(None);
         };
-        let now = self.original_result(conversation, page)?;
+        let now = self.original_result(conversation, &Permitted::for_write(page))?;
         let is_last = now.view.revision_state.edits() == applied_edit.number;
         let is_same = applied_edit.seq == edit_target.seq
             && input.author.iter().all(|author| now.is_by(author))

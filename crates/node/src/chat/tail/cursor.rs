@@ -26,8 +26,6 @@ pub(super) const FRAME_BYTES: usize = 256;
 
 pub(super) struct Cursor {
     pub(super) subscription: Arc<Subscription>,
-    /// The reader's participant number, unless it may read the whole tenant.
-    pub(super) member: Option<u32>,
     /// The last message that was sent, as the reader numbers it.
     pub(super) last: Seq,
     /// The last message revision that was sent or skipped. A revision is skipped if its message is sent
@@ -73,13 +71,13 @@ impl Cursor {
 
     /// Reads one batch of what is new. Revisions precede new messages and the close event.
     pub(super) fn read(&self, subscriber: &Subscriber) -> ApiResult<Option<Unsent>> {
-        let id = &self.watched().conversation.id;
+        let id = &self.watched().conversation().id;
         subscriber.chat.context.groups.of(id).with_view(|view| {
             let Some(head) = data::head(view, id)? else {
                 return Ok(None);
             };
-            let sight = Sight::read(view, id, &subscriber.reader)?;
-            sight.admit(self.member)?;
+            let sight = Sight::read(view, id, self.watched().read.viewer())?;
+            sight.admit()?;
             if head.revisions > self.revision {
                 return Ok(Some(revised(view, (id, &sight), self.revision, self.last)?));
             }
@@ -103,10 +101,10 @@ impl Cursor {
         subscriber: &Subscriber,
         notice: TypingNotice,
     ) -> ApiResult<Option<Unsent>> {
-        let id = &self.watched().conversation.id;
+        let id = &self.watched().conversation().id;
         let group = subscriber.chat.context.groups.of(id);
         let row = group.with_view(|view| {
-            Sight::read(view, id, &subscriber.reader)?.admit(self.member)?;
+            Sight::read(view, id, self.watched().read.viewer())?.admit()?;
             ApiResult::Ok(data::participant(view, id, notice.participant)?)
         })??;
         Ok(row.map(|row| Unsent::Typing(row, notice.active)))
@@ -143,19 +141,23 @@ impl Cursor {
                 self.revision = last;
                 self.subscription.signal.wake();
             }
-            Unsent::Typing(row, active) if !self.watched().conceals(row.kid)? => {
-                let id = &self.watched().conversation.id;
-                let participant = subscriber.chat.cipher.decrypt_participant(id, &row)?;
-                emit(TailEvent::Typing(participant, active), self.position(subscriber)?);
+            Unsent::Typing(row, active) => {
+                let (chat, read) = (&subscriber.chat, &self.watched().read);
+                if let Some(row) = chat.gate.permit_reference(read, row)? {
+                    let participant = chat.cipher.decrypt_participant(&read.conversation().id, &row)?;
+                    emit(TailEvent::Typing(participant, active), self.position(subscriber)?);
+                }
             }
-            Unsent::Typing(..) => {}
             Unsent::Closed(time) => emit(TailEvent::Closed(time), self.position(subscriber)?),
         }
         Ok(())
     }
 
-    pub(super) fn position(&self, Subscriber { chat, reader, .. }: &Subscriber) -> ApiResult<Position> {
-        chat.position(chat.position_seq(reader, self.last)?, self.revision)
+    pub(super) fn position(&self, Subscriber { chat, .. }: &Subscriber) -> ApiResult<Position> {
+        chat.position(
+            chat.position_seq(self.watched().read.viewer(), self.last)?,
+            self.revision,
+        )
     }
 }
 

@@ -276,7 +276,10 @@ impl Feed {
             Ok(position) => position,
             Err(error) => return self.queued.push(Queued::Refused(id, error)),
         };
-        let (chat, conversation) = (&self.subscriber.chat, cursor.subscription.watched.conversation.id);
+        let (chat, conversation) = (
+            &self.subscriber.chat,
+            cursor.subscription.watched.conversation().id,
+        );
         let mut leader = (!self.is_single)
             .then(|| chat.leader_hint(&conversation))
             .flatten();

@@ -13,11 +13,11 @@ use futures::stream::{BoxStream, Stream, StreamExt as _};
 
 use super::hub::Hub;
 use super::inbox::Signal;
-use crate::accountability::ledger::buffer::Object;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::ChatService;
 use crate::chat::cache::CachedConversation;
 use crate::chat::decrypt::{EncryptedPage, MessageView};
+use crate::gate::permitted_read::PermittedRead;
 use crate::groups::Groups;
 use crate::identity::caller::Caller;
 use crate::rights::cache::RuleCache;
@@ -75,9 +75,7 @@ impl Checked {
 /// A conversation that a stream serves.
 pub(super) struct Watched {
     chat: Arc<ChatService>,
-    pub(super) conversation: Arc<CachedConversation>,
-    /// The index of the read's purpose among the conversation's.
-    purpose: u8,
+    pub(super) read: PermittedRead,
 }
 
 /// Watches the keys of one conversation for a download.
@@ -85,12 +83,13 @@ pub(crate) struct ErasureGuard(Watched, Checked);
 
 impl ErasureGuard {
     /// Starts watching from now. Call this before decrypting anything for the stream.
-    pub(crate) fn new(
-        chat: Arc<ChatService>,
-        conversation: Arc<CachedConversation>,
-        purpose: &str,
-    ) -> ApiResult<Self> {
-        Watched::start(chat, conversation, purpose).map(|(watched, checked)| Self(watched, checked))
+    pub(crate) fn new(chat: Arc<ChatService>, read: PermittedRead) -> ApiResult<Self> {
+        Watched::start(chat, read).map(|(watched, checked)| Self(watched, checked))
+    }
+
+    /// The read that the stream serves.
+    pub(crate) fn read(&self) -> &PermittedRead {
+        &self.0.read
     }
 
     /// Wraps a stream so that it drops content decrypted before a fence.
@@ -112,22 +111,19 @@ impl ErasureGuard {
 
 impl Watched {
     /// Starts watching from now. Call this before decrypting anything for the stream.
-    pub(super) fn start(
-        chat: Arc<ChatService>,
-        conversation: Arc<CachedConversation>,
-        purpose: &str,
-    ) -> ApiResult<(Self, Checked)> {
+    pub(super) fn start(chat: Arc<ChatService>, read: PermittedRead) -> ApiResult<(Self, Checked)> {
         let checked = Checked::now(&chat.hub, &chat.context.groups, &chat.gate.cache)?;
-        let watched = Self {
-            purpose: conversation.purpose(purpose)?,
-            conversation,
-            chat,
-        };
-        Ok((watched, checked))
+        Ok((Self { chat, read }, checked))
     }
 
-    fn purpose(&self) -> &str {
-        self.conversation.purpose_name(self.purpose)
+    pub(super) fn conversation(&self) -> &CachedConversation {
+        self.read.conversation()
+    }
+
+    fn check_purpose(&self) -> ApiResult<()> {
+        self.chat
+            .gate
+            .check_purpose(self.conversation(), self.read.purpose())
     }
 
     /// Like [`check`](Self::check), but skips the changes that the screen found to be unrelated.
@@ -172,11 +168,11 @@ impl Watched {
             return Ok(());
         }
         checked.rule_change = last;
-        self.chat.gate.permit_read(&self.conversation, self.purpose())?;
+        self.check_purpose()?;
         if last.saturating_sub(before) > LOOKUPS_MAX as u64 && !self.any_key_withholds(0)? {
             return Ok(());
         }
-        let (id, groups) = (self.conversation.id, &self.chat.context.groups);
+        let (id, groups) = (self.conversation().id, &self.chat.context.groups);
         let is_affected = match groups
             .control()
             .with_view(|view| control::rule_changes(view, before))??
@@ -206,7 +202,7 @@ impl Watched {
     /// Returns whether the status of any of these people withholds data and was written after a control group
     /// index.
     fn any_withholds(&self, kids: impl IntoIterator<Item = Kid>, control_index: u64) -> ApiResult<bool> {
-        let rules = self.chat.gate.rules(self.conversation.tenant())?;
+        let rules = self.chat.gate.rules(self.conversation().tenant())?;
         for kid in kids {
             let status = self.chat.gate.status(&rules, kid)?;
             if status.is_some_and(|it| it.written.index > control_index && permit::withholds_any(&it.status))
@@ -219,13 +215,13 @@ impl Watched {
 
     /// Returns whether any of the conversation was, or may have been, withheld after a control group index.
     pub(super) fn withheld_after(&self, control_index: u64) -> ApiResult<bool> {
-        Ok(self.chat.gate.rules(self.conversation.tenant())?.is_active
+        Ok(self.chat.gate.rules(self.conversation().tenant())?.is_active
             && self.any_key_withholds(control_index)?)
     }
 
     /// Like [`Self::any_withholds`], for all people of the conversation. True if they cannot be listed.
     fn any_key_withholds(&self, control_index: u64) -> ApiResult<bool> {
-        let id = self.conversation.id;
+        let id = self.conversation().id;
         let kids = self
             .chat
             .context
@@ -238,30 +234,17 @@ impl Watched {
     /// Decrypts what the policy permits of a page. Pass the control barrier first.
     pub(super) async fn decrypt(
         &self,
-        mut page: EncryptedPage,
+        page: EncryptedPage,
         tenant: &TenantId,
         caller: &Caller,
     ) -> ApiResult<Vec<MessageView>> {
-        let object = Object::Conversation(self.conversation.id);
         let visit = self
             .chat
             .ledger
-            .visit(tenant, caller, object, self.purpose())
+            .visit_conversation(tenant, caller, &self.read)
             .await?;
-        self.chat.gate.permit_read(&self.conversation, self.purpose())?;
-        self.chat
-            .gate
-            .withhold(&self.conversation, self.purpose(), &mut page)?;
-        self.chat
-            .ledger
-            .note_page(visit.as_ref(), &self.conversation, &page)?;
-        self.chat.cipher.decrypt_page(&self.conversation.id, page)
-    }
-
-    /// Returns whether a participant's reference must not be served.
-    pub(super) fn conceals(&self, kid: Kid) -> ApiResult<bool> {
-        let rules = self.chat.gate.rules(self.conversation.tenant())?;
-        self.chat.gate.is_concealed(&rules, kid, Some(self.purpose()))
+        self.check_purpose()?;
+        self.chat.serve_page(&self.read, visit.as_ref(), page)
     }
 
     /// Returns whether a key that encrypts any of the conversation was fenced since the last call.
@@ -285,7 +268,7 @@ impl Watched {
     }
 
     fn uses_any_key(&self, fences: &[FencedKey]) -> ApiResult<bool> {
-        let (id, common_keys) = (self.conversation.id, self.common_keys());
+        let (id, common_keys) = (self.conversation().id, self.common_keys());
         if fences.iter().any(|fence| common_keys.contains(&fence.kid)) {
             return Ok(true);
         }
@@ -308,16 +291,16 @@ impl Watched {
     /// Returns the keys that all of the conversation's content needs, regardless of author.
     fn common_keys(&self) -> [Kid; 3] {
         [
-            self.conversation.id.kid(),
-            self.conversation.principal,
-            self.conversation.tenant(),
+            self.conversation().id.kid(),
+            self.conversation().principal,
+            self.conversation().tenant(),
         ]
     }
 
     /// Returns whether any of the conversation was, or may have been, encrypted under a key whose state
     /// matches.
     fn has_key_where(&self, predicate: impl Fn(&KeyStateRow) -> bool) -> ApiResult<bool> {
-        let id = self.conversation.id;
+        let id = self.conversation().id;
         let group = self.chat.context.groups.of(&id);
         let Some(mut kids) = group.with_view(|view| conversation_keys(view, &id))?? else {
             return Ok(true);

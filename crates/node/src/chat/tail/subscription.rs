@@ -127,21 +127,20 @@ impl Subscriber {
             chat, tenant, reader, ..
         } = self;
         let permit = chat.context.tails.acquire(tenant, reader)?;
-        let cached = chat
+        let read = chat
             .readable(tenant, reader, &request.name, &request.purpose)
             .await?;
-        let (conversation, signal) = (cached.id, self.inbox.signal(id));
+        let (conversation, viewer, signal) = (read.conversation().id, read.viewer(), self.inbox.signal(id));
         let listener = chat
             .hub
-            .listen(conversation, cached.tenant(), Arc::clone(&signal));
-        let member = chat.streaming_member(tenant, reader, &conversation).await?;
-        let read = |view: &dyn StateView| {
+            .listen(conversation, read.conversation().tenant(), Arc::clone(&signal));
+        let state = |view: &dyn StateView| {
             Ok::<_, Fault>((
                 data::head(view, &conversation)?,
-                Sight::read(view, &conversation, reader)?,
+                Sight::read(view, &conversation, viewer)?,
             ))
         };
-        let (head, sight) = chat.context.groups.of(&conversation).with_view(read)??;
+        let (head, sight) = chat.context.groups.of(&conversation).with_view(state)??;
         let revisions = head.as_ref().map_or(0, |head| head.revisions);
         let head = sight.shown(head.map_or(Seq(0), |head| head.last_seq));
         let (last, position) = match request.start {
@@ -158,7 +157,7 @@ impl Subscriber {
                 (resumed.seq, Some(resumed))
             }
         };
-        let (watched, checked) = Watched::start(Arc::clone(chat), cached, &request.purpose)?;
+        let (watched, checked) = Watched::start(Arc::clone(chat), read)?;
         let mut first = vec![TailEvent::Heartbeat];
         if let Some(at) = position {
             if watched.erased_after(at.control_index)? {
@@ -177,7 +176,6 @@ impl Subscriber {
                 state: Mutex::new(State::Open(checked)),
                 _permit: permit,
             }),
-            member,
             last,
             revision: position.map_or(revisions, |at| at.revision),
             _listener: listener,

@@ -14,7 +14,7 @@ use super::stream::{Export, ExportItem};
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::attachment::send::{self, CHUNK_BYTES};
 use crate::chat::{MaybeErased, MessageView, PartContent, PartView, ParticipantView, scan};
-use crate::identity::caller::Reader;
+use crate::gate::permitted::Permitted;
 use crate::rights::permit;
 
 /// Number of uploads read per batch.
@@ -51,26 +51,27 @@ impl Export {
     }
 
     async fn send_conversation(&mut self, id: &ConversationId) -> ApiResult<()> {
-        let (rows, own) = (self.rights.chat.rows(id)?, Arc::clone(&self.own));
+        let (mut rows, own) = (self.rights.chat.rows(id)?, Arc::clone(&self.own));
         let (row, people) = (
-            rows.0.clone(),
-            rows.2.iter().map(|row| row.kid).collect::<Vec<_>>(),
+            rows.row.clone(),
+            rows.participants.iter().map(|row| row.kid).collect::<Vec<_>>(),
         );
         let scope = Scope {
             own: &own,
             profile: row.profile,
-            is_whole: Scope::is_about(&own, row.profile, &rows.2),
+            is_whole: Scope::is_about(&own, row.profile, &rows.participants),
             is_portable: self.is_portable,
         };
         if !people.iter().any(|kid| own.contains(kid)) && !self.is_named_visibly(id)? {
             return Ok(());
         }
-        let mut view = self.rights.chat.decrypt_conversation(id, rows)?;
-        if !scope.is_whole {
-            (view.naming, view.withheld) = (MaybeErased::Erased, true);
-        }
-        self.rights.chat.add_desk(&mut view, &self.reader)?;
-        self.rights.chat.add_read_markers(&mut view, &self.reader)?;
+        rows.is_withheld = !scope.is_whole;
+        let mut view = self
+            .rights
+            .chat
+            .decrypt_view(&Permitted::for_subject_export(rows), self.viewer)?;
+        view.withheld = !scope.is_whole;
+        self.rights.chat.add_read_markers(&mut view, self.viewer)?;
         let is_own = |at: &usize| people.get(*at).is_some_and(|kid| own.contains(kid));
         view.desk.read_markers.retain(|(at, _)| is_own(at));
         view.desk.assignee = view.desk.assignee.filter(|at| scope.is_whole || is_own(at));
@@ -88,7 +89,7 @@ impl Export {
             after = last;
         }
         // An upload may be meant for a note.
-        match self.is_portable || self.reader != Reader::Tenant {
+        match self.is_portable || self.viewer.is_visitor {
             true => Ok(()),
             false => self.send_uploads(id).await,
         }
@@ -96,12 +97,12 @@ impl Export {
 
     /// Whether the reader may learn that a conversation is about the person. A visitor may not if only notes are.
     fn is_named_visibly(&self, id: &ConversationId) -> ApiResult<bool> {
-        if self.reader == Reader::Tenant {
+        if !self.viewer.is_visitor {
             return Ok(true);
         }
         let mut after = Seq(0);
         loop {
-            let page = scan::messages_after(&self.rights.context.groups, id, &self.reader, after)?;
+            let page = scan::messages_after(&self.rights.context.groups, id, self.viewer, after)?;
             let Some((last, _)) = page.messages.last() else {
                 return Ok(false);
             };
@@ -125,7 +126,7 @@ impl Export {
         after: Seq,
     ) -> ApiResult<Option<Seq>> {
         let rights = Arc::clone(&self.rights);
-        let page = scan::messages_after(&rights.context.groups, id, &self.reader, after)?;
+        let page = scan::messages_after(&rights.context.groups, id, self.viewer, after)?;
         let Some((last, _)) = page.messages.last() else {
             return Ok(None);
         };
@@ -154,8 +155,11 @@ impl Export {
             }
         }
         let (keys, sent): (Arc<[Kid]>, u64) = (keys.into_iter().collect(), self.summary.messages);
-        for (mut message, (number, is_covered, is_blocked)) in
-            rights.cipher.decrypt_page(id, page)?.into_iter().zip(facts)
+        for (mut message, (number, is_covered, is_blocked)) in rights
+            .cipher
+            .decrypt_page(id, &Permitted::for_subject_export(page))?
+            .into_iter()
+            .zip(facts)
         {
             let author = authors
                 .get(&number)
@@ -305,7 +309,7 @@ impl Export {
             .groups
             .of(conversation)
             .with_view(|view| send::stored(view, conversation, &id))??;
-        let stored = stored.ok_or_else(ApiError::erased)?;
+        let stored = Permitted::for_subject_export(stored.ok_or_else(ApiError::erased)?);
         let keys = stored.keys.refs.as_slice().iter().map(|key| key.kid).collect();
         rights.context.keys.barrier().await?;
         let attachment = Attachment {

@@ -7,6 +7,7 @@ use prost::Message;
 
 use super::stream::{Export, ExportItem};
 use crate::api_error::ApiResult;
+use crate::gate::permitted::Permitted;
 use crate::records::Opened;
 
 /// Number of records read per batch.
@@ -82,7 +83,10 @@ impl Export {
         item: impl Fn(Opened<T>) -> ApiResult<Option<Item>>,
     ) -> ApiResult<()> {
         for kid in self.own.iter() {
-            let (prefix, mut after) = (RecordName::new(collection, *kid, []), None);
+            let (prefix, mut after) = (
+                Permitted::for_subject_export(RecordName::new(collection, *kid, [])),
+                None,
+            );
             while !self
                 .rights
                 .context
@@ -91,11 +95,11 @@ impl Export {
                 .is_empty()
             {
                 self.rights.context.keys.barrier().await?;
-                let (page, last) = self
-                    .rights
-                    .context
-                    .records()
-                    .page::<T>(&prefix, after.as_ref(), PAGE)?;
+                let (page, last) =
+                    self.rights
+                        .context
+                        .records()
+                        .page_permitted::<T>(&prefix, after.as_ref(), PAGE)?;
                 for record in page {
                     let keys = record.refs.as_slice().iter().map(|key| key.kid).collect();
                     if let Some(item) = item(record)? {

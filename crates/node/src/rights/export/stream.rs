@@ -12,6 +12,7 @@ use tokio::sync::mpsc;
 use crate::accountability::ledger::buffer::Object;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::{ConversationView, MessageView};
+use crate::gate::participation::Viewer;
 use crate::gate::subject::Subject;
 use crate::identity::caller::{Caller, Reader};
 use crate::records::retry_conflicts;
@@ -43,7 +44,7 @@ pub(super) struct Export {
     pub(super) rules: Arc<Rules>,
     pub(super) is_portable: bool,
     /// Who asks. A visitor's own token gets no private note.
-    pub(super) reader: Reader,
+    pub(super) viewer: Viewer,
     pub(super) summary: ExportSummary,
     out: mpsc::Sender<Keyed>,
 }
@@ -84,7 +85,10 @@ impl RightsService {
             own: Arc::clone(&own),
             rules,
             is_portable: request.portable,
-            reader: caller.reader()?,
+            viewer: match caller.reader()? {
+                Reader::Tenant => Viewer::TENANT,
+                Reader::Participant(_) | Reader::Visitor(_) => Viewer::SUBJECT,
+            },
             summary: ExportSummary::default(),
             out,
         };

@@ -1,0 +1,210 @@
+//! Decides which pieces of a readable conversation are served. A refusal for one of its other owners withholds
+//! that owner's parts.
+
+use eunoe_core::data::{MessageRow, ParticipantKind, ParticipantRow};
+use eunoe_core::record::RecordName;
+use eunoe_types::Kid;
+
+use super::PolicyGate;
+use super::permitted::Permitted;
+use super::permitted_read::{Content, PermittedRead};
+use crate::api_error::ApiResult;
+use crate::chat::attachment::send::StoredAttachment;
+use crate::chat::cache::CachedConversation;
+use crate::chat::decrypt::{EncryptedPage, EncryptedView, SectionKind};
+use crate::chat::desk_state::details_name;
+use crate::rights::permit::{self, Involvement, Refusal, Rules};
+
+impl Permitted<EncryptedView> {
+    /// Returns the name of the conversation's labels and fields. They are served only with its title.
+    pub(crate) fn details(&self) -> Option<Permitted<RecordName>> {
+        (!self.is_withheld).then(|| Permitted(details_name(&self.id)))
+    }
+}
+
+impl PolicyGate {
+    /// Permits a page, without the sections and authors that must not be served.
+    pub(crate) fn permit_page(
+        &self,
+        read: &PermittedRead,
+        page: EncryptedPage,
+    ) -> ApiResult<Permitted<EncryptedPage>> {
+        self.withhold(read.conversation(), read.purpose(), page)
+    }
+
+    /// Permits comparing a stored message with a retry of it. Withheld content is not compared, because the
+    /// result would reveal it.
+    pub(crate) fn permit_comparison(
+        &self,
+        cached: &CachedConversation,
+        purpose: &str,
+        page: EncryptedPage,
+    ) -> ApiResult<Permitted<EncryptedPage>> {
+        self.withhold(cached, purpose, page)
+    }
+
+    /// Permits a conversation's title and participants, without those that must not be served.
+    pub(crate) fn permit_view(
+        &self,
+        read: &PermittedRead,
+        view: EncryptedView,
+    ) -> ApiResult<Permitted<EncryptedView>> {
+        self.conceal(read.conversation(), read.purpose(), view)
+    }
+
+    /// Permits the title and participants for the response to a change.
+    pub(crate) fn permit_changed_view(
+        &self,
+        cached: &CachedConversation,
+        view: EncryptedView,
+    ) -> ApiResult<Permitted<EncryptedView>> {
+        self.conceal(cached, "", view)
+    }
+
+    fn conceal(
+        &self,
+        cached: &CachedConversation,
+        purpose: &str,
+        mut view: EncryptedView,
+    ) -> ApiResult<Permitted<EncryptedView>> {
+        let rules = self.rules(cached.tenant())?;
+        if !rules.is_active {
+            return Ok(Permitted(view));
+        }
+        for (number, row) in (0..).zip(&view.participants) {
+            if self.is_concealed(&rules, row.kid, purpose)? {
+                view.concealed.push(number);
+            }
+        }
+        let served = self.served(cached)?.unwrap_or(cached.id.kid());
+        view.is_withheld = self.is_concealed(&rules, served, purpose)?;
+        Ok(Permitted(view))
+    }
+
+    /// Permits a participant's reference, unless it must not be served.
+    pub(crate) fn permit_reference(
+        &self,
+        read: &PermittedRead,
+        row: ParticipantRow,
+    ) -> ApiResult<Option<Permitted<ParticipantRow>>> {
+        let rules = self.rules(read.conversation.tenant())?;
+        Ok((!self.is_concealed(&rules, row.kid, read.purpose())?).then_some(Permitted(row)))
+    }
+
+    /// Permits the attachment of a message, unless the message is withheld.
+    pub(crate) fn permit_attachment(
+        &self,
+        read: &PermittedRead,
+        (message, author): (&MessageRow, &ParticipantRow),
+        stored: StoredAttachment,
+    ) -> ApiResult<Permitted<StoredAttachment>> {
+        let content = Content {
+            refs: &stored.keys.refs,
+            author: author.kid,
+            is_by_visitor: author.kind == ParticipantKind::Visitor,
+            purpose: message.purpose,
+        };
+        let rules = self.rules(read.conversation.tenant())?;
+        match self.refusal(&rules, read.conversation(), &content, read.purpose())? {
+            Some(refusal) => Err(refusal.into()),
+            None => Ok(Permitted(stored)),
+        }
+    }
+
+    /// Returns why content must not be served for a purpose, if it must not. Content that is erased is not
+    /// withheld.
+    pub(super) fn refusal(
+        &self,
+        rules: &Rules,
+        cached: &CachedConversation,
+        content: &Content<'_>,
+        purpose: &str,
+    ) -> ApiResult<Option<Refusal>> {
+        let stored_for = cached.purpose_name(content.purpose);
+        let mut refusal = None;
+        // Older content may lack the key of the person served or of a visitor who wrote it.
+        let served = self.served(cached)?;
+        let unkeyed = served
+            .into_iter()
+            .chain(content.is_by_visitor.then_some(content.author));
+        let unkeyed = unkeyed.filter(|kid| !content.refs.contains(*kid));
+        for owner in content.refs.owners().map(|key| key.kid).chain(unkeyed) {
+            let is_own = owner == content.author && (content.is_by_visitor || served.is_none());
+            let involvement = match is_own || Some(owner) == served {
+                true => Involvement::Owner,
+                false => Involvement::Mentioned,
+            };
+            let cached_status = self.status(rules, owner)?;
+            let status = cached_status.as_ref().map(|cached| &cached.status);
+            let is_obsolete = permit::is_obsolete(status, stored_for, content.refs);
+            let own = rules.permit(status, purpose, involvement).err();
+            refusal = refusal.or(own).or(is_obsolete.then_some(Refusal::PurposeEnded));
+        }
+        let keys = &self.context.keys;
+        // The purpose key of an ended purpose exists until the re-key, and so does the content.
+        let is_ending = |kid: &Kid| refusal == Some(Refusal::PurposeEnded) && keys.is_fenced(kid);
+        let exists = || {
+            let is_readable = keys.content_key(content.refs)?.is_some();
+            ApiResult::Ok(is_readable || content.refs.owners().any(|key| is_ending(&key.kid)))
+        };
+        Ok(if refusal.is_some() && exists()? {
+            refusal
+        } else {
+            None
+        })
+    }
+
+    /// Returns whether a person's reference must not be served.
+    fn is_concealed(&self, rules: &Rules, kid: Kid, purpose: &str) -> ApiResult<bool> {
+        let status = self.status(rules, kid)?;
+        let is_restricted = permit::is_restricted(status.as_ref().map(|cached| &cached.status));
+        let is_exempt = || rules.purpose(purpose).is_some_and(|it| it.restriction_exception);
+        Ok(rules.unconfirmed_since.is_some() || (is_restricted && !is_exempt()))
+    }
+
+    /// Marks the sections and authors of a page that must not be served for a purpose.
+    fn withhold(
+        &self,
+        cached: &CachedConversation,
+        purpose: &str,
+        mut page: EncryptedPage,
+    ) -> ApiResult<Permitted<EncryptedPage>> {
+        let rules = self.rules(cached.tenant())?;
+        if !rules.is_active {
+            return Ok(Permitted(page));
+        }
+        for (number, row) in &page.participants {
+            if self.is_concealed(&rules, row.kid, purpose)? {
+                page.concealed.push(*number);
+            }
+        }
+        // A page has few kinds of section, so each is checked once.
+        let mut checked: Vec<SectionKind> = Vec::new();
+        for (_, row) in &page.messages {
+            for section in &row.sections {
+                let kind = SectionKind::of(row, section);
+                if checked.iter().rev().any(|known| *known == kind) {
+                    continue;
+                }
+                checked.push(kind);
+                let (set, author) = (
+                    page.key_sets.get(&section.key_set),
+                    page.participants.get(&row.participant),
+                );
+                let Some((set, author)) = set.zip(author) else {
+                    continue;
+                };
+                let content = Content {
+                    refs: &set.refs,
+                    author: author.kid,
+                    is_by_visitor: author.kind == ParticipantKind::Visitor,
+                    purpose: row.purpose,
+                };
+                if self.refusal(&rules, cached, &content, purpose)?.is_some() {
+                    page.withheld.push(kind);
+                }
+            }
+        }
+        Ok(Permitted(page))
+    }
+}
