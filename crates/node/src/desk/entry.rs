@@ -186,7 +186,10 @@ impl DeskService {
         drop(tenant);
         let permitted = self.gate.permit_view(&read, rows)?;
         let conversation = self.chat.decrypt_view(&permitted, read.viewer())?;
-        if !filter.label.is_empty() && !conversation.desk.details.labels.contains(&filter.label) {
+        let is_assignee_concealed = assignee.is_some_and(|(number, _)| permitted.concealed.contains(&number));
+        if (!filter.label.is_empty() && !conversation.desk.details.labels.contains(&filter.label))
+            || (!filter.assignee.is_empty() && is_assignee_concealed)
+        {
             return Ok(None);
         }
         let visit = self

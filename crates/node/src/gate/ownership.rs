@@ -8,7 +8,7 @@ use eunoe_custody::Tenant;
 use eunoe_types::{Fault, KeyRefs, Kid, MessageId, limits};
 
 use super::PolicyGate;
-use super::permitted_read::Content;
+use super::permitted_read::{Content, ReadFor};
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Person;
 use crate::chat::cache::CachedConversation;
@@ -248,7 +248,10 @@ impl PolicyGate {
                     is_by_visitor,
                     purpose,
                 };
-                if self.refusal(&rules, cached, &content, name)?.is_some() {
+                if self
+                    .refusal(&rules, cached, &content, ReadFor::named(name))?
+                    .is_some()
+                {
                     return Ok(true);
                 }
             }

@@ -6,6 +6,7 @@ use eunoe_types::{KeyRefs, Kid};
 
 use super::participation::Viewer;
 use crate::chat::cache::CachedConversation;
+use crate::rights::permit::Rules;
 
 /// A reader may read a conversation for a purpose. The gate exchanges it for each [`Permitted`](super::permitted::Permitted) piece of that
 /// conversation, according to the rules at that time.
@@ -14,6 +15,33 @@ pub(crate) struct PermittedRead {
     pub(super) viewer: Viewer,
     /// The index of the purpose among the conversation's.
     pub(super) purpose: u8,
+    /// Whether the caller named the purpose.
+    pub(super) is_named: bool,
+}
+
+/// The purpose of a read.
+#[derive(Clone, Copy)]
+pub(super) struct ReadFor<'a> {
+    pub(super) purpose: &'a str,
+    /// Whether the caller named it. An exception to a restriction applies only then.
+    pub(super) is_named: bool,
+}
+
+impl<'a> ReadFor<'a> {
+    pub(super) fn named(purpose: &'a str) -> Self {
+        Self {
+            purpose,
+            is_named: true,
+        }
+    }
+
+    /// Whether the purpose continues under a restriction.
+    pub(super) fn is_exempt(self, rules: &Rules) -> bool {
+        self.is_named
+            && rules
+                .purpose(self.purpose)
+                .is_some_and(|it| it.restriction_exception)
+    }
 }
 
 impl PermittedRead {
@@ -27,6 +55,13 @@ impl PermittedRead {
 
     pub(crate) fn purpose(&self) -> &str {
         self.conversation.purpose_name(self.purpose)
+    }
+
+    pub(super) fn read_for(&self) -> ReadFor<'_> {
+        ReadFor {
+            purpose: self.purpose(),
+            is_named: self.is_named,
+        }
     }
 }
 

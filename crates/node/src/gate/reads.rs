@@ -15,7 +15,7 @@ use crate::chat::cache::{CachedConversation, conversation_not_found};
 use crate::chat::scan::served_person;
 use crate::identity::caller::Reader;
 use crate::rights::cache::CachedStatus;
-use crate::rights::permit::{Involvement, Refusal, Rules, is_permitted};
+use crate::rights::permit::{Involvement, Refusal, Rules, is_permitted, is_restricted};
 
 impl PolicyGate {
     /// Returns a tenant's rules, according to this node's state.
@@ -85,6 +85,7 @@ impl PolicyGate {
         let read = PermittedRead {
             viewer: viewer.ok_or_else(|| conversation_not_found("conversation"))?,
             purpose: conversation.purpose(purpose)?,
+            is_named: true,
             conversation,
         };
         self.check_purpose(&read.conversation, purpose)?;
@@ -92,7 +93,7 @@ impl PolicyGate {
     }
 
     /// Like [`permit_read`](Self::permit_read), for a call that omits what it may not serve. An empty purpose
-    /// stands for the conversation's first permitted one.
+    /// stands for the conversation's first permitted one, and for none if its person is restricted.
     pub(crate) fn read_if_permitted(
         &self,
         (tenant, reader): (&Tenant, &Reader),
@@ -102,18 +103,27 @@ impl PolicyGate {
         let Some(viewer) = self.viewer(tenant, reader, &conversation.id)? else {
             return Ok(None);
         };
+        let is_named = !purpose.is_empty();
+        if !is_named && self.is_about_restricted_person(&conversation)? {
+            return Ok(None);
+        }
         for (number, name) in (0..).zip(&conversation.purposes) {
-            if (purpose.is_empty() || name == purpose)
-                && is_permitted(self.check_purpose(&conversation, name))?
-            {
+            if (!is_named || name == purpose) && is_permitted(self.check_purpose(&conversation, name))? {
                 return Ok(Some(PermittedRead {
                     conversation,
                     viewer,
                     purpose: number,
+                    is_named,
                 }));
             }
         }
         Ok(None)
+    }
+
+    fn is_about_restricted_person(&self, conversation: &CachedConversation) -> ApiResult<bool> {
+        let (rules, served) = (self.rules(conversation.tenant())?, self.served(conversation)?);
+        let status = served.map_or(Ok(None), |kid| self.status(&rules, kid))?;
+        Ok(is_restricted(status.as_ref().map(|cached| &cached.status)))
     }
 
     /// Permits reading a person's records with this name or prefix for a purpose.

@@ -7,7 +7,7 @@ use eunoe_types::Kid;
 
 use super::PolicyGate;
 use super::permitted::Permitted;
-use super::permitted_read::{Content, PermittedRead};
+use super::permitted_read::{Content, PermittedRead, ReadFor};
 use crate::api_error::ApiResult;
 use crate::chat::attachment::send::StoredAttachment;
 use crate::chat::cache::CachedConversation;
@@ -29,7 +29,7 @@ impl PolicyGate {
         read: &PermittedRead,
         page: EncryptedPage,
     ) -> ApiResult<Permitted<EncryptedPage>> {
-        self.withhold(read.conversation(), read.purpose(), page)
+        self.withhold(read.conversation(), read.read_for(), page)
     }
 
     /// Permits comparing a stored message with a retry of it. Withheld content is not compared, because the
@@ -40,7 +40,7 @@ impl PolicyGate {
         purpose: &str,
         page: EncryptedPage,
     ) -> ApiResult<Permitted<EncryptedPage>> {
-        self.withhold(cached, purpose, page)
+        self.withhold(cached, ReadFor::named(purpose), page)
     }
 
     /// Permits a conversation's title and participants, without those that must not be served.
@@ -49,7 +49,7 @@ impl PolicyGate {
         read: &PermittedRead,
         view: EncryptedView,
     ) -> ApiResult<Permitted<EncryptedView>> {
-        self.conceal(read.conversation(), read.purpose(), view)
+        self.conceal(read.conversation(), read.read_for(), view)
     }
 
     /// Permits the title and participants for the response to a change.
@@ -58,13 +58,13 @@ impl PolicyGate {
         cached: &CachedConversation,
         view: EncryptedView,
     ) -> ApiResult<Permitted<EncryptedView>> {
-        self.conceal(cached, "", view)
+        self.conceal(cached, ReadFor::named(""), view)
     }
 
     fn conceal(
         &self,
         cached: &CachedConversation,
-        purpose: &str,
+        read: ReadFor<'_>,
         mut view: EncryptedView,
     ) -> ApiResult<Permitted<EncryptedView>> {
         let rules = self.rules(cached.tenant())?;
@@ -72,12 +72,12 @@ impl PolicyGate {
             return Ok(Permitted(view));
         }
         for (number, row) in (0..).zip(&view.participants) {
-            if self.is_concealed(&rules, row.kid, purpose)? {
+            if self.is_concealed(&rules, row.kid, read)? {
                 view.concealed.push(number);
             }
         }
         let served = self.served(cached)?.unwrap_or(cached.id.kid());
-        view.is_withheld = self.is_concealed(&rules, served, purpose)?;
+        view.is_withheld = self.is_concealed(&rules, served, read)?;
         Ok(Permitted(view))
     }
 
@@ -88,7 +88,7 @@ impl PolicyGate {
         row: ParticipantRow,
     ) -> ApiResult<Option<Permitted<ParticipantRow>>> {
         let rules = self.rules(read.conversation.tenant())?;
-        Ok((!self.is_concealed(&rules, row.kid, read.purpose())?).then_some(Permitted(row)))
+        Ok((!self.is_concealed(&rules, row.kid, read.read_for())?).then_some(Permitted(row)))
     }
 
     /// Permits the attachment of a message, unless the message is withheld.
@@ -105,7 +105,7 @@ impl PolicyGate {
             purpose: message.purpose,
         };
         let rules = self.rules(read.conversation.tenant())?;
-        match self.refusal(&rules, read.conversation(), &content, read.purpose())? {
+        match self.refusal(&rules, read.conversation(), &content, read.read_for())? {
             Some(refusal) => Err(refusal.into()),
             None => Ok(Permitted(stored)),
         }
@@ -118,7 +118,7 @@ impl PolicyGate {
         rules: &Rules,
         cached: &CachedConversation,
         content: &Content<'_>,
-        purpose: &str,
+        read: ReadFor<'_>,
     ) -> ApiResult<Option<Refusal>> {
         let stored_for = cached.purpose_name(content.purpose);
         let mut refusal = None;
@@ -137,7 +137,11 @@ impl PolicyGate {
             let cached_status = self.status(rules, owner)?;
             let status = cached_status.as_ref().map(|cached| &cached.status);
             let is_obsolete = permit::is_obsolete(status, stored_for, content.refs);
-            let own = rules.permit(status, purpose, involvement).err();
+            let is_restricted = permit::is_restricted(status) && !read.is_exempt(rules);
+            let own = rules
+                .permit(status, read.purpose, involvement)
+                .err()
+                .or(is_restricted.then_some(Refusal::Restricted));
             refusal = refusal.or(own).or(is_obsolete.then_some(Refusal::PurposeEnded));
         }
         let keys = &self.context.keys;
@@ -155,18 +159,17 @@ impl PolicyGate {
     }
 
     /// Returns whether a person's reference must not be served.
-    fn is_concealed(&self, rules: &Rules, kid: Kid, purpose: &str) -> ApiResult<bool> {
+    fn is_concealed(&self, rules: &Rules, kid: Kid, read: ReadFor<'_>) -> ApiResult<bool> {
         let status = self.status(rules, kid)?;
         let is_restricted = permit::is_restricted(status.as_ref().map(|cached| &cached.status));
-        let is_exempt = || rules.purpose(purpose).is_some_and(|it| it.restriction_exception);
-        Ok(rules.unconfirmed_since.is_some() || (is_restricted && !is_exempt()))
+        Ok(rules.unconfirmed_since.is_some() || (is_restricted && !read.is_exempt(rules)))
     }
 
     /// Marks the sections and authors of a page that must not be served for a purpose.
     fn withhold(
         &self,
         cached: &CachedConversation,
-        purpose: &str,
+        read: ReadFor<'_>,
         mut page: EncryptedPage,
     ) -> ApiResult<Permitted<EncryptedPage>> {
         let rules = self.rules(cached.tenant())?;
@@ -174,7 +177,7 @@ impl PolicyGate {
             return Ok(Permitted(page));
         }
         for (number, row) in &page.participants {
-            if self.is_concealed(&rules, row.kid, purpose)? {
+            if self.is_concealed(&rules, row.kid, read)? {
                 page.concealed.push(*number);
             }
         }
@@ -200,7 +203,7 @@ impl PolicyGate {
                     is_by_visitor: author.kind == ParticipantKind::Visitor,
                     purpose: row.purpose,
                 };
-                if self.refusal(&rules, cached, &content, purpose)?.is_some() {
+                if self.refusal(&rules, cached, &content, read)?.is_some() {
                     page.withheld.push(kind);
                 }
             }

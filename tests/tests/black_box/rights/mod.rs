@@ -4,6 +4,7 @@ mod attributes;
 mod cases;
 mod consent;
 mod export;
+mod gate;
 mod holds;
 mod linking;
 mod policy;
@@ -27,14 +28,27 @@ type Scenario<'a> = LocalBoxFuture<'a, ()>;
 async fn policies_consent_and_rights_bind_every_node() {
     let cluster = start(URGENT_REKEYS_ONLY).await;
     until_upgraded(&cluster).await;
-    let mut failed = Vec::new();
-    for (name, scenarios) in [
+    run(vec![
         ("policy", policy::scenarios(&cluster)),
         ("consent", consent::scenarios(&cluster)),
         ("restriction", restriction::scenarios(&cluster)),
         ("attributes", attributes::scenarios(&cluster)),
         ("linking", linking::scenarios(&cluster)),
-    ] {
+    ])
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rights_hold_in_combination() {
+    let cluster = start(URGENT_REKEYS_ONLY).await;
+    until_upgraded(&cluster).await;
+    run(vec![("gate", gate::scenarios(&cluster))]).await;
+}
+
+/// Runs the groups one after another, and the scenarios of each concurrently.
+async fn run(groups: Vec<(&str, Vec<Scenario<'_>>)>) {
+    let mut failed = Vec::new();
+    for (name, scenarios) in groups {
         // A failed scenario prints its panic and must not hide the others.
         let caught = scenarios
             .into_iter()

@@ -68,6 +68,13 @@ basis = "legitimate-interests"
 automated_decisions = true
 categories = ["messages"]
 
+[[purpose]]
+name = "claims"
+description = "Defending legal claims"
+basis = "legitimate-interests"
+restriction_exception = true
+categories = ["messages"]
+
 [[notice]]
 name = "site"
 purposes = ["tracking"]

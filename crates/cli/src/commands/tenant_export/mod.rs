@@ -2,6 +2,7 @@
 
 mod changes;
 mod destination;
+mod exceptions;
 mod line;
 mod reader;
 mod summary;
@@ -39,6 +40,7 @@ pub(crate) async fn run(global: &Global, arguments: ExportArgs) -> Result<(), Fa
     let mut export = Export {
         client,
         purpose: global.purposes.first().cloned(),
+        exempt: Vec::new(),
         format: global.output,
         destination: Destination::open(arguments.out.as_deref())?,
         summary: Summary::default(),
@@ -58,6 +60,8 @@ struct Export {
     client: Client,
     /// The only purpose to read for, if one was given.
     purpose: Option<String>,
+    /// The purposes that continue under a restriction, unless a purpose was given.
+    exempt: Vec<String>,
     format: Output,
     destination: Destination,
     summary: Summary,
@@ -65,6 +69,9 @@ struct Export {
 
 impl Export {
     async fn write_all(&mut self) -> Result<(), Failure> {
+        if self.purpose.is_none() {
+            self.exempt = exceptions::exempt_purposes(&self.client).await?;
+        }
         let filter = InboxFilter {
             purpose: self.purpose.clone().unwrap_or_default(),
             ..Default::default()
@@ -115,13 +122,27 @@ impl Export {
             Some(purpose) => std::slice::from_ref(purpose),
             None => purposes,
         };
-        let read = Box::pin(reader::read(&self.client, &self.destination, id, purposes)).await?;
+        let read = Box::pin(reader::read(
+            &self.client,
+            &self.destination,
+            id,
+            purposes,
+            &self.exempt,
+        ))
+        .await?;
         match read {
             Outcome::Line(line, counts) => {
                 self.summary.add(&counts);
                 return self.destination.write_line(&line);
             }
             Outcome::Unreadable => self.summary.unreadable += 1,
+            Outcome::NeedsException(purpose) => {
+                let warning = format!(
+                    "conversation {id} concerns a restricted person, and was left out; --purpose {purpose} reads it"
+                );
+                output::warn(self.format, &warning);
+                self.summary.unreadable += 1;
+            }
             Outcome::TooLarge => {
                 let warning = format!("conversation {id} is too large for an import, and was left out");
                 output::warn(self.format, &warning);

@@ -1,6 +1,6 @@
 //! Reads one conversation with its messages and attachments.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use eunoe_cli_common::failure::Failure;
 use eunoe_client::types::part::Content;
@@ -10,6 +10,7 @@ use eunoe_types::limits;
 use serde_json::{Value, json};
 
 use super::destination::Destination;
+use super::exceptions::any_restricted;
 use super::line::{Line, has_content};
 use super::summary::Counts;
 
@@ -30,25 +31,32 @@ pub(super) enum Outcome {
     Line(String, Counts),
     /// It was erased or became withheld after it was listed.
     Unreadable,
+    /// It concerns a restricted person, and can be read only for this purpose, which would not withhold their data.
+    NeedsException(String),
     /// It exceeds the longest line that an import accepts.
     TooLarge,
 }
 
-/// Reads a conversation for the first of `purposes` that is permitted.
+/// Reads a conversation for the first of `purposes` that is permitted. Those in `exempt` come last.
 pub(super) async fn read(
     client: &Client,
     destination: &Destination,
     id: &str,
     purposes: &[String],
+    exempt: &[String],
 ) -> Result<Outcome, Failure> {
+    let mut purposes: Vec<&String> = purposes.iter().collect();
+    purposes.sort_by_key(|purpose| exempt.contains(purpose));
     for purpose in purposes {
         let reader = Reader {
             client,
             destination,
             id,
             purpose,
+            is_exempt: exempt.contains(purpose),
         };
         match Box::pin(reader.conversation()).await {
+            Err(Failure::Client { error, .. }) if error.reason == "RESTRICTED" => break,
             Err(Failure::Client { error, .. }) if is_unreadable(&error) => {
                 destination.discard_attachments(id)?
             }
@@ -71,6 +79,8 @@ struct Reader<'a> {
     destination: &'a Destination,
     id: &'a str,
     purpose: &'a str,
+    /// Whether the nodes serve restricted people's data for the purpose, although the user did not name it.
+    is_exempt: bool,
 }
 
 impl Reader<'_> {
@@ -80,15 +90,23 @@ impl Reader<'_> {
         let Some(mut line) = Line::new(&conversation) else {
             return Ok(Outcome::Unreadable);
         };
+        let everyone = conversation
+            .participants
+            .iter()
+            .chain(&conversation.former_participants);
+        let mut people: BTreeSet<String> = everyone.map(|person| person.subject.clone()).collect();
         let mut pages = self.client.list_messages(MessageQuery {
             page_size: i32::try_from(limits::PAGE_MAX).unwrap_or(0),
             ..MessageQuery::all(name, self.purpose)
         });
-        while let Some(page) = pages.next_page().await? {
+        'pages: while let Some(page) = pages.next_page().await? {
             for message in page.messages {
                 // Later messages could contradict the participants and the state that were read.
                 if message.seq > conversation.head_seq {
-                    return Ok(finished(line));
+                    break 'pages;
+                }
+                if self.is_exempt {
+                    people.extend(message.parts.iter().flat_map(|part| part.about.clone()));
                 }
                 let files = Box::pin(self.attachments(&message)).await?;
                 line.add(&message, files);
@@ -97,7 +115,11 @@ impl Reader<'_> {
                 }
             }
         }
-        Ok(finished(line))
+        if self.is_exempt && any_restricted(self.client, people).await? {
+            return Ok(Outcome::NeedsException(self.purpose.to_owned()));
+        }
+        let (text, counts) = line.finish();
+        Ok(Outcome::Line(text, counts))
     }
 
     /// Stores a message's readable attachments, and describes each by the index of its part.
@@ -148,9 +170,4 @@ impl Reader<'_> {
             }
         }
     }
-}
-
-fn finished(line: Line) -> Outcome {
-    let (text, counts) = line.finish();
-    Outcome::Line(text, counts)
 }
