@@ -1,5 +1,7 @@
 //! Conversations: read, listed by participant, and closed.
 
+use std::sync::Arc;
+
 use eunoe_core::control;
 use eunoe_core::data::{self, ConversationState, Operation, Profile, Reply};
 use eunoe_proto::record::{ChangeKind, Details};
@@ -110,7 +112,7 @@ impl ChatService {
         let Reply::Closed { .. } = reply else {
             return Err(reply_error(&reply));
         };
-        self.view(&cached).await.map_err(ApiError::after_the_effect)
+        self.changed_view(tenant, caller, &cached, purpose).await
     }
 
     /// Lists the conversations that a subject participates in or that have parts about the subject, starting
@@ -181,13 +183,31 @@ impl ChatService {
         Ok(next)
     }
 
-    /// Returns a conversation's current state, for the response to the caller that changed it.
-    pub(crate) async fn view(&self, cached: &CachedConversation) -> ApiResult<ConversationView> {
-        self.context.barriers(&cached.id).await?;
-        self.decrypt_view(
-            &self.gate.permit_changed_view(cached, self.rows(&cached.id)?)?,
-            Viewer::TENANT,
-        )
+    /// Returns a conversation's current state, for the response to the caller that changed it. That is a read,
+    /// so all content is withheld if a read for the purpose would fail.
+    pub(crate) async fn changed_view(
+        &self,
+        tenant: &TenantId,
+        caller: &Caller,
+        cached: &Arc<CachedConversation>,
+        purpose: &str,
+    ) -> ApiResult<ConversationView> {
+        let view = async {
+            self.context.barriers(&cached.id).await?;
+            let keys = self.context.known_tenant(tenant).await?;
+            let read =
+                self.gate
+                    .read_if_permitted((&keys, &caller.reader()?), Arc::clone(cached), purpose)?;
+            drop(keys);
+            match read {
+                Some(read) => self.serve_view(tenant, caller, &read).await,
+                None => self.decrypt_view(
+                    &Permitted::without_content(self.rows(&cached.id)?),
+                    Viewer::TENANT,
+                ),
+            }
+        };
+        view.await.map_err(ApiError::after_the_effect)
     }
 
     /// Returns what a reader may see of a conversation, and notes the read in the ledger.

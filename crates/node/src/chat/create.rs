@@ -10,7 +10,7 @@ use super::cache::by_external_ref;
 use super::content::{Naming, ROW_CONVERSATION};
 use super::conversations::{ConversationView, reply_error};
 use super::rejection::rejection_error;
-use super::{ChatService, ParticipantView, Person};
+use super::{Caller, ChatService, ParticipantView, Person};
 use crate::api_error::{ApiError, ApiResult};
 use crate::rights::permit::{Involvement, Refusal};
 
@@ -63,15 +63,14 @@ impl ChatService {
     /// Creates a conversation or finds the existing one. Also returns whether it was created.
     pub async fn create_conversation(
         &self,
-        tenant: &TenantId,
+        tenant_id: &TenantId,
+        caller: &Caller,
         mut new: NewConversation,
     ) -> ApiResult<(ConversationView, bool)> {
-        self.context.quota.take(tenant, 1)?;
-        new.time = new
-            .time
-            .map(|time| self.date("create_time", Some(time)))
-            .transpose()?;
-        let tenant = self.context.keys.tenant(tenant).await?;
+        self.context.quota.take(tenant_id, 1)?;
+        let date = |time| self.date("create_time", Some(time));
+        new.time = new.time.map(date).transpose()?;
+        let tenant = self.context.keys.tenant(tenant_id).await?;
         let retention = self
             .retention
             .retention_class(&tenant, &new.retention_class)
@@ -96,7 +95,7 @@ impl ChatService {
         {
             drop(tenant);
             self.store_origin(tenant_kid, origin, &id).await?;
-            return Ok((self.view_of_existing(&id).await?, false));
+            return Ok((self.view_of_existing(tenant_id, caller, &id).await?, false));
         }
         // During an upgrade, a retry may reach a node that expects the first participant to be the principal.
         if found.first > 0 && (found.id.is_some() || self.context.records().are_supported().await?) {
@@ -128,20 +127,25 @@ impl ChatService {
         origin_stored.map_err(ApiError::after_the_effect)?;
         let view = match is_new {
             true => self.view_of_new(id, new, &encrypted).await,
-            false => self.view_of_existing(&id).await,
+            false => self.view_of_existing(tenant_id, caller, &id).await,
         };
         Ok((view.map_err(ApiError::after_the_effect)?, is_new))
     }
 
-    /// Returns the response to a repeated creation.
-    async fn view_of_existing(&self, id: &ConversationId) -> ApiResult<ConversationView> {
+    /// Returns the response to a repeated creation, which names no purpose to read for.
+    async fn view_of_existing(
+        &self,
+        tenant: &TenantId,
+        caller: &Caller,
+        id: &ConversationId,
+    ) -> ApiResult<ConversationView> {
         let view = async {
             let cached = self
                 .conversations
                 .cached(id)
                 .await?
                 .ok_or_else(ApiError::erased)?;
-            self.view(&cached).await
+            self.changed_view(tenant, caller, &cached, "").await
         };
         view.await.map_err(ApiError::after_the_effect)
     }
@@ -260,7 +264,7 @@ impl ChatService {
         Ok((operation, encrypted))
     }
 
-    /// Builds the view of a newly created conversation from the request, as [`Self::view`] would return it.
+    /// Builds the view of a newly created conversation from the request, as a read would return it.
     /// Fields encrypted under a key that has since been fenced are reported as erased.
     async fn view_of_new(
         &self,

@@ -56,9 +56,9 @@ impl DeskService {
 
     async fn changed(
         &self,
-        tenant: &TenantId,
+        (tenant, _, purpose): Target<'_>,
         caller: &Caller,
-        cached: &CachedConversation,
+        cached: &Arc<CachedConversation>,
         action: DeskAction<'_>,
     ) -> ApiResult<ConversationView> {
         self.ledger
@@ -73,7 +73,7 @@ impl DeskService {
                 .await
         };
         retry_conflicts(attempt).await?;
-        self.chat.view(cached).await.map_err(ApiError::after_the_effect)
+        self.chat.changed_view(tenant, caller, cached, purpose).await
     }
 
     /// Makes a closed conversation accept messages again.
@@ -84,7 +84,7 @@ impl DeskService {
     async fn try_reopen(&self, target: Target<'_>, caller: &Caller) -> ApiResult<ConversationView> {
         let cached = self.changeable(target, &Reader::Tenant, false).await?;
         let ConversationState::Closed(closed) = self.chat.rows(&cached.id)?.head.state else {
-            return self.chat.view(&cached).await;
+            return self.chat.changed_view(target.0, caller, &cached, target.2).await;
         };
         let (now, control) = (self.context.groups.clock().date()?, self.context.groups.control());
         // A shorter rule may take effect within the margin.
@@ -96,7 +96,7 @@ impl DeskService {
                 "the conversation's retention period after closing has ended",
             ));
         }
-        self.changed(target.0, caller, &cached, DeskAction::Reopen(closed))
+        self.changed(target, caller, &cached, DeskAction::Reopen(closed))
             .await
     }
 
@@ -111,7 +111,7 @@ impl DeskService {
         let kind = person.kind;
         let (kid, sealed) = self.joiner(target, &cached, ("participant", person)).await?;
         self.changed(
-            target.0,
+            target,
             caller,
             &cached,
             DeskAction::Add(NewParticipant {
@@ -148,7 +148,7 @@ impl DeskService {
             sealed,
         });
         self.changed(
-            target.0,
+            target,
             caller,
             &cached,
             DeskAction::Assign {
@@ -224,7 +224,7 @@ impl DeskService {
                 "must not be the person whom the conversation is about",
             ));
         }
-        self.changed(target.0, caller, &cached, DeskAction::Remove(kid))
+        self.changed(target, caller, &cached, DeskAction::Remove(kid))
             .await
     }
 

@@ -60,7 +60,7 @@ impl DeskService {
         change: &UpdateConversationRequest,
     ) -> ApiResult<ConversationView> {
         let cached = retry_conflicts(|| self.try_update(target, caller, change)).await?;
-        self.chat.view(&cached).await.map_err(ApiError::after_the_effect)
+        self.chat.changed_view(target.0, caller, &cached, target.2).await
     }
 
     async fn try_update(

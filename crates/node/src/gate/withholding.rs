@@ -1,7 +1,7 @@
 //! Decides which pieces of a readable conversation are served. A refusal for one of its other owners withholds
 //! that owner's parts.
 
-use eunoe_core::data::{MessageRow, ParticipantKind, ParticipantRow};
+use eunoe_core::data::{MessageRow, ParticipantKind, ParticipantRow, Profile};
 use eunoe_core::record::RecordName;
 use eunoe_types::Kid;
 
@@ -13,9 +13,16 @@ use crate::chat::attachment::send::StoredAttachment;
 use crate::chat::cache::CachedConversation;
 use crate::chat::decrypt::{EncryptedPage, EncryptedView, SectionKind};
 use crate::chat::desk_state::details_name;
-use crate::rights::permit::{self, Involvement, Refusal, Rules};
+use crate::rights::permit::{self, Involvement, Refusal, Rules, is_permitted};
 
 impl Permitted<EncryptedView> {
+    /// Withholds all content, which leaves what is stored unencrypted.
+    pub(crate) fn without_content(mut view: EncryptedView) -> Self {
+        view.is_withheld = true;
+        view.concealed = (0..).take(view.participants.len()).collect();
+        Self(view)
+    }
+
     /// Returns the name of the conversation's labels and fields. They are served only with its title.
     pub(crate) fn details(&self) -> Option<Permitted<RecordName>> {
         (!self.is_withheld).then(|| Permitted(details_name(&self.id)))
@@ -47,37 +54,20 @@ impl PolicyGate {
     pub(crate) fn permit_view(
         &self,
         read: &PermittedRead,
-        view: EncryptedView,
-    ) -> ApiResult<Permitted<EncryptedView>> {
-        self.conceal(read.conversation(), read.read_for(), view)
-    }
-
-    /// Permits the title and participants for the response to a change.
-    pub(crate) fn permit_changed_view(
-        &self,
-        cached: &CachedConversation,
-        view: EncryptedView,
-    ) -> ApiResult<Permitted<EncryptedView>> {
-        self.conceal(cached, ReadFor::named(""), view)
-    }
-
-    fn conceal(
-        &self,
-        cached: &CachedConversation,
-        read: ReadFor<'_>,
         mut view: EncryptedView,
     ) -> ApiResult<Permitted<EncryptedView>> {
+        let (cached, read) = (read.conversation(), read.read_for());
         let rules = self.rules(cached.tenant())?;
         if !rules.is_active {
             return Ok(Permitted(view));
         }
         for (number, row) in (0..).zip(&view.participants) {
-            if self.is_concealed(&rules, row.kid, read)? {
+            if self.is_concealed(&rules, (cached, row), read)? {
                 view.concealed.push(number);
             }
         }
-        let served = self.served(cached)?.unwrap_or(cached.id.kid());
-        view.is_withheld = self.is_concealed(&rules, served, read)?;
+        // The rules may have changed since the read was permitted.
+        view.is_withheld = !is_permitted(self.check_purpose(cached, read.purpose))?;
         Ok(Permitted(view))
     }
 
@@ -88,7 +78,10 @@ impl PolicyGate {
         row: ParticipantRow,
     ) -> ApiResult<Option<Permitted<ParticipantRow>>> {
         let rules = self.rules(read.conversation.tenant())?;
-        Ok((!self.is_concealed(&rules, row.kid, read.read_for())?).then_some(Permitted(row)))
+        Ok(
+            (!self.is_concealed(&rules, (read.conversation(), &row), read.read_for())?)
+                .then_some(Permitted(row)),
+        )
     }
 
     /// Permits the attachment of a message, unless the message is withheld.
@@ -158,11 +151,23 @@ impl PolicyGate {
         })
     }
 
-    /// Returns whether a person's reference must not be served.
-    fn is_concealed(&self, rules: &Rules, kid: Kid, read: ReadFor<'_>) -> ApiResult<bool> {
-        let status = self.status(rules, kid)?;
-        let is_restricted = permit::is_restricted(status.as_ref().map(|cached| &cached.status));
-        Ok(rules.unconfirmed_since.is_some() || (is_restricted && !read.is_exempt(rules)))
+    /// Returns whether a participant's reference must not be served. For staff, only a restriction counts, because
+    /// they own nothing of the conversation.
+    fn is_concealed(
+        &self,
+        rules: &Rules,
+        (cached, row): (&CachedConversation, &ParticipantRow),
+        read: ReadFor<'_>,
+    ) -> ApiResult<bool> {
+        let status = self.status(rules, row.kid)?;
+        let status = status.as_ref().map(|cached| &cached.status);
+        let is_owner = row.kind == ParticipantKind::Visitor || cached.profile == Profile::Peer;
+        Ok(rules.unconfirmed_since.is_some()
+            || (permit::is_restricted(status) && !read.is_exempt(rules))
+            || (is_owner
+                && rules
+                    .permit(status, read.purpose, Involvement::Mentioned)
+                    .is_err()))
     }
 
     /// Marks the sections and authors of a page that must not be served for a purpose.
@@ -177,7 +182,7 @@ impl PolicyGate {
             return Ok(Permitted(page));
         }
         for (number, row) in &page.participants {
-            if self.is_concealed(&rules, row.kid, read)? {
+            if self.is_concealed(&rules, (cached, row), read)? {
                 page.concealed.push(*number);
             }
         }

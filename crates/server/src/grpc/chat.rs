@@ -42,7 +42,10 @@ impl Chat {
         let new = input::new_conversation(request)?;
         // The cluster version only increases, so an origin that can be stored now is stored by the call.
         let origin_stored = !new.origin.is_empty() && self.service.stores_origins().await?;
-        let (view, created) = self.service.create_conversation(&tenant, new).await?;
+        let (view, created) = self
+            .service
+            .create_conversation(&tenant, &auth::accessor(&caller), new)
+            .await?;
         Ok(proto::CreateConversationResponse {
             conversation: Some(convert::conversation(view)),
             created,

@@ -7,7 +7,11 @@ use super::Scenario;
 use super::tenant::Tenant;
 
 pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
-    vec![an_exception_applies_only_if_the_caller_names_it(cluster).boxed_local()]
+    vec![
+        an_exception_applies_only_if_the_caller_names_it(cluster).boxed_local(),
+        the_response_to_a_change_is_a_read(cluster).boxed_local(),
+        an_objection_withholds_the_name_of_a_second_visitor(cluster).boxed_local(),
+    ]
 }
 
 /// Runs a command that must succeed, and returns all that it prints.
@@ -65,4 +69,57 @@ async fn an_exception_applies_only_if_the_caller_names_it(cluster: &Cluster) {
     let named = printed(&tenant, "export --purpose claims").await;
     assert_eq!(named.matches("SECRET").count(), 3, "{named}");
     assert_eq!(tenant.lines("inbox --purpose claims").await.len(), 4);
+}
+
+async fn the_response_to_a_change_is_a_read(cluster: &Cluster) {
+    let tenant = Tenant::with_policy(cluster, "changes").await;
+    let create = "conversation create --ref t1 --visitor SECRET-name --agent ida --title SECRET-title";
+    tenant.run(create).await;
+    let reads = async || {
+        let entries = tenant.lines("subject accesses SECRET-name").await;
+        entries
+            .iter()
+            .map(|it| it["reads"].as_u64().unwrap())
+            .sum::<u64>()
+    };
+    assert_eq!(reads().await, 0);
+    for line in ["conversation update --ref t1 --field iban=SECRET-field", create] {
+        assert!(printed(&tenant, line).await.contains("SECRET-title"), "{line}");
+    }
+    assert_eq!(reads().await, 2);
+
+    tenant.run("subject object SECRET-name --purpose support").await;
+    for change in ["assign --clear", "remove ida", "close"] {
+        let text = printed(&tenant, &format!("conversation {change} --ref t1")).await;
+        assert!(
+            !text.contains("SECRET") && text.contains("WITHHELD"),
+            "{change}: {text}"
+        );
+    }
+    assert_eq!(reads().await, 2);
+}
+
+async fn an_objection_withholds_the_name_of_a_second_visitor(cluster: &Cluster) {
+    let tenant = Tenant::with_policy(cluster, "second-name").await;
+    tenant
+        .run("conversation create --ref two --visitor anna --visitor bert")
+        .await;
+    tenant
+        .run("append --ref two --from visitor --author bert --text question")
+        .await;
+    tenant.run("subject object bert --purpose support").await;
+    for line in [
+        "conversation show --ref two",
+        "read --ref two",
+        "inbox",
+        "conversation close --ref two",
+    ] {
+        let text = printed(&tenant, line).await;
+        assert!(!text.contains("bert"), "{line}: {text}");
+    }
+    assert!(
+        printed(&tenant, "conversation show --ref two")
+            .await
+            .contains("anna")
+    );
 }

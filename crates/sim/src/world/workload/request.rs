@@ -112,7 +112,12 @@ impl Caller {
         let (tenant, new) = (names::tenant(create.tenant), names::conversation(&create));
         let result = self
             .call_services(node, move |services| {
-                boxed(async move { services.chat.create_conversation(&tenant, new).await })
+                boxed(async move {
+                    services
+                        .chat
+                        .create_conversation(&tenant, &caller::Caller::PLATFORM, new)
+                        .await
+                })
             })
             .await;
         let outcome = match &result {

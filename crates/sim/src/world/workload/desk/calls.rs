@@ -105,7 +105,9 @@ impl Ticket {
                     tenant: TENANT,
                     profile: Profile::Support(Person(self.number)),
                 });
-                Box::pin(services.chat.create_conversation(tenant, new)).await?.0
+                Box::pin(services.chat.create_conversation(tenant, by, new))
+                    .await?
+                    .0
             }
             Change::Write(who, text, time) => {
                 let message = MessageInput {

@@ -182,7 +182,14 @@ impl Case {
             retention_class: DEFAULT_CLASS.into(),
             origin: Vec::new(),
         };
-        self.chat = Some(services.chat.create_conversation(tenant, new).await?.0.id);
+        self.chat = Some(
+            services
+                .chat
+                .create_conversation(tenant, &eunoe_node::chat::Caller::PLATFORM, new)
+                .await?
+                .0
+                .id,
+        );
         Ok(())
     }
 
