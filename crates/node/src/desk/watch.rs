@@ -8,7 +8,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use eunoe_core::control;
-use eunoe_core::data::{self, ChangesAfter};
+use eunoe_core::data::{self, ChangesAfter, ParticipantKind};
 use eunoe_crypto::KeyKind;
 use eunoe_proto::desk::WatchInboxRequest;
 use eunoe_types::{ConversationId, DecodeError, Decoder, Encoder, Fault, Incarnation, Kid, TenantId, limits};
@@ -258,7 +258,7 @@ impl Watch {
             changes.reload = true;
             return Ok(());
         }
-        // An agent learns only of conversations in which they took part.
+        // An agent learns only of conversations in which they took part as staff.
         if let Reader::Participant(name) | Reader::Visitor(name) = &self.inbox.reader {
             let own = desk
                 .gate
@@ -268,7 +268,7 @@ impl Watch {
                 .rows(&id)?
                 .participants
                 .iter()
-                .all(|row| Some(row.kid) != own)
+                .all(|row| Some(row.kid) != own || row.kind == ParticipantKind::Visitor)
             {
                 return Ok(());
             }

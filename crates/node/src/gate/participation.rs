@@ -13,7 +13,8 @@ use crate::identity::caller::Reader;
 pub(crate) struct Viewer {
     /// The participant's number, if the reader's access ends with their removal.
     pub(crate) member: Option<u32>,
-    /// Whether notes, labels, fields and the assignee are hidden.
+    /// Whether notes, labels, fields and the assignee are hidden. A participant's kind decides, and not their
+    /// token's role: an agent can be the visitor of a ticket.
     pub(crate) is_visitor: bool,
 }
 
@@ -57,7 +58,7 @@ impl PolicyGate {
                 (is_visitor || !visitors_only) && !DeskOf(*id).run(view)?.removed.contains(&number);
             Ok::<_, Fault>(may_read.then_some(Viewer {
                 member: Some(number),
-                is_visitor: visitors_only,
+                is_visitor,
             }))
         })??)
     }

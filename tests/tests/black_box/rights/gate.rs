@@ -1,16 +1,19 @@
 //! Nothing is served past the policy gate. `security::blocked` covers every RPC, and these cover the commands.
 
+use eunoe_client::TailEvent;
+use eunoe_client::desk_types::{InboxFilter, ListInboxRequest};
 use eunoe_tests::cluster::Cluster;
 use futures::FutureExt as _;
 
 use super::Scenario;
-use super::tenant::Tenant;
+use super::tenant::{Tenant, caught_up, next_event};
 
 pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
     vec![
         an_exception_applies_only_if_the_caller_names_it(cluster).boxed_local(),
         the_response_to_a_change_is_a_read(cluster).boxed_local(),
         an_objection_withholds_the_name_of_a_second_visitor(cluster).boxed_local(),
+        an_agent_is_a_visitor_on_their_own_ticket(cluster).boxed_local(),
     ]
 }
 
@@ -122,4 +125,63 @@ async fn an_objection_withholds_the_name_of_a_second_visitor(cluster: &Cluster) 
             .await
             .contains("anna")
     );
+}
+
+async fn an_agent_is_a_visitor_on_their_own_ticket(cluster: &Cluster) {
+    let tenant = Tenant::new(cluster, "own-ticket");
+    tenant
+        .run("conversation create --ref own --visitor ida --agent hr")
+        .await;
+    tenant
+        .run("conversation create --ref work --visitor anna --agent ida")
+        .await;
+    let client = tenant.client_of("agent", "ida").await;
+    let filter = InboxFilter {
+        purpose: "support".into(),
+        ..Default::default()
+    };
+    let request = ListInboxRequest {
+        filter: Some(filter.clone()),
+        ..Default::default()
+    };
+    let start = client.list_inbox(request).await.unwrap().position;
+    let mut tail = caught_up(&client, "own", "support", 0).await;
+    tenant
+        .run("append --ref own --private --text remark-SECRET")
+        .await;
+    tenant.run("conversation update --ref own --label SECRET").await;
+    tenant
+        .run("append --ref own --from agent --text remark-public")
+        .await;
+    tenant
+        .run("append --ref work --private --text remark-internal")
+        .await;
+
+    let event = next_event(&mut tail).await;
+    assert!(matches!(event, Ok(TailEvent::Message(it)) if it.seq == 1 && !it.private));
+    let ida = tenant.token("agent", "ida").await;
+    tenant
+        .assert_texts(&format!("--ref own {ida}"), &["remark-public"])
+        .await;
+    for (line, served) in [
+        ("conversation show --ref own", "own"),
+        ("conversation list --subject ida", "own"),
+        ("search remark --ref own", "remark-public"),
+        ("search remark --subject ida", "remark-internal"),
+        ("inbox", "remark-internal"),
+    ] {
+        let text = printed(&tenant, &format!("{line} {ida}")).await;
+        assert!(
+            !text.contains("SECRET") && text.contains(served),
+            "{line}: {text}"
+        );
+    }
+    // An entry would reveal when a note was written.
+    let changes = client.watch_inbox(filter, start).next().await.unwrap().unwrap();
+    let references = changes
+        .entries
+        .into_iter()
+        .map(|it| it.conversation.unwrap().external_ref);
+    assert_eq!(references.collect::<Vec<_>>(), ["work"]);
+    assert!(changes.removed_ids.is_empty());
 }
