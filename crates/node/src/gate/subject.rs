@@ -100,6 +100,13 @@ impl PolicyGate {
         Ok(declared.ok_or(Refusal::PurposeUndeclared)?)
     }
 
+    /// Like [`declared`](Self::declared), for a call that ends a purpose. Its data may still be stored after the
+    /// policy has dropped it.
+    pub(crate) fn declared_or_removed(&self, tenant: Kid, name: &str) -> ApiResult<Purpose> {
+        let removed = self.rules(tenant)?.removed_purpose(name).cloned();
+        removed.map_or_else(|| self.declared(tenant, name), Ok)
+    }
+
     /// Returns the id of what a request creates. The same request id yields the same id.
     pub(crate) async fn id_for(
         &self,

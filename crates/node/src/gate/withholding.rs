@@ -114,7 +114,9 @@ impl PolicyGate {
         read: ReadFor<'_>,
     ) -> ApiResult<Option<Refusal>> {
         let stored_for = cached.purpose_name(content.purpose);
-        let mut refusal = None;
+        let mut refusal = rules
+            .removed_purpose(stored_for)
+            .map(|_| Refusal::PurposeUndeclared);
         // Older content may lack the key of the person served or of a visitor who wrote it.
         let served = self.served(cached)?;
         let unkeyed = served

@@ -88,6 +88,7 @@ impl RuleCache {
         let (read_at, stored, mut rules) = records.groups.control().with_view(|view| {
             let rules = Rules {
                 settings: Settings::default(),
+                settings_index: 0,
                 is_active: control::rights(view, &tenant)?.is_some(),
                 unconfirmed_since: control::unconfirmed_since(view, &tenant)?,
             };
@@ -95,7 +96,9 @@ impl RuleCache {
         })??;
         if let Some(stored) = stored {
             match records.open(name, stored)? {
-                Some(settings) => rules.settings = settings.value,
+                Some(settings) => {
+                    (rules.settings, rules.settings_index) = (settings.value, settings.written.index)
+                }
                 // The tenant is fenced. A cancellation makes the record readable again without changing it.
                 None => return Ok(Arc::new(rules)),
             }

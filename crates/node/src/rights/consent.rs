@@ -173,16 +173,7 @@ impl RightsService {
     ) -> ApiResult<(PurposeDecision, Cleanup)> {
         let subject = self.gate.known_subject(tenant, &request.subject).await?;
         let family = self.family(subject.tenant, &subject.kids)?;
-        let rules = self.gate.rules(subject.tenant)?;
-        // A consent can be withdrawn even if the policy no longer has its purpose.
-        let removed = rules
-            .settings
-            .removed_purposes
-            .iter()
-            .find(|it| it.name == request.purpose);
-        let purpose = removed
-            .cloned()
-            .map_or_else(|| self.gate.declared(subject.tenant, &request.purpose), Ok)?;
+        let purpose = self.gate.declared_or_removed(subject.tenant, &request.purpose)?;
         if !is_based_on_consent(&purpose) {
             return Err(not_based_on_consent());
         }

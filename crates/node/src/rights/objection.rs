@@ -40,7 +40,7 @@ impl RightsService {
         caller: &Caller,
     ) -> ApiResult<(PurposeDecision, Cleanup)> {
         let subject = self.gate.known_subject(tenant, &request.subject).await?;
-        let purpose = self.gate.declared(subject.tenant, &request.purpose)?;
+        let purpose = self.gate.declared_or_removed(subject.tenant, &request.purpose)?;
         let mut family = self.family(subject.tenant, &subject.kids)?;
         let known = family.decision(&purpose.name);
         let has_ended = known.as_ref().is_some_and(|known| permit::ends(known.state()));
@@ -134,7 +134,7 @@ impl RightsService {
         caller: &Caller,
     ) -> ApiResult<(PurposeDecision, Cleanup)> {
         let subject = self.gate.known_subject(tenant, &request.subject).await?;
-        let purpose = self.gate.declared(subject.tenant, &request.purpose)?;
+        let purpose = self.gate.declared_or_removed(subject.tenant, &request.purpose)?;
         let mut family = self.family(subject.tenant, &subject.kids)?;
         let known = family
             .first()
@@ -155,7 +155,7 @@ impl RightsService {
             let cleanup = self.decide_and_clean(&subject, family, &decision, false).await?;
             return Ok((decision, cleanup));
         }
-        if is_based_on_consent(&purpose) {
+        if is_based_on_consent(&self.gate.declared(subject.tenant, &purpose.name)?) {
             return Err(permit::Refusal::ConsentRequired.into());
         }
         if let Some(active) = known.filter(|_| state == Some(PurposeState::Active)) {

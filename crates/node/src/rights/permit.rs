@@ -14,6 +14,8 @@ use crate::api_error::{ApiError, ApiResult};
 pub struct Rules {
     /// Its policy and reference rule.
     pub settings: Settings,
+    /// The control group's index of the last change of the settings.
+    pub settings_index: u64,
     /// Whether it has a policy, or any of its subjects a status. Otherwise everything is permitted.
     pub is_active: bool,
     /// Set while a restore is unconfirmed: the time of the last change that it kept.
@@ -104,6 +106,14 @@ impl Rules {
     pub fn purpose(&self, name: &str) -> Option<&Purpose> {
         let policy = self.settings.policy.as_ref()?;
         policy.purposes.iter().find(|purpose| purpose.name == name)
+    }
+
+    /// Returns the name and basis of a purpose that an earlier policy declared, and the current one does not.
+    pub(crate) fn removed_purpose(&self, name: &str) -> Option<&Purpose> {
+        self.settings
+            .removed_purposes
+            .iter()
+            .find(|purpose| purpose.name == name)
     }
 
     /// Decides whether a person's data may be processed for a purpose. A person without a status has none.

@@ -6,7 +6,7 @@ use eunoe_tests::cluster::Cluster;
 use futures::FutureExt as _;
 
 use super::Scenario;
-use super::tenant::{Tenant, caught_up, next_event};
+use super::tenant::{POLICY, Tenant, caught_up, next_event};
 
 pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
     vec![
@@ -14,6 +14,7 @@ pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
         the_response_to_a_change_is_a_read(cluster).boxed_local(),
         an_objection_withholds_the_name_of_a_second_visitor(cluster).boxed_local(),
         an_agent_is_a_visitor_on_their_own_ticket(cluster).boxed_local(),
+        the_data_of_a_removed_purpose_is_withheld_and_can_be_completed(cluster).boxed_local(),
     ]
 }
 
@@ -184,4 +185,35 @@ async fn an_agent_is_a_visitor_on_their_own_ticket(cluster: &Cluster) {
         .map(|it| it.conversation.unwrap().external_ref);
     assert_eq!(references.collect::<Vec<_>>(), ["work"]);
     assert!(changes.removed_ids.is_empty());
+}
+
+async fn the_data_of_a_removed_purpose_is_withheld_and_can_be_completed(cluster: &Cluster) {
+    let tenant = Tenant::with_policy(cluster, "removed").await;
+    tenant
+        .run("conversation create --ref t1 --visitor anna --purpose support --purpose fraud")
+        .await;
+    tenant.append("t1", "support", "help").await;
+    tenant.append("t1", "fraud", "score").await;
+    let mut tail = caught_up(&cluster.client(tenant.name).await, "t1", "support", 2).await;
+    let file = tenant.write("smaller.toml", POLICY);
+    tenant.run(&format!("policy apply {file}")).await;
+
+    tenant.assert_texts("--ref t1", &["help", "WITHHELD"]).await;
+    assert!(matches!(next_event(&mut tail).await, Ok(TailEvent::Withheld)));
+    assert!(tenant.lines("search score").await.is_empty());
+    tenant
+        .assert_refused("subject complete anna --purpose unknown", "PURPOSE_UNDECLARED")
+        .await;
+    tenant.run("subject complete anna --purpose fraud").await;
+    tenant.assert_texts("--ref t1", &["help", "REDACTED"]).await;
+    tenant
+        .assert_refused(
+            "subject complete anna --purpose fraud --resume",
+            "PURPOSE_UNDECLARED",
+        )
+        .await;
+    assert_eq!(
+        tenant.run("subject object anna --purpose fraud").await["state"],
+        "OBJECTION_UPHELD"
+    );
 }

@@ -178,8 +178,11 @@ impl Watched {
             .with_view(|view| control::rule_changes(view, before))??
         {
             Some(owners) => {
+                let tenant = self.conversation().tenant();
                 let involved = |view: &dyn StateView| {
-                    let involves = |kid: Kid| data::involves(view, &id, &kid).map(|it| it.then_some(kid));
+                    let involves = |kid: Kid| {
+                        data::involves(view, &id, &kid).map(|it| (it || kid == tenant).then_some(kid))
+                    };
                     owners
                         .into_iter()
                         .filter_map(|kid| involves(kid).transpose())
@@ -199,11 +202,17 @@ impl Watched {
         }
     }
 
-    /// Returns whether the status of any of these people withholds data and was written after a control group
-    /// index.
+    /// Returns whether any of these keys has a status, or a policy, that withholds data and was written after a
+    /// control group index.
     fn any_withholds(&self, kids: impl IntoIterator<Item = Kid>, control_index: u64) -> ApiResult<bool> {
         let rules = self.chat.gate.rules(self.conversation().tenant())?;
+        let is_removed = |name: &String| rules.removed_purpose(name).is_some();
+        let lost_purpose =
+            rules.settings_index > control_index && self.conversation().purposes.iter().any(is_removed);
         for kid in kids {
+            if lost_purpose && kid == self.conversation().tenant() {
+                return Ok(true);
+            }
             let status = self.chat.gate.status(&rules, kid)?;
             if status.is_some_and(|it| it.written.index > control_index && permit::withholds_any(&it.status))
             {
