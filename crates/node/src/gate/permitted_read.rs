@@ -13,13 +13,20 @@ use crate::rights::permit::Rules;
 pub(crate) struct PermittedRead {
     pub(super) conversation: Arc<CachedConversation>,
     pub(super) viewer: Viewer,
-    /// The index of the purpose among the conversation's.
-    pub(super) purpose: u8,
+    pub(super) purpose: ReadPurpose,
     /// Whether the caller named the purpose.
     pub(super) is_named: bool,
 }
 
-/// The purpose of a read.
+/// Identifies the purpose of a permitted read.
+pub(super) enum ReadPurpose {
+    /// Its index among the conversation's.
+    Listed(u8),
+    /// The name of an exempt purpose that a held conversation does not list.
+    Evidence(Box<str>),
+}
+
+/// The purpose of a read, as the checks of its pieces need it.
 #[derive(Clone, Copy)]
 pub(super) struct ReadFor<'a> {
     pub(super) purpose: &'a str,
@@ -54,7 +61,10 @@ impl PermittedRead {
     }
 
     pub(crate) fn purpose(&self) -> &str {
-        self.conversation.purpose_name(self.purpose)
+        match &self.purpose {
+            ReadPurpose::Listed(number) => self.conversation.purpose_name(*number),
+            ReadPurpose::Evidence(name) => name,
+        }
     }
 
     pub(super) fn read_for(&self) -> ReadFor<'_> {

@@ -9,12 +9,13 @@ use eunoe_types::Kid;
 
 use super::PolicyGate;
 use super::permitted::Permitted;
-use super::permitted_read::PermittedRead;
+use super::permitted_read::{PermittedRead, ReadFor, ReadPurpose};
 use crate::api_error::ApiResult;
 use crate::chat::cache::{CachedConversation, conversation_not_found};
 use crate::chat::scan::served_person;
 use crate::identity::caller::Reader;
 use crate::rights::cache::CachedStatus;
+use crate::rights::holds::held::is_held;
 use crate::rights::permit::{Involvement, Refusal, Rules, is_permitted, is_restricted};
 
 impl PolicyGate {
@@ -84,7 +85,10 @@ impl PolicyGate {
         let viewer = self.viewer(tenant, reader, &conversation.id)?;
         let read = PermittedRead {
             viewer: viewer.ok_or_else(|| conversation_not_found("conversation"))?,
-            purpose: conversation.purpose(purpose)?,
+            purpose: match conversation.purpose(purpose) {
+                Err(_) if self.is_evidence(&conversation, purpose)? => ReadPurpose::Evidence(purpose.into()),
+                listed => ReadPurpose::Listed(listed?),
+            },
             is_named: true,
             conversation,
         };
@@ -107,17 +111,36 @@ impl PolicyGate {
         if !is_named && self.is_about_restricted_person(&conversation)? {
             return Ok(None);
         }
-        for (number, name) in (0..).zip(&conversation.purposes) {
-            if (!is_named || name == purpose) && is_permitted(self.check_purpose(&conversation, name))? {
+        let listed = (0..)
+            .zip(&conversation.purposes)
+            .filter(|(_, name)| !is_named || *name == purpose);
+        let mut candidates: Vec<_> = listed
+            .map(|(number, name)| (ReadPurpose::Listed(number), name.as_str()))
+            .collect();
+        if candidates.is_empty() && self.is_evidence(&conversation, purpose)? {
+            candidates.push((ReadPurpose::Evidence(purpose.into()), purpose));
+        }
+        for (purpose, name) in candidates {
+            if is_permitted(self.check_purpose(&conversation, name))? {
+                let conversation = Arc::clone(&conversation);
                 return Ok(Some(PermittedRead {
                     conversation,
                     viewer,
-                    purpose: number,
+                    purpose,
                     is_named,
                 }));
             }
         }
         Ok(None)
+    }
+
+    /// Returns whether a conversation may be read for a purpose that it does not list. Purposes are fixed at
+    /// creation, before any claim is known, so a legal hold admits the exempt ones (GDPR Art. 18(2)).
+    fn is_evidence(&self, conversation: &CachedConversation, purpose: &str) -> ApiResult<bool> {
+        Ok(
+            ReadFor::named(purpose).is_exempt(&*self.rules(conversation.tenant())?)
+                && is_held(&self.context.groups, conversation.tenant(), &conversation.id)?,
+        )
     }
 
     fn is_about_restricted_person(&self, conversation: &CachedConversation) -> ApiResult<bool> {

@@ -6,6 +6,7 @@ use eunoe_tests::cluster::Cluster;
 use futures::FutureExt as _;
 
 use super::Scenario;
+use super::scenario::string;
 use super::tenant::{POLICY, Tenant, caught_up, next_event};
 
 pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
@@ -15,6 +16,7 @@ pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
         an_objection_withholds_the_name_of_a_second_visitor(cluster).boxed_local(),
         an_agent_is_a_visitor_on_their_own_ticket(cluster).boxed_local(),
         the_data_of_a_removed_purpose_is_withheld_and_can_be_completed(cluster).boxed_local(),
+        a_held_conversation_can_be_read_for_an_exempt_purpose(cluster).boxed_local(),
     ]
 }
 
@@ -216,4 +218,53 @@ async fn the_data_of_a_removed_purpose_is_withheld_and_can_be_completed(cluster:
         tenant.run("subject object anna --purpose fraud").await["state"],
         "OBJECTION_UPHELD"
     );
+}
+
+async fn a_held_conversation_can_be_read_for_an_exempt_purpose(cluster: &Cluster) {
+    let tenant = Tenant::with_policy(cluster, "evidence").await;
+    tenant.chat("anna").await;
+    tenant.chat("bert").await;
+    let scan = tenant.write("scan.txt", "EVIDENCE");
+    tenant
+        .run(&format!("attach put --ref anna --from visitor {scan}"))
+        .await;
+    let file = string(&tenant.run("read --ref anna").await["attachments"][0], "id");
+    let read = "read --ref anna --purpose claims";
+    tenant.assert_refused(read, "PURPOSE_NOT_ALLOWED").await;
+    let hold = tenant
+        .run("hold place --ref anna --ground legal-claims --review 2099-01-31")
+        .await;
+    for line in [
+        "read --ref bert --purpose claims",
+        "read --ref anna --purpose fraud",
+        "tail --ref anna --purpose claims",
+        "append --ref anna --purpose claims --from visitor --text more",
+        "conversation update --ref anna --purpose claims --label more",
+    ] {
+        tenant.assert_refused(line, "PURPOSE_NOT_ALLOWED").await;
+    }
+    tenant
+        .run(&format!("hold release {}", string(&hold, "hold")))
+        .await;
+    tenant
+        .assert_refused_everywhere(read, "PURPOSE_NOT_ALLOWED")
+        .await;
+
+    tenant
+        .run("hold place --ref anna --ground legal-claims --review 2099-01-31")
+        .await;
+    tenant.assert_refused("subject erase anna", "LEGAL_HOLD").await;
+    tenant.assert_refused("read --ref anna", "RESTRICTED").await;
+    for (line, served) in [
+        ("read --ref anna", "help"),
+        (&format!("attach get --ref anna {file}"), "EVIDENCE"),
+        ("conversation list --subject anna", "anna"),
+        ("search help", "anna"),
+        ("export", "help"),
+    ] {
+        let text = printed(&tenant, &format!("{line} --purpose claims")).await;
+        assert!(text.contains(served) && !text.contains("bert"), "{line}: {text}");
+    }
+    let accesses = tenant.lines("subject accesses anna").await;
+    assert!(accesses.iter().any(|it| it["purpose"] == "claims"));
 }

@@ -130,6 +130,8 @@ impl Subscriber {
         let read = chat
             .readable(tenant, reader, &request.name, &request.purpose)
             .await?;
+        // A tail would outlast the legal hold that admits an unlisted purpose.
+        read.conversation().purpose(&request.purpose)?;
         let (conversation, viewer, signal) = (read.conversation().id, read.viewer(), self.inbox.signal(id));
         let listener = chat
             .hub
