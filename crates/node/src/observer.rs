@@ -44,6 +44,7 @@ impl Custodian {
             let (former, mut rules_changed) = (shared.keyring.unsealed().ok(), false);
             let reconciled = control.with_view(|view| {
                 shared.directory.revocations().reconcile(view)?;
+                shared.readers.reconcile(view)?;
                 rules_changed = shared.rules.reconcile(view)?;
                 if shared.keyring.holds_any_root()
                     && control::suspension(view, shared.config.node_id)?.is_some()

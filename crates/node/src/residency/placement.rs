@@ -13,16 +13,19 @@ use crate::env;
 use crate::error::NodeError;
 use crate::membership::peer_entries::update_directory;
 
-/// Keeps the peer directory, the placement policy and the countries from which clients may read in sync with
-/// the control group.
+/// Keeps the peer directory and the placement policy in sync with the control group.
 pub(crate) async fn follow_members(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let control = shared.groups()?.control().clone();
+    {
+        // From now on, the observer of applied entries does this under the same lock.
+        let _guard = shared.keyring.update_lock();
+        control.with_view(|view| shared.readers.reconcile(view))??;
+    }
     let mut applied = control.watch_applied();
     let mut last_logged = None;
     loop {
         applied.mark_unchanged();
         let (policy, nodes, recovery) = control.with_view(|view| {
-            shared.readers.set_transfers(control::transfers(view)?);
             let (policy, nodes) = (control::placement_policy(view)?, control::nodes(view)?);
             let recovery = control::recovery_holders(view)?;
             Ok::<_, Fault>((policy, nodes, recovery))

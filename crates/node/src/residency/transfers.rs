@@ -5,14 +5,15 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::Duration;
 
 use eunoe_core::placement::{Country, is_covered};
-use eunoe_types::{Day, ErrorCode, Role};
+use eunoe_core::{StateView, control};
+use eunoe_types::{Day, ErrorCode, Fault, Role};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 
 use crate::api_error::{ApiError, ApiResult};
 use crate::env;
 
-/// How often the policy is rechecked for a caller with an open stream.
+/// How often the policy is rechecked for a caller whose stream is idle.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// A day later than the expiry of any law or adequacy decision.
 const LAST_DAY: Day = Day(u32::MAX);
@@ -38,7 +39,14 @@ struct Inner {
 }
 
 impl TransferPolicy {
-    /// Replaces the list of countries with the one from the control group.
+    /// Reads the countries from the control group's state. Call this before a change is published as applied,
+    /// so that whatever is decrypted after a barrier is checked against it.
+    pub(crate) fn reconcile(&self, view: &dyn StateView) -> Result<(), Fault> {
+        self.set_transfers(control::transfers(view)?);
+        Ok(())
+    }
+
+    /// Replaces the list of countries.
     pub fn set_transfers(&self, transfers: Vec<Country>) {
         *self
             .inner

@@ -2,7 +2,7 @@
 //! wants.
 
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
 use futures::FutureExt as _;
@@ -12,23 +12,42 @@ use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::http::{HeaderMap, Response};
 
+/// Decides whether a frame may be sent.
+pub(super) type FrameCheck = Box<dyn Fn() -> Result<(), Status> + Send>;
+
 struct AbortableBody {
     body: Body,
     /// Resolves to the status that aborts the body.
     end: BoxFuture<'static, Status>,
+    check: Option<FrameCheck>,
     is_aborted: bool,
 }
 
-/// Wraps a response so that it ends with a status as soon as `end` resolves.
-pub(super) fn until(response: Response<Body>, end: BoxFuture<'static, Status>) -> Response<Body> {
+/// Wraps a response so that it ends with a status as soon as `end` resolves, or `check` refuses a frame.
+pub(super) fn until(
+    response: Response<Body>,
+    end: BoxFuture<'static, Status>,
+    check: Option<FrameCheck>,
+) -> Response<Body> {
     response.map(|body| {
         let is_aborted = false;
         Body::new(AbortableBody {
             body,
             end,
+            check,
             is_aborted,
         })
     })
+}
+
+impl AbortableBody {
+    fn abort(&mut self, status: &Status) -> Result<Frame<Bytes>, Status> {
+        self.is_aborted = true;
+        let mut trailers = HeaderMap::new();
+        status
+            .add_header(&mut trailers)
+            .map(|()| Frame::trailers(trailers))
+    }
 }
 
 impl HttpBody for AbortableBody {
@@ -43,12 +62,15 @@ impl HttpBody for AbortableBody {
             return Poll::Ready(None);
         }
         if let Poll::Ready(status) = self.end.poll_unpin(context) {
-            self.is_aborted = true;
-            let mut trailers = HeaderMap::new();
-            let added = status.add_header(&mut trailers);
-            return Poll::Ready(Some(added.map(|()| Frame::trailers(trailers))));
+            return Poll::Ready(Some(self.abort(&status)));
         }
-        Pin::new(&mut self.body).poll_frame(context)
+        let frame = ready!(Pin::new(&mut self.body).poll_frame(context));
+        // After the frame is built, so that the check knows every change that precedes its content.
+        let has_data = matches!(&frame, Some(Ok(frame)) if frame.is_data());
+        match self.check.as_ref().filter(|_| has_data).map(|check| check()) {
+            Some(Err(status)) => Poll::Ready(Some(self.abort(&status))),
+            Some(Ok(())) | None => Poll::Ready(frame),
+        }
     }
 
     fn is_end_stream(&self) -> bool {
@@ -81,10 +103,27 @@ mod tests {
 
     /// Returns the status that the stream ends with, or `None` while it continues.
     fn last_status(end: BoxFuture<'static, Status>) -> Option<Code> {
-        let mut body = until(Response::new(Body::new(IdleBody)), end).into_body();
+        let mut body = until(Response::new(Body::new(IdleBody)), end, None).into_body();
         let frame = poll_fn(|context| Pin::new(&mut body).poll_frame(context)).now_or_never()?;
         let trailers = frame.unwrap().unwrap().into_trailers().unwrap();
         Some(Status::from_header_map(&trailers).unwrap().code())
+    }
+
+    #[test]
+    fn a_refused_frame_is_replaced_by_the_status() {
+        for is_refused in [false, true] {
+            let check = move || {
+                if is_refused {
+                    Err(Status::permission_denied("no instrument"))
+                } else {
+                    Ok(())
+                }
+            };
+            let response = Response::new(Body::new("content".to_owned()));
+            let mut body = until(response, pending().boxed(), Some(Box::new(check))).into_body();
+            let frame = poll_fn(|context| Pin::new(&mut body).poll_frame(context)).now_or_never();
+            assert_eq!(frame.flatten().unwrap().unwrap().is_trailers(), is_refused);
+        }
     }
 
     #[test]

@@ -35,6 +35,17 @@ impl Accountability {
         Self { service, log, faults }
     }
 
+    async fn pull(
+        &self,
+        caller: ClientIdentity,
+        body: proto::PullNotificationsRequest,
+    ) -> ApiResult<proto::PullNotificationsResponse> {
+        let (tenant, accessor) = (auth::tenant(&caller, &body.tenant)?, auth::accessor(&caller));
+        self.service
+            .pull_notifications(&tenant, body, &accessor, caller.is_transfer_blocked)
+            .await
+    }
+
     async fn report(
         &self,
         caller: ClientIdentity,
@@ -84,7 +95,7 @@ impl Accountability {
 
 service! {
     RecipientService, for Accountability {
-        pull_notifications(PullNotificationsRequest, accessor) -> PullNotificationsResponse;
+        pull_notifications(PullNotificationsRequest) -> PullNotificationsResponse = pull(caller, body);
         ack_notifications(AckNotificationsRequest, accessor) -> AckNotificationsResponse;
         waive_notification(WaiveNotificationRequest) -> WaiveNotificationResponse;
         write_back(WriteBackRequest, accessor) -> WriteBackResponse;

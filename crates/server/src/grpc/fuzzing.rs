@@ -96,5 +96,6 @@ fn caller(role: Role) -> ClientIdentity {
         until: None,
         issued: None,
         key: None,
+        is_transfer_blocked: false,
     }
 }

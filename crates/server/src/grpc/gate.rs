@@ -21,8 +21,8 @@ use tonic::codegen::http::header::AUTHORIZATION;
 use tonic::codegen::http::{HeaderMap, Request, Response};
 use tower::{Layer, Service};
 
-use super::abort::until;
-use super::methods::{is_chat, reads_content, works_sealed};
+use super::abort::{FrameCheck, until};
+use super::methods::{delivers_notices, is_chat, reads_content, works_sealed};
 use super::response::{deadline, respond};
 use super::status::to_status;
 use crate::oidc::{Issuer, TokenError};
@@ -87,8 +87,14 @@ impl Gate {
         // Authenticate first, so that an unauthenticated caller cannot discover which methods exist.
         let connection = request.extensions().get::<Authenticated<ClientConnection>>();
         let connection = connection.map(|authenticated| &authenticated.identity);
-        let caller = self.caller(connection, request.headers()).map_err(refuse)?;
-        self.readers.admit(&caller.recipients).map_err(refuse)?;
+        let mut caller = self.caller(connection, request.headers()).map_err(refuse)?;
+        if let Err(error) = self.readers.admit(&caller.recipients) {
+            // Otherwise a recipient would keep, for lack of an instrument, the data that it must erase.
+            if caller.identity.role != Role::Recipient || !delivers_notices(request.uri().path()) {
+                return Err(refuse(error));
+            }
+            caller.identity.is_transfer_blocked = true;
+        }
         let roles =
             (self.roles)(request.uri().path()).ok_or_else(|| Status::unimplemented("no such method"))?;
         if roles.contains(&caller.identity.role) {
@@ -101,7 +107,7 @@ impl Gate {
             if is_starting && !works_sealed(request.uri().path()) {
                 return Err(refuse(sealed()));
             }
-            if reads_content(request.uri().path()) {
+            if reads_content(request.uri().path()) && !caller.identity.is_transfer_blocked {
                 self.readers.count(&caller.recipients);
             }
             return Ok(caller);
@@ -113,6 +119,15 @@ impl Gate {
             "ROLE",
             message,
         )))
+    }
+
+    fn frame_check(&self, recipients: Vec<Recipient>) -> FrameCheck {
+        let (readers, faults) = (self.readers.clone(), self.faults.clone());
+        Box::new(move || {
+            readers
+                .admit(&recipients)
+                .map_err(|error| to_status(&error, &faults))
+        })
     }
 
     fn caller(&self, connection: Option<&ClientConnection>, headers: &HeaderMap) -> ApiResult<Caller> {
@@ -233,7 +248,10 @@ where
                 // Remove the token: no service needs it, and so none can log it.
                 request.headers_mut().remove(AUTHORIZATION);
                 trace::set_on_current(Attribute::Role(identity.role));
-                let refusal = self.gate.readers.revocation(recipients);
+                let refusal = (!identity.is_transfer_blocked)
+                    .then(|| self.gate.readers.revocation(recipients.clone()))
+                    .flatten();
+                let check = refusal.is_some().then(|| self.gate.frame_check(recipients));
                 let mut revoked = self.gate.revoked.until_refused(identity.clone());
                 request.extensions_mut().insert(identity);
                 let (deadline, faults) = (deadline(request.headers()), self.gate.faults.clone());
@@ -251,7 +269,7 @@ where
                         None => revoked,
                     };
                     let end = end.map(move |error| to_status(&error, &faults)).boxed();
-                    result.map(|response| until(response, end))
+                    result.map(|response| until(response, end, check))
                 }
                 .boxed()
             }
@@ -282,6 +300,7 @@ mod tests {
             until: None,
             issued: None,
             key: None,
+            is_transfer_blocked: false,
         }
     }
 

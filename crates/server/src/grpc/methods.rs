@@ -304,6 +304,12 @@ pub(super) fn reads_content(path: &str) -> bool {
             .is_some_and(|method| PERSONAL.contains(&method))
 }
 
+/// Returns whether the method with this path gives a recipient its notifications, or acknowledges them.
+pub(super) fn delivers_notices(path: &str) -> bool {
+    let method = path.strip_prefix("/eunoe.accountability.v1.RecipientService/");
+    matches!(method, Some("PullNotifications" | "AckNotifications"))
+}
+
 /// Returns whether a node without the root serves the method with this path.
 pub(super) fn works_sealed(path: &str) -> bool {
     let service = path.strip_prefix('/').and_then(|path| path.split_once('/'));

@@ -318,6 +318,7 @@ impl Issuer {
             until,
             issued: issued.map(|seconds| TimeMs((seconds * 1_000.0) as u64)),
             key: None,
+            is_transfer_blocked: false,
         })
     }
 }

@@ -58,6 +58,8 @@ pub struct ClientIdentity {
     pub issued: Option<TimeMs>,
     /// The key that its connection presented, if any.
     pub key: Option<SpkiHash>,
+    /// Whether the gate admitted it from a country without a transfer instrument, so that it may get no data.
+    pub is_transfer_blocked: bool,
 }
 
 /// Omits the person's reference.
@@ -242,6 +244,7 @@ fn client_path(path: &str) -> Result<ClientIdentity, IdentityError> {
         until: None,
         issued: None,
         key: None,
+        is_transfer_blocked: false,
     })
 }
 
@@ -274,6 +277,7 @@ mod tests {
     #[test]
     fn one_person_in_two_roles_is_one_person() {
         let identity = |role, subject: Option<&str>| ClientIdentity {
+            is_transfer_blocked: false,
             tenant: TenantScope::Any,
             country: None,
             until: None,
@@ -304,6 +308,7 @@ mod tests {
                 until: None,
                 issued: None,
                 key: None,
+                is_transfer_blocked: false,
             };
             assert_eq!(read_client(&uri), Ok(expected.clone()));
             let country = Country::from_lower_case("ch");

@@ -1,13 +1,17 @@
 //! Nothing is served past the policy gate. `security::blocked` covers every RPC, and these cover the commands.
 
-use eunoe_client::TailEvent;
+use eunoe_client::accountability_types::{
+    AckNotificationsRequest, NotificationKind, PullNotificationsRequest,
+};
 use eunoe_client::desk_types::{InboxFilter, ListInboxRequest};
-use eunoe_tests::cluster::Cluster;
+use eunoe_client::{Client, ClientCertificate, Pem, TailEvent};
+use eunoe_tests::cluster::{Cluster, connect};
 use futures::FutureExt as _;
 
 use super::Scenario;
 use super::scenario::string;
-use super::tenant::{POLICY, Tenant, caught_up, next_event};
+use super::tenant::{POLICY, Tenant, assert_ends, caught_up, next_event};
+use crate::security::bad_calls::world::{authority, issue};
 
 pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
     vec![
@@ -17,6 +21,7 @@ pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
         an_agent_is_a_visitor_on_their_own_ticket(cluster).boxed_local(),
         the_data_of_a_removed_purpose_is_withheld_and_can_be_completed(cluster).boxed_local(),
         a_held_conversation_can_be_read_for_an_exempt_purpose(cluster).boxed_local(),
+        a_withdrawn_instrument_ends_streams_but_not_notices(cluster).boxed_local(),
     ]
 }
 
@@ -267,4 +272,86 @@ async fn a_held_conversation_can_be_read_for_an_exempt_purpose(cluster: &Cluster
     }
     let accesses = tenant.lines("subject accesses anna").await;
     assert!(accesses.iter().any(|it| it["purpose"] == "claims"));
+}
+
+async fn a_withdrawn_instrument_ends_streams_but_not_notices(cluster: &Cluster) {
+    let tenant = Tenant::with_policy(cluster, "abroad").await;
+    let evidence = tenant.write("clauses.txt", "clauses");
+    let instrument = async |kind: &str| {
+        tenant
+            .run(&format!(
+                "cluster transfer-instrument us --on {kind} --evidence {evidence} --role operator"
+            ))
+            .await;
+    };
+    let realm = cluster.status_of(1).await.realm;
+    let in_the_us = async |role: &str, node: u64| {
+        let uri = format!("spiffe://{realm}/tenant/abroad/role/{role}/country/us");
+        let identity = issue(&authority(&cluster.dir().join("tls")), &uri, 4096);
+        let mut context = cluster.context("platform", tenant.name, Some(node));
+        context.certificate = Some(ClientCertificate {
+            cert: Pem::Bytes(identity.cert),
+            key: Pem::Bytes(identity.key),
+        });
+        connect(context).await
+    };
+    tenant.chat("anna").await;
+    instrument("scc").await;
+    let mut tails = Vec::new();
+    for node in cluster.nodes() {
+        // A read makes the node catch up with the instrument.
+        tenant.run(&format!("read --ref anna --node {node}")).await;
+        tails.push(caught_up(&in_the_us("platform", node).await, "anna", "support", 1).await);
+    }
+    instrument("none").await;
+    tenant.append("anna", "support", "after").await;
+    for tail in &mut tails {
+        assert_ends(tail, "TRANSFER").await;
+    }
+
+    a_blocked_recipient_gets_only_notices(&tenant, in_the_us("recipient/name/workshop", 1).await).await;
+    let pull = PullNotificationsRequest {
+        recipient: "workshop".into(),
+        ..Default::default()
+    };
+    let refused = in_the_us("platform", 1).await.pull_notifications(pull).await;
+    assert_eq!(refused.err().unwrap().reason, "TRANSFER");
+}
+
+async fn a_blocked_recipient_gets_only_notices(tenant: &Tenant<'_>, recipient: Client) {
+    tenant
+        .run("subject set anna --purpose support email=anna@example.org")
+        .await;
+    tenant.chat("bert").await;
+    tenant.run("subject restrict bert").await;
+
+    let pull = PullNotificationsRequest {
+        recipient: "workshop".into(),
+        ..Default::default()
+    };
+    let page = recipient.pull_notifications(pull.clone()).await.unwrap();
+    let kinds: Vec<_> = page.notifications.iter().map(|it| it.kind).collect();
+    assert_eq!(
+        (kinds, page.transfer_blocked),
+        (vec![NotificationKind::Restriction as i32], true)
+    );
+    let ack = AckNotificationsRequest {
+        recipient: "workshop".into(),
+        ids: vec![page.notifications[0].id.clone()],
+        ..Default::default()
+    };
+    assert_eq!(recipient.ack_notifications(ack).await.unwrap().acknowledged, 1);
+    assert!(
+        recipient
+            .pull_notifications(pull)
+            .await
+            .unwrap()
+            .notifications
+            .is_empty()
+    );
+    assert!(
+        printed(tenant, "recipient pull --recipient workshop")
+            .await
+            .contains("anna@example.org")
+    );
 }

@@ -54,12 +54,14 @@ struct Pull<'a> {
 }
 
 impl AccountabilityService {
-    /// Returns a page of a recipient's notifications.
+    /// Returns a page of a recipient's notifications. If the caller's country lacks a transfer instrument, it has
+    /// no updates and no links.
     pub async fn pull_notifications(
         &self,
         tenant_id: &TenantId,
         request: PullNotificationsRequest,
         caller: &Caller,
+        is_caller_blocked: bool,
     ) -> ApiResult<PullNotificationsResponse> {
         caller.check_recipient(&request.recipient)?;
         let (size, groups) = (page_size(request.page_size)?, self.context.groups.all().count());
@@ -87,7 +89,8 @@ impl AccountabilityService {
                 "the tenant's policy has no such recipient",
             ));
         }
-        let transfer_blocked = recipient.map_or(Ok(false), |it| self.is_blocked(outbox.tenant, it))?;
+        let transfer_blocked =
+            is_caller_blocked || recipient.map_or(Ok(false), |it| self.is_blocked(outbox.tenant, it))?;
         let country = recipient.and_then(|it| Country::from_lower_case(&it.country.to_ascii_lowercase()));
         let mut pull = Pull {
             accountability: self,
@@ -108,18 +111,7 @@ impl AccountabilityService {
         };
         let next_page_token = pull.fill(start).await?;
         self.ledger.store_reads(&pull.disclosed).await?;
-        pull.void.truncate(limits::RECORD_WRITES_MAX);
-        if !pull.void.is_empty() {
-            match self
-                .context
-                .records()
-                .write_control(outbox.tenant, pull.void)
-                .await
-            {
-                Err(error) if error.reason == conflict().reason => {}
-                deleted => deleted?,
-            }
-        }
+        self.delete_void(outbox.tenant, pull.void).await?;
         // The log orders two changes correctly even if the clocks of their nodes differ.
         pull.page.sort_by_key(|(index, _)| *index);
         Ok(PullNotificationsResponse {
@@ -131,6 +123,18 @@ impl AccountabilityService {
             next_page_token,
             transfer_blocked,
         })
+    }
+
+    /// Deletes items of erasures that did not happen. Another call may do so first.
+    async fn delete_void(&self, tenant: Kid, mut void: Vec<RecordWrite>) -> ApiResult<()> {
+        void.truncate(limits::RECORD_WRITES_MAX);
+        if void.is_empty() {
+            return Ok(());
+        }
+        match self.context.records().write_control(tenant, void).await {
+            Err(error) if error.reason == conflict().reason => Ok(()),
+            deleted => deleted,
+        }
     }
 
     /// Whether a recipient needs a transfer instrument and has none that is valid.

@@ -19,7 +19,7 @@ mod state;
 mod stolen_keys;
 mod table;
 mod transfers;
-mod world;
+pub(crate) mod world;
 
 use eunoe_tests::wait::until;
 

@@ -147,14 +147,14 @@ impl World {
 }
 
 /// The cluster's certificate authority.
-pub(super) fn authority(tls: &Path) -> Authority<'static, KeyPair> {
+pub(crate) fn authority(tls: &Path) -> Authority<'static, KeyPair> {
     let read = |name: &str| fs::read_to_string(tls.join(name)).unwrap();
     let key = KeyPair::from_pem(&read("ca.key")).unwrap();
     Authority::from_ca_cert_pem(&read("ca.pem"), key).unwrap()
 }
 
 /// Issues a certificate that expires at the start of `year`.
-pub(super) fn issue(authority: &Authority<'_, KeyPair>, uri: &str, year: i32) -> Identity {
+pub(crate) fn issue(authority: &Authority<'_, KeyPair>, uri: &str, year: i32) -> Identity {
     let mut params = CertificateParams::default();
     params.subject_alt_names = vec![SanType::URI(uri.try_into().unwrap())];
     params.not_after = date_time_ymd(year, 1, 1);
