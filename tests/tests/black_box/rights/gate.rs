@@ -22,6 +22,7 @@ pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
         the_data_of_a_removed_purpose_is_withheld_and_can_be_completed(cluster).boxed_local(),
         a_held_conversation_can_be_read_for_an_exempt_purpose(cluster).boxed_local(),
         a_withdrawn_instrument_ends_streams_but_not_notices(cluster).boxed_local(),
+        a_public_reply_to_a_note_gets_a_warning(cluster).boxed_local(),
     ]
 }
 
@@ -354,4 +355,32 @@ async fn a_blocked_recipient_gets_only_notices(tenant: &Tenant<'_>, recipient: C
             .await
             .contains("anna@example.org")
     );
+}
+
+async fn a_public_reply_to_a_note_gets_a_warning(cluster: &Cluster) {
+    let tenant = Tenant::new(cluster, "note-reply");
+    tenant
+        .run("conversation create --ref t1 --visitor anna --agent ida")
+        .await;
+    let note = string(
+        &tenant.run("append --ref t1 --private --text remark").await,
+        "message_id",
+    );
+    let public = string(
+        &tenant.run("append --ref t1 --from agent --text hello").await,
+        "message_id",
+    );
+    for (quoted, options, warns) in [
+        (&note, "--text agreed", true),
+        (&note, "--react +1", true),
+        (&note, "--text agreed --private", false),
+        (&public, "--text more", false),
+    ] {
+        let text = printed(
+            &tenant,
+            &format!("append --ref t1 --from agent --reply-to {quoted} {options}"),
+        )
+        .await;
+        assert_eq!(text.contains("visitors can read"), warns, "{options}: {text}");
+    }
 }
