@@ -2,6 +2,7 @@
 
 pub(crate) mod attack;
 pub(crate) mod bad_calls;
+mod blocked;
 mod canaries;
 pub(crate) mod forensics;
 mod identity;

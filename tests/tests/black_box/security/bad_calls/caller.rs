@@ -9,7 +9,7 @@ use std::task::{Context, Poll};
 
 use bytes::{Buf as _, BufMut as _, Bytes};
 use eunoe_tests::wait::WAIT_TIMEOUT;
-use futures::StreamExt as _;
+use futures::{Stream, StreamExt as _};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::{Connected, Connection};
 use hyper_util::rt::{TokioExecutor, TokioIo};
@@ -25,7 +25,7 @@ use tonic::client::Grpc;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::codegen::http::Uri;
 use tonic::codegen::http::uri::PathAndQuery;
-use tonic::{Request, Status};
+use tonic::{Request, Status, Streaming};
 use tower::util::BoxCloneSyncService;
 
 /// A certificate and its key, in PEM.
@@ -228,21 +228,31 @@ impl Caller {
         path: &'static str,
         message: Vec<u8>,
     ) -> Result<Vec<Bytes>, Status> {
-        let mut client = Grpc::with_origin(self.connect(to), Uri::from_static("https://localhost"));
-        let unready = |error: hyper_util::client::legacy::Error| Status::from_error(Box::new(error));
-        client.ready().await.map_err(unready)?;
-        let messages = futures::stream::iter([Bytes::from(message)]);
-        let request = self.request(messages);
         let responses = async {
-            let response = client
-                .streaming(request, PathAndQuery::from_static(path), Raw)
-                .await?;
-            let responses: Vec<_> = response.into_inner().collect().await;
+            let messages = futures::stream::iter([Bytes::from(message)]);
+            let responses: Vec<_> = self.open(self.connect(to), path, messages).await?.collect().await;
             responses.into_iter().collect()
         };
         // A tail that is accepted would never end.
         let result = tokio::time::timeout(WAIT_TIMEOUT, responses).await;
         result.unwrap_or_else(|_| Err(Status::unknown("the call did not finish")))
+    }
+
+    /// Starts a call on a connection, and returns its response messages as they arrive.
+    pub(crate) async fn open(
+        &self,
+        connection: Http,
+        path: &str,
+        messages: impl Stream<Item = Bytes> + Send + 'static,
+    ) -> Result<Streaming<Bytes>, Status> {
+        let mut client = Grpc::with_origin(connection, Uri::from_static("https://localhost"));
+        let unready = |error: hyper_util::client::legacy::Error| Status::from_error(Box::new(error));
+        client.ready().await.map_err(unready)?;
+        let path = PathAndQuery::try_from(path).unwrap();
+        Ok(client
+            .streaming(self.request(messages), path, Raw)
+            .await?
+            .into_inner())
     }
 
     /// A request with this caller's headers.

@@ -18,7 +18,7 @@ const KEY: &str = "one";
 /// A description of the defect, the token, and the expected error reason.
 type BadToken = (&'static str, String, &'static str);
 
-pub(super) struct Issuer {
+pub(crate) struct Issuer {
     key: KeyPair,
     foreign: KeyPair,
 }
@@ -43,7 +43,7 @@ fn sign(key: &KeyPair, id: &str, claims: &Value) -> String {
 impl Issuer {
     /// Creates an issuer and writes its public keys to `file`. Also returns the node configuration table that
     /// trusts it.
-    pub(super) fn publish(file: &Path) -> (Self, String) {
+    pub(crate) fn publish(file: &Path) -> (Self, String) {
         let pair = || KeyPair::generate_for(&PKCS_ED25519).unwrap();
         let issuer = Self {
             key: pair(),
@@ -62,6 +62,13 @@ impl Issuer {
     /// A valid token.
     pub(super) fn token(&self, role: &str, person: &str) -> String {
         sign(&self.key, KEY, &claims(role, person))
+    }
+
+    /// A valid token of any tenant, with the claim `country`.
+    pub(crate) fn token_in(&self, tenant: &str, (role, person): (&str, &str), country: &str) -> String {
+        let mut claims = claims(role, person);
+        (claims["tenant"], claims["country"]) = (tenant.into(), country.into());
+        sign(&self.key, KEY, &claims)
     }
 
     /// A platform token with one claim replaced by `value`, or removed if `value` is null.

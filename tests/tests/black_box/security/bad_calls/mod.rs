@@ -8,7 +8,7 @@ mod cluster;
 mod erasure;
 mod hostile;
 mod identity;
-mod issuer;
+pub(super) mod issuer;
 mod non_voters;
 mod policy;
 mod reads;

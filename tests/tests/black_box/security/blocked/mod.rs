@@ -1,0 +1,191 @@
+//! Calls every RPC in the protocol's descriptors, with every role, about a person whose data is blocked, and
+//! searches all responses for that person's canaries. Unblocked, each RPC must succeed and note what it serves in
+//! the ledger, so a new RPC fails here until `requests.rs` can fill its request.
+
+mod calls;
+mod person;
+mod requests;
+mod states;
+
+use std::collections::BTreeSet;
+use std::fs;
+
+use eunoe_tests::cluster::{Cluster, Setup};
+use futures::future::join_all;
+use prost_reflect::{DescriptorPool, MethodDescriptor};
+
+use super::bad_calls::caller::Address;
+use super::bad_calls::issuer::Issuer;
+use calls::{Node, Response};
+use person::{Canary, Person};
+use requests::Form;
+use states::State;
+
+/// The packages whose calls are about no tenant's data, or are not open to clients.
+const WITHOUT_PERSONAL_DATA: [&str; 3] = ["eunoe.audit.v1", "eunoe.cluster.v1", "eunoe.peer.v1"];
+
+/// The methods that need not succeed unblocked, and why.
+const MAY_FAIL: [(&str, &str); 1] = [(
+    "GetReceipt",
+    "it needs a destroyed subject, and a receipt names no person",
+)];
+
+/// The controller's own records. They name a blocked person to a DPO or a platform, and have no ledger entry.
+const NAMING: [&str; 10] = [
+    "CloseCase",
+    "ExtendCase",
+    "ListAffected",
+    "ListCases",
+    "ListHolds",
+    "OpenCase",
+    "PlaceHold",
+    "ReleaseHold",
+    "RequestReview",
+    "ListUnusualReaders",
+];
+
+/// The methods that must serve content unblocked. Otherwise the search for canaries would prove nothing.
+const SERVING: [&str; 21] = [
+    "AddParticipant",
+    "AssignConversation",
+    "CloseConversation",
+    "CreateConversation",
+    "ExportSubject",
+    "GetAttachment",
+    "GetAttributes",
+    "GetConversation",
+    "GetMessage",
+    "ListConversations",
+    "ListInbox",
+    "ListMessages",
+    "MarkRead",
+    "PullNotifications",
+    "RemoveParticipant",
+    "ReopenConversation",
+    "SearchMessages",
+    "TailConversation",
+    "TailConversations",
+    "UpdateConversation",
+    "WatchInbox",
+];
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_rpc_serves_blocked_data() {
+    let keys = tempfile::tempdir().unwrap();
+    let (issuer, table) = Issuer::publish(&keys.path().join("jwks.json"));
+    let cluster = Cluster::start_with(Setup {
+        nodes: 1,
+        data_groups: Some(1),
+        tables: format!("{table}country_claim = \"country\"\n"),
+        arguments: crate::erasure::URGENT_REKEYS_ONLY,
+        ..Setup::default()
+    })
+    .await;
+    cluster.until_newest_version(1).await;
+    let address = Address {
+        endpoint: cluster.context("platform", "any", Some(1)).endpoints[0].clone(),
+        ca: fs::read(cluster.dir().join("tls/ca.pem")).unwrap(),
+    };
+    let pool = DescriptorPool::decode(eunoe_proto::DESCRIPTORS).unwrap();
+    let services = pool
+        .services()
+        .filter(|it| !WITHOUT_PERSONAL_DATA.contains(&it.package_name()));
+    let methods = services.flat_map(|service| service.methods().collect::<Vec<_>>());
+    let node = Node::new(&address, issuer, methods.collect());
+    for name in NAMING
+        .into_iter()
+        .chain(SERVING)
+        .chain(MAY_FAIL.map(|(name, _)| name))
+    {
+        node.method(name);
+    }
+    let failures = join_all(State::ALL.map(|state| Box::pin(call_all(&node, state))))
+        .await
+        .concat();
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
+
+/// Calls every method in one state, in a tenant of its own, and describes what is wrong.
+async fn call_all(node: &Node, state: State) -> Vec<String> {
+    let (mut failures, mut unchanged) = (Vec::new(), None);
+    for (number, method) in node.methods().iter().enumerate() {
+        let person = match unchanged.take() {
+            Some(person) if !Person::needs_more(method) => person,
+            Some(_) | None => Box::pin(Person::create(node, state, number, method)).await,
+        };
+        let reads = if state == State::Unblocked {
+            person.reads().await
+        } else {
+            None
+        };
+        let mut responses = Vec::new();
+        for credential in state.credentials(&person) {
+            for form in [Form::Full, Form::Sparse] {
+                let awaits_content = state == State::Unblocked && SERVING.contains(&method.name());
+                let response =
+                    Box::pin(node.call(&person, method, (&credential, form), awaits_content)).await;
+                responses.push((credential.role, response));
+            }
+        }
+        let found = match state == State::Unblocked {
+            true => check_unblocked(method, &responses, reads < person.reads().await),
+            false => check_blocked(state, method, &responses),
+        };
+        failures.extend(
+            found
+                .into_iter()
+                .map(|it| format!("{state:?}: {}: {it}", method.name())),
+        );
+        let is_read = ["Get", "List", "Search", "Tail", "Watch", "Export"]
+            .iter()
+            .any(|it| method.name().starts_with(it));
+        let has_changed = !is_read && responses.iter().any(|(_, it)| it.error.is_none());
+        unchanged = Some(person).filter(|_| !has_changed && !Person::needs_more(method));
+    }
+    failures
+}
+
+fn is_exempt_name(method: &MethodDescriptor, role: &str, canary: Canary) -> bool {
+    canary == Canary::Name && NAMING.contains(&method.name()) && ["dpo", "platform"].contains(&role)
+}
+
+fn check_unblocked(
+    method: &MethodDescriptor,
+    responses: &[(&str, Response)],
+    is_in_ledger: bool,
+) -> Vec<String> {
+    let mut failures = Vec::new();
+    let errors: Option<BTreeSet<_>> = responses.iter().map(|(_, it)| it.error.as_ref()).collect();
+    if let Some(errors) = errors.filter(|_| MAY_FAIL.iter().all(|(name, _)| *name != method.name())) {
+        failures.push(format!("no call succeeds: {errors:?}"));
+    }
+    let serves = responses.iter().any(|(role, it)| {
+        it.canaries
+            .iter()
+            .any(|canary| !is_exempt_name(method, role, *canary))
+    });
+    if serves && !is_in_ledger {
+        failures.push("the ledger lacks the read".to_owned());
+    }
+    if !serves && SERVING.contains(&method.name()) {
+        failures.push("it serves no canary".to_owned());
+    }
+    failures
+}
+
+fn check_blocked(state: State, method: &MethodDescriptor, responses: &[(&str, Response)]) -> Vec<String> {
+    // Neither a restriction nor the end of a purpose limits the right of access (GDPR Art. 15).
+    if method.name() == "ExportSubject" && state.keeps_right_of_access() {
+        return Vec::new();
+    }
+    let served = responses
+        .iter()
+        .flat_map(|(role, it)| it.canaries.iter().map(move |canary| (*role, *canary)));
+    let leaks =
+        served.filter(|(role, canary)| state.blocks(*canary) && !is_exempt_name(method, role, *canary));
+    let leaks: BTreeSet<_> = leaks.collect();
+    leaks
+        .into_iter()
+        .map(|(role, canary)| format!("{role} gets {canary:?}"))
+        .collect()
+}
