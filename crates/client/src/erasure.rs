@@ -35,6 +35,11 @@ pub struct RequestedErasure {
     pub ticket: Option<String>,
     /// The request id that was used. To erase a tenant, a second person repeats the request with this id.
     pub request_id: String,
+    /// For a person: the number of conversations in which they take part or are named. 0 suggests a wrong
+    /// reference. `None` if it is unknown, as when the erasure already existed.
+    pub conversations: Option<u64>,
+    /// How many of those are erased as a whole although they have another visitor.
+    pub shared_conversations: u64,
 }
 
 /// The result of [`Erasures::wait_for`].
@@ -80,6 +85,8 @@ impl<'a> Erasures<'a> {
             created: reply.created,
             ticket: Some(reply.ticket).filter(|ticket| !ticket.is_empty()),
             request_id,
+            conversations: reply.conversations,
+            shared_conversations: reply.shared_conversations,
         })
     }
 

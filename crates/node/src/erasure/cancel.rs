@@ -1,9 +1,11 @@
 //! Cancellation of erasures, which is possible until a key is destroyed.
 
-use eunoe_core::control::{self, CancelErasure, Command, ErasureState, Rejection, Reply};
+use eunoe_core::control::{
+    self, CancelErasure, Command, ErasureRow, ErasureState, Rejection, Reply, RequestErasure,
+};
 use eunoe_core::{StateView, VERSION_2};
 use eunoe_crypto::KeyKind;
-use eunoe_types::{ErasureId, ErrorCode, Fault, TenantId};
+use eunoe_types::{ErasureId, ErrorCode, Fault, TenantId, TimeMs};
 
 use super::ErasureService;
 use super::request::{ErasureView, erasure_not_found, erasure_rejection};
@@ -44,7 +46,20 @@ impl ErasureService {
     ) -> ApiResult<ErasureView> {
         self.context.quota.take(tenant, 1)?;
         for _ in 0..ATTEMPTS {
-            match self.propose_cancellation(tenant, id, by).await? {
+            let reply = match self.propose_cancellation(tenant, id, by).await {
+                Err(error) if error.code == ErrorCode::NotFound && by.is_dpo => {
+                    let request = Box::pin(self.rights.cancel_deferred(tenant, id))
+                        .await?
+                        .ok_or(error)?;
+                    match self.context.erasure_row(id)? {
+                        // It started meanwhile, and is cancelled like any other.
+                        Some(_) => continue,
+                        None => return self.view_of_cancelled(&request),
+                    }
+                }
+                reply => reply?,
+            };
+            match reply {
                 Reply::Done => {
                     self.context
                         .propagate_fences()
@@ -66,6 +81,44 @@ impl ErasureService {
             "TENANTS_MADE",
             "other tenants are being created; try again",
         ))
+    }
+
+    /// Describes a deferred erasure that was cancelled. It never fenced anything, so it has no row.
+    fn view_of_cancelled(&self, request: &RequestErasure) -> ApiResult<ErasureView> {
+        let key = self
+            .context
+            .groups
+            .key_state(&request.target)?
+            .ok_or_else(erasure_not_found)?;
+        let row = ErasureRow {
+            number: 0,
+            kind: key.kind,
+            state: ErasureState::Cancelled {
+                time: self.context.groups.clock().date_or_own(),
+            },
+            reason: request.reason,
+            urgent: request.urgent,
+            hold_s: request.hold_s,
+            target: request.target,
+            tenant: request.tenant,
+            requester: request.requester,
+            commit: key.commit,
+            requested: request.time,
+            fenced: (TimeMs(0), 0),
+            keys: 0,
+            left: 0,
+            expanding: 0,
+            last_erased: 0,
+            purged: None,
+        };
+        Ok(ErasureView {
+            id: request.id,
+            row,
+            missing: Vec::new(),
+            unexported: false,
+            unpurged: Vec::new(),
+            redacted_messages: 0,
+        })
     }
 
     /// Proposes the cancellation, unless the tenant's name has been reused.

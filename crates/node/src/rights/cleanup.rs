@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use eunoe_core::control::{Command, KeyState, Rejection, Reply, RequestErasure};
+use eunoe_core::control::KeyState;
 use eunoe_core::data::{ConversationRow, ParticipantKind, Profile};
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_proto::erasure::ErasureReason;
@@ -17,7 +17,6 @@ use super::family::{Family, job_name, stored_kid};
 use super::holds::{held, pins};
 use super::permit;
 use crate::api_error::ApiResult;
-use crate::chat::idempotency::random_id;
 use crate::chat::scan::{self, Conversations, SealedMessage};
 use crate::erasure::scope::erase_unasked;
 use crate::records::{conflict, retry_conflicts};
@@ -103,21 +102,6 @@ impl RightsService {
             Err(error) if error.reason == conflict().reason => Ok(()),
             written => written,
         }
-    }
-
-    /// Starts a job's erasure, and returns whether no hold prevents it any more.
-    async fn start_deferred(&self, job: &Job) -> ApiResult<bool> {
-        let Ok(Command::RequestErasure(mut request)) = Command::decode(&job.erasure) else {
-            return Err(Fault::broken("a deferred erasure does not decode").into());
-        };
-        request.time = self.context.groups.clock().start_of_wait();
-        let mut reply = self.eraser.start_erasure(request.clone(), &[]).await?;
-        if reply == Reply::Rejected(Rejection::RequestIdReused) {
-            // Another erasure took the id meanwhile. The commitment to the nonce is bound to that id.
-            (request.id, request.nonce) = (ErasureId(random_id()?), None);
-            reply = self.eraser.start_erasure(request, &[]).await?;
-        }
-        Ok(reply != Reply::Rejected(Rejection::Held))
     }
 
     /// Removes what must go of a person's data, and returns whether a hold kept none of it.
@@ -281,47 +265,6 @@ impl RightsService {
     fn key_state(&self, kid: Kid) -> ApiResult<Option<KeyState>> {
         let row = self.context.groups.key_state(&kid)?;
         Ok(row.map(|row| row.state))
-    }
-
-    /// Stores an erasure that a hold prevents as a job, and restricts the person meanwhile.
-    pub(crate) async fn defer_erasure(&self, request: &RequestErasure) -> ApiResult<()> {
-        let family = retry_conflicts(|| self.try_defer(request)).await?;
-        if let Some(family) = family {
-            self.clean_now(&family).await?;
-        }
-        Ok(())
-    }
-
-    async fn try_defer(&self, request: &RequestErasure) -> ApiResult<Option<Family>> {
-        self.context.keys.barrier().await?;
-        let (tenant, target) = (request.tenant, request.target);
-        let people = self
-            .context
-            .groups
-            .control()
-            .with_view(|view| pins::people(view, target))??;
-        let erasure = Command::RequestErasure(request.clone()).encode();
-        // A conversation has no status, so its family only carries the job.
-        let mut family = self.family(
-            tenant,
-            &[&[target][..], &people, &request.same_name_keys].concat(),
-        )?;
-        family.members.retain(|it| {
-            it.kid == target || people.contains(&it.kid) || request.same_name_keys.contains(&it.kid)
-        });
-        for member in &mut family.members {
-            member.status.erasure_deferred = !people.is_empty();
-            let job = self.job_write(tenant, member.kid, |job| {
-                // Nothing is removed ahead of an erasure that must stay cancellable for a while.
-                job.remove_unheld = request.hold_s == 0 && !people.is_empty();
-                if member.kid == target {
-                    job.erasure = erasure.clone().into();
-                }
-            });
-            family.batch.writes.push(job?);
-        }
-        self.commit(&family, false).await?;
-        Ok((!people.is_empty()).then_some(family))
     }
 }
 

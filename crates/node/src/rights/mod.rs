@@ -8,6 +8,7 @@ pub mod cache;
 pub mod cases;
 mod cleanup;
 mod consent;
+mod deferred;
 pub mod export;
 pub(crate) mod family;
 pub(crate) mod holds;

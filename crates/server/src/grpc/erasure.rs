@@ -59,6 +59,7 @@ impl Erasures {
                 .ticket
                 .map(|ticket| ticket.to_string())
                 .unwrap_or_default(),
+            ..Default::default()
         })
     }
 

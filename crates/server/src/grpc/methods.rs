@@ -146,6 +146,7 @@ const METHODS: &[(&str, &[Row])] = &[
             ("PlaceHold", RULE_WRITERS),
             ("ReleaseHold", RULE_WRITERS),
             ("ListHolds", RULE_WRITERS),
+            ("ListDeferredErasures", RULE_WRITERS),
         ],
     ),
     (
@@ -270,7 +271,7 @@ const CONTENT: [&str; 7] = [
 ];
 
 /// Methods of the other services that return personal data.
-const PERSONAL: [&str; 13] = [
+const PERSONAL: [&str; 14] = [
     "desk.v1.DeskService/MarkRead",
     "desk.v1.DeskService/ListInbox",
     "desk.v1.DeskService/WatchInbox",
@@ -280,6 +281,7 @@ const PERSONAL: [&str; 13] = [
     "rights.v1.ConsentService/ListConsents",
     "rights.v1.CaseService/ListCases",
     "rights.v1.HoldService/ListHolds",
+    "rights.v1.HoldService/ListDeferredErasures",
     "accountability.v1.RecipientService/PullNotifications",
     "accountability.v1.LedgerService/ListAccesses",
     "accountability.v1.LedgerService/ListUnusualReaders",

@@ -137,5 +137,6 @@ service! {
         place_hold(PlaceHoldRequest) -> PlaceHoldResponse;
         release_hold(ReleaseHoldRequest) -> ReleaseHoldResponse;
         list_holds(ListHoldsRequest) -> ListHoldsResponse;
+        list_deferred_erasures(ListDeferredErasuresRequest) -> ListDeferredErasuresResponse;
     }
 }

@@ -3,6 +3,7 @@
 mod attributes;
 mod cases;
 mod consent;
+mod deferral;
 mod export;
 mod gate;
 mod holds;
@@ -42,7 +43,11 @@ async fn policies_consent_and_rights_bind_every_node() {
 async fn rights_hold_in_combination() {
     let cluster = start(URGENT_REKEYS_ONLY).await;
     until_upgraded(&cluster).await;
-    run(vec![("gate", gate::scenarios(&cluster))]).await;
+    run(vec![
+        ("gate", gate::scenarios(&cluster)),
+        ("deferral", deferral::scenarios(&cluster)),
+    ])
+    .await;
 }
 
 /// Runs the groups one after another, and the scenarios of each concurrently.

@@ -135,6 +135,7 @@ pub(super) fn status(status: &SubjectStatus) -> Markup {
         decisions,
         restriction,
         erasure_deferred,
+        erasure_pending,
         review_case_id,
         linked,
         linked_visitors,
@@ -145,7 +146,7 @@ pub(super) fn status(status: &SubjectStatus) -> Markup {
         @if let Some(restriction) = restriction {
             li { "The use of your data has been restricted since " (time(restriction.time)) "." }
         }
-        @if *erasure_deferred {
+        @if *erasure_deferred || *erasure_pending {
             li { "Your data will be erased when a legal hold ends." }
         }
         @if !review_case_id.is_empty() {

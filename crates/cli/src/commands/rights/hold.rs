@@ -8,13 +8,15 @@ use eunoe_cli_common::options::Global;
 use eunoe_cli_common::options::date_or_time;
 use eunoe_cli_common::output::{self, printable};
 use eunoe_cli_common::reference;
-use eunoe_client::input;
 use eunoe_client::types::place_hold_request::Target;
 use eunoe_client::types::{
-    Hold, HoldGround, ListHoldsRequest, PlaceHoldRequest, ReleaseHoldRequest, Timestamp,
+    DeferredErasure, Hold, HoldGround, ListHoldsRequest, PlaceHoldRequest, ReleaseHoldRequest, Timestamp,
 };
+use eunoe_client::{Client, input};
 use eunoe_types::Role;
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
+
+use super::deferred;
 
 /// `eunoe hold …`
 #[derive(Subcommand)]
@@ -26,8 +28,10 @@ pub(crate) enum HoldCommand {
         /// The hold's id, 32 hex digits
         hold: String,
     },
-    /// List the holds, earliest review date first
+    /// List the holds, earliest review date first, with the erasures that each defers
     List,
+    /// List the erasures that holds have deferred. `eunoe erasure cancel` cancels one
+    Deferred,
 }
 
 /// `eunoe hold place`
@@ -94,15 +98,64 @@ pub(crate) async fn run(global: &Global, command: HoldCommand) -> Result<(), Fai
                 hold_id: hold.clone(),
                 ..Default::default()
             };
+            // Afterwards, those that have started are no longer listed.
+            let mut erasures = deferred_erasures(global, &client).await;
             client.release_hold(request).await?;
-            let json = json!({"hold": hold, "released": true});
-            output::result(global.output, &json, || format!("{hold}  released"))
+            erasures.retain(|it| it.hold_ids.iter().any(|id| id.eq_ignore_ascii_case(&hold)));
+            erasures
+                .iter_mut()
+                .for_each(|it| it.hold_ids.retain(|id| !id.eq_ignore_ascii_case(&hold)));
+            let json = object([("hold", hold.clone().into()), ("released", true.into())]);
+            print_with(global, (json, format!("{hold}  released")), erasures.iter())
         }
         HoldCommand::List => {
             let holds = client.list_holds(ListHoldsRequest::default()).await?.holds;
-            holds.iter().try_for_each(|hold| print(global, hold))
+            let erasures = deferred_erasures(global, &client).await;
+            for erasure in erasures
+                .iter()
+                .filter(|it| it.hold_ids.is_empty() && it.needs_decision)
+            {
+                output::warn(global.output, &deferred::text(erasure));
+            }
+            holds.iter().try_for_each(|hold| {
+                let own = erasures.iter().filter(|it| it.hold_ids.contains(&hold.id));
+                print_with(global, (hold_json(hold), hold_text(hold)), own)
+            })
         }
+        HoldCommand::Deferred => deferred::list(&client).await?.iter().try_for_each(|erasure| {
+            output::result(global.output, &deferred::json(erasure), || {
+                deferred::text(erasure)
+            })
+        }),
     }
+}
+
+/// Returns the deferred erasures, or warns. Nodes of an earlier release cannot list them.
+async fn deferred_erasures(global: &Global, client: &Client) -> Vec<DeferredErasure> {
+    deferred::list(client).await.unwrap_or_else(|error| {
+        output::warn(
+            global.output,
+            &format!("deferred erasures are not shown: {error}"),
+        );
+        Vec::new()
+    })
+}
+
+/// Prints a result with the erasures that its hold defers.
+fn print_with<'a>(
+    global: &Global,
+    (mut json, line): (Map<String, Value>, String),
+    erasures: impl Iterator<Item = &'a DeferredErasure> + Clone,
+) -> Result<(), Failure> {
+    json.insert(
+        "deferred_erasures".to_owned(),
+        erasures.clone().map(deferred::json).collect(),
+    );
+    output::result(global.output, &json.into(), || {
+        erasures.fold(line, |text, erasure| {
+            format!("{text}\n  {}", deferred::text(erasure))
+        })
+    })
 }
 
 fn request(arguments: PlaceArgs) -> PlaceHoldRequest {
@@ -169,6 +222,8 @@ fn hold_text(hold: &Hold) -> String {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]

@@ -2,6 +2,7 @@
 
 pub(crate) mod case;
 pub(crate) mod consent;
+mod deferred;
 pub(crate) mod hold;
 pub(crate) mod notice;
 pub(crate) mod policy;

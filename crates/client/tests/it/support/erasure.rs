@@ -85,6 +85,7 @@ impl ErasureScript {
                 erasure,
                 created,
                 ticket,
+                ..Default::default()
             };
         }
         let id = format!("{:032x}", erasures.len() + 1);
@@ -101,6 +102,7 @@ impl ErasureScript {
             erasure: Some(erasure),
             created: true,
             ticket: "a ticket".to_owned(),
+            ..Default::default()
         }
     }
 }

@@ -69,7 +69,7 @@ impl AccessLedger {
     }
 
     /// Returns a key's reference from this node's state. Empty if none is stored, or the person is erased.
-    pub(in crate::accountability) async fn reference_of(&self, kid: Kid) -> ApiResult<String> {
+    pub(crate) async fn reference_of(&self, kid: Kid) -> ApiResult<String> {
         let stored =
             self.context
                 .records()

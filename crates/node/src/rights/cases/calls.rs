@@ -50,7 +50,10 @@ impl RightsService {
             .id_for(tenant, Collection::Case, &request.request_id)
             .await?;
         let case = retry_conflicts(|| self.try_open_case(tenant, id, &request)).await?;
-        Ok(OpenCaseResponse { case: Some(case) })
+        Ok(OpenCaseResponse {
+            case: Some(case),
+            conversations: None,
+        })
     }
 
     async fn try_open_case(

@@ -77,6 +77,7 @@ impl RightsService {
         };
         Ok(PlaceHoldResponse {
             hold: Some(pinned.await.map_err(ApiError::after_the_effect)?),
+            ..PlaceHoldResponse::default()
         })
     }
 

@@ -15,6 +15,7 @@ pub(super) const REDACT: &str = "/eunoe.chat.v1.ChatService/RedactMessage";
 /// An edit of a message that `author` wrote.
 pub(super) fn edit(conversation: &str, author: &str, seq: u64) -> EditMessageRequest {
     EditMessageRequest {
+        drop_about: false,
         tenant: TENANT.into(),
         conversation: Some(by_id(conversation)),
         message: Some(edit_message_request::Message::Seq(seq)),

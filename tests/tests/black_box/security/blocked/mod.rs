@@ -31,7 +31,8 @@ const MAY_FAIL: [(&str, &str); 1] = [(
 )];
 
 /// The controller's own records. They name a blocked person to a DPO or a platform, and have no ledger entry.
-const NAMING: [&str; 10] = [
+const NAMING: [&str; 11] = [
+    "ListDeferredErasures",
     "CloseCase",
     "ExtendCase",
     "ListAffected",

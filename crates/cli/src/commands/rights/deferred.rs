@@ -1,0 +1,50 @@
+//! Fetches and prints the erasures that legal holds have deferred.
+
+use eunoe_cli_common::json::{insert_text, insert_time, object, time_text};
+use eunoe_cli_common::output::printable;
+use eunoe_client::types::{DeferredErasure, ListDeferredErasuresRequest};
+use eunoe_client::{Client, ClientError};
+use serde_json::Value;
+
+/// Returns all of the tenant's deferred erasures.
+pub(super) async fn list(client: &Client) -> Result<Vec<DeferredErasure>, ClientError> {
+    let (mut request, mut all) = (ListDeferredErasuresRequest::default(), Vec::new());
+    loop {
+        let page = client.list_deferred_erasures(request.clone()).await?;
+        all.extend(page.erasures);
+        if page.next_page_token.is_empty() {
+            return Ok(all);
+        }
+        request.page_token = page.next_page_token;
+    }
+}
+
+pub(super) fn json(erasure: &DeferredErasure) -> Value {
+    let mut json = object([
+        ("request", erasure.id.clone().into()),
+        ("holds", erasure.hold_ids.clone().into()),
+        ("needs_decision", erasure.needs_decision.into()),
+    ]);
+    insert_text(&mut json, "subject", &erasure.subject);
+    insert_text(&mut json, "conversation", &erasure.conversation_id);
+    insert_time(&mut json, "requested_at_ms", erasure.request_time.as_ref());
+    json.into()
+}
+
+pub(super) fn text(erasure: &DeferredErasure) -> String {
+    let target = match (erasure.conversation_id.as_str(), erasure.subject.as_str()) {
+        ("", "") => "a person who is named in messages".to_owned(),
+        ("", subject) => format!("subject {subject}"),
+        (id, _) => format!("conversation {id}"),
+    };
+    let state = match (erasure.needs_decision, erasure.hold_ids.as_slice()) {
+        (true, _) => "needs your decision: cancel it, or request it again".to_owned(),
+        (false, []) => "starts now".to_owned(),
+        (false, holds) => format!("waits for the release of {}", holds.join(", ")),
+    };
+    let requested = time_text(erasure.request_time.as_ref());
+    printable(&format!(
+        "{}  deferred erasure of {target}  requested {requested}  {state}",
+        erasure.id
+    ))
+}

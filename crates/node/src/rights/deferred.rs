@@ -1,0 +1,234 @@
+//! Erasures that a legal hold prevents. Each is stored in the job of its target until it starts or is cancelled.
+
+use eunoe_core::control::{self, Command, Rejection, Reply, RequestErasure};
+use eunoe_core::record::{Collection, RecordName};
+use eunoe_proto::record::Job;
+use eunoe_proto::rights::{DeferredErasure, ListDeferredErasuresRequest, ListDeferredErasuresResponse};
+use eunoe_types::{ErasureId, Fault, Kid, TenantId};
+
+use super::RightsService;
+use super::family::{Family, job_name};
+use super::holds::pins;
+use crate::api_error::ApiResult;
+use crate::chat::idempotency::random_id;
+use crate::page_token::{decode_token, encode_token};
+use crate::records::retry_conflicts;
+use crate::wire::timestamp;
+
+/// Number of jobs per page. With 1,000 holds for each erasure, a page stays below 4 MiB.
+const PAGE: usize = 100;
+
+/// A page of deferred erasures, and the job after which the next one starts.
+type Page = (Vec<(Job, RequestErasure)>, Option<RecordName>);
+
+fn deferred_request(job: &Job) -> Result<Option<RequestErasure>, Fault> {
+    match Command::decode(&job.erasure) {
+        _ if job.erasure.is_empty() => Ok(None),
+        Ok(Command::RequestErasure(request)) => Ok(Some(request)),
+        Ok(_) | Err(_) => Err(Fault::broken("a deferred erasure does not decode")),
+    }
+}
+
+impl RightsService {
+    /// Stores an erasure that a hold prevents as a job, and restricts the person meanwhile.
+    pub(crate) async fn defer_erasure(&self, request: &RequestErasure) -> ApiResult<()> {
+        let family = retry_conflicts(|| self.try_defer(request)).await?;
+        if let Some(family) = family {
+            self.clean_now(&family).await?;
+        }
+        Ok(())
+    }
+
+    async fn try_defer(&self, request: &RequestErasure) -> ApiResult<Option<Family>> {
+        self.context.keys.barrier().await?;
+        let (tenant, target) = (request.tenant, request.target);
+        let people = self
+            .context
+            .groups
+            .control()
+            .with_view(|view| pins::people(view, target))??;
+        let erasure = Command::RequestErasure(request.clone()).encode();
+        // A conversation has no status, so its family only carries the job.
+        let mut family = self.family(
+            tenant,
+            &[&[target][..], &people, &request.same_name_keys].concat(),
+        )?;
+        family.members.retain(|it| {
+            it.kid == target || people.contains(&it.kid) || request.same_name_keys.contains(&it.kid)
+        });
+        for member in &mut family.members {
+            member.status.erasure_deferred = !people.is_empty();
+            let job = self.job_write(tenant, member.kid, |job| {
+                // Nothing is removed ahead of an erasure that must stay cancellable for a while.
+                job.remove_unheld = request.hold_s == 0 && !people.is_empty();
+                if member.kid == target {
+                    job.erasure = erasure.clone().into();
+                }
+            });
+            family.batch.writes.push(job?);
+        }
+        self.commit(&family, false).await?;
+        Ok((!people.is_empty()).then_some(family))
+    }
+
+    /// Starts a job's erasure, and returns whether no hold prevents it any more.
+    pub(super) async fn start_deferred(&self, job: &Job) -> ApiResult<bool> {
+        let Some(mut request) = deferred_request(job)? else {
+            return Ok(true);
+        };
+        request.time = self.context.groups.clock().start_of_wait();
+        let mut reply = self.eraser.start_erasure(request.clone(), &[]).await?;
+        if reply == Reply::Rejected(Rejection::RequestIdReused) {
+            // Another erasure took the id meanwhile. The commitment to the nonce is bound to that id.
+            (request.id, request.nonce) = (ErasureId(random_id()?), None);
+            reply = self.eraser.start_erasure(request, &[]).await?;
+        }
+        Ok(reply != Reply::Rejected(Rejection::Held))
+    }
+
+    /// Returns a page of a tenant's deferred erasures.
+    pub async fn list_deferred_erasures(
+        &self,
+        tenant: &TenantId,
+        request: ListDeferredErasuresRequest,
+    ) -> ApiResult<ListDeferredErasuresResponse> {
+        let tenant = self.context.start_call(tenant).await?;
+        let prefix = RecordName::new(Collection::Job, tenant, []);
+        let after = decode_token(&prefix, size_of::<Kid>(), &request.page_token)?;
+        let (page, last) = self.deferred_page(tenant, after.as_ref())?;
+        let mut erasures = Vec::new();
+        for (_, request) in page {
+            let is_person = !self.people_of(&request)?.is_empty();
+            erasures.push(DeferredErasure {
+                id: request.id.to_string(),
+                subject: match is_person {
+                    true => self.ledger.reference_of(request.target).await?,
+                    false => String::new(),
+                },
+                conversation_id: if is_person {
+                    String::new()
+                } else {
+                    hex::encode(request.target.0)
+                },
+                request_time: Some(timestamp(request.time)),
+                hold_ids: self.holds_against(&request)?,
+                needs_decision: false,
+            });
+        }
+        Ok(ListDeferredErasuresResponse {
+            erasures,
+            next_page_token: encode_token(last.as_ref()),
+        })
+    }
+
+    /// Reads a page of jobs, and returns the erasures whose targets are still in use.
+    fn deferred_page(&self, tenant: Kid, after: Option<&RecordName>) -> ApiResult<Page> {
+        let prefix = RecordName::new(Collection::Job, tenant, []);
+        let (jobs, last) = self.context.records().page::<Job>(&prefix, after, PAGE)?;
+        let (last, mut page) = (last.filter(|_| jobs.len() == PAGE), Vec::new());
+        for job in jobs {
+            if let Some(request) = deferred_request(&job.value)?
+                && self.context.groups.is_in_use(request.target)?
+            {
+                page.push((job.value, request));
+            }
+        }
+        Ok((page, last))
+    }
+
+    /// Returns the ids of the holds that pin one of an erasure's keys.
+    fn holds_against(&self, request: &RequestErasure) -> Result<Vec<String>, Fault> {
+        self.context.groups.control().with_view(|view| {
+            let mut ids = Vec::new();
+            for (_, id, _) in control::holds(view, Some(&request.tenant))?
+                .iter()
+                .filter(|(_, _, row)| !row.is_released)
+            {
+                for kid in request.same_name_keys.iter().chain([&request.target]) {
+                    if control::is_pinned_by(view, kid, id)? {
+                        ids.push(id.to_string());
+                        break;
+                    }
+                }
+            }
+            Ok(ids)
+        })?
+    }
+
+    /// Returns the keys of the person whom an erasure covers, with their linked visitors. None for a conversation.
+    fn people_of(&self, request: &RequestErasure) -> Result<Vec<Kid>, Fault> {
+        let people = self
+            .context
+            .groups
+            .control()
+            .with_view(|view| pins::people(view, request.target))??;
+        Ok([&people[..], &request.same_name_keys].concat())
+    }
+
+    /// Returns the deferred erasures of a person's keys.
+    fn deferred_of(&self, family: &Family) -> ApiResult<Vec<(Job, RequestErasure)>> {
+        let mut found = Vec::new();
+        for kid in family.kids() {
+            let job = self.context.records().get::<Job>(&job_name(family.tenant, kid))?;
+            let job = job.map(|job| job.value).unwrap_or_default();
+            found.extend(deferred_request(&job)?.map(|request| (job, request)));
+        }
+        Ok(found)
+    }
+
+    /// Cancels a deferred erasure and ends its restriction. Returns its request, if there is one with this id.
+    pub(crate) async fn cancel_deferred(
+        &self,
+        tenant: &TenantId,
+        id: &ErasureId,
+    ) -> ApiResult<Option<RequestErasure>> {
+        retry_conflicts(|| self.try_cancel_deferred(tenant, id)).await
+    }
+
+    async fn try_cancel_deferred(
+        &self,
+        tenant: &TenantId,
+        id: &ErasureId,
+    ) -> ApiResult<Option<RequestErasure>> {
+        self.context.keys.barrier().await?;
+        let (tenant, mut after) = (self.context.known_tenant(tenant).await?.key().kid(), None);
+        let request = loop {
+            let (page, last) = self.deferred_page(tenant, after.as_ref())?;
+            match (page.into_iter().find(|(_, request)| request.id == *id), last) {
+                (Some((_, request)), _) => break request,
+                (None, None) => return Ok(None),
+                (None, last) => after = last,
+            }
+        };
+        let mut family = self.family(tenant, &[&[request.target][..], &request.same_name_keys].concat())?;
+        // A linked visitor may have asked for their own erasure too.
+        let mut still_deferred = Vec::new();
+        for (_, other) in self
+            .deferred_of(&family)?
+            .iter()
+            .filter(|(_, other)| other.id != *id)
+        {
+            still_deferred.extend(self.people_of(other)?);
+        }
+        for member in &mut family.members {
+            let stays = still_deferred.contains(&member.kid);
+            member.status.erasure_deferred &= stays;
+            let job = self.job_write(tenant, member.kid, |job| {
+                let remove_unheld = job.remove_unheld && stays;
+                match member.kid == request.target {
+                    true => {
+                        *job = Job {
+                            urgent: job.urgent,
+                            remove_unheld,
+                            ..Job::default()
+                        }
+                    }
+                    false => job.remove_unheld = remove_unheld,
+                }
+            });
+            family.batch.writes.push(job?);
+        }
+        self.commit(&family, false).await?;
+        Ok(Some(request))
+    }
+}

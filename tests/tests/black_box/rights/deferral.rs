@@ -1,0 +1,100 @@
+//! Erasures that a legal hold defers, and holds that meet an erasure.
+
+use eunoe_tests::cluster::Cluster;
+use eunoe_tests::wait::until_true;
+use futures::FutureExt as _;
+use serde_json::json;
+
+use super::Scenario;
+use super::scenario::string;
+use super::tenant::Tenant;
+
+pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
+    vec![
+        a_deferred_erasure_is_listed_with_its_holds(cluster).boxed_local(),
+        a_dpo_cancels_a_deferred_erasure(cluster).boxed_local(),
+    ]
+}
+
+/// Places a hold, and returns its id.
+async fn hold(tenant: &Tenant<'_>, target: &str) -> String {
+    let line = format!("hold place {target} --ground legal-claims --review 2099-01-31");
+    string(&tenant.run(&line).await, "hold")
+}
+
+async fn until_erasure_starts(tenant: &Tenant<'_>, request: &str) {
+    until_true("the deferred erasure starts", async || {
+        tenant
+            .lines("erasure list")
+            .await
+            .iter()
+            .any(|it| it["request"] == request)
+    })
+    .await;
+}
+
+async fn a_deferred_erasure_is_listed_with_its_holds(cluster: &Cluster) {
+    let tenant = Tenant::with_policy(cluster, "listed").await;
+    let id = tenant.chat("anna").await.replace("--id ", "");
+    tenant.chat("bert").await;
+    let (first, second) = (
+        hold(&tenant, "--ref anna").await,
+        hold(&tenant, "--subject anna").await,
+    );
+    let unrelated = hold(&tenant, "--ref bert").await;
+    tenant
+        .assert_refused("conversation erase --ref anna", "LEGAL_HOLD")
+        .await;
+
+    let deferred = tenant.run("hold deferred").await;
+    assert_eq!(deferred["conversation"], id);
+    assert_eq!(deferred["holds"].as_array().unwrap().len(), 2);
+    for listed in tenant.lines("hold list").await {
+        let expected = if listed["hold"] == unrelated {
+            json!([])
+        } else {
+            json!([deferred])
+        };
+        assert_eq!(listed["deferred_erasures"], expected);
+    }
+    let released = tenant.run(&format!("hold release {first}")).await;
+    assert_eq!(released["deferred_erasures"][0]["holds"], json!([second]));
+    let released = tenant.run(&format!("hold release {second}")).await;
+    assert_eq!(released["deferred_erasures"][0]["holds"], json!([]));
+    until_erasure_starts(&tenant, &string(&deferred, "request")).await;
+    assert!(tenant.lines("hold deferred").await.is_empty());
+}
+
+async fn a_dpo_cancels_a_deferred_erasure(cluster: &Cluster) {
+    let tenant = Tenant::with_policy(cluster, "undeferred").await;
+    tenant.chat("anna").await;
+    tenant.chat("bert").await;
+    let holds = [
+        hold(&tenant, "--ref anna").await,
+        hold(&tenant, "--ref bert").await,
+    ];
+    let mut requests = Vec::new();
+    for name in ["anna", "bert"] {
+        tenant
+            .assert_refused(&format!("subject erase {name}"), "LEGAL_HOLD")
+            .await;
+        let listed = tenant.lines("hold deferred").await;
+        requests.push(string(
+            listed.iter().find(|it| it["subject"] == name).unwrap(),
+            "request",
+        ));
+    }
+    let cancel = format!("erasure cancel {}", requests[0]);
+    tenant
+        .assert_refused(&format!("{cancel} --role platform"), "NOT_FOUND")
+        .await;
+    assert_eq!(tenant.run(&cancel).await["status"], "CANCELLED");
+    assert_eq!(tenant.run("subject show anna").await["erasure_deferred"], false);
+    tenant.assert_refused("read --ref bert", "RESTRICTED").await;
+    for id in holds {
+        tenant.run(&format!("hold release {id}")).await;
+    }
+    until_erasure_starts(&tenant, &requests[1]).await;
+    assert_eq!(tenant.lines("erasure list").await.len(), 1);
+    tenant.assert_texts("--ref anna", &["help"]).await;
+}
