@@ -66,15 +66,21 @@ pub(crate) struct Records<'a> {
 }
 
 impl<'a> Records<'a> {
-    /// Returns whether every node supports records. A new cluster starts at version 1, and this waits for it.
+    /// Returns whether every node supports records.
     pub(crate) async fn are_supported(self) -> ApiResult<bool> {
+        self.supports(VERSION_7).await
+    }
+
+    /// Returns whether the cluster has reached a version. A new cluster starts at version 1, and this waits until
+    /// it has raised that.
+    pub(crate) async fn supports(self, wanted: u32) -> ApiResult<bool> {
         let control = self.groups.control();
         let (mut applied, deadline) = (control.watch_applied(), Instant::now() + WAIT_MAX);
         loop {
             applied.mark_unchanged();
             let version = control.with_view(control::cluster_version)??;
             if version > Some(1) || Instant::now() >= deadline {
-                return Ok(version >= Some(VERSION_7));
+                return Ok(version >= Some(wanted));
             }
             let changed = wait_changed(&mut applied, deadline - Instant::now());
             self.keys.while_held(changed).await?;

@@ -45,7 +45,9 @@ pub use custody::seal::is_sealed;
 pub use custody::share_keys::{
     ShareKey, ShareKeys, absence_before, current_share_keys, retained_shares, share_keys,
 };
-pub use erasure::command::{CancelErasure, REASON_RETENTION, RequestErasure, requester};
+pub use erasure::command::{
+    CancelErasure, REASON_RETENTION, REASON_SUBJECT_REQUEST, RequestErasure, requester,
+};
 pub use erasure::epoch_command::chunk_digest;
 pub use erasure::epoch_command::{
     Decommission, EpochChunk, EpochLeafRow, EvidenceKind, ShareEpoch, StartEpoch, SwitchEpoch, is_plain,

@@ -1,7 +1,7 @@
 //! Erasure requests. A request commits a fence, which every later read on every node
 //! enforces.
 
-use eunoe_core::control::{ErasureRow, Rejection, Reply, RequestErasure};
+use eunoe_core::control::{Command, ErasureRow, Rejection, Reply, RequestErasure};
 use eunoe_custody::Tenant;
 use eunoe_evidence::{Ticket, nonce_commitment};
 use eunoe_proto::record::ChangeKind;
@@ -13,8 +13,12 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::chat::ConversationName;
 use crate::identity::caller::Caller;
 use crate::identity::requester::RequesterIdentity;
+use crate::records::conflict;
 use crate::rights::holds::held::legal_hold;
 use crate::telemetry::metrics;
+
+/// Maximum attempts of a request that races with cancellations of other erasures of its target.
+const JOIN_ATTEMPTS: usize = 4;
 
 /// What to erase.
 pub enum ErasureTarget {
@@ -134,9 +138,9 @@ impl ErasureService {
         // Release the keys first: waiting for a quorum may take a long time.
         drop(tenant);
         Box::pin(self.note_request(tenant_id, caller, &request.target, target)).await?;
-        match Box::pin(self.eraser.start_erasure(command.clone(), &other_spellings)).await? {
+        match Box::pin(self.start_or_join(&command, &other_spellings, &request.person)).await? {
             Reply::Rejected(Rejection::Held) if !command.two_people => {
-                Err(Box::pin(self.defer(&command)).await)
+                Err(Box::pin(self.defer(&command, request.own_ids)).await)
             }
             Reply::Erasure { id, created } => {
                 self.context
@@ -161,6 +165,53 @@ impl ErasureService {
             Reply::Rejected(rejection) => Err(erasure_rejection(rejection)),
             Reply::Done | Reply::Keys(_) => Err(ApiError::internal("unexpected reply to an erasure command")),
         }
+    }
+
+    /// Starts an erasure. If another requester has already started one of the same person, this joins it, so that
+    /// their request can neither delay nor cancel this one.
+    async fn start_or_join(
+        &self,
+        command: &RequestErasure,
+        other_spellings: &[Kid],
+        person: &RequesterIdentity,
+    ) -> ApiResult<Reply> {
+        for _ in 0..JOIN_ATTEMPTS {
+            let reply = self
+                .eraser
+                .start_erasure(command.clone(), other_spellings)
+                .await?;
+            let Reply::Erasure { id, created: false } = reply else {
+                return Ok(reply);
+            };
+            if id == command.id {
+                return Ok(reply);
+            }
+            // This node may not have applied the other request yet.
+            if self.context.erasure_row(&id)?.is_none() {
+                self.context.keys.barrier().await?;
+            }
+            let requester = self.requester(command.target, &id, person)?.unwrap_or_default();
+            let joining = RequestErasure {
+                id,
+                requester,
+                ..command.clone()
+            };
+            let row = self.context.erasure_row(&id)?;
+            if row.as_ref().is_some_and(|row| row.is_joined_by(&joining)) {
+                let proposal = Command::RequestErasure(joining).encode();
+                self.context.groups.propose_control(proposal.into()).await?;
+                self.context.keys.barrier().await?;
+            }
+            // Otherwise the other requester cancelled first, and this request starts its own erasure.
+            if self
+                .context
+                .erasure_row(&id)?
+                .is_none_or(|row| row.state.cancelled().is_none())
+            {
+                return Ok(reply);
+            }
+        }
+        Err(conflict())
     }
 
     /// Notes a request in the ledger, unless its target is already fenced.
@@ -199,14 +250,18 @@ impl ErasureService {
 
     /// Defers an erasure that a legal hold prevents, and returns the error for the caller: OK would mean
     /// FENCED.
-    async fn defer(&self, request: &RequestErasure) -> ApiError {
+    async fn defer(&self, request: &RequestErasure, is_own: bool) -> ApiError {
         let message =
             "a legal hold keeps this data; the erasure is recorded and starts when the last hold is released";
         let deferred = ApiError {
             outcome: Outcome::Partial,
             ..legal_hold(message)
         };
-        self.rights.defer_erasure(request).await.err().unwrap_or(deferred)
+        self.rights
+            .defer_erasure(request, is_own)
+            .await
+            .err()
+            .unwrap_or(deferred)
     }
 
     /// Returns all keys with the name of an erasure's target.
@@ -291,8 +346,8 @@ pub(super) fn erasure_rejection(rejection: Rejection) -> ApiError {
         ),
         Rejection::Superseded => ApiError::precondition(
             "ASKED_AGAIN",
-            "a later erasure of the same name supersedes this one, and its requester was notified that the \
-             data is unreadable",
+            "the same person's erasure was requested again, and that requester was notified that the data is \
+             unreadable",
         ),
         _ => ApiError::internal("the control group rejected an erasure command"),
     }

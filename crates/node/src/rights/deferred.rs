@@ -1,5 +1,6 @@
 //! Erasures that a legal hold prevents. Each is stored in the job of its target until it starts or is cancelled.
 
+use eunoe_core::VERSION_10;
 use eunoe_core::control::{self, Command, Rejection, Reply, RequestErasure};
 use eunoe_core::record::{Collection, RecordName};
 use eunoe_proto::record::Job;
@@ -29,17 +30,37 @@ fn deferred_request(job: &Job) -> Result<Option<RequestErasure>, Fault> {
     }
 }
 
+/// Combines a request with the one that a job already has. The erasure is no later than either asked for, and
+/// nobody else becomes the requester of a person's own, because a requester can cancel.
+fn merge(job: &Job, new: &RequestErasure, is_own: bool) -> Result<RequestErasure, Fault> {
+    let Some(old) = deferred_request(job)? else {
+        return Ok(new.clone());
+    };
+    Ok(RequestErasure {
+        hold_s: old.hold_s.min(new.hold_s),
+        urgent: old.urgent || new.urgent,
+        same_name_keys: new.same_name_keys.clone(),
+        ..if job.requested_by_person && !is_own {
+            old
+        } else {
+            new.clone()
+        }
+    })
+}
+
 impl RightsService {
-    /// Stores an erasure that a hold prevents as a job, and restricts the person meanwhile.
-    pub(crate) async fn defer_erasure(&self, request: &RequestErasure) -> ApiResult<()> {
-        let family = retry_conflicts(|| self.try_defer(request)).await?;
+    /// Stores an erasure that a hold prevents as a job, and restricts the person meanwhile. `is_own` tells
+    /// whether the person requests it themselves.
+    pub(crate) async fn defer_erasure(&self, request: &RequestErasure, is_own: bool) -> ApiResult<()> {
+        let is_own = is_own && self.context.records().supports(VERSION_10).await?;
+        let family = retry_conflicts(|| self.try_defer(request, is_own)).await?;
         if let Some(family) = family {
             self.clean_now(&family).await?;
         }
         Ok(())
     }
 
-    async fn try_defer(&self, request: &RequestErasure) -> ApiResult<Option<Family>> {
+    async fn try_defer(&self, request: &RequestErasure, is_own: bool) -> ApiResult<Option<Family>> {
         self.context.keys.barrier().await?;
         let (tenant, target) = (request.tenant, request.target);
         let people = self
@@ -47,6 +68,9 @@ impl RightsService {
             .groups
             .control()
             .with_view(|view| pins::people(view, target))??;
+        let earlier = self.context.records().get::<Job>(&job_name(tenant, target))?;
+        let earlier = earlier.map(|job| job.value).unwrap_or_default();
+        let request = &merge(&earlier, request, is_own)?;
         let erasure = Command::RequestErasure(request.clone()).encode();
         // A conversation has no status, so its family only carries the job.
         let mut family = self.family(
@@ -63,6 +87,7 @@ impl RightsService {
                 job.remove_unheld = request.hold_s == 0 && !people.is_empty();
                 if member.kid == target {
                     job.erasure = erasure.clone().into();
+                    job.requested_by_person |= is_own;
                 }
             });
             family.batch.writes.push(job?);

@@ -13,6 +13,7 @@ pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
     vec![
         a_deferred_erasure_is_listed_with_its_holds(cluster).boxed_local(),
         a_dpo_cancels_a_deferred_erasure(cluster).boxed_local(),
+        a_later_request_does_not_replace_a_persons_own(cluster).boxed_local(),
     ]
 }
 
@@ -97,4 +98,24 @@ async fn a_dpo_cancels_a_deferred_erasure(cluster: &Cluster) {
     until_erasure_starts(&tenant, &requests[1]).await;
     assert_eq!(tenant.lines("erasure list").await.len(), 1);
     tenant.assert_texts("--ref anna", &["help"]).await;
+}
+
+async fn a_later_request_does_not_replace_a_persons_own(cluster: &Cluster) {
+    let tenant = Tenant::new(cluster, "own-deferred");
+    tenant.chat("anna").await;
+    let id = hold(&tenant, "--ref anna").await;
+    let anna = tenant.token("subject", "anna").await;
+    tenant
+        .assert_refused(&format!("subject erase anna {anna}"), "LEGAL_HOLD")
+        .await;
+    let own = string(&tenant.run("hold deferred").await, "request");
+    tenant
+        .assert_refused("subject erase anna --hold 86400 --role platform", "LEGAL_HOLD")
+        .await;
+    tenant.run(&format!("hold release {id}")).await;
+    until_erasure_starts(&tenant, &own).await;
+    assert!(tenant.run(&format!("erasure show {own}")).await["hold_ends_at_ms"].is_null());
+    tenant
+        .assert_refused(&format!("erasure cancel {own} --role platform"), "ROLE")
+        .await;
 }

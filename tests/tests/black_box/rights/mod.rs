@@ -4,6 +4,7 @@ mod attributes;
 mod cases;
 mod consent;
 mod deferral;
+mod erasure;
 mod export;
 mod gate;
 mod holds;
@@ -45,6 +46,7 @@ async fn rights_hold_in_combination() {
     until_upgraded(&cluster).await;
     run(vec![
         ("gate", gate::scenarios(&cluster)),
+        ("erasure", erasure::scenarios(&cluster)),
         ("deferral", deferral::scenarios(&cluster)),
     ])
     .await;

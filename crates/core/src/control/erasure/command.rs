@@ -2,6 +2,8 @@
 
 use eunoe_types::{DecodeError, Decoder, Encoder, ErasureId, Kid, RequesterMac, TimeMs, limits};
 
+/// The erasure reason for a data subject's request, as numbered in the API.
+pub const REASON_SUBJECT_REQUEST: u8 = 1;
 /// The erasure reason for expired keys, as numbered in the API.
 pub const REASON_RETENTION: u8 = 5;
 

@@ -1,24 +1,26 @@
 //! Applying erasures: fences a key and all its descendants.
 
 use eunoe_types::sabotage::{self, Sabotage};
-use eunoe_types::{ErasureId, Fault, Kid, LogPosition, TimeMs, limits};
+use eunoe_types::{ErasureId, Fault, KeyKind, Kid, LogPosition, TimeMs, limits};
 
 use super::cancel;
-use crate::control::erasure::command::{REASON_RETENTION, RequestErasure, are_two_people};
+use crate::control::erasure::command::{
+    REASON_RETENTION, REASON_SUBJECT_REQUEST, RequestErasure, are_two_people,
+};
 use crate::control::erasure::lookup::named_erasure;
 use crate::control::erasure::query::erasure;
 use crate::control::erasure::row::{
     ErasureRow, ErasureState, child_key, children_prefix, erasure_of_key, expand_key, fenced_key,
-    key_of_erasure, kid_of,
+    key_of_erasure, kid_of, superseded_key,
 };
-use crate::control::query::key_state;
+use crate::control::query::{cluster_version, key_state};
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::rights::adoption::adopters;
 use crate::control::rights::hold::{is_pinned, unpin_all};
 use crate::control::rights::tenant::unconfirmed_since;
 use crate::control::row::{KeyState, KeyStateRow, fence_event_key};
 use crate::control::transparency::event::Event;
-use crate::{Txn, table};
+use crate::{Txn, VERSION_10, table};
 
 /// Records a request and fences its target, unless a second person must confirm it first.
 pub(crate) fn request(txn: &mut Txn<'_>, at: LogPosition, request: &RequestErasure) -> Result<Answer, Fault> {
@@ -74,7 +76,7 @@ pub(crate) fn request_by_rule(
     }))
 }
 
-/// Handles a known request id: either a retry or the second person's confirmation.
+/// Handles a known request id: a retry, the second person's confirmation, or another requester who joins.
 fn repeated_request(
     txn: &mut Txn<'_>,
     at: LogPosition,
@@ -100,11 +102,42 @@ fn repeated_request(
         known.hold_s = known.hold_s.max(request.hold_s);
         fence_target(txn, at, (request, None), &mut known)?;
         txn.put(ErasureRow::key(&request.id), known.encode());
+    } else if known.is_joined_by(request) && cluster_version(txn)? >= Some(VERSION_10) {
+        join(txn, request, known);
     }
     Ok(Ok(Reply::Erasure {
         id: request.id,
         created: false,
     }))
+}
+
+impl ErasureRow {
+    /// Whether a request with this erasure's id is a person's request that another requester has anticipated.
+    pub fn is_joined_by(&self, request: &RequestErasure) -> bool {
+        self.state == ErasureState::Fenced
+            && (self.kind, self.target) == (KeyKind::Subject.tag(), request.target)
+            && request.reason == REASON_SUBJECT_REQUEST
+            && self.requester != request.requester
+    }
+}
+
+/// Makes a fenced erasure keep the promise of a second request: it is no later, and cannot be cancelled.
+fn join(txn: &mut Txn<'_>, request: &RequestErasure, mut row: ErasureRow) {
+    let id = &request.id;
+    txn.delete(row.in_progress_key(id));
+    // A hold counts from the fence.
+    let elapsed_s = request.time.0.saturating_sub(row.fenced.0.0) / 1_000;
+    row.hold_s = match request.hold_s {
+        0 => 0,
+        hold_s => row
+            .hold_s
+            .min(u32::try_from(elapsed_s + u64::from(hold_s)).unwrap_or(u32::MAX)),
+    };
+    row.urgent |= request.urgent;
+    txn.put(row.in_progress_key(id), Vec::new());
+    // The later request has no erasure of its own, so this one supersedes itself.
+    txn.put(superseded_key(id), id.0.to_vec());
+    txn.put(ErasureRow::key(id), row.encode());
 }
 
 /// Returns the reply for a target that another erasure has fenced or erased. A key that is being reinstated
