@@ -19,6 +19,8 @@ pub struct Rectification {
     pub purpose: String,
     /// The complete new content.
     pub parts: Vec<PartInput>,
+    /// Whether the parts are about only the people whom they name, and not also those of the old content.
+    pub drops_about: bool,
     /// May be empty.
     pub request_id: String,
     /// The case that records it. May be empty.
@@ -40,6 +42,7 @@ impl RightsService {
             request_id: Some(input.request_id).filter(|id| !id.is_empty()),
             author: None,
             parts: input.parts,
+            drops_about: input.drops_about,
         };
         let ack = self
             .chat

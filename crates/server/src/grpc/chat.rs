@@ -168,7 +168,12 @@ impl Chat {
         let name = input::conversation_name(request.conversation)?;
         let message = edited_message(request.message)?;
         let purpose = input::purpose("purpose", request.purpose)?;
-        let edit = input::edit(request.request_id, request.author, request.parts)?;
+        let edit = input::edit(
+            request.request_id,
+            request.author,
+            request.parts,
+            request.drop_about,
+        )?;
         let edited = self
             .service
             .edit(

@@ -39,7 +39,12 @@ pub(crate) const REQUESTS: &[Reader] = &[
     ("edit", |bytes| {
         checked(bytes, |request: chat::EditMessageRequest| {
             grpc::chat::edited_message(request.message)?;
-            input::edit(request.request_id, request.author, request.parts)
+            input::edit(
+                request.request_id,
+                request.author,
+                request.parts,
+                request.drop_about,
+            )
         })
     }),
     ("upload", |bytes| checked(bytes, input::upload)),

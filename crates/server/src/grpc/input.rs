@@ -117,12 +117,14 @@ pub(super) fn edit(
     request_id: String,
     author: Option<proto::Participant>,
     given: Vec<proto::Part>,
+    drops_about: bool,
 ) -> ApiResult<EditInput> {
     bounded("request_id", &request_id, 0, limits::REFERENCE_BYTES_MAX)?;
     Ok(EditInput {
         request_id: Some(request_id).filter(|id| !id.is_empty()),
         author: person("author", author)?,
         parts: parts(given)?,
+        drops_about,
     })
 }
 

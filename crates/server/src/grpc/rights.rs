@@ -67,6 +67,7 @@ impl Rights {
             },
             purpose: input::purpose("purpose", body.purpose)?,
             parts: input::parts(body.parts)?,
+            drops_about: body.drop_about,
             request_id: body.request_id,
             case_id: body.case_id,
         };

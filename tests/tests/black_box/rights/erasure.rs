@@ -8,7 +8,10 @@ use super::scenario::string;
 use super::tenant::Tenant;
 
 pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
-    vec![an_earlier_request_neither_delays_nor_cancels_a_persons_own(cluster).boxed_local()]
+    vec![
+        an_earlier_request_neither_delays_nor_cancels_a_persons_own(cluster).boxed_local(),
+        a_changed_message_stays_about_the_same_people(cluster).boxed_local(),
+    ]
 }
 
 async fn an_earlier_request_neither_delays_nor_cancels_a_persons_own(cluster: &Cluster) {
@@ -37,4 +40,44 @@ async fn an_earlier_request_neither_delays_nor_cancels_a_persons_own(cluster: &C
             .assert_refused(&format!("erasure cancel {first} --role {role}"), "ASKED_AGAIN")
             .await;
     }
+}
+
+async fn a_changed_message_stays_about_the_same_people(cluster: &Cluster) {
+    let tenant = Tenant::new(cluster, "about");
+    let turn = r#"{"from":"visitor","parts":[{"text":"old","about":["wife"]}]}"#;
+    let line = format!(r#"{{"id":"t1","visitor":"anna","turns":[{turn},{turn},{turn},{turn}]}}"#);
+    tenant
+        .run(&format!("import {}", tenant.write("chat.jsonl", &line)))
+        .await;
+    for replayed in [false, true] {
+        for change in [
+            "subject rectify --seq 1 --request-id a",
+            "edit --seq 2 --request-id b --about son",
+        ] {
+            assert_eq!(
+                tenant.run(&format!("{change} --ref t1 --text new")).await["replayed"],
+                replayed
+            );
+        }
+    }
+    tenant
+        .run("subject rectify --ref t1 --seq 3 --text new --drop-about")
+        .await;
+    let three = "edit --ref t1 --seq 4 --text new --about a --about b --about c";
+    assert_eq!(tenant.error(three).await["field"], "parts[0].about");
+    tenant.run(&format!("{three} --drop-about")).await;
+
+    tenant.run("subject erase wife").await;
+    tenant
+        .assert_texts("--ref t1", &["ERASED", "ERASED", "new", "new"])
+        .await;
+    let retry = tenant
+        .run("subject rectify --seq 1 --request-id a --ref t1 --text new")
+        .await;
+    assert_eq!(retry["state"], "ERASED");
+    tenant.assert_refused("subject show wife", "NOT_FOUND").await;
+    tenant.run("subject erase c").await;
+    tenant
+        .assert_texts("--ref t1", &["ERASED", "ERASED", "new", "ERASED"])
+        .await;
 }

@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand, ValueEnum};
 use eunoe_cli_common::options::{ConversationSelector, date_or_time};
-use eunoe_client::types::Timestamp;
+use eunoe_client::input;
+use eunoe_client::types::{Part, Timestamp};
 
 use crate::commands::erasure::args::EraseConversation;
 
@@ -235,6 +236,27 @@ pub(crate) struct MessageSelector {
     pub(crate) message_id: Option<String>,
 }
 
+/// The people whom the new text of a message is about.
+#[derive(Args)]
+pub(crate) struct AboutArgs {
+    /// A further person whom the text is about, and whose erasure reaches it; may be repeated
+    #[arg(long, value_name = "SUBJECT")]
+    pub(crate) about: Vec<String>,
+    /// The text is no longer about the people whom the old content was about
+    #[arg(long)]
+    pub(crate) drop_about: bool,
+}
+
+impl AboutArgs {
+    /// Returns a text part about these people.
+    pub(crate) fn text(&self, text: String) -> Part {
+        Part {
+            about: self.about.clone(),
+            ..input::text(text)
+        }
+    }
+}
+
 /// `eunoe edit`
 #[derive(Args)]
 pub(crate) struct EditArgs {
@@ -245,6 +267,8 @@ pub(crate) struct EditArgs {
     /// New text, which replaces all the message's content
     #[arg(long, allow_hyphen_values = true)]
     pub(crate) text: String,
+    #[command(flatten)]
+    pub(crate) people: AboutArgs,
     /// File to upload and attach alongside the text, at most 64 MiB. It is retained as long as the message
     #[arg(long, value_name = "FILE")]
     pub(crate) file: Option<PathBuf>,

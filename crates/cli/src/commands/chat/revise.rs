@@ -23,7 +23,7 @@ pub(crate) async fn edit(global: &Global, arguments: EditArgs) -> Result<(), Fai
     let conversation = name_of(arguments.which);
     let message = find(&client, global, &conversation, &arguments.message).await?;
     let author = author(&message)?;
-    let mut parts = vec![input::text(arguments.text)];
+    let mut parts = vec![arguments.people.text(arguments.text)];
     if let Some(path) = &arguments.file {
         let name = attachment_name(path)?;
         let header = AttachmentHeader {
@@ -47,6 +47,7 @@ pub(crate) async fn edit(global: &Global, arguments: EditArgs) -> Result<(), Fai
             request_id: arguments.request_id,
             author: Some(author),
             parts,
+            drop_about: arguments.people.drop_about,
             purpose: global.purpose.clone(),
             ..Default::default()
         })

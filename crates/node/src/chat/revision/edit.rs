@@ -8,6 +8,7 @@ use eunoe_custody::{Conversation, Tenant};
 use eunoe_proto::record::ChangeKind;
 use eunoe_types::{ConversationId, Day, ErrorCode, Fault, Kid, MessageId, Seq, TenantId, TimeMs, limits};
 
+use super::about;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::cache::CachedConversation;
 use crate::chat::content::PartInput;
@@ -33,14 +34,18 @@ pub struct EditInput {
     pub author: Person,
     /// The complete new content.
     pub parts: Vec<PartInput>,
+    /// Whether the parts are about only the people whom they name, and not also those of the old content.
+    pub drops_about: bool,
 }
 
 /// An edit or a rectification.
+#[derive(Clone)]
 pub(crate) struct Revision {
     pub(crate) request_id: Option<String>,
     /// The author of an edit. `None` for a rectification by the controller.
     pub(crate) author: Option<Person>,
     pub(crate) parts: Vec<PartInput>,
+    pub(crate) drops_about: bool,
 }
 
 /// Acknowledges that an edit is durable and in effect.
@@ -112,6 +117,7 @@ impl ChatService {
             request_id: input.request_id.clone(),
             author: Some(input.author.clone()),
             parts: input.parts.clone(),
+            drops_about: input.drops_about,
         };
         self.revise(tenant, caller, name, message, purpose, revision)
             .await
@@ -125,24 +131,19 @@ impl ChatService {
         name: &ConversationName,
         message: &MessageRef,
         purpose: &str,
-        mut input: Revision,
+        given: Revision,
     ) -> ApiResult<EditAck> {
         self.context.quota.take(tenant_id, 1)?;
         for _ in 0..ATTEMPTS {
             let cached = self.accessible(tenant_id, &Reader::Tenant, name, purpose).await?;
-            if input.author.is_some() {
+            if given.author.is_some() {
                 self.gate.check_purpose(&cached, purpose)?;
             }
             let target = self.edit_target(&cached.id, message)?;
             let tenant = self.context.known_tenant(tenant_id).await?;
             let keys = self.cipher.keys_of_conversation(&cached.id).await?;
-            let id = request_id(&keys, input.request_id.as_deref())?;
-            let rules = self.gate.rules(cached.tenant())?;
-            self.gate.respell_about(&tenant, &rules, &mut input.parts)?;
-            if let Some(author) = &mut input.author {
-                self.gate
-                    .respell(&tenant, &rules, "author.subject", &mut author.subject)?;
-            }
+            let id = request_id(&keys, given.request_id.as_deref())?;
+            let input = self.complete_revision(&tenant, &cached.id, &target, given.clone())?;
             if let Some(applied_edit) = self.applied_edit(&cached.id, &target, &id, &input)? {
                 return Ok(applied_edit);
             }
@@ -186,6 +187,35 @@ impl ChatService {
             });
         }
         Err(rejection_error(&data::Rejection::EditConflict))
+    }
+
+    /// Spells the references of a revision as they are stored, and adds the people whom the message is about.
+    fn complete_revision(
+        &self,
+        tenant: &Tenant,
+        id: &ConversationId,
+        target: &EditTarget,
+        mut input: Revision,
+    ) -> ApiResult<Revision> {
+        let rules = self.gate.rules(tenant.key().kid())?;
+        self.gate.respell_about(tenant, &rules, &mut input.parts)?;
+        if let Some(author) = &mut input.author {
+            self.gate
+                .respell(tenant, &rules, "author.subject", &mut author.subject)?;
+        }
+        if !input.drops_about {
+            let message = vec![(target.seq, target.row.clone())];
+            let page = self
+                .context
+                .groups
+                .of(id)
+                .with_view(|view| page_of(view, id, message))??;
+            about::inherit(
+                &self.original_result(id, &Permitted::for_write(page))?.view.parts,
+                &mut input.parts,
+            );
+        }
+        Ok(input)
     }
 
     /// Notes an edit in the ledger, for the owners of the old and of the new content.
@@ -401,6 +431,7 @@ impl ChatService {
         edit_target: &EditTarget,
         input: &Revision,
     ) -> ApiResult<(Vec<EncryptedSection>, Vec<AttachmentLink>)> {
+        about::check_count(&input.parts)?;
         let (day, bucket) = edit_target.bucket().ok_or_else(|| edit_target.without_bucket())?;
         let writer = match input.author {
             Some(_) => Writer::Stored(edit_target.author, edit_target.is_by_visitor),
@@ -420,6 +451,10 @@ impl ChatService {
             .claim_attachments(tenant, cached, &ownership, edited, &mut parts)
             .await?;
         let sections = self.cipher.sections(tenant, &ownership, &parts).await?;
+        // The name of a person who was erased meanwhile now has another key, which that erasure does not cover.
+        if !self.is_fully_readable(edit_target)? {
+            return Err(ApiError::erased());
+        }
         let realm = self.context.keys.unsealed()?.realm();
         let common = [
             keys.key.newest(),

@@ -1,4 +1,5 @@
 //! Changes to stored messages.
 
+mod about;
 pub(crate) mod edit;
 pub(super) mod redact;

@@ -21,6 +21,7 @@ impl Caller {
             request_id: Some(names::request(edit.request)),
             author: names::person(edit.author),
             parts: vec![names::part(edit.text, &edit.about)],
+            drops_about: true,
         };
         let (tenant, name) = (names::tenant(chat.create.tenant), ConversationName::Id(chat.id));
         let message = MessageRef::Seq(eunoe_types::Seq(edit.seq));

@@ -3,7 +3,7 @@
 use clap::{Args, Subcommand, ValueEnum};
 use eunoe_cli_common::options::ConversationSelector;
 
-use crate::commands::chat::args::MessageSelector;
+use crate::commands::chat::args::{AboutArgs, MessageSelector};
 
 /// `eunoe subject …`
 #[derive(Subcommand)]
@@ -81,6 +81,8 @@ pub(crate) struct RectifyArgs {
     /// Corrected text, which replaces all the message's content
     #[arg(long, allow_hyphen_values = true)]
     pub(super) text: String,
+    #[command(flatten)]
+    pub(super) people: AboutArgs,
     /// Open case that records the rectification
     #[arg(long, value_name = "ID")]
     pub(super) case: Option<String>,

@@ -5,7 +5,6 @@ use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::json::{insert_time, object, short};
 use eunoe_cli_common::options::Global;
 use eunoe_cli_common::output;
-use eunoe_client::input;
 use eunoe_client::types::RectifyMessageRequest;
 use eunoe_client::types::rectify_message_request::Message;
 
@@ -21,7 +20,8 @@ pub(super) async fn run(global: &Global, arguments: RectifyArgs) -> Result<(), F
     let request = RectifyMessageRequest {
         conversation: Some(name_of(arguments.which)),
         message: Some(message),
-        parts: vec![input::text(arguments.text)],
+        parts: vec![arguments.people.text(arguments.text)],
+        drop_about: arguments.people.drop_about,
         purpose: global.purpose.clone(),
         request_id: arguments.request_id.unwrap_or_default(),
         case_id: arguments.case.unwrap_or_default(),
