@@ -3,7 +3,7 @@
 use eunoe_client::desk_types::{
     AssignConversationRequest, RemoveParticipantRequest, UpdateConversationRequest,
 };
-use eunoe_client::types::{Conversation, Timestamp};
+use eunoe_client::types::{Conversation, Participant, Timestamp};
 use eunoe_client::{Client, ClientError, input};
 
 use crate::chat::{Chat, Desk};
@@ -27,6 +27,7 @@ impl Ending {
                 purpose: self.purpose.clone(),
                 add_labels: desk.labels,
                 fields: desk.fields,
+                only_if_unset: true,
                 ..Default::default()
             };
             client.update_conversation(request).await?;
@@ -58,17 +59,15 @@ impl Ending {
     }
 }
 
-/// Takes what the file sets, without people who were left out as erased or expired. A repeated import keeps
-/// the assignee, labels and fields that the stored conversation has, and restores no removed agent.
+/// Takes what the file sets, for the people who still take part in the stored conversation. Its creation listed
+/// all of them, so any other was left out, erased or removed. A repeated import keeps the assignee, labels and
+/// fields that the stored conversation has.
 pub(super) fn take_desk(chat: &mut Chat, stored: &Conversation) -> Desk {
     let mut desk = std::mem::take(&mut chat.desk);
-    let people = chat.people();
     let is_kept = |subject: &String| {
-        people.iter().any(|who| who.subject == *subject)
-            && !stored
-                .former_participants
-                .iter()
-                .any(|who| who.subject == *subject)
+        let has = |people: &[Participant]| people.iter().any(|who| who.subject == *subject);
+        // Under a reference rule, the stored spelling may differ from the file's.
+        has(&chat.participants) && (has(&stored.participants) || !has_missing_participant(stored))
     };
     let assignee = stored.assignee.as_ref().map(|who| &who.subject);
     desk.former
@@ -81,6 +80,11 @@ pub(super) fn take_desk(chat: &mut Chat, stored: &Conversation) -> Desk {
         desk.fields.clear();
     }
     desk
+}
+
+/// Whether anyone has been removed from a conversation, or is erased or withheld in it.
+fn has_missing_participant(stored: &Conversation) -> bool {
+    !stored.former_participants.is_empty() || stored.participants.iter().any(|who| who.subject.is_empty())
 }
 
 #[cfg(test)]
@@ -103,6 +107,13 @@ mod tests {
         };
         assert_eq!(take("a", &Conversation::default()), (true, 1));
         assert_eq!(take("erased", &Conversation::default()), (false, 1));
+        for (participants, expected) in [(vec![agent("")], false), (vec![agent(""), agent("a")], true)] {
+            let stored = Conversation {
+                participants,
+                ..Default::default()
+            };
+            assert_eq!(take("a", &stored), (expected, 1));
+        }
         let changed = Conversation {
             assignee: Some(agent("b")),
             labels: vec!["done".to_owned()],

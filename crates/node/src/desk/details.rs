@@ -74,6 +74,9 @@ impl DeskService {
             .context
             .records()
             .get_permitted::<Details>(&Permitted::for_write(details_name(&cached.id)))?;
+        if change.only_if_unset && read.is_some() {
+            return Ok(cached);
+        }
         let expected = unchanged(read.as_ref());
         let details = updated(read.map(|it| it.value).unwrap_or_default(), change)?;
         let keys = [cached.tenant(), cached.principal];

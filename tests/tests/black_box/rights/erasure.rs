@@ -11,6 +11,7 @@ pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
     vec![
         an_earlier_request_neither_delays_nor_cancels_a_persons_own(cluster).boxed_local(),
         a_changed_message_stays_about_the_same_people(cluster).boxed_local(),
+        a_repeated_import_restores_no_erased_agent_and_no_deleted_field(cluster).boxed_local(),
     ]
 }
 
@@ -79,5 +80,40 @@ async fn a_changed_message_stays_about_the_same_people(cluster: &Cluster) {
     tenant.run("subject erase c").await;
     tenant
         .assert_texts("--ref t1", &["ERASED", "ERASED", "new", "ERASED"])
+        .await;
+}
+
+async fn a_repeated_import_restores_no_erased_agent_and_no_deleted_field(cluster: &Cluster) {
+    let tenant = Tenant::new(cluster, "reimport");
+    let lines = [
+        r#""assignee":"SECRET-ida""#,
+        r#""former_participants":[{"subject":"SECRET-tom","kind":"agent"}]"#,
+        r#""fields":{"iban":"SECRET"}"#,
+    ];
+    let line = |(at, desk)| {
+        format!(r#"{{"id":"t{at}","visitor":"anna",{desk},"turns":[{{"from":"visitor","text":"hi"}}]}}"#)
+    };
+    let content: Vec<String> = lines.into_iter().enumerate().map(line).collect();
+    let import = format!("import {}", tenant.write("chats.jsonl", &content.join("\n")));
+    let with_secrets = async || {
+        let listed = tenant.lines("conversation list --subject anna").await;
+        listed
+            .iter()
+            .filter(|it| it.to_string().contains("SECRET"))
+            .count()
+    };
+    tenant.run(&import).await;
+    assert_eq!(with_secrets().await, 3);
+    for line in [
+        "subject erase SECRET-ida",
+        "subject erase SECRET-tom",
+        "conversation update --ref t2 --field iban=",
+    ] {
+        tenant.run(line).await;
+    }
+    tenant.run(&import).await;
+    assert_eq!(with_secrets().await, 0);
+    tenant
+        .assert_refused("subject show SECRET-ida", "NOT_FOUND")
         .await;
 }
