@@ -16,6 +16,7 @@ use crate::chat::desk_state::{details_name, marker_name};
 use crate::chat::{Caller, ConversationView, Reader};
 use crate::gate::permitted::Permitted;
 use crate::records::{retry_conflicts, unchanged};
+use crate::rights::holds::held::{is_held, legal_hold};
 use crate::rights::permit::Involvement;
 use crate::wire::{bounded, required};
 
@@ -51,6 +52,15 @@ fn updated(mut details: Details, change: &UpdateConversationRequest) -> ApiResul
         .ok_or_else(|| too_many("fields"))
 }
 
+/// Whether a change removes a label, or removes or overwrites a field.
+fn loses_any(old: &Details, new: &Details) -> bool {
+    old.labels.iter().any(|label| !new.labels.contains(label))
+        || old
+            .fields
+            .iter()
+            .any(|(name, value)| new.fields.get(name) != Some(value))
+}
+
 impl DeskService {
     /// Changes a conversation's labels and custom fields.
     pub async fn update_conversation(
@@ -78,7 +88,13 @@ impl DeskService {
             return Ok(cached);
         }
         let expected = unchanged(read.as_ref());
-        let details = updated(read.map(|it| it.value).unwrap_or_default(), change)?;
+        let old = read.map(|it| it.value).unwrap_or_default();
+        let details = updated(old.clone(), change)?;
+        if loses_any(&old, &details) && is_held(&self.context.groups, cached.tenant(), &cached.id)? {
+            return Err(legal_hold(
+                "a legal hold keeps the conversation's labels and fields; only new ones can be added",
+            ));
+        }
         let keys = [cached.tenant(), cached.principal];
         let write = self
             .context

@@ -14,6 +14,7 @@ pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
         a_deferred_erasure_is_listed_with_its_holds(cluster).boxed_local(),
         a_dpo_cancels_a_deferred_erasure(cluster).boxed_local(),
         a_later_request_does_not_replace_a_persons_own(cluster).boxed_local(),
+        a_hold_names_the_erasures_that_it_cannot_stop_and_keeps_details(cluster).boxed_local(),
     ]
 }
 
@@ -118,4 +119,40 @@ async fn a_later_request_does_not_replace_a_persons_own(cluster: &Cluster) {
     tenant
         .assert_refused(&format!("erasure cancel {own} --role platform"), "ROLE")
         .await;
+}
+
+async fn a_hold_names_the_erasures_that_it_cannot_stop_and_keeps_details(cluster: &Cluster) {
+    let tenant = Tenant::new(cluster, "fenced-held");
+    tenant.chat("anna").await;
+    tenant
+        .run("conversation create --ref second --visitor anna")
+        .await;
+    tenant
+        .run("conversation update --ref second --label vip --field order=1")
+        .await;
+    let erasure = string(
+        &tenant.run("conversation erase --ref anna --hold 86400").await,
+        "request",
+    );
+    let place = "hold place --subject anna --ground legal-claims --review 2099-01-31";
+    assert_eq!(tenant.run(place).await["erasures_in_progress"], json!([erasure]));
+    tenant.run(&format!("erasure cancel {erasure}")).await;
+    assert_eq!(tenant.run(place).await["erasures_in_progress"], json!([]));
+    tenant
+        .assert_refused("conversation erase --ref anna", "LEGAL_HOLD")
+        .await;
+
+    for change in ["--unlabel vip", "--field order=2", "--field order="] {
+        tenant
+            .assert_refused(
+                &format!("conversation update --ref second {change}"),
+                "LEGAL_HOLD",
+            )
+            .await;
+    }
+    tenant
+        .run("conversation update --ref second --label late --field order=1 --field city=Kiel")
+        .await;
+    let shown = tenant.run("conversation show --ref second").await;
+    assert_eq!(shown["fields"], json!({"city": "Kiel", "order": "1"}));
 }

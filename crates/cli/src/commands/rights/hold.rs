@@ -91,7 +91,17 @@ pub(crate) async fn run(global: &Global, command: HoldCommand) -> Result<(), Fai
             let subjects = arguments.target.subject.iter();
             reference::warn(global.output, subjects.map(|subject| ("--subject", subject)));
             let placed = client.place_hold(request(arguments)).await?;
-            print(global, &placed.hold.unwrap_or_default())
+            let hold = placed.hold.unwrap_or_default();
+            for id in &placed.erasure_ids {
+                let warning = format!(
+                    "the erasure {id} is already destroying data that this hold would keep; try `eunoe erasure \
+                     cancel {id}`"
+                );
+                output::warn(global.output, &warning);
+            }
+            let mut json = hold_json(&hold);
+            json.insert("erasures_in_progress".to_owned(), placed.erasure_ids.into());
+            output::result(global.output, &json.into(), || hold_text(&hold))
         }
         HoldCommand::Release { hold } => {
             let request = ReleaseHoldRequest {
@@ -182,10 +192,6 @@ fn request(arguments: PlaceArgs) -> PlaceHoldRequest {
         request_id: arguments.request_id.unwrap_or_default(),
         ..Default::default()
     }
-}
-
-fn print(global: &Global, hold: &Hold) -> Result<(), Failure> {
-    output::result(global.output, &hold_json(hold).into(), || hold_text(hold))
 }
 
 fn ground(hold: &Hold) -> &'static str {

@@ -73,12 +73,13 @@ impl RightsService {
             let stored = groups
                 .control()
                 .with_view(|view| control::hold(view, &tenant, &id))??;
-            self.hold_view(id, &stored.unwrap_or(hold))
+            let erasures = pins::erasures_in_progress(groups, target).await?;
+            ApiResult::Ok(PlaceHoldResponse {
+                hold: Some(self.hold_view(id, &stored.unwrap_or(hold))?),
+                erasure_ids: erasures.iter().map(ToString::to_string).collect(),
+            })
         };
-        Ok(PlaceHoldResponse {
-            hold: Some(pinned.await.map_err(ApiError::after_the_effect)?),
-            ..PlaceHoldResponse::default()
-        })
+        pinned.await.map_err(ApiError::after_the_effect)
     }
 
     /// Returns the key of a hold's target, and the hold with the field that names it.

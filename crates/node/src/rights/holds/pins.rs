@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 
 use eunoe_core::StateView;
-use eunoe_core::control::{self, RightsAction};
-use eunoe_types::{ConversationId, ErrorCode, Fault, HoldId, KeyKind, Kid, limits};
+use eunoe_core::control::{self, KeyState, RightsAction};
+use eunoe_types::{ConversationId, ErasureId, ErrorCode, Fault, HoldId, KeyKind, Kid, limits};
 
 use super::held::keys_of;
 use crate::api_error::ApiResult;
@@ -13,6 +13,9 @@ use crate::chat::scan::Conversations;
 use crate::custody::keys::BARRIER_TIMEOUT;
 use crate::groups::Groups;
 use crate::records::propose;
+
+/// Maximum erasures that the response to a new hold names.
+const ERASURES_MAX: usize = 100;
 
 /// Returns a subject's key and the keys of its linked visitors. For any other key, returns nothing.
 pub(crate) fn people(view: &dyn StateView, kid: Kid) -> Result<Vec<Kid>, Fault> {
@@ -65,6 +68,32 @@ pub(crate) async fn extend(groups: &Groups, tenant: Kid) -> ApiResult<()> {
         groups.control().read_barrier(BARRIER_TIMEOUT).await?;
     }
     Ok(())
+}
+
+/// Returns the erasures that have fenced a key which a hold on `target` would pin. No pin can stop them.
+pub(super) async fn erasures_in_progress(groups: &Groups, target: Kid) -> ApiResult<BTreeSet<ErasureId>> {
+    let mut erasures = BTreeSet::new();
+    let mut add = |id: &ConversationId| {
+        for kid in groups.of(id).with_view(|view| keys_of(view, id))?? {
+            if let Some(KeyState::Fenced { erasure, .. }) = groups.key_state(&kid)?.map(|key| key.state)
+                && erasures.len() < ERASURES_MAX
+            {
+                erasures.insert(erasure);
+            }
+        }
+        Ok::<_, Fault>(())
+    };
+    let people = groups.control().with_view(|view| people(view, target))??;
+    if people.is_empty() {
+        add(&ConversationId(target.0))?;
+    }
+    for person in people {
+        let mut conversations = Conversations::of(groups.data(), person);
+        while let Some((id, _)) = conversations.next().await? {
+            add(&id)?;
+        }
+    }
+    Ok(erasures)
 }
 
 /// Collects the keys that one hold has yet to pin.
