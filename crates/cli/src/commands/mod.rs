@@ -4,6 +4,7 @@ pub(crate) mod accountability;
 pub(crate) mod audit;
 pub(crate) mod chat;
 pub(crate) mod cluster;
+mod coverage;
 pub(crate) mod dev;
 pub(crate) mod erasure;
 pub(crate) mod export;

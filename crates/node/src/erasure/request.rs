@@ -9,6 +9,7 @@ use eunoe_types::{ConversationId, ErasureId, ErrorCode, Kid, NodeId, Outcome, Te
 use tokio::time::Instant;
 
 use super::ErasureService;
+pub use super::scope::Coverage;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::ConversationName;
 use crate::identity::caller::Caller;
@@ -91,6 +92,8 @@ pub struct ErasureResponse {
     /// The ticket with which the requester opens the receipt's commitment (docs/design/erasure.md#receipts).
     /// `None` if the request did not give the target's name or the key is erased.
     pub ticket: Option<Ticket>,
+    /// For a person whose erasure this request started: the conversations that it found, if that is known.
+    pub coverage: Option<Coverage>,
 }
 
 impl ErasureService {
@@ -138,33 +141,41 @@ impl ErasureService {
         // Release the keys first: waiting for a quorum may take a long time.
         drop(tenant);
         Box::pin(self.note_request(tenant_id, caller, &request.target, target)).await?;
-        match Box::pin(self.start_or_join(&command, &other_spellings, &request.person)).await? {
+        let (reply, coverage) =
+            Box::pin(self.start_or_join(&command, &other_spellings, &request.person)).await?;
+        match reply {
             Reply::Rejected(Rejection::Held) if !command.two_people => {
                 Err(Box::pin(self.defer(&command, request.own_ids)).await)
             }
             Reply::Erasure { id, created } => {
-                self.context
-                    .propagate_fences()
-                    .await
-                    .map_err(ApiError::after_the_effect)?;
-                metrics::record_duration(&metrics::FENCE, started.elapsed(), &[]);
-                let view = self.erasure_view(&id)?;
-                let view = view.ok_or_else(|| ApiError::internal("an erasure is missing from the state"))?;
-                if view.row.state.cancelled().is_some() {
-                    let message =
-                        "the erasure with this request id was cancelled; a new one needs a new request id";
-                    return Err(ApiError::precondition("CANCELLED", message));
-                }
+                let view = self.confirm_fence(&id, started).await?;
                 let ticket = opening.and_then(|opening| opening.ticket(&id));
                 Ok(ErasureResponse {
                     view,
                     created,
                     ticket,
+                    coverage,
                 })
             }
             Reply::Rejected(rejection) => Err(erasure_rejection(rejection)),
             Reply::Done | Reply::Keys(_) => Err(ApiError::internal("unexpected reply to an erasure command")),
         }
+    }
+
+    /// Waits until every node enforces an erasure's fence, and returns the erasure unless it was cancelled.
+    async fn confirm_fence(&self, id: &ErasureId, started: Instant) -> ApiResult<ErasureView> {
+        self.context
+            .propagate_fences()
+            .await
+            .map_err(ApiError::after_the_effect)?;
+        metrics::record_duration(&metrics::FENCE, started.elapsed(), &[]);
+        let view = self.erasure_view(id)?;
+        let view = view.ok_or_else(|| ApiError::internal("an erasure is missing from the state"))?;
+        if view.row.state.cancelled().is_some() {
+            let message = "the erasure with this request id was cancelled; a new one needs a new request id";
+            return Err(ApiError::precondition("CANCELLED", message));
+        }
+        Ok(view)
     }
 
     /// Starts an erasure. If another requester has already started one of the same person, this joins it, so that
@@ -174,17 +185,17 @@ impl ErasureService {
         command: &RequestErasure,
         other_spellings: &[Kid],
         person: &RequesterIdentity,
-    ) -> ApiResult<Reply> {
+    ) -> ApiResult<(Reply, Option<Coverage>)> {
         for _ in 0..JOIN_ATTEMPTS {
-            let reply = self
+            let result = self
                 .eraser
                 .start_erasure(command.clone(), other_spellings)
                 .await?;
-            let Reply::Erasure { id, created: false } = reply else {
-                return Ok(reply);
+            let Reply::Erasure { id, created: false } = result.0 else {
+                return Ok(result);
             };
             if id == command.id {
-                return Ok(reply);
+                return Ok(result);
             }
             // This node may not have applied the other request yet.
             if self.context.erasure_row(&id)?.is_none() {
@@ -208,7 +219,7 @@ impl ErasureService {
                 .erasure_row(&id)?
                 .is_none_or(|row| row.state.cancelled().is_none())
             {
-                return Ok(reply);
+                return Ok(result);
             }
         }
         Err(conflict())

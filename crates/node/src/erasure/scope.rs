@@ -5,6 +5,7 @@
 //! * Their messages as a second visitor that an earlier release stored without their key. Reads return none
 //!   of these once the key is fenced, and the purge redacts them.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ use eunoe_proto::erasure::ErasureReason;
 use eunoe_proto::record::ErasureNote;
 use eunoe_raft::GroupHandle;
 use eunoe_types::{ConversationId, ErasureId, Fault, Kid, RequesterMac, limits};
+use futures::future::join_all;
 
 use crate::accountability::recipients::Notifier;
 use crate::api_error::{ApiError, ApiResult};
@@ -134,6 +136,65 @@ fn people_of(groups: &Groups, request: &RequestErasure, others: &[Kid]) -> Resul
     })?
 }
 
+/// The conversations that were found of a person.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Coverage {
+    /// Those in which the person takes part or is named.
+    pub conversations: u64,
+    /// Those that are about the person and have another visitor, whose messages are erased with them.
+    pub shared: u64,
+}
+
+/// What a scan of a person's conversations found.
+#[derive(Default)]
+pub(crate) struct Survey {
+    /// `None` if a data group did not respond, so that some may be missing.
+    pub(crate) coverage: Option<Coverage>,
+    /// The conversations that the person must adopt, each after the key that adopts it.
+    adoptions: Vec<(Kid, Kid)>,
+    /// The number of the person's messages that lack their key.
+    unkeyed_messages: u64,
+}
+
+/// Scans the conversations in use of a person's keys.
+pub(crate) async fn survey(groups: &Groups, people: &[Kid]) -> Result<Survey, Fault> {
+    let barriers = join_all(groups.data().iter().map(|it| it.read_barrier(DATA_TIMEOUT))).await;
+    let (mut survey, mut coverage, mut seen) = (Survey::default(), Coverage::default(), HashSet::new());
+    for person in people.iter().copied() {
+        let mut conversations = Conversations::of(groups.data(), person);
+        while let Some((id, row)) = conversations.next().await? {
+            if !groups.is_in_use(id.kid())? {
+                continue;
+            }
+            coverage.conversations += u64::from(seen.insert(id));
+            let place = place(groups, person, &id, &row)?;
+            if row.principal == person || place == Some(Place::First) {
+                coverage.shared += u64::from(has_other_visitor(groups, &id, people)?);
+            }
+            match place {
+                Some(Place::First) => survey.adoptions.push((person, id.kid())),
+                Some(Place::Second) => {
+                    survey.unkeyed_messages +=
+                        scan::count(groups, &id, &|message| lacks_key(person, message)).await?;
+                }
+                None => {}
+            }
+        }
+    }
+    survey.coverage = barriers.iter().all(Result::is_ok).then_some(coverage);
+    Ok(survey)
+}
+
+/// Whether a conversation has a visitor who is not erased, and is none of these people.
+fn has_other_visitor(groups: &Groups, id: &ConversationId, people: &[Kid]) -> Result<bool, Fault> {
+    for row in groups.of(id).with_view(|view| data::participants(view, id))?? {
+        if row.kind == ParticipantKind::Visitor && !people.contains(&row.kid) && groups.is_in_use(row.kid)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 /// Starts an erasure with everything that it covers.
 pub(crate) struct Eraser {
     pub(crate) context: Arc<CallContext>,
@@ -144,11 +205,20 @@ impl Eraser {
     /// Proposes an erasure with its whole scope. `others` are keys of the same person under other spellings.
     /// If the reply names an erasure, everything that it covers is unreadable once the fences have
     /// propagated.
-    pub(crate) async fn start_erasure(&self, request: RequestErasure, others: &[Kid]) -> ApiResult<Reply> {
+    pub(crate) async fn start_erasure(
+        &self,
+        request: RequestErasure,
+        others: &[Kid],
+    ) -> ApiResult<(Reply, Option<Coverage>)> {
         let groups = &self.context.groups;
         pins::extend(groups, request.tenant).await?;
         let (people, had_dependents) = people_of(groups, &request, others)?;
-        let has_dependents = self.widen(&request, people.clone(), others).await? || had_dependents;
+        let (mut coverage, mut has_dependents) = (None, had_dependents);
+        if people.contains(&request.target) {
+            let survey = survey(groups, &people).await?;
+            coverage = survey.coverage;
+            has_dependents |= self.widen(&request, survey, others).await?;
+        }
         Box::pin(retry_conflicts(|| {
             self.notifier.prepare_erasure_notifications(&request, &people)
         }))
@@ -160,38 +230,24 @@ impl Eraser {
         if let (true, Reply::Erasure { id, .. }) = (has_dependents, &reply) {
             self.fence_all(id).await.map_err(ApiError::after_the_effect)?;
         }
-        Ok(reply)
+        let is_new = matches!(reply, Reply::Erasure { created: true, .. });
+        Ok((reply, coverage.filter(|_| is_new)))
     }
 
     /// Makes the target adopt what its erasure must cover, and records the messages that it will redact.
     /// Returns whether the target has adopted anything.
-    async fn widen(&self, request: &RequestErasure, people: Vec<Kid>, others: &[Kid]) -> ApiResult<bool> {
+    async fn widen(&self, request: &RequestErasure, survey: Survey, others: &[Kid]) -> ApiResult<bool> {
         let (groups, target) = (&*self.context.groups, request.target);
-        if !people.contains(&target) {
-            return Ok(false);
-        }
-        let _current_or_not =
-            futures::future::join_all(groups.data().iter().map(|it| it.read_barrier(DATA_TIMEOUT))).await;
         let is_other_name = |kid: &&Kid| **kid != target && !request.same_name_keys.contains(kid);
         let mut adoptions: Vec<(Kid, Kid)> = others
             .iter()
             .filter(is_other_name)
             .map(|kid| (target, *kid))
             .collect();
-        let mut note = ErasureNote::default();
-        for person in people {
-            let mut conversations = Conversations::of(groups.data(), person);
-            while let Some((id, row)) = conversations.next().await? {
-                match place(groups, person, &id, &row)? {
-                    Some(Place::First) => adoptions.push((person, id.kid())),
-                    Some(Place::Second) => {
-                        note.redacted_messages +=
-                            scan::count(groups, &id, &|message| lacks_key(person, message)).await?;
-                    }
-                    None => {}
-                }
-            }
-        }
+        adoptions.extend(survey.adoptions);
+        let note = ErasureNote {
+            redacted_messages: survey.unkeyed_messages,
+        };
         // During an upgrade, the visitor's own messages still become unreadable on upgraded nodes.
         if (adoptions.is_empty() && note.redacted_messages == 0)
             || !self.context.records().are_supported().await?

@@ -102,11 +102,11 @@ impl RightsService {
             return Ok(true);
         };
         request.time = self.context.groups.clock().start_of_wait();
-        let mut reply = self.eraser.start_erasure(request.clone(), &[]).await?;
+        let (mut reply, _) = self.eraser.start_erasure(request.clone(), &[]).await?;
         if reply == Reply::Rejected(Rejection::RequestIdReused) {
             // Another erasure took the id meanwhile. The commitment to the nonce is bound to that id.
             (request.id, request.nonce) = (ErasureId(random_id()?), None);
-            reply = self.eraser.start_erasure(request, &[]).await?;
+            (reply, _) = self.eraser.start_erasure(request, &[]).await?;
         }
         Ok(reply != Reply::Rejected(Rejection::Held))
     }

@@ -59,7 +59,8 @@ impl Erasures {
                 .ticket
                 .map(|ticket| ticket.to_string())
                 .unwrap_or_default(),
-            ..Default::default()
+            conversations: requested.coverage.map(|it| it.conversations),
+            shared_conversations: requested.coverage.map_or(0, |it| it.shared),
         })
     }
 

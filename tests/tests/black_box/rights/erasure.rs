@@ -2,6 +2,7 @@
 
 use eunoe_tests::cluster::Cluster;
 use futures::FutureExt as _;
+use serde_json::Value;
 
 use super::Scenario;
 use super::scenario::string;
@@ -12,6 +13,7 @@ pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
         an_earlier_request_neither_delays_nor_cancels_a_persons_own(cluster).boxed_local(),
         a_changed_message_stays_about_the_same_people(cluster).boxed_local(),
         a_repeated_import_restores_no_erased_agent_and_no_deleted_field(cluster).boxed_local(),
+        an_erasure_an_export_and_a_case_state_what_they_found(cluster).boxed_local(),
     ]
 }
 
@@ -116,4 +118,35 @@ async fn a_repeated_import_restores_no_erased_agent_and_no_deleted_field(cluster
     tenant
         .assert_refused("subject show SECRET-ida", "NOT_FOUND")
         .await;
+}
+
+async fn an_erasure_an_export_and_a_case_state_what_they_found(cluster: &Cluster) {
+    let tenant = Tenant::new(cluster, "coverage");
+    tenant.chat("anna").await;
+    tenant
+        .run("conversation create --ref shared --visitor anna")
+        .await;
+    tenant.run("conversation add --ref shared --visitor bert").await;
+    let found = async |line: &str| {
+        let output = tenant.output(line).await;
+        assert!(output.status.success(), "{line}");
+        let printed: Value = serde_json::from_slice(&output.stdout).unwrap();
+        let warns = String::from_utf8(output.stderr)
+            .unwrap()
+            .contains("0 conversations");
+        (printed["conversations"].as_u64(), warns)
+    };
+    for (name, expected) in [("anna@example.org", (Some(0), true)), ("anna", (Some(2), false))] {
+        let export = format!("subject export {name} -o coverage-{name}");
+        for line in [format!("case open {name} --kind erasure"), export] {
+            assert_eq!(found(&line).await, expected, "{line}");
+        }
+    }
+    assert_eq!(found("subject erase anna@example.org").await, (Some(0), true));
+    let erased = tenant.run("subject erase anna").await;
+    assert_eq!(
+        [&erased["conversations"], &erased["shared_conversations"]],
+        [2, 1]
+    );
+    assert_eq!(found("subject erase anna").await, (None, false));
 }

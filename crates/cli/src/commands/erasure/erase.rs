@@ -11,7 +11,7 @@ use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::files::{self, Access};
 use eunoe_cli_common::json::insert_time;
 use eunoe_cli_common::options::Global;
-use eunoe_cli_common::output::{self, Output, list, printable};
+use eunoe_cli_common::output::{self, Output, counted, list, printable};
 use eunoe_client::erasure_types::{Erasure, ErasureReason, ErasureState, RequestErasureRequest, Target};
 use eunoe_client::{Client, Erasures, Waited};
 use eunoe_evidence::Ticket;
@@ -20,6 +20,7 @@ use eunoe_views::erasure::{erasure_text, insert_redacted, status};
 use serde_json::{Map, Value};
 
 use super::args::{EraseConversation, EraseOptions, Reason, Wait};
+use crate::commands::coverage;
 
 /// Erases a person.
 pub(super) async fn subject(
@@ -107,8 +108,12 @@ async fn run(
     let mut result = EraseResult {
         erasure: requested.erasure,
         request_id: requested.request_id,
+        is_person: matches!(target, Target::Subject(_)),
+        conversations: requested.conversations,
+        shared: requested.shared_conversations,
         next: confirmation_command(global, client.tenant(), options),
     };
+    result.warn(global.output);
     let done = match saved {
         Ok(()) if result.erasure.state() < target_state => {
             result.announce(global.output, target_state);
@@ -248,9 +253,26 @@ struct EraseResult {
     erasure: Erasure,
     request_id: String,
     next: String,
+    is_person: bool,
+    /// The number of a person's conversations, if it is known.
+    conversations: Option<u64>,
+    /// How many of them have another visitor.
+    shared: u64,
 }
 
 impl EraseResult {
+    /// Warns about what was found, while the erasure can still be cancelled.
+    fn warn(&self, output: Output) {
+        coverage::warn_if_none(output, self.conversations);
+        if self.shared > 0 {
+            let shared = counted(self.shared, "conversation");
+            output::warn(
+                output,
+                &format!("this also erases the messages of other visitors in {shared}"),
+            );
+        }
+    }
+
     /// Reports the pending state before waiting. In JSON mode it reports only what the second person needs in
     /// the meantime.
     fn announce(&self, output: Output, target_state: ErasureState) {
@@ -276,6 +298,10 @@ impl EraseResult {
         object.insert("status".to_owned(), status(self.erasure.state()).into());
         insert_time(&mut object, "fenced_at_ms", self.erasure.fence_time.as_ref());
         insert_redacted(&mut object, &self.erasure);
+        if let Some(conversations) = self.conversations {
+            object.insert("conversations".to_owned(), conversations.into());
+            object.insert("shared_conversations".to_owned(), self.shared.into());
+        }
         if self.waits_for_second() {
             object.insert("request_id".to_owned(), self.request_id.clone().into());
         }
@@ -284,6 +310,9 @@ impl EraseResult {
 
     fn text(&self) -> String {
         let line = erasure_text(&self.erasure);
+        if self.is_person {
+            return format!("{line}\n{}", coverage::text(self.conversations));
+        }
         if !self.waits_for_second() {
             return line;
         }

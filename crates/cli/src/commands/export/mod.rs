@@ -58,6 +58,7 @@ pub(crate) async fn run(global: &Global, arguments: ExportArgs) -> Result<(), Fa
         () = stop_signals.next() => return Err(interrupted()),
     }
     let counts = writer.finish()?;
+    super::coverage::warn_if_none(global.output, Some(counts.conversations));
     if counts.accesses_unconfirmed {
         output::warn(
             global.output,

@@ -13,6 +13,7 @@ use eunoe_types::Role;
 
 use super::client_for;
 use super::show::{case_json, case_text};
+use crate::commands::coverage;
 
 /// `eunoe case …`
 #[derive(Subcommand)]
@@ -99,7 +100,18 @@ pub(crate) async fn run(global: &Global, command: CaseCommand) -> Result<(), Fai
     let case = match command {
         CaseCommand::Open(arguments) => {
             let client = client_for(global, &arguments.subject).await?;
-            client.open_case(open_request(arguments)).await?.case
+            let opened = client.open_case(open_request(arguments)).await?;
+            let case = opened.case.unwrap_or_default();
+            coverage::warn_if_none(global.output, opened.conversations);
+            let mut json = case_json(&case);
+            json.extend(
+                opened
+                    .conversations
+                    .map(|count| ("conversations".to_owned(), count.into())),
+            );
+            return output::result(global.output, &json.into(), || {
+                format!("{}\n{}", case_text(&case), coverage::text(opened.conversations))
+            });
         }
         CaseCommand::Extend { case, reason } => {
             let request = ExtendCaseRequest {

@@ -10,6 +10,7 @@ use eunoe_types::{ErrorCode, Kid, TenantId, TimeMs};
 use super::deadline::{self, months_after};
 use super::store::{StoredCase, case_closed};
 use crate::api_error::{ApiError, ApiResult};
+use crate::erasure::scope::survey;
 use crate::gate::subject::{ID_BYTES, Subject, TEXT_BYTES_MAX};
 use crate::page_token::{decode_token, encode_token};
 use crate::records::retry_conflicts;
@@ -49,10 +50,17 @@ impl RightsService {
             .gate
             .id_for(tenant, Collection::Case, &request.request_id)
             .await?;
+        // The case creates a key for any reference, which would hide a wrong one from later calls.
+        let subject = self.gate.subject(tenant, "subject", &request.subject).await?;
+        let people = match subject.kids.is_empty() {
+            true => Vec::new(),
+            false => self.own_keys(subject.tenant, &subject.kids)?,
+        };
+        let coverage = Box::pin(survey(&self.context.groups, &people)).await?.coverage;
         let case = retry_conflicts(|| self.try_open_case(tenant, id, &request)).await?;
         Ok(OpenCaseResponse {
             case: Some(case),
-            conversations: None,
+            conversations: coverage.map(|it| it.conversations),
         })
     }
 
