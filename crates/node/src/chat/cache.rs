@@ -68,6 +68,11 @@ impl CachedConversation {
         self.tenant
     }
 
+    /// Whether it is a SUPPORT conversation that was created without a visitor, and is its own principal.
+    pub(crate) fn is_own_principal(&self) -> bool {
+        self.profile == Profile::Support && self.principal == self.id.kid()
+    }
+
     /// Returns the index of a purpose in the conversation's list.
     pub(crate) fn purpose(&self, name: &str) -> ApiResult<u8> {
         let index = self.purposes.iter().position(|purpose| purpose == name);

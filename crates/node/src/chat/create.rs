@@ -1,5 +1,6 @@
 //! Creates a conversation, once per name. A creation that is refused leaves no key of a person behind.
 
+use eunoe_core::VERSION_10;
 use eunoe_core::data::{
     self, ConversationState, CreateConversation, NewParticipant, Operation, ParticipantKind, Profile, Reply,
 };
@@ -55,8 +56,22 @@ struct Found {
     id: Option<ConversationId>,
     /// The index of the participant who is stored first: the principal of a SUPPORT conversation.
     first: usize,
-    /// Whether every participant has a key.
-    all_have_keys: bool,
+    /// The participants' keys, as far as they exist.
+    kids: Vec<Option<Kid>>,
+    /// Whether the conversation's key is below the tenant's, and not below a participant's.
+    is_own_principal: bool,
+}
+
+fn differs() -> ApiError {
+    rejection_error(&data::Rejection::ConversationDiffers)
+}
+
+impl NewConversation {
+    fn first_visitor(&self) -> Option<usize> {
+        self.participants
+            .iter()
+            .position(|person| person.kind == ParticipantKind::Visitor)
+    }
 }
 
 impl ChatService {
@@ -80,19 +95,9 @@ impl ChatService {
             "" => by_request_id(&new.request_id),
             reference => by_external_ref(reference),
         };
-        let found = match self.find(&tenant, &mut new, &name) {
-            Ok(found) if found.all_have_keys => found,
-            Err(error) if !Refusal::caused(&error) => return Err(error),
-            // Another node may have just recorded a consent, or created the conversation.
-            Ok(_) | Err(_) => {
-                self.context.keys.barrier().await?;
-                self.find(&tenant, &mut new, &name)?
-            }
-        };
+        let found = self.find_current(&tenant, &mut new, &name).await?;
         let tenant_kid = tenant.key().kid();
-        if let Some(id) = found.id
-            && self.conversations.cached(&id).await?.is_some()
-        {
+        if let Some(id) = self.existing(&new, &found).await? {
             drop(tenant);
             self.store_origin(tenant_kid, origin, &id).await?;
             return Ok((self.view_of_existing(tenant_id, caller, &id).await?, false));
@@ -106,13 +111,13 @@ impl ChatService {
             .iter()
             .map(|person| self.context.keys.subject(&tenant, &person.subject));
         let kids = futures::future::try_join_all(subjects).await?;
-        let principal = kids.first().copied().filter(|_| new.profile == Profile::Support);
+        let principal = kids.first().copied().filter(|_| !found.is_own_principal);
         let id = self.context.keys.conversation(&tenant, principal, &name).await?;
         if principal.is_some_and(|kid| kid.shard() != id.shard()) {
-            return Err(rejection_error(&data::Rejection::ConversationDiffers));
+            return Err(differs());
         }
         let (operation, encrypted) = self
-            .encode_creation(&tenant, &id, (&new, retention), &kids)
+            .encode_creation(&tenant, &id, (&new, retention), (principal, &kids))
             .await?;
         // Release the keys first: waiting for a quorum may take a long time.
         drop(tenant);
@@ -150,8 +155,71 @@ impl ChatService {
         view.await.map_err(ApiError::after_the_effect)
     }
 
-    /// Checks a creation against the policy and against a conversation with the same name.
-    fn find(&self, tenant: &Tenant, new: &mut NewConversation, name: &[u8]) -> ApiResult<Found> {
+    /// Returns whether a creation may make a conversation its own principal. Erasing the staff who open a SUPPORT
+    /// conversation must not destroy what a visitor writes in it later.
+    async fn may_be_own_principal(&self, new: &NewConversation) -> ApiResult<bool> {
+        Ok(new.profile == Profile::Peer
+            || (new.first_visitor().is_none()
+                && Box::pin(self.context.records().supports(VERSION_10)).await?))
+    }
+
+    /// Like [`Self::find`], with a barrier if this node's state may be too old.
+    async fn find_current(
+        &self,
+        tenant: &Tenant,
+        new: &mut NewConversation,
+        name: &[u8],
+    ) -> ApiResult<Found> {
+        let may_be_own = self.may_be_own_principal(new).await?;
+        match self.find(tenant, new, name, may_be_own) {
+            Ok(found) if found.kids.iter().all(Option::is_some) => Ok(found),
+            Err(error) if !Refusal::caused(&error) => Err(error),
+            // Another node may have just recorded a consent, or created the conversation.
+            Ok(_) | Err(_) => {
+                self.context.keys.barrier().await?;
+                self.find(tenant, new, name, may_be_own)
+            }
+        }
+    }
+
+    /// Returns the conversation that a creation repeats, if it is stored. Fails if it is another one with the same
+    /// name, which the parent of its key does not tell for a conversation that is its own principal.
+    async fn existing(&self, new: &NewConversation, found: &Found) -> ApiResult<Option<ConversationId>> {
+        let Some(id) = found.id else { return Ok(None) };
+        let Some(cached) = self.conversations.cached(&id).await? else {
+            let is_same = !found.is_own_principal || self.may_be_own_principal(new).await?;
+            return is_same.then_some(None).ok_or_else(differs);
+        };
+        if cached.profile != new.profile {
+            return Err(differs());
+        }
+        if !cached.is_own_principal() {
+            return Ok(Some(id));
+        }
+        let is_same = match (new.first_visitor(), self.gate.served(&cached)?) {
+            (Some(visitor), served @ Some(_)) => found.kids[visitor] == served,
+            (visitor, _) => {
+                let opener = self
+                    .rows(&id)?
+                    .participants
+                    .first()
+                    .map(|row| row.kid)
+                    .ok_or_else(differs)?;
+                found.kids[0] == Some(opener)
+                    || (visitor.is_none() && !self.context.groups.is_in_use(opener)?)
+            }
+        };
+        is_same.then_some(Some(id)).ok_or_else(differs)
+    }
+
+    /// Checks a creation against the policy and against the key of a conversation with the same name.
+    fn find(
+        &self,
+        tenant: &Tenant,
+        new: &mut NewConversation,
+        name: &[u8],
+        may_be_own: bool,
+    ) -> ApiResult<Found> {
         let (keys, rules) = (&self.context.keys, self.gate.rules(tenant.key().kid())?);
         let mut kids = Vec::with_capacity(new.participants.len());
         for at in 0..new.participants.len() {
@@ -168,23 +236,21 @@ impl ChatService {
             kids.push(keys.present_subject(tenant, subject)?);
         }
         let is_support = new.profile == Profile::Support;
-        let visitor = new
-            .participants
-            .iter()
-            .position(|person| person.kind == ParticipantKind::Visitor);
+        let visitor = new.first_visitor();
         let mut first = visitor.filter(|_| is_support).unwrap_or(0);
         let id = keys
             .known_conversation(tenant, name)?
             .filter(|id| !keys.is_fenced(&id.kid()));
         let key = id.map_or(Ok(None), |id| self.context.groups.key_state(&id.kid()))?;
         let parent = key.and_then(|key| key.parent);
+        let is_own_principal = parent.map_or(may_be_own, |parent| parent == tenant.key().kid());
         match parent {
+            _ if is_own_principal => {}
             None => {}
             Some(_) if is_support && parent == kids[first] => {}
             // An earlier release made the first participant the principal, whatever their role.
             Some(_) if is_support && parent == kids[0] => first = 0,
-            Some(parent) if !is_support && parent == tenant.key().kid() => {}
-            Some(_) => return Err(rejection_error(&data::Rejection::ConversationDiffers)),
+            Some(_) => return Err(differs()),
         }
         let mut permitted = Vec::with_capacity(new.purposes.len());
         for (at, purpose) in new.purposes.iter().enumerate().filter(|_| rules.is_active) {
@@ -195,7 +261,7 @@ impl ChatService {
             rules
                 .permit_tenant(purpose)
                 .map_err(|refusal| field(refusal.into()))?;
-            if is_support {
+            if is_support && (visitor.is_some() || !is_own_principal) {
                 permitted.push(self.gate.permit(&rules, kids[first], purpose, Involvement::Owner));
             }
         }
@@ -204,11 +270,11 @@ impl ChatService {
             .into_iter()
             .reduce(|first, next| first.or_else(|error| next.map_err(|_| error)))
             .transpose()?;
-        let all_have_keys = kids.iter().all(Option::is_some);
         Ok(Found {
             id,
             first,
-            all_have_keys,
+            kids,
+            is_own_principal,
         })
     }
 
@@ -217,17 +283,11 @@ impl ChatService {
         tenant: &Tenant,
         id: &ConversationId,
         (new, retention): (&NewConversation, RetentionClass),
-        kids: &[Kid],
+        (principal, kids): (Option<Kid>, &[Kid]),
     ) -> ApiResult<(Vec<u8>, EncryptedConversation)> {
         let key = self.cipher.keys_of_conversation(id).await?.key.newest();
         let mut refs = vec![key, tenant.key().newest()];
-        let principal = match (new.profile, kids.first()) {
-            (Profile::Support, Some(principal)) => {
-                refs.push(self.cipher.newest(*principal)?);
-                *principal
-            }
-            (Profile::Support | Profile::Peer, _) => id.kid(),
-        };
+        refs.extend(principal.map(|kid| self.cipher.newest(kid)).transpose()?);
         let naming = Naming {
             title: new.title.clone(),
             external_ref: new.external_ref.clone(),
@@ -253,7 +313,7 @@ impl ChatService {
         let operation = data::encode_operation(&Operation::Create(CreateConversation {
             id: *id,
             profile: new.profile,
-            principal,
+            principal: principal.unwrap_or(id.kid()),
             tenant: tenant.key().kid(),
             time: encrypted.time,
             retention,

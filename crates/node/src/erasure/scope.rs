@@ -1,7 +1,7 @@
 //! What a person's erasure covers in addition to their key and its descendants.
 //!
 //! * Their linked visitors, and their keys under other spellings.
-//! * SUPPORT conversations whose principal is staff and in which they are the first visitor.
+//! * SUPPORT conversations that staff opened and in which they are the first visitor.
 //! * Their messages as a second visitor that an earlier release stored without their key. Reads return none
 //!   of these once the key is fenced, and the purge redacts them.
 
@@ -34,7 +34,7 @@ const DATA_TIMEOUT: Duration = Duration::from_secs(2);
 /// A visitor's place in a SUPPORT conversation of which they are not the principal.
 #[derive(PartialEq, Eq)]
 enum Place {
-    /// The principal is staff, so the conversation is about this visitor.
+    /// Staff opened it, so the conversation is about this visitor.
     First,
     /// It is about another visitor.
     Second,

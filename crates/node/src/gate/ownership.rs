@@ -30,8 +30,11 @@ pub(crate) enum Writer<'a> {
 pub(crate) struct Ownership<'a> {
     rules: Arc<Rules>,
     purpose: &'a str,
-    /// The principal of a SUPPORT conversation, or the author in a PEER conversation.
-    first: Kid,
+    /// The principal of a SUPPORT conversation, or the author in a PEER conversation. In a conversation that is its
+    /// own principal, this is the first visitor, once there is one.
+    first: Option<Kid>,
+    /// Whether older content of the conversation may lack `first`.
+    is_first_late: bool,
     /// The author in a SUPPORT conversation, if that is a visitor other than the principal.
     second: Option<Kid>,
     /// The person served, if the principal is staff and the tenant has rules. Their purpose key is used
@@ -54,8 +57,11 @@ impl PartOwners {
     /// not add a second visitor's key, and an attachment that the message already has may be older than a
     /// purpose key.
     pub(crate) fn admit(&self, ownership: &Ownership<'_>, stored: &[Kid], is_linked: bool) -> bool {
-        let may_lack =
-            |kid: &Kid| ownership.second == Some(*kid) || (is_linked && self.purpose_keys.contains(kid));
+        let may_lack = |kid: &Kid| {
+            ownership.second == Some(*kid)
+                || (ownership.is_first_late && ownership.first == Some(*kid))
+                || (is_linked && self.purpose_keys.contains(kid))
+        };
         stored.iter().all(|kid| self.keys.contains(kid))
             && self.keys.iter().all(|kid| stored.contains(kid) || may_lack(kid))
     }
@@ -98,26 +104,38 @@ impl PolicyGate {
             self.check_before_new_keys(cached, None, false)?;
         }
         let owning_author = author.filter(|_| author_owns);
-        let (first, second) = match (cached.profile, owning_author) {
-            (Profile::Peer, Some(author)) => (author, None),
-            (Profile::Support | Profile::Peer, _) => (
-                cached.principal,
-                owning_author.filter(|kid| *kid != cached.principal),
-            ),
+        let first = match cached.profile {
+            Profile::Peer => owning_author,
+            Profile::Support if cached.is_own_principal() => {
+                Box::pin(self.first_visitor(cached)).await?.or(owning_author)
+            }
+            Profile::Support => Some(cached.principal),
         };
         Ok(Ownership {
             served: self.served_apart(&rules, cached)?,
             rules,
             purpose,
             first,
-            second,
+            is_first_late: cached.is_own_principal(),
+            second: owning_author.filter(|kid| Some(*kid) != first),
             author,
         })
     }
 
+    /// Returns the visitor who joined a conversation first. Their key may have just been created on another node.
+    async fn first_visitor(&self, cached: &CachedConversation) -> ApiResult<Option<Kid>> {
+        let served = self.served(cached)?;
+        if let Some(kid) = served
+            && self.context.keys.key(kid)?.is_none()
+        {
+            self.context.keys.barrier().await?;
+        }
+        Ok(served)
+    }
+
     /// Returns the person served if that is not the principal, and rules depend on it.
     fn served_apart(&self, rules: &Rules, cached: &CachedConversation) -> ApiResult<Option<Kid>> {
-        match rules.is_active && cached.is_staff_led {
+        match rules.is_active && cached.is_staff_led && !cached.is_own_principal() {
             true => Ok(self.served(cached)?.filter(|kid| *kid != cached.principal)),
             false => Ok(None),
         }
@@ -142,10 +160,15 @@ impl PolicyGate {
             Writer::Rectified(..) => Ok(rules.permit_tenant(purpose)?),
             Writer::Named(..) | Writer::Stored(..) => self.permit(&rules, kid, purpose, involvement),
         };
-        let principal = (cached.profile == Profile::Support).then_some(cached.principal);
-        let served = self.served_apart(&rules, cached)?.or(principal);
+        let served = if rules.is_active {
+            self.served(cached)?
+        } else {
+            None
+        };
         if served.is_some() {
             permit(served, Involvement::Owner)?;
+        } else if !author_owns {
+            permit(None, Involvement::Mentioned)?;
         }
         if author_owns && (author.is_none() || author != served) {
             permit(author, Involvement::Owner)?;
@@ -194,7 +217,7 @@ impl PolicyGate {
         ownership: &Ownership<'_>,
         about: &[String],
     ) -> ApiResult<PartOwners> {
-        let mut keys = vec![ownership.first];
+        let mut keys = Vec::from_iter(ownership.first);
         for subject in about {
             let kid = self.context.keys.subject(tenant, subject).await?;
             if !keys.contains(&kid) {
@@ -208,10 +231,8 @@ impl PolicyGate {
             keys.push(second);
         }
         let mut purpose_keys = Vec::new();
-        for person in [ownership.served.unwrap_or(ownership.first)]
-            .iter()
-            .chain(&keys[1..])
-        {
+        let others = keys.iter().filter(|kid| ownership.first != Some(**kid));
+        for person in ownership.served.or(ownership.first).iter().chain(others) {
             let key = self.purpose_key(&ownership.rules, *person, ownership.purpose)?;
             purpose_keys.extend(key.filter(|key| !purpose_keys.contains(key)));
         }

@@ -52,11 +52,12 @@ impl PolicyGate {
         Ok(verdict?)
     }
 
-    /// Returns the person whom a SUPPORT conversation is about.
+    /// Returns the person whom a SUPPORT conversation is about. One that staff opened has none until a visitor joins.
     pub(crate) fn served(&self, cached: &CachedConversation) -> ApiResult<Option<Kid>> {
         Ok(match cached.profile {
             Profile::Support if cached.is_staff_led => {
                 Some(served_person(&self.context.groups, &cached.id, cached.principal)?)
+                    .filter(|kid| *kid != cached.id.kid())
             }
             Profile::Support => Some(cached.principal),
             Profile::Peer => None,

@@ -1,5 +1,7 @@
 //! An erasure covers the person, keeps other people's data, and states what it found.
 
+use eunoe_client::input;
+use eunoe_client::types::{CreateConversationRequest, ParticipantKind, Profile};
 use eunoe_tests::cluster::Cluster;
 use futures::FutureExt as _;
 use serde_json::Value;
@@ -14,6 +16,7 @@ pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
         a_changed_message_stays_about_the_same_people(cluster).boxed_local(),
         a_repeated_import_restores_no_erased_agent_and_no_deleted_field(cluster).boxed_local(),
         an_erasure_an_export_and_a_case_state_what_they_found(cluster).boxed_local(),
+        a_chat_that_an_agent_opens_belongs_to_the_visitor_who_joins(cluster).boxed_local(),
     ]
 }
 
@@ -149,4 +152,59 @@ async fn an_erasure_an_export_and_a_case_state_what_they_found(cluster: &Cluster
         [2, 1]
     );
     assert_eq!(found("subject erase anna").await, (None, false));
+}
+
+async fn a_chat_that_an_agent_opens_belongs_to_the_visitor_who_joins(cluster: &Cluster) {
+    let tenant = Tenant::with_policy(cluster, "proactive").await;
+    let client = cluster.client(tenant.name).await;
+    let opening = |name| {
+        let mut request = input::support("t1", input::participant(ParticipantKind::Agent, name), "support");
+        request.purposes.push("marketing".into());
+        request
+    };
+    let which = format!(
+        "--id {}",
+        client
+            .create_conversation(opening("ida"))
+            .await
+            .unwrap()
+            .conversation
+            .id
+    );
+    assert!(!client.create_conversation(opening("ida")).await.unwrap().created);
+    let peer = CreateConversationRequest {
+        profile: Profile::Peer.into(),
+        ..opening("ida")
+    };
+    for other in [opening("tom"), peer] {
+        assert_eq!(
+            client.create_conversation(other).await.err().unwrap().reason,
+            "CONVERSATION_DIFFERS"
+        );
+    }
+    tenant.run("append --ref t1 --from agent --text hello").await;
+    tenant.run("conversation add --ref t1 --visitor anna").await;
+    tenant.append("t1", "support", "order").await;
+    let offer = "append --ref t1 --from agent --purpose marketing --text offer";
+    tenant.assert_refused(offer, "CONSENT_REQUIRED").await;
+    tenant.consent("anna").await;
+    tenant.run(offer).await;
+    tenant
+        .assert_refused(
+            "conversation create --ref t1 --visitor bert",
+            "CONVERSATION_DIFFERS",
+        )
+        .await;
+
+    for line in ["subject restrict ida", "subject erase ida"] {
+        tenant.run(line).await;
+        tenant
+            .assert_texts("--ref t1", &["hello", "order", "offer"])
+            .await;
+    }
+    assert_eq!(tenant.run("export").await["turns"].as_array().unwrap().len(), 3);
+    tenant.run("consent withdraw anna --purpose marketing").await;
+    tenant.assert_texts("--ref t1", &["hello", "order", "-"]).await;
+    tenant.run("subject erase anna").await;
+    tenant.assert_texts(&which, &["ERASED"; 3]).await;
 }

@@ -56,7 +56,12 @@ impl Line {
         let (current, former) = (people(participants), people(former_participants));
         let is_peer = *profile == i32::from(Profile::Peer);
         let is_readable = *content_state == i32::from(ContentState::Ok);
-        let has_principal = participants.first().is_some_and(|who| !who.subject.is_empty());
+        let visitor = participants
+            .iter()
+            .find(|who| who.kind() == ParticipantKind::Visitor);
+        let has_principal = visitor
+            .or(participants.first())
+            .is_some_and(|who| !who.subject.is_empty());
         let listed = current.len() + former.len();
         if !is_readable || listed == 0 || !(is_peer || has_principal) {
             return None;

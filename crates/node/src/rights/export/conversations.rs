@@ -284,7 +284,8 @@ impl Export {
                             .any(|own| *own == kid || key.is_some_and(|key| key.parent == Some(*own))),
                     );
                 }
-                if own.contains(&false) {
+                // Staff may have uploaded it before any visitor joined.
+                if own.is_empty() || own.contains(&false) {
                     self.summary.omitted_parts += u64::from(own.contains(&true));
                 } else if rights.context.keys.content_key(&stored.keys.refs)?.is_some() {
                     self.send_attachment(id, name.1, Attachment::default()).await?;
