@@ -45,6 +45,8 @@ pub struct ErasureRequest {
     pub hold_s: u32,
     /// A secret that only the requester has. The transparency log commits to it.
     pub nonce: Option<[u8; 32]>,
+    /// Whether a DPO accepts that erasing staff destroys the conversations of others that need their key.
+    pub includes_others: bool,
     /// Whether the caller may start the erasure. For a tenant, this requires a DPO.
     pub may_start: bool,
     /// Whether the request id is scoped to this person instead of the tenant. A person who requests their own
@@ -141,8 +143,7 @@ impl ErasureService {
         // Release the keys first: waiting for a quorum may take a long time.
         drop(tenant);
         Box::pin(self.note_request(tenant_id, caller, &request.target, target)).await?;
-        let (reply, coverage) =
-            Box::pin(self.start_or_join(&command, &other_spellings, &request.person)).await?;
+        let (reply, coverage) = Box::pin(self.start_or_join(&command, &other_spellings, &request)).await?;
         match reply {
             Reply::Rejected(Rejection::Held) if !command.two_people => {
                 Err(Box::pin(self.defer(&command, request.own_ids)).await)
@@ -184,12 +185,12 @@ impl ErasureService {
         &self,
         command: &RequestErasure,
         other_spellings: &[Kid],
-        person: &RequesterIdentity,
+        request: &ErasureRequest,
     ) -> ApiResult<(Reply, Option<Coverage>)> {
         for _ in 0..JOIN_ATTEMPTS {
             let result = self
                 .eraser
-                .start_erasure(command.clone(), other_spellings)
+                .start_erasure(command.clone(), other_spellings, request.includes_others)
                 .await?;
             let Reply::Erasure { id, created: false } = result.0 else {
                 return Ok(result);
@@ -201,7 +202,9 @@ impl ErasureService {
             if self.context.erasure_row(&id)?.is_none() {
                 self.context.keys.barrier().await?;
             }
-            let requester = self.requester(command.target, &id, person)?.unwrap_or_default();
+            let requester = self
+                .requester(command.target, &id, &request.person)?
+                .unwrap_or_default();
             let joining = RequestErasure {
                 id,
                 requester,

@@ -15,7 +15,7 @@ use eunoe_core::record::{Collection, Expected, RecordName};
 use eunoe_proto::erasure::ErasureReason;
 use eunoe_proto::record::ErasureNote;
 use eunoe_raft::GroupHandle;
-use eunoe_types::{ConversationId, ErasureId, Fault, Kid, RequesterMac, limits};
+use eunoe_types::{ConversationId, ErasureId, ErrorCode, Fault, Kid, RequesterMac, limits};
 use futures::future::join_all;
 
 use crate::accountability::recipients::Notifier;
@@ -30,6 +30,9 @@ use crate::rights::holds::{held, pins};
 /// How long an erasure waits for the data groups. A fence needs only the control group, so it then continues
 /// with this node's state.
 const DATA_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Maximum conversations that an error names.
+const NAMED_MAX: usize = 20;
 
 /// A visitor's place in a SUPPORT conversation of which they are not the principal.
 #[derive(PartialEq, Eq)]
@@ -154,6 +157,8 @@ pub(crate) struct Survey {
     adoptions: Vec<(Kid, Kid)>,
     /// The number of the person's messages that lack their key.
     unkeyed_messages: u64,
+    /// The conversations that the person opened as staff, that need their key, and that a visitor has joined.
+    pub(crate) of_others: Vec<ConversationId>,
 }
 
 /// Scans the conversations in use of a person's keys.
@@ -169,7 +174,11 @@ pub(crate) async fn survey(groups: &Groups, people: &[Kid]) -> Result<Survey, Fa
             coverage.conversations += u64::from(seen.insert(id));
             let place = place(groups, person, &id, &row)?;
             if row.principal == person || place == Some(Place::First) {
-                coverage.shared += u64::from(has_other_visitor(groups, &id, people)?);
+                let is_shared = has_other_visitor(groups, &id, people)?;
+                coverage.shared += u64::from(is_shared);
+                if is_shared && !people.contains(&scan::served_person(groups, &id, row.principal)?) {
+                    survey.of_others.push(id);
+                }
             }
             match place {
                 Some(Place::First) => survey.adoptions.push((person, id.kid())),
@@ -183,6 +192,18 @@ pub(crate) async fn survey(groups: &Groups, people: &[Kid]) -> Result<Survey, Fa
     }
     survey.coverage = barriers.iter().all(Result::is_ok).then_some(coverage);
     Ok(survey)
+}
+
+/// The error for an erasure of staff that would destroy their visitors' conversations.
+fn conversations_of_others(ids: &[ConversationId]) -> ApiError {
+    let named: Vec<String> = ids.iter().take(NAMED_MAX).map(ToString::to_string).collect();
+    let message = format!(
+        "the person opened conversations of other people that need their key, and only a dpo may erase those \
+         with them (include_conversations_of_others); there are {}, such as {}",
+        ids.len(),
+        named.join(", ")
+    );
+    ApiError::new(ErrorCode::FailedPrecondition, "CONVERSATIONS_OF_OTHERS", message)
 }
 
 /// Whether a conversation has a visitor who is not erased, and is none of these people.
@@ -204,11 +225,12 @@ pub(crate) struct Eraser {
 impl Eraser {
     /// Proposes an erasure with its whole scope. `others` are keys of the same person under other spellings.
     /// If the reply names an erasure, everything that it covers is unreadable once the fences have
-    /// propagated.
+    /// propagated. It fails if that includes conversations about other people, unless `includes_others` is set.
     pub(crate) async fn start_erasure(
         &self,
         request: RequestErasure,
         others: &[Kid],
+        includes_others: bool,
     ) -> ApiResult<(Reply, Option<Coverage>)> {
         let groups = &self.context.groups;
         pins::extend(groups, request.tenant).await?;
@@ -216,6 +238,9 @@ impl Eraser {
         let (mut coverage, mut has_dependents) = (None, had_dependents);
         if people.contains(&request.target) {
             let survey = survey(groups, &people).await?;
+            if !includes_others && !survey.of_others.is_empty() {
+                return Err(conversations_of_others(&survey.of_others));
+            }
             coverage = survey.coverage;
             has_dependents |= self.widen(&request, survey, others).await?;
         }

@@ -123,7 +123,14 @@ impl PolicyGate {
             .into_iter()
             .chain(content.is_by_visitor.then_some(content.author));
         let unkeyed = unkeyed.filter(|kid| !content.refs.contains(*kid));
-        for owner in content.refs.owners().map(|key| key.kid).chain(unkeyed) {
+        // An earlier release made the staff who opened a conversation its principal, but they own none of it.
+        let is_opener = |kid: &Kid| *kid == cached.principal && served.is_some_and(|served| served != *kid);
+        let keyed = content
+            .refs
+            .owners()
+            .map(|key| key.kid)
+            .filter(|kid| !is_opener(kid));
+        for owner in keyed.chain(unkeyed) {
             let is_own = owner == content.author && (content.is_by_visitor || served.is_none());
             let involvement = match is_own || Some(owner) == served {
                 true => Involvement::Owner,

@@ -12,6 +12,7 @@ use super::family::{Family, job_name};
 use super::holds::pins;
 use crate::api_error::ApiResult;
 use crate::chat::idempotency::random_id;
+use crate::erasure::scope::survey;
 use crate::page_token::{decode_token, encode_token};
 use crate::records::retry_conflicts;
 use crate::wire::timestamp;
@@ -96,19 +97,28 @@ impl RightsService {
         Ok((!people.is_empty()).then_some(family))
     }
 
-    /// Starts a job's erasure, and returns whether no hold prevents it any more.
+    /// Starts a job's erasure, and returns whether neither a hold nor the need for a decision prevents it.
     pub(super) async fn start_deferred(&self, job: &Job) -> ApiResult<bool> {
         let Some(mut request) = deferred_request(job)? else {
             return Ok(true);
         };
+        if self.needs_decision(&request).await? {
+            return Ok(false);
+        }
         request.time = self.context.groups.clock().start_of_wait();
-        let (mut reply, _) = self.eraser.start_erasure(request.clone(), &[]).await?;
+        let (mut reply, _) = self.eraser.start_erasure(request.clone(), &[], false).await?;
         if reply == Reply::Rejected(Rejection::RequestIdReused) {
             // Another erasure took the id meanwhile. The commitment to the nonce is bound to that id.
             (request.id, request.nonce) = (ErasureId(random_id()?), None);
-            (reply, _) = self.eraser.start_erasure(request, &[]).await?;
+            (reply, _) = self.eraser.start_erasure(request, &[], false).await?;
         }
         Ok(reply != Reply::Rejected(Rejection::Held))
+    }
+
+    /// Returns whether an erasure would destroy more than its requester meant, so that only a DPO can start it.
+    async fn needs_decision(&self, request: &RequestErasure) -> ApiResult<bool> {
+        let survey = Box::pin(survey(&self.context.groups, &self.people_of(request)?)).await?;
+        Ok(!survey.of_others.is_empty())
     }
 
     /// Returns a page of a tenant's deferred erasures.
@@ -137,7 +147,7 @@ impl RightsService {
                 },
                 request_time: Some(timestamp(request.time)),
                 hold_ids: self.holds_against(&request)?,
-                needs_decision: false,
+                needs_decision: is_person && self.needs_decision(&request).await?,
             });
         }
         Ok(ListDeferredErasuresResponse {

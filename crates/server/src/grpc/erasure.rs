@@ -263,6 +263,10 @@ pub(super) fn erasure_request(
         let message = "a tenant's erasure must be requested by people: the token must identify a person";
         return Err(ApiError::new(ErrorCode::PermissionDenied, "SUBJECT", message));
     }
+    if request.include_conversations_of_others && caller.role != Role::Dpo {
+        let message = "only the role dpo may erase the conversations of others with a person";
+        return Err(ApiError::new(ErrorCode::PermissionDenied, "ROLE", message));
+    }
     Ok(ErasureRequest {
         target,
         request_id: request.request_id,
@@ -270,6 +274,7 @@ pub(super) fn erasure_request(
         urgent: request.urgent,
         hold_s: request.hold_seconds,
         nonce,
+        includes_others: request.include_conversations_of_others,
         may_start: caller.role == Role::Dpo || !is_tenant,
         own_ids: caller.role == Role::Subject,
         person: caller.person(),

@@ -46,6 +46,13 @@ impl ReleasedData {
         }
     }
 
+    /// Restarts the nodes with this build.
+    pub(super) async fn upgrade(&mut self) {
+        self.cluster.stop().await;
+        run_from_now_on(&self.directory.path().join("eunoed"), &programs::eunoed());
+        self.cluster.start_again().await;
+    }
+
     /// The directories that hold the nodes' files and the backups.
     fn directories(&self) -> [PathBuf; 2] {
         [self.cluster.dir(), self.directory.path().join("sets")]

@@ -7,6 +7,7 @@ mod interface;
 mod oldest;
 mod records;
 mod shop;
+mod staff;
 mod version_7;
 
 use std::path::{Path, PathBuf};

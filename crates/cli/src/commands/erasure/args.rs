@@ -66,6 +66,10 @@ pub(crate) struct EraseOptions {
     /// nonce is not personal data
     #[arg(long, value_name = "FILE")]
     pub(crate) nonce: Option<PathBuf>,
+    /// For an agent or a bot: also destroy the chats that they opened under an earlier release, which need their
+    /// key, with the messages of the visitors who joined (role dpo)
+    #[arg(long)]
+    pub(crate) include_conversations_of_others: bool,
     /// Maximum number of seconds for --wait. The erasure continues after a timeout
     #[arg(long, value_name = "SECONDS", default_value = "900", value_parser = seconds)]
     pub(crate) timeout: Duration,

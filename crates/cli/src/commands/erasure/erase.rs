@@ -90,6 +90,7 @@ async fn run(
         reason: ErasureReason::from(reason).into(),
         urgent: options.urgent,
         hold_seconds: options.hold,
+        include_conversations_of_others: options.include_conversations_of_others,
         ..Default::default()
     };
     if let Some(path) = options.ticket.as_deref().filter(|path| path.exists()) {

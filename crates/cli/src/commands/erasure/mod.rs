@@ -23,7 +23,10 @@ pub(crate) async fn subject(global: &Global, command: SubjectCommand) -> Result<
         SubjectCommand::Export(arguments) => return Box::pin(super::export::run(global, arguments)).await,
     };
     reference::warn(global.output, [("subject", &subject)]);
-    let client = tenant_client(global).await?;
+    let client = match options.include_conversations_of_others {
+        true => tenant_client_as(global, Role::Dpo).await?,
+        false => tenant_client(global).await?,
+    };
     erase::subject(global, &client, subject, options).await
 }
 

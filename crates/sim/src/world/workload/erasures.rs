@@ -35,6 +35,7 @@ impl Caller {
             reason: 1,
             urgent,
             hold_s,
+            includes_others: false,
             may_start: true,
             own_ids: false,
             person: names::requester(person),

@@ -167,6 +167,7 @@ impl Ticket {
             urgent: false,
             hold_s: 0,
             nonce: None,
+            includes_others: false,
             may_start: true,
             own_ids: false,
             person: names::requester("dpo"),

@@ -228,6 +228,7 @@ impl Case {
             urgent: false,
             hold_s: 0,
             nonce: None,
+            includes_others: false,
             may_start: true,
             own_ids: false,
             person: names::requester("dpo"),
