@@ -3,7 +3,8 @@
 
 use eunoe_core::control;
 use eunoe_core::data::{
-    self, ConversationRow, MessageRow, Operation, ParticipantKind, ParticipantRow, Redact, RedactionReason,
+    self, ConversationRow, MessageRow, Operation, ParticipantKind, ParticipantRow, Profile, Redact,
+    RedactionReason,
 };
 use eunoe_raft::GroupHandle;
 use eunoe_types::{ConversationId, Fault, KeyRefs, Kid, Seq};
@@ -83,6 +84,42 @@ pub(crate) fn served_person(groups: &Groups, id: &ConversationId, principal: Kid
             .find(is_visitor)
             .map_or(principal, |row| row.kid))
     })?
+}
+
+/// A conversation in which a person takes part.
+pub(crate) struct Participation {
+    pub(crate) id: ConversationId,
+    /// Whether the person owns what they write in it, unlike staff.
+    pub(crate) is_owner: bool,
+    /// Whether it is about the person.
+    pub(crate) is_served: bool,
+}
+
+/// Returns whether one of these people takes part in a conversation that is in use and matches.
+pub(crate) async fn takes_part_in_any(
+    groups: &Groups,
+    people: &[Kid],
+    matches: &(dyn Fn(&Participation) -> Result<bool, Fault> + Sync),
+) -> Result<bool, Fault> {
+    for person in people {
+        let mut conversations = Conversations::of(groups.data(), *person);
+        while let Some((id, row)) = conversations.next().await? {
+            let participants = groups.of(&id).with_view(|view| data::participants(view, &id))??;
+            let Some(own) = participants.iter().find(|row| row.kid == *person) else {
+                continue;
+            };
+            let participation = Participation {
+                id,
+                is_owner: own.kind == ParticipantKind::Visitor || row.profile == Profile::Peer,
+                is_served: row.profile == Profile::Support
+                    && served_person(groups, &id, row.principal)? == *person,
+            };
+            if groups.is_in_use(id.kid())? && matches(&participation)? {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
 }
 
 /// Returns the batch of the messages that a reader sees after `after`. It is empty after the last one.

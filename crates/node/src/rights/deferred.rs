@@ -2,6 +2,7 @@
 
 use eunoe_core::VERSION_10;
 use eunoe_core::control::{self, Command, Rejection, Reply, RequestErasure};
+use eunoe_core::data;
 use eunoe_core::record::{Collection, RecordName};
 use eunoe_proto::record::Job;
 use eunoe_proto::rights::{DeferredErasure, ListDeferredErasuresRequest, ListDeferredErasuresResponse};
@@ -9,9 +10,11 @@ use eunoe_types::{ErasureId, Fault, Kid, TenantId};
 
 use super::RightsService;
 use super::family::{Family, job_name};
+use super::holds::held::is_held;
 use super::holds::pins;
 use crate::api_error::ApiResult;
 use crate::chat::idempotency::random_id;
+use crate::chat::scan::{Participation, takes_part_in_any};
 use crate::erasure::scope::survey;
 use crate::page_token::{decode_token, encode_token};
 use crate::records::retry_conflicts;
@@ -89,6 +92,7 @@ impl RightsService {
                 if member.kid == target {
                     job.erasure = erasure.clone().into();
                     job.requested_by_person |= is_own;
+                    job.lifted_ms = 0;
                 }
             });
             family.batch.writes.push(job?);
@@ -102,7 +106,7 @@ impl RightsService {
         let Some(mut request) = deferred_request(job)? else {
             return Ok(true);
         };
-        if self.needs_decision(&request).await? {
+        if self.needs_decision(job, &request).await? {
             return Ok(false);
         }
         request.time = self.context.groups.clock().start_of_wait();
@@ -116,9 +120,94 @@ impl RightsService {
     }
 
     /// Returns whether an erasure would destroy more than its requester meant, so that only a DPO can start it.
-    async fn needs_decision(&self, request: &RequestErasure) -> ApiResult<bool> {
-        let survey = Box::pin(survey(&self.context.groups, &self.people_of(request)?)).await?;
-        Ok(!survey.of_others.is_empty())
+    async fn needs_decision(&self, job: &Job, request: &RequestErasure) -> ApiResult<bool> {
+        let (groups, people) = (&self.context.groups, self.people_of(request)?);
+        if !Box::pin(survey(groups, &people)).await?.of_others.is_empty() {
+            return Ok(true);
+        }
+        let is_newer = |part: &Participation| {
+            // An import can date a conversation back, but all older ones of their own were erased on deferral.
+            let is_own = part.is_served && request.hold_s == 0;
+            let head = groups
+                .of(&part.id)
+                .with_view(|view| data::head(view, &part.id))??;
+            Ok(is_own || head.is_some_and(|head| head.last_time.0 >= job.lifted_ms))
+        };
+        Ok(job.lifted_ms > 0 && takes_part_in_any(groups, &people, &is_newer).await?)
+    }
+
+    /// Returns the number of a tenant's deferred erasures that only a DPO's decision keeps from starting.
+    pub(crate) async fn undecided_erasures(&self, tenant: Kid) -> ApiResult<u64> {
+        let (mut count, mut after) = (0, None);
+        loop {
+            let (page, last) = self.deferred_page(tenant, after.as_ref())?;
+            for (job, request) in page {
+                count += u64::from(
+                    self.holds_against(&request)?.is_empty() && self.needs_decision(&job, &request).await?,
+                );
+            }
+            after = last;
+            if after.is_none() {
+                return Ok(count);
+            }
+        }
+    }
+
+    /// Ends the restriction that deferred erasures place on a person, unless a held conversation is their own.
+    /// Otherwise a hold on a stranger would keep them from ever chatting again.
+    pub(super) async fn lift_deferral(&self, family: &mut Family) -> ApiResult<()> {
+        let (tenant, mut still_restricted) = (family.tenant, Vec::new());
+        for (_, request) in self
+            .deferred_of(family)?
+            .into_iter()
+            .filter(|(job, _)| job.lifted_ms == 0)
+        {
+            let people = self.people_of(&request)?;
+            if !self.may_lift(tenant, &people).await? {
+                still_restricted.extend(people);
+                continue;
+            }
+            let now = self.context.groups.clock().date_or_own().0;
+            family
+                .batch
+                .writes
+                .push(self.job_write(tenant, request.target, |job| job.lifted_ms = now)?);
+        }
+        // The mark also outlasts its job if the erasure started and was then cancelled.
+        for member in &mut family.members {
+            member.status.erasure_deferred &= still_restricted.contains(&member.kid);
+        }
+        Ok(())
+    }
+
+    async fn may_lift(&self, tenant: Kid, people: &[Kid]) -> ApiResult<bool> {
+        let (groups, records) = (&self.context.groups, self.context.records());
+        if !records.supports(VERSION_10).await? {
+            return Ok(false);
+        }
+        for kid in people {
+            // A removal that is still to run would take the person's new conversations too.
+            let is_removing = records
+                .get::<Job>(&job_name(tenant, *kid))?
+                .is_some_and(|it| it.value.remove_unheld);
+            if is_removing
+                || !groups
+                    .control()
+                    .with_view(|view| control::holds_of_person(view, kid))??
+                    .is_empty()
+            {
+                return Ok(false);
+            }
+        }
+        self.context.barrier_of_all().await?;
+        let is_held_owner = |part: &Participation| Ok(part.is_owner && is_held(groups, tenant, &part.id)?);
+        Ok(!takes_part_in_any(groups, people, &is_held_owner).await?)
+    }
+
+    /// Returns whether a key has a deferred erasure whose restriction was lifted.
+    pub(super) fn has_lifted_erasure(&self, tenant: Kid, kid: Kid) -> ApiResult<bool> {
+        let job = self.context.records().get::<Job>(&job_name(tenant, kid))?;
+        Ok(job.is_some_and(|job| job.value.lifted_ms > 0))
     }
 
     /// Returns a page of a tenant's deferred erasures.
@@ -132,7 +221,7 @@ impl RightsService {
         let after = decode_token(&prefix, size_of::<Kid>(), &request.page_token)?;
         let (page, last) = self.deferred_page(tenant, after.as_ref())?;
         let mut erasures = Vec::new();
-        for (_, request) in page {
+        for (job, request) in page {
             let is_person = !self.people_of(&request)?.is_empty();
             erasures.push(DeferredErasure {
                 id: request.id.to_string(),
@@ -147,7 +236,7 @@ impl RightsService {
                 },
                 request_time: Some(timestamp(request.time)),
                 hold_ids: self.holds_against(&request)?,
-                needs_decision: is_person && self.needs_decision(&request).await?,
+                needs_decision: is_person && self.needs_decision(&job, &request).await?,
             });
         }
         Ok(ListDeferredErasuresResponse {
@@ -241,7 +330,7 @@ impl RightsService {
         for (_, other) in self
             .deferred_of(&family)?
             .iter()
-            .filter(|(_, other)| other.id != *id)
+            .filter(|(job, other)| other.id != *id && job.lifted_ms == 0)
         {
             still_deferred.extend(self.people_of(other)?);
         }

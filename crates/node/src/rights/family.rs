@@ -276,7 +276,7 @@ impl RightsService {
             restriction: status.restriction,
             erasure_deferred: status.erasure_deferred,
             review_case_id: status.review_case_id.clone(),
-            erasure_pending: false,
+            erasure_pending: self.has_lifted_erasure(tenant, kid)?,
             linked: !status.person.is_empty(),
             linked_visitors: u32::try_from(family.members.iter().filter(is_visitor).count())
                 .unwrap_or(u32::MAX),

@@ -1,7 +1,7 @@
 //! Restricts the processing of a person's data, lifts the restriction, and reports a person's status.
 
 use eunoe_core::record::{Collection, Expected};
-use eunoe_proto::record::{ChangeKind, Job};
+use eunoe_proto::record::ChangeKind;
 use eunoe_proto::rights::{
     GetSubjectRequest, GetSubjectResponse, LiftRestrictionRequest, LiftRestrictionResponse,
     RestrictSubjectRequest, RestrictSubjectResponse, Restriction, RestrictionGround, SubjectStatus,
@@ -9,7 +9,7 @@ use eunoe_proto::rights::{
 use eunoe_types::TenantId;
 
 use super::RightsService;
-use super::family::{Family, job_name};
+use super::family::Family;
 use crate::api_error::{ApiError, ApiResult};
 use crate::identity::caller::Caller;
 use crate::records::retry_conflicts;
@@ -104,19 +104,8 @@ impl RightsService {
                 .put(name, &[subject.tenant], Expected::Any, &restriction)?;
             self.context.records().write_data(vec![write]).await?;
         }
-        let mut is_deferred = false;
-        for kid in family.kids() {
-            let job = self
-                .context
-                .records()
-                .get::<Job>(&job_name(subject.tenant, kid))?;
-            is_deferred |= job.is_some_and(|job| !job.value.erasure.is_empty());
-        }
-        for status in family.statuses() {
-            status.restriction = None;
-            // The mark outlasts its job if the erasure started and was then cancelled.
-            status.erasure_deferred &= is_deferred;
-        }
+        family.statuses().for_each(|status| status.restriction = None);
+        Box::pin(self.lift_deferral(&mut family)).await?;
         self.commit_and_report(&family).await
     }
 

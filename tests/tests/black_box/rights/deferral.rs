@@ -15,6 +15,7 @@ pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
         a_dpo_cancels_a_deferred_erasure(cluster).boxed_local(),
         a_later_request_does_not_replace_a_persons_own(cluster).boxed_local(),
         a_hold_names_the_erasures_that_it_cannot_stop_and_keeps_details(cluster).boxed_local(),
+        a_person_who_is_only_named_in_a_held_chat_can_come_back(cluster).boxed_local(),
     ]
 }
 
@@ -155,4 +156,57 @@ async fn a_hold_names_the_erasures_that_it_cannot_stop_and_keeps_details(cluster
         .await;
     let shown = tenant.run("conversation show --ref second").await;
     assert_eq!(shown["fields"], json!({"city": "Kiel", "order": "1"}));
+}
+
+async fn a_person_who_is_only_named_in_a_held_chat_can_come_back(cluster: &Cluster) {
+    let tenant = Tenant::with_policy(cluster, "named").await;
+    let parts = r#"[{"text":"one","about":["anna"]},{"text":"two","about":["bert"]}]"#;
+    let line = format!(r#"{{"id":"held","visitor":"carl","turns":[{{"from":"visitor","parts":{parts}}}]}}"#);
+    tenant
+        .run(&format!("import {}", tenant.write("chat.jsonl", &line)))
+        .await;
+    tenant.chat("anna").await;
+    let id = hold(&tenant, "--ref held").await;
+    let mut requests: Vec<String> = Vec::new();
+    for (name, is_freed) in [("anna", true), ("bert", true), ("carl", false)] {
+        tenant
+            .assert_refused(&format!("subject erase {name}"), "LEGAL_HOLD")
+            .await;
+        let listed = tenant.lines("hold deferred").await;
+        let new = listed
+            .iter()
+            .map(|it| string(it, "request"))
+            .find(|it| !requests.contains(it));
+        requests.push(new.unwrap());
+        tenant
+            .assert_refused(
+                &format!("conversation create --ref new --visitor {name}"),
+                "RESTRICTED",
+            )
+            .await;
+        let status = tenant.run(&format!("subject lift {name} --informed")).await;
+        assert_eq!(
+            [&status["restricted"], &status["erasure_pending"]],
+            [!is_freed, is_freed],
+            "{name}"
+        );
+    }
+    tenant.run("conversation create --ref new --visitor anna").await;
+    tenant.append("new", "support", "back").await;
+
+    tenant.run(&format!("hold release {id}")).await;
+    for request in &requests[1..] {
+        until_erasure_starts(&tenant, request).await;
+    }
+    let waiting = tenant.lines("hold deferred").await;
+    assert_eq!(waiting.len(), 1);
+    assert_eq!(
+        [&waiting[0]["subject"], &waiting[0]["needs_decision"]],
+        [&json!("anna"), &json!(true)]
+    );
+    tenant.assert_texts("--ref new", &["back"]).await;
+    let findings = String::from_utf8(tenant.output("doctor --gdpr").await.stdout).unwrap();
+    assert!(findings.contains("hold deferred"), "{findings}");
+    tenant.run("subject erase anna").await;
+    assert!(tenant.lines("hold deferred").await.is_empty());
 }

@@ -337,6 +337,17 @@ fn cases(state: &TenantState) -> Vec<Finding> {
             "Find them with `eunoe hold list`, and release or replace them.",
         );
     }
+    if state.undecided_erasures > 0 {
+        let waiting = count(
+            state.undecided_erasures,
+            "deferred erasure needs",
+            "deferred erasures need",
+        );
+        holds.warn(
+            format!("{waiting} your decision."),
+            "Find them with `eunoe hold deferred`, and cancel them or request them again.",
+        );
+    }
     [
         cases.or_passed("No request of a data subject is overdue."),
         holds.or_passed("No legal hold is due for review."),

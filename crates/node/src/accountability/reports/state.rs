@@ -25,6 +25,8 @@ pub(super) struct TenantState {
     pub(super) breaches: Vec<Breach>,
     pub(super) totals: Totals,
     pub(super) unusual_readers: usize,
+    /// The deferred erasures that wait for a decision of the DPO.
+    pub(super) undecided_erasures: u64,
     pub(super) is_restore_unconfirmed: bool,
 }
 
@@ -49,6 +51,7 @@ impl AccountabilityService {
             recipients: self.recipient_statuses(tenant, &policy, &documents).await?,
             totals: self.totals(tenant, &breaches, now)?,
             unusual_readers: self.ledger.unusual_hours(tenant).await?.len(),
+            undecided_erasures: Box::pin(self.rights.undecided_erasures(tenant)).await?,
             is_restore_unconfirmed: self.gate.rules(tenant)?.unconfirmed_since.is_some(),
             breaches,
             documents,

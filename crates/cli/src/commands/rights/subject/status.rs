@@ -94,6 +94,7 @@ fn status_json(status: &SubjectStatus) -> Map<String, Value> {
         ),
         ("restricted", is_restricted.into()),
         ("erasure_deferred", status.erasure_deferred.into()),
+        ("erasure_pending", status.erasure_pending.into()),
         ("linked", status.linked.into()),
         ("linked_visitors", status.linked_visitors.into()),
         ("backed_up", status.backed_up.into()),
@@ -122,6 +123,9 @@ fn status_text(status: &SubjectStatus) -> String {
     }
     if lines.is_empty() {
         lines.push("not restricted".to_owned());
+    }
+    if status.erasure_pending {
+        lines.push("an erasure is deferred; see `eunoe hold deferred`".to_owned());
     }
     lines.extend(status.decisions.iter().map(decision_text));
     if !status.review_case_id.is_empty() {
