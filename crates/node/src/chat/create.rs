@@ -183,7 +183,7 @@ impl ChatService {
     }
 
     /// Returns the conversation that a creation repeats, if it is stored. Fails if it is another one with the same
-    /// name, which the parent of its key does not tell for a conversation that is its own principal.
+    /// name, which the parent of its key does not state for a conversation that is its own principal.
     async fn existing(&self, new: &NewConversation, found: &Found) -> ApiResult<Option<ConversationId>> {
         let Some(id) = found.id else { return Ok(None) };
         let Some(cached) = self.conversations.cached(&id).await? else {

@@ -35,7 +35,7 @@ fn deferred_request(job: &Job) -> Result<Option<RequestErasure>, Fault> {
 }
 
 /// Combines a request with the one that a job already has. The erasure is no later than either asked for, and
-/// nobody else becomes the requester of a person's own, because a requester can cancel.
+/// no other caller becomes the requester of a person's own, because a requester can cancel.
 fn merge(job: &Job, new: &RequestErasure, is_own: bool) -> Result<RequestErasure, Fault> {
     let Some(old) = deferred_request(job)? else {
         return Ok(new.clone());
@@ -53,7 +53,7 @@ fn merge(job: &Job, new: &RequestErasure, is_own: bool) -> Result<RequestErasure
 }
 
 impl RightsService {
-    /// Stores an erasure that a hold prevents as a job, and restricts the person meanwhile. `is_own` tells
+    /// Stores an erasure that a hold prevents as a job, and restricts the person meanwhile. `is_own` states
     /// whether the person requests it themselves.
     pub(crate) async fn defer_erasure(&self, request: &RequestErasure, is_own: bool) -> ApiResult<()> {
         let is_own = is_own && self.context.records().supports(VERSION_10).await?;
@@ -154,7 +154,7 @@ impl RightsService {
     }
 
     /// Ends the restriction that deferred erasures place on a person, unless a held conversation is their own.
-    /// Otherwise a hold on a stranger would keep them from ever chatting again.
+    /// Otherwise a hold on another person would keep them from ever chatting again.
     pub(super) async fn lift_deferral(&self, family: &mut Family) -> ApiResult<()> {
         let (tenant, mut still_restricted) = (family.tenant, Vec::new());
         for (_, request) in self
