@@ -83,8 +83,8 @@ pub mod types {
         conversation_name, edit_message_request, part, redact_message_request,
     };
     pub use eunoe_proto::policy::{
-        ConfirmRestoreRequest, ConfirmRestoreResponse, Controller, GetProcessingPolicyRequest,
-        GetProcessingPolicyResponse, LegalBasis, Notice, ProcessingPolicy, Purpose,
+        ConfirmRestoreRequest, ConfirmRestoreResponse, Controller, Expiry, GetProcessingPolicyRequest,
+        GetProcessingPolicyResponse, LegalBasis, LostRectification, Notice, ProcessingPolicy, Purpose,
         PutProcessingPolicyRequest, PutProcessingPolicyResponse, PutReferenceRuleRequest,
         PutReferenceRuleResponse, Recipient, ReferenceRule, Retention,
     };

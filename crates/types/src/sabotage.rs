@@ -33,6 +33,10 @@ pub enum Sabotage {
     StaleStatus,
     /// An erasure fences a key that a legal hold has pinned.
     IgnoredPin,
+    /// Closing the case of an erased visitor leaves the linked person blocked.
+    UnsettledCase,
+    /// A linked visitor whose erasure is cancelled misses the decisions that were made meanwhile.
+    MissedDecisions,
 }
 
 /// Whether `fault` is selected. Always false without the feature.

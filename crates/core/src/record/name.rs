@@ -39,6 +39,8 @@ pub enum Collection {
     BreachDeadline = 13,
     /// The hash and dates of a tenant's compliance document.
     Document = 14,
+    /// A conversation's removal, redaction or rectification, which a restore must not undo. It has no content.
+    Journal = 15,
     /// A subject's past or current decision about a purpose.
     Decision = 32,
     /// A notice that a subject was shown.
@@ -63,6 +65,8 @@ pub enum Collection {
     Details = 42,
     /// How far a participant has read a conversation.
     ReadMarker = 43,
+    /// Since when a subject has had no conversation.
+    Unused = 44,
 }
 
 impl Collection {
@@ -82,6 +86,7 @@ impl Collection {
         Self::Breach,
         Self::BreachDeadline,
         Self::Document,
+        Self::Journal,
         Self::Decision,
         Self::NoticeShown,
         Self::Attribute,
@@ -94,6 +99,7 @@ impl Collection {
         Self::Reference,
         Self::Details,
         Self::ReadMarker,
+        Self::Unused,
     ];
 
     /// Whether the control group stores the collection. Data groups store the others.

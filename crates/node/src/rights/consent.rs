@@ -111,7 +111,7 @@ impl RightsService {
             notice_version: shown.version,
             method: request.method,
             evidence: request.evidence.clone(),
-            case_id: String::new(),
+            ..PurposeDecision::default()
         };
         let is_retry = |known: &PurposeDecision| {
             (known.state, &known.notice, known.notice_version, known.method)

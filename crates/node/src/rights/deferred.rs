@@ -236,6 +236,7 @@ impl RightsService {
                 },
                 request_time: Some(timestamp(request.time)),
                 hold_ids: self.holds_against(&request)?,
+                awaits_confirmation: false,
                 needs_decision: is_person && self.needs_decision(&job, &request).await?,
             });
         }

@@ -169,6 +169,7 @@ pub(super) fn decision(decision: &PurposeDecision) -> Value {
         method,
         evidence,
         case_id,
+        paused,
     } = decision;
     present(json!({
         "purpose": purpose,
@@ -178,6 +179,7 @@ pub(super) fn decision(decision: &PurposeDecision) -> Value {
         "notice_version": (*notice_version > 0).then_some(notice_version),
         "method": name_value(*method, ConsentMethod::as_str_name, "CONSENT_METHOD_"),
         "evidence": evidence,
+        "paused": paused.then_some(true),
         "case_id": case_id,
     }))
 }
@@ -245,6 +247,8 @@ pub(super) fn case(case: &Case) -> Value {
         ground,
         reviewer,
         action_time,
+        time_zone,
+        extended_late,
     } = case;
     present(json!({
         "id": id,
@@ -252,6 +256,8 @@ pub(super) fn case(case: &Case) -> Value {
         "subject": subject,
         "receive_time": format_time(*receive_time),
         "due_time": format_time(*due_time),
+        "time_zone": time_zone,
+        "extended_late": extended_late.then_some(true),
         "extend_time": format_time(*extend_time),
         "close_time": format_time(*close_time),
         "action_time": format_time(*action_time),

@@ -37,6 +37,8 @@ pub(super) fn decision(decision: &PurposeDecision) -> Markup {
         method,
         evidence,
         case_id,
+        // Only in data.jsonl.
+        paused: _,
     } = decision;
     let state = words(*state, PurposeState::as_str_name, "PURPOSE_STATE_");
     let notice = html! { @if !notice.is_empty() { (inline(notice)) ", version " (notice_version) } };
@@ -119,6 +121,8 @@ pub(super) fn case(case: &Case) -> Markup {
         // Only in data.jsonl.
         subject: _,
         action_time: _,
+        time_zone: _,
+        extended_late: _,
     } = case;
     let outcome = words(*outcome, CaseOutcome::as_str_name, "CASE_OUTCOME_");
     let status = html! {

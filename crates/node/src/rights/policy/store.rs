@@ -167,6 +167,7 @@ impl RightsService {
         Ok(PutProcessingPolicyResponse {
             policy: settings.policy,
             changed,
+            paused_consents: 0,
         })
     }
 
@@ -186,6 +187,7 @@ impl RightsService {
             policy,
             reference_rule: rules.settings.reference_rule.max(ReferenceRule::Exact.into()),
             unconfirmed_since: rules.unconfirmed_since.map(timestamp),
+            lost_rectifications: Vec::new(),
         })
     }
 

@@ -55,6 +55,7 @@ fn a_printed_policy_parses_to_the_same_policy() {
         policy: Some(policy.clone()),
         reference_rule: ReferenceRule::Exact.into(),
         unconfirmed_since: Some(Timestamp { seconds: 1, nanos: 0 }),
+        lost_rectifications: Vec::new(),
     };
     let printed = printable_lines(&stored_toml(&stored));
     assert!(parse(&printed).unwrap() == policy, "{printed}");
