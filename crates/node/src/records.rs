@@ -8,9 +8,7 @@ use std::time::Duration;
 use eunoe_core::VERSION_7;
 use eunoe_core::control::{self, Command, RightsAction, RightsCommand, WriteRecords};
 use eunoe_core::data::{self, Operation};
-use eunoe_core::record::{
-    self, Collection, Expected, RecordName, RecordWrite, Sealed, StoredRecord, Written,
-};
+use eunoe_core::record::{self, Expected, RecordName, RecordWrite, Sealed, StoredRecord, Written};
 use eunoe_crypto::{Entropy as _, KeyRefs, RecordAad, open, seal};
 use eunoe_raft::GroupHandle;
 use eunoe_types::{ConversationId, ErrorCode, Fault, Kid, Retry, limits};
@@ -175,17 +173,6 @@ impl<'a> Records<'a> {
                 return Ok(found);
             }
         }
-    }
-
-    /// Like [`page`](Self::page), for all owners of a collection of the control group.
-    pub(crate) fn page_of_all<T: Ungated>(
-        self,
-        collection: Collection,
-        after: Option<&RecordName>,
-        size: usize,
-    ) -> ApiResult<Page<T>> {
-        let control = self.groups.control();
-        self.open_all(control.with_view(|view| record::scan_all(view, collection, after, size))??)
     }
 
     fn open_all<T: Message + Default>(self, rows: Vec<(RecordName, StoredRecord)>) -> ApiResult<Page<T>> {

@@ -35,6 +35,11 @@ impl Member {
         permit::entry(Some(&self.status), purpose)
     }
 
+    pub(super) fn state(&self, purpose: &str) -> PurposeState {
+        self.entry(purpose)
+            .map_or(PurposeState::Unspecified, permit::state)
+    }
+
     /// Records a decision. If it ends the purpose, the purpose key is retired.
     pub(super) fn decide(&mut self, decision: &PurposeDecision) {
         let purposes = &mut self.status.purposes;
@@ -85,9 +90,25 @@ impl Family {
         self.first().entry(purpose).filter(|_| agree)?.decision.clone()
     }
 
-    /// Records a decision for all members.
+    /// Returns each member's decision for a purpose.
+    pub(super) fn decisions<'a>(&'a self, purpose: &'a str) -> impl Iterator<Item = &'a PurposeDecision> {
+        self.members
+            .iter()
+            .filter_map(|member| member.entry(purpose)?.decision.as_ref())
+    }
+
+    /// Records a decision for all members. An objection does not replace another one whose case is open.
     pub(super) fn decide(&mut self, decision: &PurposeDecision) {
-        self.members.iter_mut().for_each(|member| member.decide(decision));
+        for member in &mut self.members {
+            if [member.state(&decision.purpose), decision.state()] != [PurposeState::Objected; 2] {
+                member.decide(decision);
+            }
+        }
+    }
+
+    /// Whether a status has changed since it was read.
+    pub(super) fn is_changed(&self) -> bool {
+        self.members.iter().any(|member| member.status != member.stored)
     }
 
     pub(super) fn statuses(&mut self) -> impl Iterator<Item = &mut Status> {

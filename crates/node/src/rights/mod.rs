@@ -22,6 +22,7 @@ mod policy;
 pub mod rectify;
 mod restriction;
 mod review;
+mod scan;
 
 use std::sync::Arc;
 

@@ -2,14 +2,13 @@
 
 use eunoe_core::record::Collection;
 use eunoe_proto::rights::{
-    Case, CaseKind, CaseOutcome, Cleanup, CompletePurposeRequest, CompletePurposeResponse,
-    ObjectToPurposeRequest, ObjectToPurposeResponse, PurposeDecision, PurposeState,
+    Case, CaseKind, Cleanup, CompletePurposeRequest, CompletePurposeResponse, ObjectToPurposeRequest,
+    ObjectToPurposeResponse, PurposeDecision, PurposeState,
 };
 use eunoe_types::TenantId;
 
 use super::RightsService;
 use super::consent::check_retired_keys;
-use super::family::Family;
 use super::permit::{self, is_based_on_consent};
 use crate::api_error::{ApiError, ApiResult};
 use crate::gate::subject::TEXT_BYTES_MAX;
@@ -41,6 +40,8 @@ impl RightsService {
     ) -> ApiResult<(PurposeDecision, Cleanup)> {
         let subject = self.gate.known_subject(tenant, &request.subject).await?;
         let purpose = self.gate.declared_or_removed(subject.tenant, &request.purpose)?;
+        self.settle_closed(tenant, self.family(subject.tenant, &subject.kids)?)
+            .await?;
         let mut family = self.family(subject.tenant, &subject.kids)?;
         let known = family.decision(&purpose.name);
         let has_ended = known.as_ref().is_some_and(|known| permit::ends(known.state()));
@@ -74,43 +75,6 @@ impl RightsService {
         self.note_decision(&subject, caller, &family, &decision).await?;
         let cleanup = self.decide_and_clean(&subject, family, &decision, false).await?;
         Ok((decision, cleanup))
-    }
-
-    /// Applies the outcome of an objection's case to the person's statuses. Returns the decision, if it makes
-    /// one.
-    pub(super) fn settle_objection(
-        &self,
-        family: &mut Family,
-        case: &Case,
-    ) -> ApiResult<Option<PurposeDecision>> {
-        let state = match case.outcome() {
-            CaseOutcome::Fulfilled => PurposeState::ObjectionUpheld,
-            CaseOutcome::Refused | CaseOutcome::Withdrawn | CaseOutcome::Unspecified => PurposeState::Active,
-        };
-        let decision = PurposeDecision {
-            case_id: case.id.clone(),
-            ..self.decision(&case.purpose, state)
-        };
-        let mut is_made = false;
-        for member in &mut family.members {
-            let known = member
-                .entry(&case.purpose)
-                .and_then(|entry| entry.decision.as_ref());
-            match known
-                .filter(|known| known.case_id == case.id)
-                .map(PurposeDecision::state)
-            {
-                Some(PurposeState::Objected) => {
-                    member.decide(&decision);
-                    is_made = true;
-                }
-                Some(PurposeState::ObjectionUpheld) if case.outcome() == CaseOutcome::Refused => {
-                    return Err(objection_binding());
-                }
-                Some(_) | None => {}
-            }
-        }
-        Ok(is_made.then_some(decision))
     }
 
     /// Ends a purpose for a person, or starts a completed one again.
@@ -176,10 +140,4 @@ impl RightsService {
         self.commit(&family, false).await?;
         Ok((decision, Cleanup::default()))
     }
-}
-
-/// The error for an attempt to overrule an objection that the controller must obey.
-pub(super) fn objection_binding() -> ApiError {
-    let message = "an objection to marketing or to a purpose that is based on consent cannot be overruled";
-    ApiError::precondition("OBJECTION_BINDING", message)
 }

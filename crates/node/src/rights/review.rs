@@ -101,6 +101,8 @@ impl RightsService {
 
     async fn try_request_review(&self, tenant: &TenantId, request: &RequestReviewRequest) -> ApiResult<Case> {
         let subject = self.gate.known_subject(tenant, &request.subject).await?;
+        self.settle_closed(tenant, self.family(subject.tenant, &subject.kids)?)
+            .await?;
         let mut family = self.family(subject.tenant, &subject.kids)?;
         let case = match family.first().status.review_case_id.as_str() {
             "" => {
@@ -114,9 +116,12 @@ impl RightsService {
             }
             open => self.case_seen_by(&subject, open)?,
         };
-        family
+        for status in family
             .statuses()
-            .for_each(|status| status.review_case_id.clone_from(&case.id));
+            .filter(|status| status.review_case_id.is_empty())
+        {
+            status.review_case_id.clone_from(&case.id);
+        }
         self.commit(&family, false).await?;
         Ok(case)
     }

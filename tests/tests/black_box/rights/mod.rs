@@ -13,6 +13,7 @@ mod policy;
 mod restore;
 mod restriction;
 pub(crate) mod scenario;
+mod settling;
 pub(crate) mod tenant;
 
 use std::panic::AssertUnwindSafe;
@@ -46,6 +47,7 @@ async fn rights_hold_in_combination() {
     until_upgraded(&cluster).await;
     run(vec![
         ("gate", gate::scenarios(&cluster)),
+        ("settling", settling::scenarios(&cluster)),
         ("erasure", erasure::scenarios(&cluster)),
         ("deferral", deferral::scenarios(&cluster)),
     ])

@@ -5,17 +5,17 @@ use eunoe_proto::rights::{
     Case, CaseKind, CaseOutcome, CloseCaseRequest, CloseCaseResponse, ExtendCaseRequest, ExtendCaseResponse,
     ListCasesRequest, ListCasesResponse, OpenCaseRequest, OpenCaseResponse,
 };
-use eunoe_types::{ErrorCode, Kid, TenantId, TimeMs};
+use eunoe_types::{ErrorCode, TenantId, TimeMs};
 
 use super::deadline::{self, months_after};
-use super::store::{StoredCase, case_closed};
+use super::settle::objection_binding;
+use super::store::case_closed;
 use crate::api_error::{ApiError, ApiResult};
 use crate::erasure::scope::survey;
-use crate::gate::subject::{ID_BYTES, Subject, TEXT_BYTES_MAX};
+use crate::gate::subject::{ID_BYTES, TEXT_BYTES_MAX};
 use crate::page_token::{decode_token, encode_token};
 use crate::records::retry_conflicts;
 use crate::rights::RightsService;
-use crate::rights::objection::objection_binding;
 use crate::rights::permit::is_based_on_consent;
 use crate::wire::{self, bounded, page_size, stored_time, timestamp};
 
@@ -172,9 +172,12 @@ impl RightsService {
             }
         }
         if case.close_time.is_some() {
-            return (case.outcome == request.outcome)
-                .then_some(stored.case)
-                .ok_or_else(case_closed);
+            if case.outcome != request.outcome {
+                return Err(case_closed());
+            }
+            self.store_closed((tenant_id, tenant), &stored, Vec::new())
+                .await?;
+            return Ok(stored.case);
         }
         let is_binding = self
             .gate
@@ -190,37 +193,9 @@ impl RightsService {
             // Texts were erased with the person, and new ones are not stored.
             (case.ground, case.reviewer) = Default::default();
         }
-        self.store_closed(tenant_id, tenant, &stored).await?;
+        self.store_closed((tenant_id, tenant), &stored, self.case_writes(&stored)?)
+            .await?;
         Ok(stored.case)
-    }
-
-    /// Stores a closed case together with its effect on the person's statuses.
-    async fn store_closed(&self, tenant_id: &TenantId, tenant: Kid, stored: &StoredCase) -> ApiResult<()> {
-        let (case, writes) = (&stored.case, self.case_writes(stored)?);
-        if case.subject.is_empty() || !matches!(case.kind(), CaseKind::Objection | CaseKind::Review) {
-            return self.context.records().write_binding(tenant, writes).await;
-        }
-        let mut family = self.family(tenant, &[stored.subject])?;
-        family.batch.writes = writes;
-        let reviewed = family
-            .statuses()
-            .filter(|status| status.review_case_id == case.id);
-        reviewed.for_each(|status| status.review_case_id.clear());
-        let decision = self.settle_objection(&mut family, case)?;
-        self.commit(&family, false).await?;
-        if let Some(decision) = decision {
-            let subject = Subject {
-                tenant_id: tenant_id.clone(),
-                tenant,
-                reference: case.subject.clone(),
-                kids: vec![stored.subject],
-            };
-            self.store_evidence(&subject, &decision)
-                .await
-                .map_err(ApiError::after_the_effect)?;
-            self.clean_now(&family).await?;
-        }
-        Ok(())
     }
 
     /// Returns a page of the open or the closed cases. A page of closed cases may be short or empty.

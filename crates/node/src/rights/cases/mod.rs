@@ -5,4 +5,5 @@
 
 mod calls;
 pub mod deadline;
+mod settle;
 mod store;

@@ -4,7 +4,6 @@
 use eunoe_core::control::RightsAction;
 use eunoe_core::record::Collection;
 use eunoe_proto::policy::{ConfirmRestoreRequest, ConfirmRestoreResponse};
-use eunoe_proto::record::Status;
 use eunoe_proto::rights::PurposeState;
 use eunoe_types::{Kid, TenantId};
 
@@ -13,9 +12,7 @@ use crate::gate::subject::Subject;
 use crate::records::{self, retry_conflicts};
 use crate::rights::RightsService;
 use crate::rights::permit;
-
-/// Number of statuses read per batch.
-const PAGE: usize = 128;
+use crate::rights::scan::TenantRecords;
 
 impl RightsService {
     /// Ends the block that follows a restore. If this fails, the block stays and the call can be repeated.
@@ -29,23 +26,13 @@ impl RightsService {
         if self.gate.rules(tenant)?.unconfirmed_since.is_none() {
             return Ok(response);
         }
-        let mut after = None;
-        loop {
-            let (page, last) =
-                self.context
-                    .records()
-                    .page_of_all::<Status>(Collection::Status, after.as_ref(), PAGE)?;
-            let own = page.into_iter().filter(|status| status.refs.contains(tenant));
-            let repairs = own.map(|status| {
-                let kid = status.name.owner;
+        let mut statuses = TenantRecords::new(self.context.records(), tenant, Collection::Status);
+        while let Some(page) = statuses.next_statuses().await? {
+            let repairs = page.into_iter().map(|(kid, _)| {
                 retry_conflicts(move || self.repair((tenant_id, tenant), kid, request.void_consents))
             });
             let voided = futures::future::try_join_all(repairs).await?;
             response.voided_consents += voided.into_iter().sum::<u64>();
-            after = last;
-            if after.is_none() {
-                break;
-            }
         }
         records::propose(&self.context.groups, tenant, RightsAction::ConfirmRestore).await?;
         self.context

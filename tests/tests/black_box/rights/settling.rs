@@ -1,0 +1,80 @@
+//! A DPO can end every state that blocks a person, and no other call ends one.
+
+use eunoe_tests::cluster::Cluster;
+use futures::FutureExt as _;
+
+use super::Scenario;
+use super::scenario::string;
+use super::tenant::Tenant;
+
+pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
+    vec![
+        closing_an_erased_visitors_cases_frees_the_person(cluster).boxed_local(),
+        each_of_two_linked_objections_binds_both_references(cluster).boxed_local(),
+    ]
+}
+
+/// Creates a conversation named after its visitor, with the message "score" for the purpose fraud.
+async fn scored_chat(tenant: &Tenant<'_>, name: &str) {
+    tenant
+        .run(&format!(
+            "conversation create --ref {name} --visitor {name} --purpose fraud --purpose support"
+        ))
+        .await;
+    tenant.append(name, "fraud", "score").await;
+}
+
+/// A tenant with the person anna and the visitor anon, who are not linked yet.
+async fn with_visitor<'a>(cluster: &'a Cluster, name: &'static str) -> Tenant<'a> {
+    let tenant = Tenant::with_policy(cluster, name).await;
+    scored_chat(&tenant, "anna").await;
+    scored_chat(&tenant, "anon").await;
+    tenant
+}
+
+/// Objects to the purpose fraud, and returns the start of the command that closes the case.
+async fn object(tenant: &Tenant<'_>, name: &str) -> String {
+    let objection = tenant
+        .run(&format!("subject object {name} --purpose fraud"))
+        .await;
+    format!("case close {} --outcome", string(&objection, "case"))
+}
+
+/// Requests a review, and returns the command that closes its case.
+async fn review(tenant: &Tenant<'_>, name: &str) -> String {
+    let case = string(&tenant.run(&format!("subject review {name}")).await, "case");
+    format!(
+        "case close {case} --outcome fulfilled {}",
+        tenant.token("dpo", "dora").await
+    )
+}
+
+const READ_ANNA: &str = "read --ref anna --purpose fraud";
+const DECIDE: &str = "subject decision anna --purpose fraud --outcome accepted --logic score";
+
+async fn closing_an_erased_visitors_cases_frees_the_person(cluster: &Cluster) {
+    let tenant = with_visitor(cluster, "erased-objector").await;
+    tenant.run("subject link anon anna").await;
+    let (close, close_review) = (object(&tenant, "anon").await, review(&tenant, "anon").await);
+    tenant.run("subject erase anon").await;
+    tenant.assert_refused(READ_ANNA, "PURPOSE_ENDED").await;
+    tenant.run(&format!("{close} withdrawn")).await;
+    tenant
+        .assert_texts("--ref anna --purpose fraud", &["score"])
+        .await;
+    tenant.assert_refused(DECIDE, "REVIEW_PENDING").await;
+    tenant.run(&close_review).await;
+    tenant.run(DECIDE).await;
+}
+
+async fn each_of_two_linked_objections_binds_both_references(cluster: &Cluster) {
+    let tenant = with_visitor(cluster, "two-objections").await;
+    let (first, second) = (object(&tenant, "anna").await, object(&tenant, "anon").await);
+    tenant.run("subject link anon anna").await;
+    tenant.run(&format!("{first} refused --ground compelling")).await;
+    tenant.assert_refused(READ_ANNA, "PURPOSE_ENDED").await;
+    tenant.run(&format!("{second} fulfilled")).await;
+    tenant
+        .assert_texts("--ref anna --purpose support", &["REDACTED"])
+        .await;
+}
