@@ -65,9 +65,14 @@ impl ErasureService {
                         .propagate_fences()
                         .await
                         .map_err(ApiError::after_the_effect)?;
-                    return self
-                        .erasure_view(id)?
-                        .ok_or_else(|| ApiError::internal("an erasure is missing from the state"));
+                    let view = self.erasure_view(id)?;
+                    let view =
+                        view.ok_or_else(|| ApiError::internal("an erasure is missing from the state"))?;
+                    self.rights
+                        .finish_reinstatement(&view.row)
+                        .await
+                        .map_err(ApiError::after_the_effect)?;
+                    return Ok(view);
                 }
                 // The new tenant may have this tenant's name, so look it up again.
                 Reply::Rejected(Rejection::TenantCreated) => {}
@@ -136,9 +141,9 @@ impl ErasureService {
             .with_view(newest_tenant_if_supported)??;
         // Resolve the name after reading the newest tenant: the command is rejected if a tenant is created
         // later.
-        let tenant = self.context.known_tenant(tenant).await?;
+        let keys = self.context.known_tenant(tenant).await?;
         let erasure = self.context.erasure_row(id)?.ok_or_else(erasure_not_found)?;
-        if erasure.tenant != tenant.key().kid() {
+        if erasure.tenant != keys.key().kid() {
             return Err(erasure_not_found());
         }
         if let ErasureState::Rekeyed { .. } | ErasureState::Destroyed { .. } = erasure.state {
@@ -167,7 +172,8 @@ impl ErasureService {
             time: self.context.groups.clock().date_or_own(),
         });
         // Release the keys first: waiting for a quorum may take a long time.
-        drop(tenant);
+        drop(keys);
+        Box::pin(self.rights.prepare_reinstatement(tenant, id, &erasure)).await?;
         let reply = self
             .context
             .groups

@@ -64,7 +64,7 @@ impl RightsService {
     /// Runs the job of a key, if it has one, and deletes it unless a legal hold leaves work pending.
     pub(super) async fn run_job(&self, tenant: Kid, kid: Kid, cleanup: &mut Cleanup) -> ApiResult<()> {
         let name = job_name(tenant, kid);
-        let Some(job) = self.context.records().get::<Job>(&name)? else {
+        let Some(job) = Box::pin(self.job_after_reinstatement(tenant, kid)).await? else {
             return Ok(());
         };
         self.context.barrier_of_all().await?;

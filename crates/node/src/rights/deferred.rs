@@ -26,7 +26,7 @@ const PAGE: usize = 100;
 /// A page of deferred erasures, and the job after which the next one starts.
 type Page = (Vec<(Job, RequestErasure)>, Option<RecordName>);
 
-fn deferred_request(job: &Job) -> Result<Option<RequestErasure>, Fault> {
+pub(super) fn deferred_request(job: &Job) -> Result<Option<RequestErasure>, Fault> {
     match Command::decode(&job.erasure) {
         _ if job.erasure.is_empty() => Ok(None),
         Ok(Command::RequestErasure(request)) => Ok(Some(request)),
@@ -301,6 +301,21 @@ impl RightsService {
         Ok(found)
     }
 
+    /// Returns the keys that a person's deferred erasures restrict, apart from one of those.
+    pub(super) fn restricted_by_deferral(
+        &self,
+        family: &Family,
+        except: Option<&ErasureId>,
+    ) -> ApiResult<Vec<Kid>> {
+        let mut kids = Vec::new();
+        for (job, request) in self.deferred_of(family)? {
+            if job.lifted_ms == 0 && except != Some(&request.id) {
+                kids.extend(self.people_of(&request)?);
+            }
+        }
+        Ok(kids)
+    }
+
     /// Cancels a deferred erasure and ends its restriction. Returns its request, if there is one with this id.
     pub(crate) async fn cancel_deferred(
         &self,
@@ -327,14 +342,7 @@ impl RightsService {
         };
         let mut family = self.family(tenant, &[&[request.target][..], &request.same_name_keys].concat())?;
         // A linked visitor may have asked for their own erasure too.
-        let mut still_deferred = Vec::new();
-        for (_, other) in self
-            .deferred_of(&family)?
-            .iter()
-            .filter(|(job, other)| other.id != *id && job.lifted_ms == 0)
-        {
-            still_deferred.extend(self.people_of(other)?);
-        }
+        let still_deferred = self.restricted_by_deferral(&family, Some(id))?;
         for member in &mut family.members {
             let stays = still_deferred.contains(&member.kid);
             member.status.erasure_deferred &= stays;
@@ -345,6 +353,7 @@ impl RightsService {
                         *job = Job {
                             urgent: job.urgent,
                             remove_unheld,
+                            reinstatement: job.reinstatement.take(),
                             ..Job::default()
                         }
                     }

@@ -20,6 +20,8 @@ pub(super) struct Member {
     stored: Status,
     expected: Expected,
     written: Option<Written>,
+    /// The size of the transparency log when the family was read.
+    log_size: u64,
 }
 
 /// The keys of a person, and what is to be written with their statuses.
@@ -51,26 +53,35 @@ impl Member {
             purposes.len() - 1
         });
         let entry = &mut purposes[at];
+        let decision = PurposeDecision {
+            evidence: String::new(),
+            ..decision.clone()
+        };
+        // A repeated decision is new to a visitor who is fenced.
+        if entry.decision.as_ref() != Some(&decision) || !self.status.visitors.is_empty() {
+            entry.log_size = self.log_size;
+        }
         if permit::ends(decision.state()) {
+            if !permit::ends(permit::state(entry)) {
+                entry.ended_log_size = self.log_size;
+            }
             entry.has_ended = true;
             let key = std::mem::take(&mut entry.key);
             entry.retired_keys.extend((!key.is_empty()).then_some(key));
         }
-        entry.decision = Some(PurposeDecision {
-            evidence: String::new(),
-            ..decision.clone()
-        });
+        entry.decision = Some(decision);
     }
 
     /// Whether a purpose has ended since the status was read.
     fn needs_cleanup(&self) -> bool {
-        let ends = |entry: &PurposeStatus| permit::ends(permit::state(entry));
-        let had_ended =
-            |entry: &PurposeStatus| permit::entry(Some(&self.stored), purpose_of(entry)).is_some_and(ends);
-        self.status
-            .purposes
-            .iter()
-            .any(|entry| ends(entry) && !had_ended(entry))
+        let last_end = |entry: &PurposeStatus| (permit::ends(permit::state(entry)), entry.ended_log_size);
+        self.status.purposes.iter().any(|entry| {
+            let (was_ended, before) = permit::entry(Some(&self.stored), purpose_of(entry))
+                .map(last_end)
+                .unwrap_or_default();
+            let (is_ended, after) = last_end(entry);
+            (is_ended && !was_ended) || after != before
+        })
     }
 }
 
@@ -120,6 +131,16 @@ impl Family {
     }
 }
 
+/// Ranks a person's own decisions by how much they prevent. A link does not share the controller's decisions.
+pub(super) fn strictness(decision: &PurposeDecision) -> Option<u8> {
+    match decision.state() {
+        PurposeState::Withdrawn | PurposeState::ObjectionUpheld => Some(3),
+        PurposeState::Objected => Some(2),
+        PurposeState::Consented => Some(1),
+        PurposeState::Completed | PurposeState::Active | PurposeState::Unspecified => None,
+    }
+}
+
 /// Parses a key id in a record.
 pub(crate) fn stored_kid(bytes: &[u8]) -> Result<Kid, Fault> {
     Kid::try_from(bytes).map_err(|_| Fault::broken("a key id in a record is malformed"))
@@ -165,11 +186,15 @@ impl RightsService {
                 status,
                 expected,
                 written,
+                log_size: 0,
             });
         }
         if members.is_empty() {
             return Err(ApiError::erased());
         }
+        // This comes last, so that it counts the fence of every key that was skipped.
+        let log_size = self.context.groups.control().with_view(control::event_count)??;
+        members.iter_mut().for_each(|member| member.log_size = log_size);
         let batch = WriteRecords {
             is_binding: true,
             ..WriteRecords::default()

@@ -8,23 +8,13 @@ use eunoe_types::{ErrorCode, TenantId, limits};
 use prost_types::Timestamp;
 
 use super::RightsService;
-use super::family::{Family, stored_kid};
+use super::family::{Family, stored_kid, strictness};
 use super::holds::pins;
 use super::permit::{self, Involvement};
 use crate::api_error::{ApiError, ApiResult};
 use crate::gate::subject::Subject;
 use crate::identity::caller::Caller;
 use crate::records::retry_conflicts;
-
-/// Ranks a person's own decisions by how much they prevent. The controller's decisions are not shared.
-fn strictness(decision: &PurposeDecision) -> Option<u8> {
-    match decision.state() {
-        PurposeState::Withdrawn | PurposeState::ObjectionUpheld => Some(3),
-        PurposeState::Objected => Some(2),
-        PurposeState::Consented => Some(1),
-        PurposeState::Completed | PurposeState::Active | PurposeState::Unspecified => None,
-    }
-}
 
 /// Gives all members the strictest of their decisions, restrictions and reviews.
 fn merge(family: &mut Family, now: Option<Timestamp>) {

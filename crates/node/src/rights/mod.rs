@@ -20,6 +20,7 @@ mod objection;
 pub mod permit;
 mod policy;
 pub mod rectify;
+mod reinstate;
 mod restriction;
 mod review;
 mod scan;

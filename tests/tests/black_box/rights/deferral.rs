@@ -100,6 +100,9 @@ async fn a_dpo_cancels_a_deferred_erasure(cluster: &Cluster) {
     until_erasure_starts(&tenant, &requests[1]).await;
     assert_eq!(tenant.lines("erasure list").await.len(), 1);
     tenant.assert_texts("--ref anna", &["help"]).await;
+    // One that has started is cancelled like any other, which ends its restriction too.
+    tenant.run(&format!("erasure cancel {}", requests[1])).await;
+    tenant.assert_texts("--ref bert", &["help"]).await;
 }
 
 async fn a_later_request_does_not_replace_a_persons_own(cluster: &Cluster) {

@@ -11,6 +11,8 @@ pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
     vec![
         closing_an_erased_visitors_cases_frees_the_person(cluster).boxed_local(),
         each_of_two_linked_objections_binds_both_references(cluster).boxed_local(),
+        a_reinstated_person_gets_the_outcome_of_their_cases(cluster).boxed_local(),
+        a_reinstated_visitor_gets_the_decisions_that_they_missed(cluster).boxed_local(),
     ]
 }
 
@@ -76,5 +78,59 @@ async fn each_of_two_linked_objections_binds_both_references(cluster: &Cluster) 
     tenant.run(&format!("{second} fulfilled")).await;
     tenant
         .assert_texts("--ref anna --purpose support", &["REDACTED"])
+        .await;
+}
+
+/// Starts an erasure that stays FENCED, and returns the command that cancels it.
+async fn fence(tenant: &Tenant<'_>, name: &str) -> String {
+    let erasure = tenant.run(&format!("subject erase {name} --hold 86400")).await;
+    format!("erasure cancel {}", string(&erasure, "request"))
+}
+
+async fn a_reinstated_person_gets_the_outcome_of_their_cases(cluster: &Cluster) {
+    let tenant = with_visitor(cluster, "reinstated").await;
+    let (close, close_review) = (object(&tenant, "anna").await, review(&tenant, "anna").await);
+    let cancel = fence(&tenant, "anna").await;
+    for line in [format!("{close} withdrawn"), close_review, cancel] {
+        tenant.run(&line).await;
+    }
+    tenant
+        .assert_texts("--ref anna --purpose fraud", &["score"])
+        .await;
+    tenant.run(DECIDE).await;
+}
+
+async fn a_reinstated_visitor_gets_the_decisions_that_they_missed(cluster: &Cluster) {
+    let tenant = Tenant::with_policy(cluster, "missed").await;
+    tenant.chat("anna").await;
+    tenant.run("subject complete anna --purpose claims").await;
+    tenant.marketing_chat("anon").await;
+    for line in ["subject link anon anna", "subject restrict anna"] {
+        tenant.run(line).await;
+    }
+    let cancel = fence(&tenant, "anon").await;
+    for line in [
+        "subject lift anna --informed",
+        "consent withdraw anna --purpose marketing",
+        "subject complete anna --purpose fraud",
+    ] {
+        tenant.run(line).await;
+    }
+    tenant.consent("anna").await;
+    tenant.run(&cancel).await;
+
+    tenant.append("anon", "marketing", "again").await;
+    tenant
+        .assert_texts("--ref anon --purpose marketing", &["help", "-", "again"])
+        .await;
+    tenant
+        .assert_refused(
+            "conversation create --visitor anon --purpose fraud",
+            "PURPOSE_ENDED",
+        )
+        .await;
+    // This one was completed before the link.
+    tenant
+        .run("conversation create --visitor anon --purpose claims")
         .await;
 }
