@@ -179,7 +179,7 @@ impl RightsService {
         }
         let known = family
             .decision(&purpose.name)
-            .filter(|known| permit::ends(known.state()));
+            .filter(|known| permit::ends(known.state()) && known.state() != PurposeState::Completed);
         let decision = known.unwrap_or_else(|| self.decision(&purpose.name, PurposeState::Withdrawn));
         self.note_decision(&subject, caller, &family, &decision).await?;
         let cleanup = self

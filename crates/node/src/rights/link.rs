@@ -28,7 +28,7 @@ fn merge(family: &mut Family, now: Option<Timestamp>) {
             let own = member.entry(&decision.purpose);
             let is_completed = own.map(permit::state) == Some(PurposeState::Completed);
             let own = own.and_then(|entry| entry.decision.as_ref()).and_then(strictness);
-            if strictness(decision) > own && (!is_completed || permit::ends(decision.state())) {
+            if strictness(decision) > own && (!is_completed || permit::blocks(decision.state())) {
                 // The cleanup erases conversations from before this time.
                 let time = if permit::ends(decision.state()) {
                     now

@@ -5,16 +5,36 @@ use eunoe_proto::rights::{
     Case, CaseKind, Cleanup, CompletePurposeRequest, CompletePurposeResponse, ObjectToPurposeRequest,
     ObjectToPurposeResponse, PurposeDecision, PurposeState,
 };
-use eunoe_types::TenantId;
+use eunoe_types::{Role, TenantId};
 
 use super::RightsService;
 use super::consent::check_retired_keys;
+use super::family::{Family, strictness};
 use super::permit::{self, is_based_on_consent};
 use crate::api_error::{ApiError, ApiResult};
 use crate::gate::subject::TEXT_BYTES_MAX;
 use crate::identity::caller::Caller;
 use crate::records::retry_conflicts;
 use crate::wire::bounded;
+
+/// Returns the strictest of a person's own decisions that prevent a purpose, under any of their references.
+fn strictest(family: &Family, purpose: &str) -> Option<PurposeDecision> {
+    let blocking = family
+        .decisions(purpose)
+        .filter(|it| permit::blocks(it.state()) && strictness(it).is_some());
+    // Of equally strict ones, the last is returned, so the caller's own comes last.
+    Vec::from_iter(blocking)
+        .into_iter()
+        .rev()
+        .max_by_key(|it| strictness(it))
+        .cloned()
+}
+
+fn not_completed() -> ApiError {
+    let message = "only a completed purpose can start again; after an upheld objection, a dpo can start it under the \
+                   person's own reference";
+    ApiError::precondition("NOT_COMPLETED", message)
+}
 
 impl RightsService {
     /// Blocks a purpose for a person and opens a case.
@@ -43,8 +63,11 @@ impl RightsService {
         self.settle_closed(tenant, self.family(subject.tenant, &subject.kids)?)
             .await?;
         let mut family = self.family(subject.tenant, &subject.kids)?;
-        let known = family.decision(&purpose.name);
-        let has_ended = known.as_ref().is_some_and(|known| permit::ends(known.state()));
+        let known = strictest(&family, &purpose.name);
+        let has_ended = family
+            .members
+            .iter()
+            .all(|member| permit::ends(member.state(&purpose.name)));
         let is_objection = |known: &PurposeDecision| {
             matches!(
                 known.state(),
@@ -100,20 +123,21 @@ impl RightsService {
         let subject = self.gate.known_subject(tenant, &request.subject).await?;
         let purpose = self.gate.declared_or_removed(subject.tenant, &request.purpose)?;
         let mut family = self.family(subject.tenant, &subject.kids)?;
-        let known = family
-            .first()
-            .entry(&purpose.name)
-            .and_then(|entry| entry.decision.clone());
-        let state = known.as_ref().map(PurposeDecision::state);
+        let own = strictest(&family, &purpose.name);
         if !request.resume {
-            // The person's own decision must not become one that the controller can reverse.
-            let decision = match known.filter(|known| permit::blocks(known.state())) {
-                Some(objection) if state == Some(PurposeState::Objected) => PurposeDecision {
+            // The person's own decision must not become one that the platform can reverse.
+            let decision = match own {
+                Some(objection) if objection.state() == PurposeState::Objected => PurposeDecision {
                     case_id: objection.case_id,
                     ..self.decision(&purpose.name, PurposeState::ObjectionUpheld)
                 },
                 Some(ended) => ended,
-                None => self.decision(&purpose.name, PurposeState::Completed),
+                None => {
+                    let known = family
+                        .decision(&purpose.name)
+                        .filter(|it| it.state() == PurposeState::Completed);
+                    known.unwrap_or_else(|| self.decision(&purpose.name, PurposeState::Completed))
+                }
             };
             self.note_decision(&subject, caller, &family, &decision).await?;
             let cleanup = self.decide_and_clean(&subject, family, &decision, false).await?;
@@ -122,14 +146,15 @@ impl RightsService {
         if is_based_on_consent(&self.gate.declared(subject.tenant, &purpose.name)?) {
             return Err(permit::Refusal::ConsentRequired.into());
         }
-        if let Some(active) = known.filter(|_| state == Some(PurposeState::Active)) {
-            return Ok((active, Cleanup::default()));
+        let has = |state| family.decisions(&purpose.name).find(|it| it.state() == state);
+        // An anonymous browser may be shared, so it does not show what the person wants.
+        let may_reverse = caller.role == Role::Dpo && family.first().status.person.is_empty();
+        if has(PurposeState::Objected).is_some() || (own.is_some() && !may_reverse) {
+            return Err(not_completed());
         }
-        if state != Some(PurposeState::Completed) {
-            return Err(ApiError::precondition(
-                "NOT_COMPLETED",
-                "only a completed purpose can start again",
-            ));
+        if own.is_none() && has(PurposeState::Completed).is_none() {
+            let active = has(PurposeState::Active).cloned().ok_or_else(not_completed)?;
+            return Ok((active, Cleanup::default()));
         }
         check_retired_keys(&family, &purpose.name)?;
         let decision = self.decision(&purpose.name, PurposeState::Active);

@@ -8,6 +8,7 @@ mod oldest;
 mod records;
 mod shop;
 mod staff;
+mod stuck;
 mod version_7;
 
 use std::path::{Path, PathBuf};

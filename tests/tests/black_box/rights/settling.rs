@@ -13,6 +13,7 @@ pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
         each_of_two_linked_objections_binds_both_references(cluster).boxed_local(),
         a_reinstated_person_gets_the_outcome_of_their_cases(cluster).boxed_local(),
         a_reinstated_visitor_gets_the_decisions_that_they_missed(cluster).boxed_local(),
+        only_a_dpo_resumes_a_purpose_after_an_objection(cluster).boxed_local(),
     ]
 }
 
@@ -133,4 +134,33 @@ async fn a_reinstated_visitor_gets_the_decisions_that_they_missed(cluster: &Clus
     tenant
         .run("conversation create --visitor anon --purpose claims")
         .await;
+}
+
+async fn only_a_dpo_resumes_a_purpose_after_an_objection(cluster: &Cluster) {
+    let tenant = with_visitor(cluster, "resumed").await;
+    let resume =
+        |name: &str, role: &str| format!("subject complete {name} --purpose fraud --resume --role {role}");
+    tenant.run("subject complete anon --purpose fraud").await;
+    let close = object(&tenant, "anna").await;
+    tenant.run("subject link anon anna").await;
+    for name in ["anon", "anna"] {
+        tenant.assert_refused(&resume(name, "dpo"), "NOT_COMPLETED").await;
+    }
+    tenant.run(&format!("{close} fulfilled")).await;
+    assert_eq!(
+        tenant.run("subject complete anon --purpose fraud").await["state"],
+        "OBJECTION_UPHELD"
+    );
+    for (name, role) in [("anon", "dpo"), ("anna", "platform")] {
+        tenant.assert_refused(&resume(name, role), "NOT_COMPLETED").await;
+    }
+    tenant.assert_refused(READ_ANNA, "PURPOSE_ENDED").await;
+
+    tenant.run(&resume("anna", "dpo")).await;
+    for name in ["anna", "anon"] {
+        tenant.append(name, "fraud", "new").await;
+        tenant
+            .assert_texts(&format!("--ref {name} --purpose fraud"), &["REDACTED", "new"])
+            .await;
+    }
 }
