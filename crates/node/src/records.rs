@@ -87,7 +87,12 @@ impl<'a> Records<'a> {
 
     /// Fails unless every node supports records.
     pub(crate) async fn require_support(self) -> ApiResult<()> {
-        if self.are_supported().await? {
+        self.require(VERSION_7).await
+    }
+
+    /// Fails unless the cluster has reached a version.
+    pub(crate) async fn require(self, version: u32) -> ApiResult<()> {
+        if self.supports(version).await? {
             return Ok(());
         }
         let message = "this call is available once every node runs this release";

@@ -10,21 +10,21 @@ const DAY_MS: u64 = 86_400_000;
 #[tokio::test(flavor = "multi_thread")]
 async fn cases_keep_their_deadlines_and_outlast_the_person() {
     let cluster = start_cluster().await;
-    late_cases_are_counted_and_cannot_be_extended(&Scenario::new(&cluster, "late")).await;
+    late_cases_and_late_extensions_stay_late(&Scenario::new(&cluster, "late")).await;
     a_deadline_is_extended_once(&Scenario::new(&cluster, "extended")).await;
     a_refusal_needs_a_ground(&Scenario::new(&cluster, "refused")).await;
     an_export_is_recorded_in_its_case(&Scenario::new(&cluster, "recorded")).await;
     after_an_erasure_the_case_closes_and_names_no_person(&Scenario::new(&cluster, "erased")).await;
 }
 
-async fn late_cases_are_counted_and_cannot_be_extended(tenant: &Scenario<'_>) {
+async fn late_cases_and_late_extensions_stay_late(tenant: &Scenario<'_>) {
     tenant.run("case open carl --kind access").await;
     until_gauge(tenant.cluster, OVERDUE, 0.0).await;
     let mut ids = Vec::new();
-    // The deadlines are 28 February 2025 and 29 February 2024.
+    // The deadlines are the ends of 28 February 2025 in UTC, and of 29 February 2024 at UTC-1.
     for (received, due_ms) in [
-        ("2025-01-31", 1_740_700_800_000_u64),
-        ("2024-01-31", 1_709_164_800_000),
+        ("2025-01-31", 1_740_787_199_999_u64),
+        ("2024-01-31 --time-zone Atlantic/Azores", 1_709_254_799_999),
     ] {
         let case = tenant
             .one(&format!("case open anna --kind access --received {received}"))
@@ -39,8 +39,12 @@ async fn late_cases_are_counted_and_cannot_be_extended(tenant: &Scenario<'_>) {
     assert_eq!(before.len(), 3);
     assert_eq!([string(&before[1], "case"), string(&before[0], "case")], ids[..]);
     let extend = format!("case extend {} --reason complex", ids[0]);
-    tenant.assert_refused(&extend, "CASE_OVERDUE").await;
-    assert_eq!(tenant.run("case list").await, before);
+    let extended = tenant.one(&extend).await;
+    assert_eq!([&extended["extended_late"], &extended["overdue"]], [true, true]);
+    let unknown_zone = tenant
+        .refused("case open anna --kind access --time-zone Berlin")
+        .await;
+    assert_eq!(unknown_zone["field"], "time_zone");
 
     for id in &ids {
         let closed = tenant.one(&format!("case close {id} --outcome fulfilled")).await;
@@ -57,6 +61,7 @@ async fn a_deadline_is_extended_once(tenant: &Scenario<'_>) {
     let days = (due(&extended) - due(&opened)) / DAY_MS;
     assert!((59..=62).contains(&days), "{days} days are not two months");
     assert_eq!(extended["extension_reason"], "complex");
+    assert!(extended["extended_late"].is_null());
 
     let again = format!("case extend {id} --reason other");
     tenant.assert_refused(&again, "ALREADY_EXTENDED").await;

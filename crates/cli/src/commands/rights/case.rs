@@ -10,6 +10,7 @@ use eunoe_client::types::{
     Case, CaseKind, CaseOutcome, CloseCaseRequest, ExtendCaseRequest, OpenCaseRequest, Timestamp,
 };
 use eunoe_types::Role;
+use jiff::tz::TimeZone;
 
 use super::client_for;
 use super::show::{case_json, case_text};
@@ -20,7 +21,7 @@ use crate::commands::coverage;
 pub(crate) enum CaseCommand {
     /// Open a case that is due one calendar month after the request was received
     Open(OpenArgs),
-    /// Extend the deadline by two months (role dpo). This is possible once, before the deadline
+    /// Extend the deadline by two months (role dpo). This is possible once, and must happen before the deadline
     Extend {
         /// The case's id, 32 hex digits
         case: String,
@@ -58,15 +59,48 @@ pub(crate) struct OpenArgs {
     /// The right that the request exercises. `eunoe subject object` and `review` open their own cases
     #[arg(long, value_enum)]
     kind: Kind,
-    /// When the request was received: a date (UTC) or an RFC 3339 time. Defaults to now
-    #[arg(long, value_name = "DATE", value_parser = date_or_time)]
-    received: Option<Timestamp>,
+    /// When the request was received: a date or an RFC 3339 time. Defaults to now
+    #[arg(long, value_name = "DATE", value_parser = received)]
+    received: Option<Received>,
+    /// The time zone in which the case's days end, such as Europe/Berlin. Defaults to UTC
+    #[arg(long, value_name = "NAME")]
+    time_zone: Option<String>,
     /// Description of the request. It is erased with the person
     #[arg(long, value_name = "TEXT")]
     note: Option<String>,
     /// Idempotency key: the same id never opens a second case. Defaults to a random id
     #[arg(long, value_name = "ID")]
     request_id: Option<String>,
+}
+
+/// When a request was received.
+#[derive(Clone, Copy)]
+struct Received {
+    /// A date stands for the start of its day in UTC.
+    time: Timestamp,
+    is_date: bool,
+}
+
+fn received(text: &str) -> Result<Received, String> {
+    Ok(Received {
+        time: date_or_time(text)?,
+        is_date: !text.contains(':'),
+    })
+}
+
+impl Received {
+    /// Returns the time, with a date as the start of its day in a zone. The cluster rejects an unknown zone.
+    fn in_zone(self, zone: Option<&str>) -> Timestamp {
+        let start = || {
+            let date = jiff::Timestamp::from_second(self.time.seconds)
+                .ok()?
+                .to_zoned(TimeZone::UTC)
+                .date();
+            Some(date.in_tz(zone?).ok()?.timestamp().as_second())
+        };
+        let seconds = start().filter(|_| self.is_date).unwrap_or(self.time.seconds);
+        Timestamp { seconds, ..self.time }
+    }
 }
 
 /// The right that a request exercises.
@@ -120,7 +154,14 @@ pub(crate) async fn run(global: &Global, command: CaseCommand) -> Result<(), Fai
                 ..Default::default()
             };
             let client = tenant_client_as(global, Role::Dpo).await?;
-            client.extend_case(request).await?.case
+            let case = client.extend_case(request).await?.case;
+            if case.as_ref().is_some_and(|case| case.extended_late) {
+                output::warn(
+                    global.output,
+                    "the deadline had already passed, so the extension is recorded as late",
+                );
+            }
+            case
         }
         CaseCommand::Close {
             case,
@@ -157,7 +198,10 @@ fn open_request(arguments: OpenArgs) -> OpenCaseRequest {
     OpenCaseRequest {
         subject: arguments.subject,
         kind: kind.into(),
-        receive_time: arguments.received,
+        receive_time: arguments
+            .received
+            .map(|it| it.in_zone(arguments.time_zone.as_deref())),
+        time_zone: arguments.time_zone.unwrap_or_default(),
         note: arguments.note.unwrap_or_default(),
         request_id: arguments.request_id.unwrap_or_default(),
         ..Default::default()

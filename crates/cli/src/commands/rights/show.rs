@@ -111,6 +111,11 @@ pub(super) fn case_json(case: &Case) -> Map<String, Value> {
     insert_text(&mut json, "outcome", outcome(case).unwrap_or_default());
     insert_text(&mut json, "subject", &case.subject);
     insert_text(&mut json, "purpose", &case.purpose);
+    insert_text(&mut json, "time_zone", &case.time_zone);
+    json.extend(
+        case.extended_late
+            .then(|| ("extended_late".to_owned(), true.into())),
+    );
     insert_text(&mut json, "note", &case.note);
     insert_text(&mut json, "extension_reason", &case.extension_reason);
     insert_text(&mut json, "ground", &case.ground);
@@ -130,10 +135,10 @@ pub(super) fn case_text(case: &Case) -> String {
         subject => subject,
     };
     let (state, due) = (outcome(case).unwrap_or("OPEN"), time_text(case.due_time.as_ref()));
-    let extended = if case.extend_time.is_some() {
-        " (extended)"
-    } else {
-        ""
+    let extended = match (case.extend_time, case.extended_late) {
+        (None, _) => "",
+        (Some(_), false) => " (extended)",
+        (Some(_), true) => " (extended late)",
     };
     let overdue = if case.overdue { "  OVERDUE" } else { "" };
     let (id, kind) = (&case.id, kind(case));

@@ -1,5 +1,6 @@
 //! Opens, extends, closes and lists cases.
 
+use eunoe_core::VERSION_10;
 use eunoe_core::record::{Collection, RecordName};
 use eunoe_proto::rights::{
     Case, CaseKind, CaseOutcome, CloseCaseRequest, CloseCaseResponse, ExtendCaseRequest, ExtendCaseResponse,
@@ -7,7 +8,7 @@ use eunoe_proto::rights::{
 };
 use eunoe_types::{ErrorCode, TenantId, TimeMs};
 
-use super::deadline::{self, months_after};
+use super::deadline::{self, end_of_months};
 use super::settle::objection_binding;
 use super::store::case_closed;
 use crate::api_error::{ApiError, ApiResult};
@@ -21,6 +22,8 @@ use crate::wire::{self, bounded, page_size, stored_time, timestamp};
 
 /// Maximum cases per page, which keeps a page of the longest texts below 3 MiB.
 const PAGE_MAX: usize = 200;
+/// Maximum bytes of a time zone's name.
+const ZONE_BYTES_MAX: usize = 64;
 /// How far a caller's clock may be ahead, in milliseconds.
 const CLOCK_SKEW_MS: u64 = 5 * 60_000;
 
@@ -43,6 +46,16 @@ impl RightsService {
             && wire::time("receive_time", received)?.0 > stored_time(self.context.now()).0 + CLOCK_SKEW_MS
         {
             return Err(ApiError::invalid("receive_time", "must not be in the future"));
+        }
+        bounded("time_zone", &request.time_zone, 0, ZONE_BYTES_MAX)?;
+        if deadline::time_zone(&request.time_zone).is_none() {
+            return Err(ApiError::invalid(
+                "time_zone",
+                "must be an IANA name, such as Europe/Berlin",
+            ));
+        }
+        if !request.time_zone.is_empty() {
+            self.context.records().require(VERSION_10).await?;
         }
         // A person about whom nothing is stored is owed an answer too.
         self.context.keys.tenant(tenant).await?;
@@ -83,6 +96,7 @@ impl RightsService {
             kind: request.kind,
             receive_time: request.receive_time,
             note: request.note.clone(),
+            time_zone: request.time_zone.clone(),
             ..Case::default()
         };
         let mut writes = Vec::new();
@@ -118,14 +132,9 @@ impl RightsService {
             let is_retry = case.extension_reason == request.reason.trim();
             return is_retry.then_some(stored.case).ok_or_else(refusal);
         }
-        if case.overdue {
-            return Err(ApiError::precondition(
-                "CASE_OVERDUE",
-                "a deadline must be extended before it passes",
-            ));
-        }
         (case.extend_time, case.extension_reason) = (self.context.now(), request.reason.trim().to_owned());
-        case.due_time = months_after(stored_time(case.receive_time), 3).map(timestamp);
+        case.due_time = end_of_months(stored_time(case.receive_time), 3, &case.time_zone).map(timestamp);
+        *case = self.with_overdue(std::mem::take(case));
         self.context
             .records()
             .write_binding(tenant, self.case_writes(&stored)?)

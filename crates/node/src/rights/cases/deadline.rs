@@ -11,12 +11,30 @@ const PAGE: usize = 1_024;
 /// Maximum tenants and batches that one count reads.
 const BATCHES_MAX: usize = 10_000;
 
-/// Returns the same time of day some calendar months later, on the last day of a month that is too short.
-pub(super) fn months_after(time: TimeMs, months: u32) -> Option<TimeMs> {
-    let time = Timestamp::from_millisecond(i64::try_from(time.0).ok()?).ok()?;
-    let months = Span::new().try_months(months).ok()?;
-    let later = time.to_zoned(TimeZone::UTC).checked_add(months).ok()?;
-    u64::try_from(later.timestamp().as_millisecond()).ok().map(TimeMs)
+/// Returns the time zone with this IANA name. An empty one means UTC.
+pub(super) fn time_zone(name: &str) -> Option<TimeZone> {
+    match name {
+        "" => Some(TimeZone::UTC),
+        name => TimeZone::get(name).ok().filter(|zone| !zone.is_unknown()),
+    }
+}
+
+/// Returns the end of a period of calendar months: the last millisecond of the day with the same number, or of
+/// the last day of a month that is too short (Regulation 1182/71, Art. 3(2)(c)).
+pub(super) fn end_of_months(start: TimeMs, months: u32, zone: &str) -> Option<TimeMs> {
+    let (start, zone) = (
+        Timestamp::from_millisecond(i64::try_from(start.0).ok()?).ok()?,
+        time_zone(zone)?,
+    );
+    let last_day = zone
+        .to_datetime(start)
+        .date()
+        .checked_add(Span::new().try_months(months).ok()?)
+        .ok()?;
+    let end = last_day.tomorrow().ok()?.to_zoned(zone).ok()?;
+    u64::try_from(end.timestamp().as_millisecond() - 1)
+        .ok()
+        .map(TimeMs)
 }
 
 /// The name of the record that lists an open case.
@@ -62,14 +80,35 @@ mod tests {
     }
 
     #[test]
-    fn a_month_ends_on_the_same_day_or_on_the_last() {
-        for (received, months, due) in [
-            ("2027-01-31T09:00:00Z", 1, "2027-02-28T09:00:00Z"),
-            ("2028-01-31T09:00:00Z", 1, "2028-02-29T09:00:00Z"),
-            ("2027-01-31T09:00:00Z", 3, "2027-04-30T09:00:00Z"),
-            ("2026-12-15T23:59:59Z", 1, "2027-01-15T23:59:59Z"),
+    fn a_period_ends_with_the_same_day_or_with_the_last_of_the_month() {
+        for (received, months, zone, due) in [
+            ("2027-01-31T09:00:00Z", 1, "", "2027-02-28T23:59:59.999Z"),
+            ("2028-01-31T00:00:00Z", 1, "", "2028-02-29T23:59:59.999Z"),
+            ("2027-01-31T09:00:00Z", 3, "", "2027-04-30T23:59:59.999Z"),
+            ("2026-12-15T23:30:00Z", 1, "", "2027-01-15T23:59:59.999Z"),
+            (
+                "2026-12-15T23:30:00Z",
+                1,
+                "Europe/Berlin",
+                "2027-01-16T22:59:59.999Z",
+            ),
+            (
+                "2027-03-01T09:00:00Z",
+                1,
+                "Europe/Berlin",
+                "2027-04-01T21:59:59.999Z",
+            ),
         ] {
-            assert_eq!(months_after(at(received), months), Some(at(due)), "{received}");
+            assert_eq!(
+                end_of_months(at(received), months, zone),
+                Some(at(due)),
+                "{received}"
+            );
         }
+        assert!(
+            ["Europe/Atlantis", "Etc/Unknown", "../UTC"]
+                .iter()
+                .all(|name| time_zone(name).is_none())
+        );
     }
 }

@@ -5,7 +5,7 @@ use eunoe_proto::record::CaseFacts;
 use eunoe_proto::rights::Case;
 use eunoe_types::{CaseId, Kid};
 
-use super::deadline::{deadline_name, months_after};
+use super::deadline::{deadline_name, end_of_months};
 use crate::api_error::{ApiError, ApiResult};
 use crate::gate::subject::Subject;
 use crate::records::unchanged;
@@ -87,10 +87,16 @@ impl RightsService {
         stored.ok_or_else(|| ApiError::not_found("case_id", "no such case"))
     }
 
-    /// Sets whether a case is or was overdue.
+    /// Sets whether a case is or was overdue, and whether it was extended late.
     pub(super) fn with_overdue(&self, case: Case) -> Case {
         let overdue = stored_time(case.close_time.or(self.context.now())) > stored_time(case.due_time);
-        Case { overdue, ..case }
+        let first_due = end_of_months(stored_time(case.receive_time), 1, &case.time_zone);
+        let extended_late = first_due.is_some_and(|due| stored_time(case.extend_time) > due);
+        Case {
+            overdue,
+            extended_late,
+            ..case
+        }
     }
 
     /// Returns the writes that store a changed case. Texts are dropped once the person is erased.
@@ -134,7 +140,7 @@ impl RightsService {
     ) -> ApiResult<Case> {
         (case.id, case.subject) = (CaseId(id).to_string(), subject.reference.clone());
         case.receive_time = case.receive_time.or(self.context.now());
-        case.due_time = months_after(stored_time(case.receive_time), 1).map(timestamp);
+        case.due_time = end_of_months(stored_time(case.receive_time), 1, &case.time_zone).map(timestamp);
         let stored = StoredCase {
             case: self.with_overdue(case),
             subject: subject.kid()?,
