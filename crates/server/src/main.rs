@@ -183,14 +183,22 @@ fn restore(args: &Restore) -> Outcome {
          add others",
         restored.data, restored.incarnation
     );
-    let saved = prost_types::Timestamp {
-        seconds: i64::try_from(restored.keys_saved_ms / 1_000).unwrap_or_default(),
+    let time = |ms: u64| prost_types::Timestamp {
+        seconds: i64::try_from(ms / 1_000).unwrap_or_default(),
         nanos: 0,
     };
+    // A restore that an earlier release started has not recorded it.
+    if restored.data_saved_ms > 0 {
+        eprintln!(
+            "the data is from {}: later messages, edits, redactions, rectifications and removals of participants are \
+             lost, except those that `eunoe policy confirm-restore` repeats",
+            time(restored.data_saved_ms)
+        );
+    }
     eprintln!(
-        "the key trees are {}, saved {saved}: erasures requested after that are unknown and must be \
-         requested again",
-        restored.keys
+        "the key trees are {}, saved {}: erasures requested after that are unknown and must be requested again",
+        restored.keys,
+        time(restored.keys_saved_ms)
     );
     if !restored.passed_over.is_empty() {
         eprintln!(

@@ -1,7 +1,7 @@
 //! Erasure requests. A request commits a fence, which every later read on every node
 //! enforces.
 
-use eunoe_core::control::{Command, ErasureRow, Rejection, Reply, RequestErasure};
+use eunoe_core::control::{Command, ErasureRow, ErasureState, Rejection, Reply, RequestErasure};
 use eunoe_custody::Tenant;
 use eunoe_evidence::{Ticket, nonce_commitment};
 use eunoe_proto::record::ChangeKind;
@@ -16,6 +16,7 @@ use crate::identity::caller::Caller;
 use crate::identity::requester::RequesterIdentity;
 use crate::records::conflict;
 use crate::rights::holds::held::legal_hold;
+use crate::rights::permit::Refusal;
 use crate::telemetry::metrics;
 
 /// Maximum attempts of a request that races with cancellations of other erasures of its target.
@@ -143,6 +144,7 @@ impl ErasureService {
         // Release the keys first: waiting for a quorum may take a long time.
         drop(tenant);
         Box::pin(self.note_request(tenant_id, caller, &request.target, target)).await?;
+        Box::pin(self.defer_if_unconfirmed(&command, request.own_ids)).await?;
         let (reply, coverage) = Box::pin(self.start_or_join(&command, &other_spellings, &request)).await?;
         match reply {
             Reply::Rejected(Rejection::Held) if !command.two_people => {
@@ -276,6 +278,30 @@ impl ErasureService {
             .await
             .err()
             .unwrap_or(deferred)
+    }
+
+    /// Fails while a restore is unconfirmed, because it may have lost a hold. The erasure is deferred as under a
+    /// hold, unless it is the tenant's.
+    async fn defer_if_unconfirmed(&self, request: &RequestErasure, is_own: bool) -> ApiResult<()> {
+        let is_new = self
+            .context
+            .erasure_row(&request.id)?
+            .is_none_or(|row| row.state == ErasureState::Requested);
+        if !(is_new
+            && self.gate.awaits_confirmation(request.tenant)?
+            && self.context.groups.is_in_use(request.target)?)
+        {
+            return Ok(());
+        }
+        if request.two_people {
+            return Err(Refusal::RestoreUnconfirmed.into());
+        }
+        self.rights.defer_erasure(request, is_own).await?;
+        let message = "a restore is not confirmed; the erasure is recorded and starts when the tenant's DPO confirms it";
+        Err(ApiError {
+            outcome: Outcome::Partial,
+            ..ApiError::precondition("RESTORE_UNCONFIRMED", message)
+        })
     }
 
     /// Returns all keys with the name of an erasure's target.

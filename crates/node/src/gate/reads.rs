@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use eunoe_core::control;
 use eunoe_core::data::Profile;
 use eunoe_core::record::RecordName;
 use eunoe_custody::Tenant;
@@ -22,6 +23,14 @@ impl PolicyGate {
     /// Returns a tenant's rules, according to this node's state.
     pub(crate) fn rules(&self, tenant: Kid) -> ApiResult<Arc<Rules>> {
         self.cache.rules(self.context.records(), tenant)
+    }
+
+    /// Returns whether a restore may have lost a tenant's legal holds, so that nothing of it may be removed yet.
+    pub(crate) fn awaits_confirmation(&self, tenant: Kid) -> ApiResult<bool> {
+        let control = self.context.groups.control();
+        Ok(control
+            .with_view(|view| control::unconfirmed_since(view, &tenant))??
+            .is_some())
     }
 
     /// Returns the status of a subject key in use, according to this node's state.

@@ -67,6 +67,10 @@ impl RightsService {
         let Some(job) = Box::pin(self.job_after_reinstatement(tenant, kid)).await? else {
             return Ok(());
         };
+        if self.gate.awaits_confirmation(tenant)? {
+            cleanup.pending = true;
+            return Ok(());
+        }
         self.context.barrier_of_all().await?;
         let target = Target {
             tenant,

@@ -236,7 +236,7 @@ impl RightsService {
                 },
                 request_time: Some(timestamp(request.time)),
                 hold_ids: self.holds_against(&request)?,
-                awaits_confirmation: false,
+                awaits_confirmation: self.gate.awaits_confirmation(tenant)?,
                 needs_decision: is_person && self.needs_decision(&job, &request).await?,
             });
         }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use eunoe_core::control;
 use eunoe_core::record::{self, Collection, RecordName};
 use eunoe_proto::rights::Cleanup;
+use eunoe_types::Incarnation;
 
 use super::RightsService;
 use super::family::stored_kid;
@@ -20,6 +21,8 @@ use crate::error::NodeError;
 const INTERVAL: Duration = Duration::from_secs(1);
 /// Number of rounds between checks of the day keys that holds pin.
 const HOLD_ROUNDS: u64 = 10;
+/// Number of rounds between attempts of a blocked job, whose obstacle may also have expired.
+const RETRY_ROUNDS: u64 = 3_600;
 /// Number of jobs read per batch.
 const PAGE: usize = 256;
 
@@ -27,8 +30,9 @@ const PAGE: usize = 256;
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Seen {
     version: u64,
-    /// If a hold blocked the job: the number of holds that its tenant had released by then.
-    blocked_at: Option<u64>,
+    /// If a hold or a restore blocked the job: the number of holds that its tenant had released by then, and the
+    /// last incarnation that it had confirmed.
+    blocked_at: Option<(u64, Incarnation)>,
 }
 
 #[derive(Default)]
@@ -90,13 +94,12 @@ impl Runner {
             after = Some(last.clone());
             for (name, row) in page {
                 let (tenant, version) = (name.owner, row.sealed.version);
-                let releases = control
-                    .with_view(|view| control::rights(view, &tenant))??
-                    .map(|row| row.releases);
+                let row = control.with_view(|view| control::rights(view, &tenant))??;
+                let releases = row.map(|row| (row.releases, row.confirmed));
                 let known = earlier.get(&name).filter(|seen| seen.version == version);
                 let mut blocked_at = known.and_then(|seen| seen.blocked_at);
                 // A new job is left for one round to the call that created it.
-                if known.is_some() && blocked_at != releases {
+                if known.is_some() && (blocked_at != releases || self.round.is_multiple_of(RETRY_ROUNDS)) {
                     let mut cleanup = Cleanup::default();
                     match rights.run_job(tenant, stored_kid(&name.id)?, &mut cleanup).await {
                         Ok(()) => blocked_at = releases.filter(|_| cleanup.pending),

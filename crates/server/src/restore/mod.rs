@@ -73,6 +73,9 @@ pub struct Restored {
     pub incarnation: u32,
     /// Name of the data backup set.
     pub data: String,
+    /// When the data backup set was started, in milliseconds since 1970. Later changes of conversations may be lost.
+    #[serde(default)]
+    pub data_saved_ms: u64,
     /// Name of the key trees.
     pub keys: String,
     /// When the key trees were saved, in milliseconds since 1970. Erasures requested after that are unknown
@@ -212,8 +215,7 @@ async fn prepare_node(context: &RestoreContext<'_>, sets: CandidateSets) -> Resu
     // Opening a vault does not require its token or key server, but the following steps do.
     vault.list().map_err(NodeError::from)?;
     offline.start_incarnation(config, (keys.1, data.1), is_behind)?;
-    let signing = data_files::signing(&config.data_dir)?;
-    let signer = Signer::new(config, &*vault, signing);
+    let signer = Signer::new(config, &*vault, data_files::signing(&config.data_dir)?);
     offline.rekey(
         &old_root,
         &arena,
@@ -227,6 +229,7 @@ async fn prepare_node(context: &RestoreContext<'_>, sets: CandidateSets) -> Resu
         incarnation: genesis.map_or(0, |genesis| genesis.incarnation.0),
         data: data.0.header.name(),
         keys: keys.0.header.name(),
+        data_saved_ms: data.0.header.created.0,
         keys_saved_ms: keys.0.header.created.0,
         passed_over,
         skipped_data,

@@ -155,3 +155,62 @@ async fn nothing_is_served_after_a_lost_withdrawal_until_the_restore_is_confirme
         .assert_texts("--ref bert --purpose marketing", &["help", "offer"])
         .await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn nothing_is_removed_until_the_restore_is_confirmed() {
+    let directory = tempfile::tempdir().unwrap();
+    let cluster = start(
+        directory.path(),
+        &["--epoch-period", "86400", "--lease", "5", "--purge-deadline", "2"],
+    )
+    .await;
+    let mut tenant = Tenant::with_policy(&cluster, "lost-hold").await;
+    let mut plain = Tenant::new(&cluster, "plain");
+    plain.chat("anna").await;
+    for name in ["anna", "bert", "carl"] {
+        tenant.chat(name).await;
+    }
+    let data = back_up(&cluster).await;
+    let hold = "hold place --subject anna --ground legal-claims --review 2099-01-31";
+    tenant.run(hold).await;
+    cluster.kill_all().await;
+
+    let node = restore(&cluster, &data).await;
+    (tenant.endpoint, plain.endpoint) = (Some(node.endpoint()), Some(node.endpoint()));
+    assert!(tenant.lines("hold list").await.is_empty());
+    for line in [
+        "conversation erase --ref anna",
+        "subject erase bert",
+        "redact --ref anna --seq 1 --reason other",
+        "tenant erase --request-id all",
+    ] {
+        tenant.assert_refused(line, "RESTORE_UNCONFIRMED").await;
+    }
+    assert_eq!(
+        tenant.run("subject complete carl --purpose support").await["pending"],
+        true
+    );
+    // Another tenant's erasure does not wait, and gives the background jobs time to run.
+    let erasure = plain.run("subject erase anna --urgent").await;
+    let show = format!("erasure show {}", erasure["request"].as_str().unwrap());
+    until_true("the erasure is purged", async || {
+        plain.run(&show).await["purged_at_ms"].is_u64()
+    })
+    .await;
+    assert!(tenant.lines("erasure list").await.is_empty());
+    let deferred = tenant.lines("hold deferred").await;
+    assert_eq!(
+        Vec::from_iter(deferred.iter().map(|it| &it["awaits_confirmation"])),
+        [true, true]
+    );
+
+    tenant.run(hold).await;
+    tenant.run("policy confirm-restore").await;
+    until_true("only the held erasure is left", async || {
+        tenant.lines("hold deferred").await.len() == 1
+    })
+    .await;
+    tenant.assert_refused("subject show bert", "NOT_FOUND").await;
+    tenant.assert_texts("--ref anna", &["help"]).await;
+}

@@ -23,6 +23,7 @@ pub(super) fn json(erasure: &DeferredErasure) -> Value {
     let mut json = object([
         ("request", erasure.id.clone().into()),
         ("holds", erasure.hold_ids.clone().into()),
+        ("awaits_confirmation", erasure.awaits_confirmation.into()),
         ("needs_decision", erasure.needs_decision.into()),
     ]);
     insert_text(&mut json, "subject", &erasure.subject);
@@ -39,6 +40,7 @@ pub(super) fn text(erasure: &DeferredErasure) -> String {
     };
     let state = match (erasure.needs_decision, erasure.hold_ids.as_slice()) {
         (true, _) => "needs your decision: cancel it, or request it again".to_owned(),
+        (false, []) if erasure.awaits_confirmation => "waits for `eunoe policy confirm-restore`".to_owned(),
         (false, []) => "starts now".to_owned(),
         (false, holds) => format!("waits for the release of {}", holds.join(", ")),
     };

@@ -8,6 +8,7 @@ use crate::api_error::ApiResult;
 use crate::chat::conversations::reply_error;
 use crate::chat::{Caller, ChatService, ConversationName, MessageRef, Reader};
 use crate::rights::holds::held;
+use crate::rights::permit::Refusal;
 
 /// Acknowledges that a message's content was removed.
 #[derive(Clone, Copy, Debug)]
@@ -39,6 +40,9 @@ impl ChatService {
         let cached = self.accessible(tenant, &Reader::Tenant, name, purpose).await?;
         let target = self.edit_target(&cached.id, message)?;
         let seq = target.seq;
+        if self.gate.awaits_confirmation(cached.tenant())? {
+            return Err(Refusal::RestoreUnconfirmed.into());
+        }
         held::require_not_held(&self.context.groups, cached.tenant(), &cached.id)?;
         if !matches!(target.row.revision_state, RevisionState::Redacted { .. }) {
             self.ledger
