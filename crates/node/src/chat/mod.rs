@@ -14,6 +14,7 @@ pub(crate) mod encrypt;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 pub(crate) mod idempotency;
+pub(crate) mod journal;
 mod leader_hint;
 mod origin;
 pub(crate) mod page_size;

@@ -73,6 +73,17 @@ impl DeskService {
                 .await
         };
         retry_conflicts(attempt).await?;
+        let joined = match &action {
+            DeskAction::Add(person) => Some(person.kid),
+            DeskAction::Assign { agent, .. } => agent.as_ref().map(|agent| agent.kid),
+            DeskAction::Remove(_)
+            | DeskAction::Reopen(_)
+            | DeskAction::Write(_)
+            | DeskAction::AtVersion(..) => None,
+        };
+        Box::pin(self.chat.journal_removals(cached, joined))
+            .await
+            .map_err(ApiError::after_the_effect)?;
         self.chat.changed_view(tenant, caller, cached, purpose).await
     }
 

@@ -4,6 +4,7 @@ use eunoe_types::{TenantId, limits};
 
 use super::RightsService;
 use crate::api_error::{ApiError, ApiResult};
+use crate::chat::journal::Entry;
 use crate::chat::revision::edit::Revision;
 use crate::chat::{Caller, ConversationName, EditAck, MessageRef, PartInput};
 use crate::records::retry_conflicts;
@@ -55,6 +56,9 @@ impl RightsService {
                 revision,
             )
             .await?;
+        Box::pin(self.journal_rectification(tenant_id, &input.conversation, &ack))
+            .await
+            .map_err(ApiError::after_the_effect)?;
         let notified = self
             .notifier
             .notify_rectification(tenant_id, &input.conversation, ack.seq)
@@ -63,5 +67,23 @@ impl RightsService {
         let noted = retry_conflicts(|| self.note_action(tenant, &input.case_id)).await;
         noted.map_err(ApiError::after_the_effect)?;
         Ok(ack)
+    }
+
+    async fn journal_rectification(
+        &self,
+        tenant: &TenantId,
+        name: &ConversationName,
+        ack: &EditAck,
+    ) -> ApiResult<()> {
+        let tenant = self.context.known_tenant(tenant).await?;
+        let id = self.conversations.resolve(&tenant, name).await?;
+        let cached = self
+            .conversations
+            .conversation(&tenant, &id, "conversation")
+            .await?;
+        drop(tenant);
+        self.chat
+            .journal(&cached, Entry::Rectification(ack.id, ack.number))
+            .await
     }
 }

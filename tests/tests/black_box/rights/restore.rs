@@ -214,3 +214,60 @@ async fn nothing_is_removed_until_the_restore_is_confirmed() {
     tenant.assert_refused("subject show bert", "NOT_FOUND").await;
     tenant.assert_texts("--ref anna", &["help"]).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn restoring_older_data_undoes_no_removal_redaction_or_rectification() {
+    let directory = tempfile::tempdir().unwrap();
+    let cluster = start(directory.path(), &["--epoch-period", "5", "--lease", "5"]).await;
+    let mut tenant = Tenant::with_policy(&cluster, "journal").await;
+    tenant
+        .run("conversation create --ref t1 --visitor anna --agent ida --agent tom --agent uwe")
+        .await;
+    for text in ["card", "wrong", "old", "kept"] {
+        tenant.append("t1", "support", text).await;
+    }
+    tenant.run("subject rectify --ref t1 --seq 3 --text right").await;
+    tenant.run("conversation assign --ref t1 --agent tom").await;
+    let data = back_up(&cluster).await;
+    for line in [
+        "redact --ref t1 --seq 1 --reason sensitive",
+        "subject rectify --ref t1 --seq 2 --text right",
+        "conversation remove --ref t1 ida",
+        "conversation remove --ref t1 uwe",
+        "conversation assign --ref t1 --agent uwe --remove-previous",
+        "append --ref t1 --from visitor --text lost",
+        "redact --ref t1 --seq 5 --reason other",
+        // The last binding write shows when all of them are backed up.
+        "subject complete anna --purpose fraud",
+    ] {
+        tenant.run(line).await;
+    }
+    until_true("the journal is backed up", async || {
+        tenant.run("subject show anna").await["backed_up"] == true
+    })
+    .await;
+    let mut reads = Vec::new();
+    for agent in ["ida", "tom", "uwe"] {
+        reads.push(format!("read --ref t1 {}", tenant.token("agent", agent).await));
+    }
+    cluster.stop().await;
+
+    let node = restore(&cluster, &data).await;
+    tenant.endpoint = Some(node.endpoint());
+    let confirmed = tenant.run("policy confirm-restore").await;
+    let counts = [
+        "repeated_removals",
+        "repeated_redactions",
+        "lost_rectification_count",
+    ];
+    assert_eq!(counts.map(|key| &confirmed[key]), [2, 1, 1]);
+    assert_eq!(confirmed["lost_rectifications"][0]["seq"], 2);
+    tenant
+        .assert_texts("--ref t1", &["REDACTED", "REDACTED", "right", "kept"])
+        .await;
+    for removed in &reads[..2] {
+        tenant.assert_refused(removed, "NOT_FOUND").await;
+    }
+    assert_eq!(tenant.lines(&reads[2]).await.len(), 4);
+}

@@ -6,6 +6,7 @@ use eunoe_types::{MessageId, Seq, TenantId, TimeMs};
 
 use crate::api_error::ApiResult;
 use crate::chat::conversations::reply_error;
+use crate::chat::journal::Entry;
 use crate::chat::{Caller, ChatService, ConversationName, MessageRef, Reader};
 use crate::rights::holds::held;
 use crate::rights::permit::Refusal;
@@ -59,6 +60,8 @@ impl ChatService {
         let Reply::Redacted(redacted) = reply else {
             return Err(reply_error(&reply));
         };
+        self.journal(&cached, Entry::Redaction(target.row.id, redacted.reason))
+            .await?;
         Ok(RedactionAck {
             id: target.row.id,
             seq,

@@ -2,6 +2,7 @@
 
 mod facts;
 mod former;
+mod replay;
 mod restore;
 mod store;
 mod validate;

@@ -1,5 +1,5 @@
 //! Confirms a restore. The restored data may be older than the statuses, so the cleanup of every ended
-//! purpose runs again.
+//! purpose runs again, and the journal is replayed.
 
 use eunoe_core::control::RightsAction;
 use eunoe_core::record::Collection;
@@ -23,9 +23,9 @@ impl RightsService {
     ) -> ApiResult<ConfirmRestoreResponse> {
         let (tenant_id, tenant) = (tenant, self.context.start_call(tenant).await?);
         let mut response = ConfirmRestoreResponse::default();
-        if self.gate.rules(tenant)?.unconfirmed_since.is_none() {
+        let Some(since) = self.gate.rules(tenant)?.unconfirmed_since else {
             return Ok(response);
-        }
+        };
         let mut statuses = TenantRecords::new(self.context.records(), tenant, Collection::Status);
         while let Some(page) = statuses.next_statuses().await? {
             let repairs = page.into_iter().map(|(kid, _)| {
@@ -34,6 +34,7 @@ impl RightsService {
             let voided = futures::future::try_join_all(repairs).await?;
             response.voided_consents += voided.into_iter().sum::<u64>();
         }
+        Box::pin(self.replay_journal(tenant, since, &mut response)).await?;
         records::propose(&self.context.groups, tenant, RightsAction::ConfirmRestore).await?;
         self.context
             .propagate_fences()

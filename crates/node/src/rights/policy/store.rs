@@ -183,11 +183,18 @@ impl RightsService {
             0 => rules.settings.policy.clone(),
             version => Some(self.policy_version(tenant, version)?),
         };
+        let lost_rectifications = match rules
+            .unconfirmed_since
+            .filter(|_| request.list_lost_rectifications)
+        {
+            Some(since) => Box::pin(self.lost_rectifications(tenant, since)).await?,
+            None => Vec::new(),
+        };
         Ok(GetProcessingPolicyResponse {
             policy,
             reference_rule: rules.settings.reference_rule.max(ReferenceRule::Exact.into()),
             unconfirmed_since: rules.unconfirmed_since.map(timestamp),
-            lost_rectifications: Vec::new(),
+            lost_rectifications,
         })
     }
 

@@ -1,6 +1,7 @@
 //! `eunoe policy …`: manages the processing policy.
 
 pub(crate) mod file;
+mod restore;
 #[cfg(test)]
 mod round_trip_test;
 mod table;
@@ -16,8 +17,8 @@ use eunoe_cli_common::json::spelling;
 use eunoe_cli_common::options::Global;
 use eunoe_cli_common::output;
 use eunoe_client::types::{
-    ConfirmRestoreRequest, GetProcessingPolicyRequest, GetProcessingPolicyResponse,
-    PutProcessingPolicyRequest, PutReferenceRuleRequest, ReferenceRule,
+    GetProcessingPolicyRequest, GetProcessingPolicyResponse, PutProcessingPolicyRequest,
+    PutReferenceRuleRequest, ReferenceRule,
 };
 use eunoe_client::{Client, ClientError};
 use eunoe_types::{Role, text_file};
@@ -83,7 +84,7 @@ pub(crate) async fn run(global: &Global, command: PolicyCommand) -> Result<(), F
         }
         PolicyCommand::History => history(global).await,
         PolicyCommand::References { rule } => references(global, rule).await,
-        PolicyCommand::ConfirmRestore { void_consents } => confirm_restore(global, void_consents).await,
+        PolicyCommand::ConfirmRestore { void_consents } => restore::confirm(global, void_consents).await,
     }
 }
 
@@ -175,23 +176,5 @@ async fn references(global: &Global, rule: Rule) -> Result<(), Failure> {
     let rule = show::reference_rule(client.put_reference_rule(request).await?.rule());
     output::result(global.output, &json!({"references": rule}), || {
         format!("references: {}", spelling(rule))
-    })
-}
-
-async fn confirm_restore(global: &Global, void_consents: bool) -> Result<(), Failure> {
-    let request = ConfirmRestoreRequest {
-        void_consents,
-        ..Default::default()
-    };
-    let client = tenant_client_as(global, Role::Dpo).await?;
-    let done = client.confirm_restore(request).await?;
-    let json = json!({"confirmed": done.confirmed, "voided_consents": done.voided_consents});
-    output::result(global.output, &json, || match (done.confirmed, void_consents) {
-        (false, _) => "no restore was waiting for confirmation, so nothing changed".to_owned(),
-        (true, false) => "the restore is confirmed".to_owned(),
-        (true, true) => format!(
-            "the restore is confirmed; consents voided: {}",
-            done.voided_consents
-        ),
     })
 }

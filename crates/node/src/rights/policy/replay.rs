@@ -1,0 +1,203 @@
+//! Repeats the changes of a tenant's [journal](crate::chat::journal) that the restored data lacks.
+
+use eunoe_core::data::{self, DeskAction, Operation, Redact, RedactionReason, Reply, RevisionState};
+use eunoe_core::record::Collection;
+use eunoe_proto::policy::{ConfirmRestoreResponse, LostRectification};
+use eunoe_types::{ConversationId, Fault, Kid, MessageId, Seq, TimeMs};
+
+use crate::api_error::ApiResult;
+use crate::chat::conversations::reply_error;
+use crate::chat::journal::Entry;
+use crate::groups::ask;
+use crate::records::retry_conflicts;
+use crate::rights::RightsService;
+use crate::rights::holds::held::is_held;
+use crate::rights::scan::TenantRecords;
+
+/// Maximum lost rectifications that a response lists.
+const LISTED_MAX: usize = 1_000;
+
+/// One pass through a journal.
+struct Replay<'a> {
+    rights: &'a RightsService,
+    tenant: Kid,
+    /// The time of the last change that the restore kept.
+    since: TimeMs,
+    /// The messages of the current conversation that are redacted or reported. Its redactions come first.
+    done: Vec<MessageId>,
+    report: &'a mut ConfirmRestoreResponse,
+    /// Set if the pass changes nothing, and only lists the lost rectifications.
+    listed: Option<&'a mut Vec<LostRectification>>,
+}
+
+impl RightsService {
+    /// Repeats what the restored data lacks, and adds it to `report`. It can be repeated after a failure.
+    pub(super) async fn replay_journal(
+        &self,
+        tenant: Kid,
+        since: TimeMs,
+        report: &mut ConfirmRestoreResponse,
+    ) -> ApiResult<()> {
+        self.read_journal((tenant, since), report, None).await
+    }
+
+    /// Returns the rectifications that the restored data lacks, and changes nothing.
+    pub(super) async fn lost_rectifications(
+        &self,
+        tenant: Kid,
+        since: TimeMs,
+    ) -> ApiResult<Vec<LostRectification>> {
+        let mut listed = Vec::new();
+        self.read_journal(
+            (tenant, since),
+            &mut ConfirmRestoreResponse::default(),
+            Some(&mut listed),
+        )
+        .await?;
+        Ok(listed)
+    }
+
+    async fn read_journal(
+        &self,
+        (tenant, since): (Kid, TimeMs),
+        report: &mut ConfirmRestoreResponse,
+        listed: Option<&mut Vec<LostRectification>>,
+    ) -> ApiResult<()> {
+        self.context.barrier_of_all().await?;
+        let mut replay = Replay {
+            rights: self,
+            tenant,
+            since,
+            done: Vec::new(),
+            report,
+            listed,
+        };
+        let (mut journal, mut current) = (
+            TenantRecords::new(self.context.records(), tenant, Collection::Journal),
+            None,
+        );
+        while let Some(rows) = journal.next_rows().await? {
+            for (name, _) in rows {
+                let id = ConversationId(name.owner.0);
+                if current.replace(id) != Some(id) {
+                    replay.done.clear();
+                }
+                match Entry::parse(&name).map_err(Fault::from)? {
+                    Entry::Removal(_) if replay.listed.is_some() => {}
+                    Entry::Removal(kid) => {
+                        let is_repeated = retry_conflicts(|| self.remove_again(&id, kid)).await?;
+                        replay.report.repeated_removals += u64::from(is_repeated);
+                    }
+                    Entry::Redaction(message, reason) => replay.redaction(&id, message, reason).await?,
+                    Entry::Rectification(message, number) => {
+                        replay.rectification(&id, message, number).await?
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes a participant, and returns whether they took part.
+    async fn remove_again(&self, id: &ConversationId, kid: Kid) -> ApiResult<bool> {
+        let group = self.context.groups.of(id);
+        self.context.barrier_of(group).await?;
+        let desk = ask(group, &data::DeskOf(*id))?;
+        let number = group.with_view(|view| data::participant_number(view, id, &kid))??;
+        if number.is_none_or(|number| desk.removed.contains(&number)) {
+            return Ok(false);
+        }
+        self.repeat(
+            id,
+            Operation::Desk(
+                *id,
+                DeskAction::AtVersion(desk.version, Box::new(DeskAction::Remove(kid))),
+            ),
+        )
+        .await
+    }
+
+    /// Applies an operation, and returns false if the conversation has been erased.
+    async fn repeat(&self, id: &ConversationId, operation: Operation<'_>) -> ApiResult<bool> {
+        let reply = self.chat.execute(id, data::encode_operation(&operation)).await?;
+        if reply == Reply::Rejected(data::Rejection::KeyErased) {
+            return Ok(false);
+        }
+        (!matches!(reply, Reply::Rejected(_)))
+            .then_some(true)
+            .ok_or_else(|| reply_error(&reply))
+    }
+}
+
+impl Replay<'_> {
+    /// Returns a message's position and state, unless the restored data is older than the message.
+    fn find(&self, id: &ConversationId, message: MessageId) -> Result<Option<(Seq, RevisionState)>, Fault> {
+        self.rights.context.groups.of(id).with_view(|view| {
+            let Some(seq) = data::message_seq(view, id, &message)? else {
+                return Ok(None);
+            };
+            Ok(data::message(view, id, seq)?.map(|row| (seq, row.revision_state)))
+        })?
+    }
+
+    async fn redact(&self, id: &ConversationId, seq: Seq, reason: RedactionReason) -> ApiResult<bool> {
+        if self.listed.is_some() {
+            return Ok(true);
+        }
+        let time = self.rights.context.groups.clock().date_or_own();
+        self.rights
+            .repeat(
+                id,
+                Operation::Redact(Redact {
+                    conversation: *id,
+                    seq,
+                    time,
+                    reason,
+                }),
+            )
+            .await
+    }
+
+    /// Repeats a redaction, also under a hold: the content was gone when that was placed.
+    async fn redaction(
+        &mut self,
+        id: &ConversationId,
+        message: MessageId,
+        reason: RedactionReason,
+    ) -> ApiResult<()> {
+        self.done.push(message);
+        if let Some((seq, RevisionState::Original | RevisionState::Edited { .. })) = self.find(id, message)? {
+            self.report.repeated_redactions += u64::from(self.redact(id, seq, reason).await?);
+        }
+        Ok(())
+    }
+
+    /// Redacts and reports content that is older than its rectification. The corrected content is lost.
+    async fn rectification(&mut self, id: &ConversationId, message: MessageId, number: u32) -> ApiResult<()> {
+        let Some((seq, state)) = self.find(id, message)?.filter(|_| !self.done.contains(&message)) else {
+            return Ok(());
+        };
+        let redacted = match state {
+            // An earlier attempt has redacted it.
+            RevisionState::Redacted { time, .. } if time > self.since => true,
+            RevisionState::Redacted { .. } => return Ok(()),
+            RevisionState::Original | RevisionState::Edited { .. } if state.edits() >= number => {
+                return Ok(());
+            }
+            RevisionState::Original | RevisionState::Edited { .. } => {
+                !is_held(&self.rights.context.groups, self.tenant, id)?
+                    && self.redact(id, seq, RedactionReason::Other).await?
+            }
+        };
+        self.done.push(message);
+        self.report.lost_rectification_count += 1;
+        if let Some(listed) = self.listed.as_mut().filter(|it| it.len() < LISTED_MAX) {
+            listed.push(LostRectification {
+                conversation_id: id.to_string(),
+                seq: seq.0,
+                redacted,
+            });
+        }
+        Ok(())
+    }
+}
