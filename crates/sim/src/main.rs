@@ -12,7 +12,7 @@ use std::time::Instant;
 
 use clap::Parser;
 use eunoe_sim::world::coverage::Coverage;
-use eunoe_sim::world::{Options, Report, run};
+use eunoe_sim::world::{Options, Report, model, run};
 
 /// Simulate one cluster per seed, and check what its clients observed.
 #[derive(Parser)]
@@ -33,6 +33,9 @@ struct Arguments {
     /// recorded without them need this.
     #[arg(long)]
     narrow: bool,
+    /// Run the model test of rights instead, without faults.
+    #[arg(long)]
+    model: bool,
     /// Print each seed's trace and client history.
     #[arg(long)]
     trace: bool,
@@ -71,13 +74,24 @@ fn main() -> ExitCode {
                         return;
                     }
                     drop(failed_so_far);
-                    let report = run(seed, options);
-                    coverage.add(&report.coverage);
-                    if !report.violations.is_empty() {
+                    let violations = match arguments.model {
+                        true => Vec::from_iter(model::check(seed, options).err()),
+                        false => {
+                            let report = run(seed, options);
+                            coverage.add(&report.coverage);
+                            if arguments.trace {
+                                print_trace(seed, &report);
+                            }
+                            report.violations
+                        }
+                    };
+                    if !violations.is_empty() {
                         failed_so_far = failed.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
                         failed_so_far.insert(seed);
                     }
-                    print_report(seed, &report, arguments.trace);
+                    violations
+                        .iter()
+                        .for_each(|violation| println!("seed {seed}: {violation}"));
                 }
             });
         }
@@ -88,7 +102,9 @@ fn main() -> ExitCode {
     let missing = coverage.missing();
     let seconds = started.elapsed().as_secs_f64();
     let ran = next.load(Ordering::Relaxed).min(end) - arguments.first;
-    println!("{coverage}");
+    if !arguments.model {
+        println!("{coverage}");
+    }
     println!(
         "{ran} seeds, {:.3} s each on {} threads; with violations: {failed:?}",
         seconds / ran.max(1) as f64 * arguments.threads as f64,
@@ -104,19 +120,14 @@ fn main() -> ExitCode {
     }
 }
 
-fn print_report(seed: u64, report: &Report, trace: bool) {
-    if trace {
-        for line in &report.trace {
-            println!("{line}");
-        }
-        println!(
-            "seed {seed}: digest {:016x}, {} calls, {} ms",
-            report.digest,
-            report.history.calls().len(),
-            report.lasted_ms
-        );
+fn print_trace(seed: u64, report: &Report) {
+    for line in &report.trace {
+        println!("{line}");
     }
-    for violation in &report.violations {
-        println!("seed {seed}: {violation}");
-    }
+    println!(
+        "seed {seed}: digest {:016x}, {} calls, {} ms",
+        report.digest,
+        report.history.calls().len(),
+        report.lasted_ms
+    );
 }

@@ -13,6 +13,7 @@ mod disk;
 pub mod faults;
 mod links;
 mod membership;
+pub mod model;
 mod net;
 mod node;
 mod run;

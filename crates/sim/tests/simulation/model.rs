@@ -1,0 +1,44 @@
+//! Runs the model test of rights.
+
+use eunoe_sim::world::{Options, model};
+
+#[test]
+fn the_nodes_agree_with_the_model_of_rights() {
+    for seed in 1..=4 {
+        if let Err(violation) = model::check(seed, Options::default()) {
+            panic!("seed {seed}: {violation}");
+        }
+    }
+}
+
+#[cfg(feature = "sabotage")]
+mod sabotage {
+    use eunoe_types::sabotage::Sabotage;
+
+    use super::*;
+
+    /// Asserts that the model finds a bug, and shrinks its sequence to a few operations with a link and an erasure.
+    fn assert_found(sabotage: Sabotage) {
+        let options = Options {
+            sabotage: Some(sabotage),
+            ..Options::default()
+        };
+        let found = (1..=20).find_map(|seed| model::check(seed, options).err());
+        let found = found.unwrap_or_else(|| panic!("{sabotage:?} was not found"));
+        eprintln!("{sabotage:?}: {found}");
+        assert!(
+            found.contains("Erase") && found.contains("Link") && found.lines().count() <= 10,
+            "{found}"
+        );
+    }
+
+    #[test]
+    fn a_case_that_leaves_a_person_blocked_is_found() {
+        assert_found(Sabotage::UnsettledCase);
+    }
+
+    #[test]
+    fn a_visitor_who_misses_decisions_is_found() {
+        assert_found(Sabotage::MissedDecisions);
+    }
+}
