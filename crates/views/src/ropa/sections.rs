@@ -8,6 +8,7 @@ use super::terms::{self, Transfer};
 use crate::page::country;
 use crate::page::outline::{Block, Outline};
 use crate::page::wording::{controller_facts, counted, date, date_or, declared, listed, or_else};
+use crate::retention::shortening;
 
 pub(crate) const TITLE: &str = "Record of processing activities";
 
@@ -214,7 +215,7 @@ fn retention(outline: &mut Outline, rules: &[Retention]) {
             rule.retention_class.clone(),
             format!("Kept for {} after the day of writing", days(rule.message_days)),
             closed,
-            date_or(rule.in_force_time, "the start (built-in rule)"),
+            shortening(rule).unwrap_or_else(|| date_or(rule.in_force_time, "the start (built-in rule)")),
         ]
     });
     let columns = &[

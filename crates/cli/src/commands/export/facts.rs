@@ -2,6 +2,7 @@
 
 use eunoe_client::types::{LegalBasis, ProcessingFacts, PurposeState, SubjectStatus};
 use eunoe_views::page::wording::counted;
+use eunoe_views::retention::shortening;
 use maud::{Markup, html};
 
 use super::html::{block, card, details, inline, list, time, words};
@@ -91,6 +92,7 @@ pub(super) fn retention(facts: &ProcessingFacts) -> Markup {
         let rows = [
             ("A message", html! { "Kept for " (days(rule.message_days)) }),
             ("A closed conversation", closed),
+            ("Change", inline(&shortening(rule).unwrap_or_default())),
         ];
         card(html! { "Rule " (inline(&rule.retention_class)) }, &rows)
     });
