@@ -7,14 +7,15 @@ use eunoe_core::control::KeyState;
 use eunoe_core::data::{ConversationRow, ParticipantKind, Profile};
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_proto::erasure::ErasureReason;
-use eunoe_proto::record::{Job, PurposeStatus, Status};
+use eunoe_proto::record::{Job, Status};
 use eunoe_proto::rights::Cleanup;
-use eunoe_types::{ConversationId, ErasureId, Fault, KeyRefs, Kid, limits};
+use eunoe_types::{ConversationId, ErasureId, Fault, KeyRefs, Kid};
 
 use super::RightsService;
-use super::attributes::attribute_id;
 use super::family::{Family, job_name, stored_kid};
 use super::holds::{held, pins};
+use super::inventory::Owner;
+use super::obsolete::Sweep;
 use super::permit;
 use crate::api_error::ApiResult;
 use crate::chat::scan::{self, Conversations, SealedMessage};
@@ -119,7 +120,12 @@ impl RightsService {
         };
         let (status, groups) = (status.value, &self.context.groups);
         let mut is_clean = self.erase_retired_keys(target, &status, cleanup).await?;
-        cleanup.deleted_attributes += self.delete_attributes(target, &status).await?;
+        let sweep = Sweep {
+            owner: (Owner::Person, target.kid),
+            status: &status,
+            all_attributes: target.job.remove_unheld,
+        };
+        is_clean &= self.delete_obsolete(sweep, cleanup).await?;
         let mut conversations = Conversations::of(groups.data(), target.kid);
         while let Some((id, row)) = conversations.next().await? {
             let has_ended =
@@ -233,37 +239,6 @@ impl RightsService {
             Ok(keyed.contains(&false))
         };
         scan::redact(groups, id, &filter).await
-    }
-
-    /// Deletes a person's attributes of ended purposes, or all of them ahead of a deferred erasure.
-    async fn delete_attributes(&self, target: Target<'_>, status: &Status) -> ApiResult<u64> {
-        let (records, prefix) = (
-            self.context.records(),
-            RecordName::new(Collection::Attribute, target.kid, []),
-        );
-        let (mut after, mut count) = (None, 0);
-        loop {
-            let page = records.rows(&prefix, after.as_ref(), limits::RECORD_WRITES_MAX)?;
-            let Some((last, _)) = page.last() else {
-                return Ok(count);
-            };
-            after = Some(last.clone());
-            let is_obsolete = |name: &RecordName, refs: &KeyRefs| {
-                let has_ended = |entry: &&PurposeStatus| {
-                    entry.has_ended && name.id.starts_with(&attribute_id(permit::purpose_of(entry), ""))
-                };
-                let entry = status.purposes.iter().find(has_ended);
-                entry.is_some_and(|entry| permit::current_key(entry).is_none_or(|key| !refs.contains(key)))
-            };
-            let doomed = page
-                .into_iter()
-                .filter(|(name, row)| target.job.remove_unheld || is_obsolete(name, &row.sealed.refs));
-            let writes: Vec<_> = doomed
-                .map(|(name, row)| RecordWrite::delete(name, Expected::Version(row.sealed.version)))
-                .collect();
-            count += writes.len() as u64;
-            records.write_data(writes).await?;
-        }
     }
 
     fn key_state(&self, kid: Kid) -> ApiResult<Option<KeyState>> {

@@ -4,6 +4,7 @@ mod attributes;
 mod cases;
 mod consent;
 mod deferral;
+mod ending;
 mod erasure;
 mod export;
 mod gate;
@@ -48,6 +49,7 @@ async fn rights_hold_in_combination() {
     run(vec![
         ("gate", gate::scenarios(&cluster)),
         ("settling", settling::scenarios(&cluster)),
+        ("ending", ending::scenarios(&cluster)),
         ("erasure", erasure::scenarios(&cluster)),
         ("deferral", deferral::scenarios(&cluster)),
     ])
