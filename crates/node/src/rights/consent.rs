@@ -3,7 +3,7 @@
 //! A status is in the control group and its evidence in a data group. The evidence of a consent is written
 //! first and that of a withdrawal last, so a crash never leaves processing permitted without evidence.
 
-use eunoe_core::record::{Collection, Expected};
+use eunoe_core::record::Collection;
 use eunoe_proto::record::ChangeKind;
 use eunoe_proto::rights::{
     Cleanup, ConsentMethod, ListConsentsRequest, ListConsentsResponse, PurposeDecision, PurposeState,
@@ -12,6 +12,7 @@ use eunoe_proto::rights::{
 use eunoe_types::{ErrorCode, TenantId, limits};
 
 use super::RightsService;
+use super::evidence::DECISION_ID_BYTES;
 use super::family::Family;
 use super::permit::{self, is_based_on_consent};
 use crate::api_error::{ApiError, ApiResult};
@@ -19,12 +20,10 @@ use crate::gate::subject::Subject;
 use crate::identity::caller::Caller;
 use crate::page_token::{decode_token, encode_token};
 use crate::records::retry_conflicts;
-use crate::wire::{bounded, page_size, stored_time};
+use crate::wire::{bounded, page_size};
 
 /// Maximum bytes of a front end's own evidence.
 const EVIDENCE_BYTES_MAX: usize = 1_024;
-/// Bytes of a decision's id in a history: its time, and a keyed hash.
-const DECISION_ID_BYTES: usize = 12;
 /// Maximum purpose keys of one purpose that a legal hold keeps from being erased.
 const RETIRED_KEYS_MAX: usize = 32;
 
@@ -107,7 +106,7 @@ impl RightsService {
             purpose: request.purpose.clone(),
             state: PurposeState::Consented.into(),
             time: self.context.now(),
-            notice: shown.notice,
+            notice: shown.notice.clone(),
             notice_version: shown.version,
             method: request.method,
             evidence: request.evidence.clone(),
@@ -139,9 +138,11 @@ impl RightsService {
         check_retired_keys(&family, &request.purpose)?;
         self.note_decision(&subject, caller, &family, &decision).await?;
         family.decide(&decision);
-        // Neither permits anything before the status is stored.
+        let person = family.person();
+        // None of these permits anything before the status is stored.
         tokio::try_join!(
             self.store_evidence(&subject, &decision),
+            self.keep_notice(subject.tenant, person, &shown),
             self.create_purpose_keys(tenant, &mut family)
         )?;
         // A node that has not applied a consent passes a barrier before it refuses, and a restore may lose
@@ -229,42 +230,6 @@ impl RightsService {
             .await
             .map_err(ApiError::after_the_effect)?;
         self.clean_now(&family).await
-    }
-
-    /// Adds a decision to a person's history. Adding it again has no effect.
-    pub(super) async fn store_evidence(
-        &self,
-        subject: &Subject,
-        decision: &PurposeDecision,
-    ) -> ApiResult<()> {
-        let (time, state) = (
-            stored_time(decision.time).0.to_be_bytes(),
-            decision.state.to_be_bytes(),
-        );
-        // The id must not reveal the decision, which the plaintext of a row key would.
-        let unique = [
-            b"\xffdecision",
-            &subject.kid()?.0[..],
-            &time,
-            &state,
-            decision.purpose.as_bytes(),
-        ]
-        .concat();
-        let unique = self
-            .context
-            .known_tenant(&subject.tenant_id)
-            .await?
-            .lookup()
-            .message_id(&unique);
-        let name = subject.record(
-            Collection::Decision,
-            [&time[..], &unique.0[..DECISION_ID_BYTES - time.len()]].concat(),
-        )?;
-        let write = self
-            .context
-            .records()
-            .put(name, &[subject.tenant], Expected::Any, decision)?;
-        self.context.records().write_data(vec![write]).await
     }
 
     /// Returns a person's decisions and a page of their history.

@@ -91,6 +91,15 @@ impl Family {
         &self.members[0]
     }
 
+    /// The key of the known person: the first one's, unless that is a linked visitor.
+    pub(super) fn person(&self) -> Kid {
+        let person = self
+            .members
+            .iter()
+            .find(|it| self.first().status.person[..] == it.kid.0);
+        person.unwrap_or(self.first()).kid
+    }
+
     /// Returns the decision that all members have for a purpose, if they agree on its state.
     pub(super) fn decision(&self, purpose: &str) -> Option<PurposeDecision> {
         let state = |member: &Member| member.entry(purpose).map(permit::state);

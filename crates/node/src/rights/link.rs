@@ -4,7 +4,7 @@ use eunoe_proto::record::ChangeKind;
 use eunoe_proto::rights::{
     LinkSubjectRequest, LinkSubjectResponse, PurposeDecision, PurposeState, SubjectStatus,
 };
-use eunoe_types::{ErrorCode, TenantId, limits};
+use eunoe_types::{ErrorCode, Kid, TenantId, limits};
 use prost_types::Timestamp;
 
 use super::RightsService;
@@ -46,6 +46,20 @@ fn merge(family: &mut Family, now: Option<Timestamp>) {
             member.status.review_case_id.clone_from(&review);
         }
     }
+}
+
+/// Returns the decisions that these members have made themselves.
+fn decisions_of(family: &Family, kids: &[Kid]) -> Vec<(Kid, PurposeDecision)> {
+    let members = family.members.iter().filter(|it| kids.contains(&it.kid));
+    let entries = members.flat_map(|it| {
+        it.status
+            .purposes
+            .iter()
+            .map(|entry| (it.kid, entry.decision.clone()))
+    });
+    entries
+        .filter_map(|(kid, decision)| Some((kid, decision.filter(|it| strictness(it).is_some())?)))
+        .collect()
 }
 
 fn already_linked(field: &str, message: &'static str) -> ApiError {
@@ -109,10 +123,28 @@ impl RightsService {
             member.status.person = known.0.to_vec().into();
             family.batch.adoptions.push((known, member.kid));
         }
+        self.list_visitors(&mut family)?;
+        let made = decisions_of(&family, &visitor.kids);
+        merge(&mut family, self.context.now());
+        Box::pin(self.share_evidence(tenant, &family, &made)).await?;
+        self.ledger
+            .note_status_change(&person, caller, ChangeKind::Status, "", family.kids())
+            .await?;
+        self.create_purpose_keys(tenant, &mut family).await?;
+        let status = self.commit_and_report(&family).await?;
+        pins::extend(&self.context.groups, person.tenant)
+            .await
+            .map_err(ApiError::after_the_effect)?;
+        self.clean_now(&family).await?;
+        Ok(status)
+    }
+
+    /// Lists a person's visitors in their status. The person is the first member.
+    fn list_visitors(&self, family: &mut Family) -> ApiResult<()> {
         let visitors = family
             .members
             .iter()
-            .filter(|member| member.status.person[..] == known.0);
+            .filter(|member| member.status.person[..] == family.first().kid.0);
         let visitors: Vec<_> = visitors.map(|member| member.kid.0.to_vec().into()).collect();
         if visitors.len() > limits::LINKED_VISITORS_MAX {
             let message = "a person may have at most 64 linked visitors";
@@ -126,17 +158,7 @@ impl RightsService {
         let listed = &mut family.members[0].status.visitors;
         listed.retain(|kid| stored_kid(kid).is_ok_and(|kid| self.context.keys.is_fenced(&kid)));
         listed.extend(visitors);
-        merge(&mut family, self.context.now());
-        self.ledger
-            .note_status_change(&person, caller, ChangeKind::Status, "", family.kids())
-            .await?;
-        self.create_purpose_keys(tenant, &mut family).await?;
-        let status = self.commit_and_report(&family).await?;
-        pins::extend(&self.context.groups, person.tenant)
-            .await
-            .map_err(ApiError::after_the_effect)?;
-        self.clean_now(&family).await?;
-        Ok(status)
+        Ok(())
     }
 
     /// Fails unless a purpose that allows linking is permitted for both. One consent is enough, as the link

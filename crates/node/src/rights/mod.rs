@@ -9,6 +9,7 @@ pub mod cases;
 mod cleanup;
 mod consent;
 mod deferred;
+mod evidence;
 pub mod export;
 pub(crate) mod family;
 pub(crate) mod holds;

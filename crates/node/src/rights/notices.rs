@@ -18,6 +18,15 @@ fn id_prefix(notice: &str) -> ApiResult<Vec<u8>> {
     Ok([notice.as_bytes(), &[0]].concat())
 }
 
+/// Returns the name of the record that a person was shown a version of a notice.
+pub(super) fn shown_name(kid: Kid, notice: &str, version: u32) -> ApiResult<RecordName> {
+    Ok(RecordName::new(
+        Collection::NoticeShown,
+        kid,
+        [&id_prefix(notice)?[..], &version.to_be_bytes()].concat(),
+    ))
+}
+
 impl RightsService {
     /// Returns a notice with the facts for its purposes.
     pub async fn get_notice(
@@ -74,8 +83,7 @@ impl RightsService {
         let mut subject = self.gate.subject(tenant, "subject", &request.subject).await?;
         let (notice, _) = self.notice(subject.tenant, &request.notice, request.version)?;
         self.gate.ensure_key(&mut subject).await?;
-        let id = [&id_prefix(&notice.name)?[..], &notice.version.to_be_bytes()].concat();
-        let name = subject.record(Collection::NoticeShown, id)?;
+        let name = shown_name(subject.kid()?, &notice.name, notice.version)?;
         // No barrier at first: the record never changes, and the write is refused if it exists.
         let shown = match self.first_showing(subject.tenant, &name, &notice).await {
             Err(error) if is_conflict(&error) => {
@@ -113,12 +121,8 @@ impl RightsService {
         let mut newest: Option<NoticeShown> = None;
         for kid in kids {
             // The record of a version never changes, so one that this node has needs no barrier.
-            let id = [&id_prefix(notice)?[..], &version.to_be_bytes()].concat();
-            if let Some(shown) =
-                self.context
-                    .records()
-                    .get(&RecordName::new(Collection::NoticeShown, *kid, id))?
-            {
+
+            if let Some(shown) = self.context.records().get(&shown_name(*kid, notice, version)?)? {
                 return Ok(Some(shown.value));
             }
             let prefix = RecordName::new(Collection::NoticeShown, *kid, id_prefix(notice)?);

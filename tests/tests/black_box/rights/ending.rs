@@ -7,7 +7,10 @@ use super::Scenario;
 use super::tenant::Tenant;
 
 pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
-    vec![automated_decisions_end_with_their_purpose_unless_held(cluster).boxed_local()]
+    vec![
+        automated_decisions_end_with_their_purpose_unless_held(cluster).boxed_local(),
+        a_linked_person_keeps_the_evidence_of_a_visitors_consent(cluster).boxed_local(),
+    ]
 }
 
 async fn automated_decisions_end_with_their_purpose_unless_held(cluster: &Cluster) {
@@ -35,4 +38,36 @@ async fn automated_decisions_end_with_their_purpose_unless_held(cluster: &Cluste
 
 fn hold(subject: &str) -> String {
     format!("hold place --subject {subject} --ground legal-claims --review 2099-01-31")
+}
+
+async fn a_linked_person_keeps_the_evidence_of_a_visitors_consent(cluster: &Cluster) {
+    let tenant = Tenant::with_policy(cluster, "evidence").await;
+    let give = "--purpose marketing --notice chat --method checkbox --evidence form-7";
+    // The consent comes before the link, after it, and from the person after the visitor saw the notice.
+    for (name, early, late) in [
+        ("anna", Some("anon"), None),
+        ("bert", None, Some("anon")),
+        ("cleo", None, Some("own")),
+    ] {
+        tenant.chat(&format!("own-{name}")).await;
+        tenant
+            .run(&format!("notice shown anon-{name} --notice chat"))
+            .await;
+        let link = Some(format!("subject link anon-{name} own-{name}"));
+        let consent = |who: Option<&str>| who.map(|who| format!("consent give {who}-{name} {give}"));
+        for line in [consent(early), link, consent(late)].into_iter().flatten() {
+            tenant.run(&line).await;
+        }
+        for state in ["linked", "erased"] {
+            let export = tenant
+                .export(&format!("own-{name}"), &format!("{name}-{state}"), "")
+                .await;
+            for once in ["form-7", r#""type":"notice_shown""#] {
+                assert_eq!(export.matches(once).count(), 1, "{name}, {state}: {once}");
+            }
+            if state == "linked" {
+                tenant.run(&format!("subject erase anon-{name}")).await;
+            }
+        }
+    }
 }

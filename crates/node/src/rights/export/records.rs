@@ -8,15 +8,17 @@ use prost::Message;
 use super::stream::{Export, ExportItem};
 use crate::api_error::ApiResult;
 use crate::gate::permitted::Permitted;
-use crate::records::Opened;
+use crate::records::{Opened, Ungated};
 
 /// Number of records read per batch.
 const PAGE: usize = 64;
 
 impl Export {
     pub(super) async fn send_records(&mut self) -> ApiResult<()> {
-        self.send_all(Collection::Decision, |it| Ok(Some(Item::Decision(it.value))))
-            .await?;
+        self.send_all(Collection::Decision, |it| {
+            Ok(self.unless_copied(it)?.map(Item::Decision))
+        })
+        .await?;
         let attribute = |it: Opened<Attribute>| {
             Ok(self
                 .covers(&it.value.purpose)
@@ -27,7 +29,7 @@ impl Export {
             return Ok(());
         }
         self.send_all(Collection::NoticeShown, |it| {
-            Ok(Some(Item::NoticeShown(it.value)))
+            Ok(self.unless_copied(it)?.map(Item::NoticeShown))
         })
         .await?;
         self.send_all(Collection::Restriction, |it| {
@@ -46,6 +48,20 @@ impl Export {
             Ok(case.map(|case| Item::Case(Case { reviewer, ..case })))
         })
         .await
+    }
+
+    /// Returns a record, unless it is a visitor's and their person has a copy.
+    fn unless_copied<T: Ungated + PartialEq>(&self, record: Opened<T>) -> ApiResult<Option<T>> {
+        let owner = self.subject.kid()?;
+        let copy = match owner == record.name.owner {
+            true => None,
+            false => self
+                .rights
+                .context
+                .records()
+                .get::<T>(&RecordName { owner, ..record.name })?,
+        };
+        Ok(Some(record.value).filter(|value| copy.is_none_or(|copy| copy.value != *value)))
     }
 
     /// Sends the person's access ledger, without the readers' names.
