@@ -165,7 +165,9 @@ impl PolicyGate {
         } else {
             None
         };
-        if served.is_some() {
+        if let (Some(person), Writer::Named(..) | Writer::Stored(..)) = (served, writer) {
+            self.permit_served(&rules, (cached, person), purpose)?;
+        } else if served.is_some() {
             permit(served, Involvement::Owner)?;
         } else if !author_owns {
             permit(None, Involvement::Mentioned)?;

@@ -16,6 +16,7 @@ use crate::chat::cache::{CachedConversation, conversation_not_found};
 use crate::chat::scan::served_person;
 use crate::identity::caller::Reader;
 use crate::rights::cache::CachedStatus;
+use crate::rights::ended::has_ended;
 use crate::rights::holds::held::is_held;
 use crate::rights::permit::{Involvement, Refusal, Rules, is_permitted, is_restricted};
 
@@ -81,8 +82,32 @@ impl PolicyGate {
         }
         match self.served(cached)? {
             None => Ok(rules.permit_tenant(purpose)?),
-            served => self.permit(&rules, served, purpose, Involvement::Owner),
+            Some(person) => self.permit_served(&rules, (cached, person), purpose),
         }
+    }
+
+    /// Checks a purpose for the person whom a conversation is about. No new start of a purpose revives a conversation
+    /// that has ended, and that a hold or a pending cleanup still keeps.
+    pub(super) fn permit_served(
+        &self,
+        rules: &Rules,
+        (cached, person): (&CachedConversation, Kid),
+        purpose: &str,
+    ) -> ApiResult<()> {
+        self.permit(rules, Some(person), purpose, Involvement::Owner)?;
+        if let Some(known) = self.status(rules, person)?
+            && cached.purposes.iter().any(|listed| listed == purpose)
+            && has_ended(
+                &self.context.groups,
+                rules,
+                &known.status,
+                (&cached.id, &cached.purposes))?
+            // Once it is erased, it reads as erased.
+            && self.context.groups.is_in_use(cached.id.kid())?
+        {
+            return Err(Refusal::PurposeEnded.into());
+        }
+        Ok(())
     }
 
     /// Permits a reader to read a conversation of its tenant for a purpose. Pass the barriers first.

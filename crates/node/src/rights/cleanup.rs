@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use eunoe_core::control::KeyState;
-use eunoe_core::data::{ConversationRow, ParticipantKind, Profile};
+use eunoe_core::data::{ParticipantKind, Profile};
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_proto::erasure::ErasureReason;
 use eunoe_proto::record::{Job, Status};
@@ -16,12 +16,11 @@ use super::family::{Family, job_name, stored_kid};
 use super::holds::{held, pins};
 use super::inventory::Owner;
 use super::obsolete::Sweep;
-use super::permit;
+use super::{ended, permit};
 use crate::api_error::ApiResult;
 use crate::chat::scan::{self, Conversations, SealedMessage};
 use crate::erasure::scope::erase_unasked;
 use crate::records::{conflict, retry_conflicts};
-use crate::wire::stored_time;
 
 /// How long a call waits for its cleanup. The control group's leader completes the rest.
 const WAIT_MAX: Duration = Duration::from_secs(5);
@@ -118,7 +117,11 @@ impl RightsService {
         else {
             return Ok(true);
         };
-        let (status, groups) = (status.value, &self.context.groups);
+        let (status, groups, rules) = (
+            status.value,
+            &self.context.groups,
+            self.gate.rules(target.tenant)?,
+        );
         let mut is_clean = self.erase_retired_keys(target, &status, cleanup).await?;
         let sweep = Sweep {
             owner: (Owner::Person, target.kid),
@@ -132,7 +135,9 @@ impl RightsService {
                 |purpose: &String| permit::entry(Some(&status), purpose).is_some_and(|it| it.has_ended);
             let is_own = row.profile == Profile::Support
                 && scan::served_person(groups, &id, row.principal)? == target.kid;
-            let must_go = is_own && (target.job.remove_unheld || all_purposes_ended(&status, &row));
+            let must_go = is_own
+                && (target.job.remove_unheld
+                    || ended::has_ended(groups, &rules, &status, (&id, &row.purposes))?);
             let has_obsolete = row.purposes.iter().any(has_ended);
             if !(must_go || has_obsolete) || self.key_state(id.kid())? != Some(KeyState::Active) {
                 continue;
@@ -245,22 +250,4 @@ impl RightsService {
         let row = self.context.groups.key_state(&kid)?;
         Ok(row.map(|row| row.state))
     }
-}
-
-/// Whether every purpose of a conversation ended for its principal after it was created.
-fn all_purposes_ended(status: &Status, row: &ConversationRow) -> bool {
-    let decisions = row
-        .purposes
-        .iter()
-        .map(|purpose| permit::entry(Some(status), purpose)?.decision.as_ref());
-    let ends = decisions.map(|decision| {
-        decision
-            .filter(|it| permit::ends(it.state()))
-            .map(|it| stored_time(it.time))
-    });
-    // A newer conversation belongs to a new start of the purpose, which happened after the status was read.
-    let last_end = ends
-        .collect::<Option<Vec<_>>>()
-        .and_then(|ends| ends.into_iter().max());
-    last_end.is_some_and(|end| row.created <= end)
 }

@@ -5,12 +5,13 @@ use eunoe_core::control::{self, RightsAction, WriteRecords};
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite, Written};
 use eunoe_proto::record::{Job, PurposeStatus, Status};
 use eunoe_proto::rights::{PurposeDecision, PurposeState, Restriction, SubjectStatus};
-use eunoe_types::{Fault, Kid, TenantId};
+use eunoe_types::{Fault, Kid, TenantId, TimeMs};
 
 use super::RightsService;
 use super::permit::{self, purpose_of};
 use crate::api_error::{ApiError, ApiResult};
 use crate::records::{self, unchanged};
+use crate::wire::stored_time;
 
 /// One key of a person.
 pub(super) struct Member {
@@ -22,6 +23,8 @@ pub(super) struct Member {
     written: Option<Written>,
     /// The size of the transparency log when the family was read.
     log_size: u64,
+    /// The time at which it was read.
+    now: TimeMs,
 }
 
 /// The keys of a person, and what is to be written with their statuses.
@@ -45,6 +48,10 @@ impl Member {
     /// Records a decision. If it ends the purpose, the purpose key is retired.
     pub(super) fn decide(&mut self, decision: &PurposeDecision) {
         let purposes = &mut self.status.purposes;
+        let later = purposes
+            .iter()
+            .map(|entry| entry.ended_ms.max(entry.started_ms) + 1);
+        let now = later.fold(self.now.max(stored_time(decision.time)).0, u64::max);
         let at = purposes
             .iter()
             .position(|entry| purpose_of(entry) == decision.purpose);
@@ -61,9 +68,14 @@ impl Member {
         if entry.decision.as_ref() != Some(&decision) || !self.status.visitors.is_empty() {
             entry.log_size = self.log_size;
         }
-        if permit::ends(decision.state()) {
-            if !permit::ends(permit::state(entry)) {
-                entry.ended_log_size = self.log_size;
+        let had_ended = permit::ends(permit::state(entry));
+        if !permit::ends(decision.state()) {
+            if had_ended || (entry.decision.is_none() && decision.state() == PurposeState::Consented) {
+                entry.started_ms = now;
+            }
+        } else {
+            if !had_ended {
+                (entry.ended_log_size, entry.ended_ms) = (self.log_size, now);
             }
             entry.has_ended = true;
             let key = std::mem::take(&mut entry.key);
@@ -196,6 +208,7 @@ impl RightsService {
                 expected,
                 written,
                 log_size: 0,
+                now: stored_time(self.context.now()),
             });
         }
         if members.is_empty() {

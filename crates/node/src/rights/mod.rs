@@ -9,6 +9,7 @@ pub mod cases;
 mod cleanup;
 mod consent;
 mod deferred;
+pub(crate) mod ended;
 mod evidence;
 pub mod export;
 pub(crate) mod family;

@@ -10,6 +10,7 @@ pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
     vec![
         automated_decisions_end_with_their_purpose_unless_held(cluster).boxed_local(),
         a_linked_person_keeps_the_evidence_of_a_visitors_consent(cluster).boxed_local(),
+        a_consent_that_was_never_given_keeps_no_conversation(cluster).boxed_local(),
     ]
 }
 
@@ -70,4 +71,47 @@ async fn a_linked_person_keeps_the_evidence_of_a_visitors_consent(cluster: &Clus
             }
         }
     }
+}
+
+async fn a_consent_that_was_never_given_keeps_no_conversation(cluster: &Cluster) {
+    let tenant = Tenant::with_policy(cluster, "never-given").await;
+    let (plain, held) = (tenant.chat("anna").await, tenant.chat("bert").await);
+    let consented = tenant.marketing_chat("cleo").await;
+    tenant.run(&hold("bert")).await;
+    for (name, erased) in [("anna", 1), ("bert", 0), ("cleo", 0)] {
+        let done = tenant
+            .run(&format!("subject complete {name} --purpose support"))
+            .await;
+        assert_eq!(done["erased_conversations"], erased, "{name}");
+        tenant.consent(name).await;
+    }
+    tenant
+        .assert_texts(&format!("{plain} --purpose marketing"), &["ERASED"])
+        .await;
+    tenant
+        .assert_texts(
+            &format!("{consented} --purpose marketing"),
+            &["REDACTED", "offer"],
+        )
+        .await;
+
+    // Neither a later consent nor a new start revives what a hold keeps.
+    tenant
+        .run("subject complete bert --purpose support --resume")
+        .await;
+    for purpose in ["marketing", "support"] {
+        for call in ["conversation show", "append --from visitor --text late"] {
+            tenant
+                .assert_refused_everywhere(&format!("{call} {held} --purpose {purpose}"), "PURPOSE_ENDED")
+                .await;
+        }
+    }
+    tenant
+        .run(&format!("conversation show {held} --purpose claims"))
+        .await;
+    tenant
+        .run("conversation create --ref new --visitor bert --purpose support --purpose marketing")
+        .await;
+    tenant.append("new", "support", "again").await;
+    tenant.assert_texts("--ref new", &["again"]).await;
 }
