@@ -237,6 +237,7 @@ impl ChatService {
             participants,
             is_withheld: false,
             concealed: Vec::new(),
+            obsolete: Vec::new(),
         })
     }
 
@@ -260,7 +261,7 @@ impl ChatService {
             withheld,
             desk: DeskView::default(),
         };
-        self.add_desk(&mut view, permitted.details(), viewer)?;
+        self.add_desk(&mut view, permitted, viewer)?;
         Ok(view)
     }
 }

@@ -9,7 +9,7 @@ use eunoe_core::data::{
     StoredSection,
 };
 use eunoe_crypto::{ContentKey, EditAad, MessageAad, SecretBytes, open};
-use eunoe_types::{ConversationId, Day, Fault, MessageId, Realm, Seq, TimeMs};
+use eunoe_types::{ConversationId, Day, Fault, Kid, MessageId, Realm, Seq, TimeMs};
 
 use super::Cipher;
 use super::content::{self, Naming, PartContent, ROW_CONVERSATION, ROW_PARTICIPANT};
@@ -131,6 +131,16 @@ pub(crate) struct EncryptedView {
     pub(crate) is_withheld: bool,
     /// The participants whose references must not be served.
     pub(crate) concealed: Vec<u32>,
+    /// The purposes whose labels and fields must not be served.
+    pub(crate) obsolete: Vec<ObsoletePurpose>,
+}
+
+/// A purpose of a conversation, for which stored labels and fields must not be served.
+pub(crate) struct ObsoletePurpose {
+    /// Its index among the conversation's.
+    pub(crate) number: u8,
+    /// The purpose key of a new start, whose records are served.
+    pub(crate) current_key: Option<Kid>,
 }
 
 /// Decrypts the sections of one key set. A page looks it up once per key set.

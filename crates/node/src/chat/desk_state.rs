@@ -2,15 +2,63 @@
 
 use eunoe_core::record::{Collection, RecordName};
 use eunoe_proto::record::{Details, ReadMarker};
-use eunoe_types::{ConversationId, Seq};
+use eunoe_types::{ConversationId, Kid, Seq, limits};
 
+use super::decrypt::{EncryptedView, ObsoletePurpose};
 use super::{ChatService, ConversationView, MaybeErased};
 use crate::api_error::ApiResult;
 use crate::gate::participation::Viewer;
 use crate::gate::permitted::Permitted;
+use crate::records::{Opened, Records};
 
+/// Returns the prefix of the names of a conversation's labels and fields. Before cluster version 10, it named their
+/// only record.
 pub(crate) fn details_name(id: &ConversationId) -> RecordName {
     RecordName::new(Collection::Details, id.kid(), [])
+}
+
+/// Returns the name of the labels and fields for a purpose. Each purpose key has its own record, so that a new start
+/// overwrites nothing that a hold keeps.
+pub(crate) fn purpose_details_name(id: &ConversationId, purpose: u8, key: Option<Kid>) -> RecordName {
+    RecordName::new(
+        Collection::Details,
+        id.kid(),
+        Vec::from_iter([purpose].into_iter().chain(key.into_iter().flat_map(|key| key.0))),
+    )
+}
+
+/// Returns the records of a conversation's labels and fields, without those of obsolete purposes.
+pub(crate) fn stored_details(
+    records: Records<'_>,
+    prefix: &Permitted<RecordName>,
+    obsolete: &[ObsoletePurpose],
+) -> ApiResult<Vec<Opened<Details>>> {
+    let (mut found, mut after) = (Vec::new(), None);
+    loop {
+        let (page, last) = records.page_permitted::<Details>(prefix, after.as_ref(), limits::PAGE_MAX)?;
+        found.extend(page.into_iter().filter(|record| {
+            let purpose = obsolete
+                .iter()
+                .find(|it| record.name.id.first() == Some(&it.number));
+            purpose.is_none_or(|it| it.current_key.is_some_and(|key| record.refs.contains(key)))
+        }));
+        after = last;
+        if after.is_none() {
+            return Ok(found);
+        }
+    }
+}
+
+/// Returns the labels and fields of several records as one.
+pub(crate) fn merged(records: &[Opened<Details>]) -> Details {
+    let mut all = Details::default();
+    for record in records {
+        all.labels.extend(record.value.labels.iter().cloned());
+        all.fields.extend(record.value.fields.clone());
+    }
+    all.labels.sort_unstable();
+    all.labels.dedup();
+    all
 }
 
 pub(crate) fn marker_name(id: &ConversationId, participant: u32) -> RecordName {
@@ -22,7 +70,7 @@ impl ChatService {
     pub(super) fn add_desk(
         &self,
         view: &mut ConversationView,
-        details: Option<Permitted<RecordName>>,
+        permitted: &Permitted<EncryptedView>,
         viewer: Viewer,
     ) -> ApiResult<()> {
         let sight = self.sight(&view.id, viewer)?;
@@ -41,11 +89,15 @@ impl ChatService {
             .assignee
             .map(|number| number as usize)
             .filter(is_present);
-        if let Some(name) =
-            details.filter(|_| sight.desk.has_records && matches!(view.naming, MaybeErased::Ok(_)))
+        if let Some(name) = permitted
+            .details()
+            .filter(|_| sight.desk.has_records && matches!(view.naming, MaybeErased::Ok(_)))
         {
-            let stored = self.context.records().get_permitted::<Details>(&name)?;
-            view.desk.details = stored.map(|it| it.value).unwrap_or_default();
+            view.desk.details = merged(&stored_details(
+                self.context.records(),
+                &name,
+                &permitted.obsolete,
+            )?);
         }
         Ok(())
     }

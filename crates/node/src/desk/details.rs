@@ -1,23 +1,25 @@
-//! A conversation's labels, custom fields and read markers. They are records under the conversation's key, and
-//! a marker also under its participant's.
+//! A conversation's labels, custom fields and read markers. They are records under the conversation's key. Labels
+//! and fields are also under the key of the purpose for which they were set, and a marker under its participant's.
 
 use std::sync::Arc;
 
+use eunoe_core::VERSION_10;
 use eunoe_core::data::DeskAction;
+use eunoe_core::record::RecordName;
 use eunoe_proto::desk::UpdateConversationRequest;
 use eunoe_proto::record::{ChangeKind, Details, ReadMarker};
-use eunoe_types::Seq;
+use eunoe_types::{Kid, Seq};
 
 use super::DeskService;
 use super::changes::Target;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::cache::{CachedConversation, conversation_not_found};
-use crate::chat::desk_state::{details_name, marker_name};
+use crate::chat::desk_state::{details_name, marker_name, merged, purpose_details_name, stored_details};
 use crate::chat::{Caller, ConversationView, Reader};
 use crate::gate::permitted::Permitted;
 use crate::records::{retry_conflicts, unchanged};
 use crate::rights::holds::held::{is_held, legal_hold};
-use crate::rights::permit::Involvement;
+use crate::rights::permit::{Involvement, Rules};
 use crate::wire::{bounded, required};
 
 /// Maximum labels, and maximum fields.
@@ -80,32 +82,66 @@ impl DeskService {
         change: &UpdateConversationRequest,
     ) -> ApiResult<Arc<CachedConversation>> {
         let cached = self.changeable(target, &Reader::Tenant, false).await?;
-        let read = self
-            .context
-            .records()
-            .get_permitted::<Details>(&Permitted::for_write(details_name(&cached.id)))?;
-        if change.only_if_unset && read.is_some() {
+        let (records, prefix) = (
+            self.context.records(),
+            Permitted::for_write(details_name(&cached.id)),
+        );
+        if change.only_if_unset && !records.rows(&prefix, None, 1)?.is_empty() {
             return Ok(cached);
         }
-        let expected = unchanged(read.as_ref());
-        let old = read.map(|it| it.value).unwrap_or_default();
-        let details = updated(old.clone(), change)?;
-        if loses_any(&old, &details) && is_held(&self.context.groups, cached.tenant(), &cached.id)? {
+        let rules = self.gate.rules(cached.tenant())?;
+        let stored = stored_details(records, &prefix, &self.gate.obsolete_purposes(&rules, &cached)?)?;
+        let old = merged(&stored);
+        let new = updated(old.clone(), change)?;
+        if loses_any(&old, &new) && is_held(&self.context.groups, cached.tenant(), &cached.id)? {
             return Err(legal_hold(
                 "a legal hold keeps the conversation's labels and fields; only new ones can be added",
             ));
         }
-        let keys = [cached.tenant(), cached.principal];
-        let write = self
-            .context
-            .records()
-            .put(details_name(&cached.id), &keys, expected, &details)?;
+        let (name, keys) = self.details_record(&rules, &cached, target.2).await?;
+        let own = stored.iter().find(|it| it.name == name);
+        let details = updated(own.map(|it| it.value.clone()).unwrap_or_default(), change)?;
+        let mut writes = vec![records.put(name.clone(), &keys, unchanged(own), &details)?];
+        // What the change removes or overwrites also leaves the records of other purposes.
+        for other in stored
+            .iter()
+            .filter(|it| it.name != name && loses_any(&it.value, &new))
+        {
+            let mut kept = other.value.clone();
+            kept.labels.retain(|label| new.labels.contains(label));
+            kept.fields.retain(|name, value| {
+                !change.fields.contains_key(name) || new.fields.get(name) == Some(value)
+            });
+            let keys = Vec::from_iter(other.refs.as_slice().iter().map(|key| key.kid));
+            writes.push(records.put(other.name.clone(), &keys, unchanged(Some(other)), &kept)?);
+        }
         self.ledger
             .note_conversation_change(target.0, caller, ChangeKind::Conversation, &cached)
             .await?;
-        self.apply_action(&cached.id, DeskAction::Write(vec![write]))
-            .await?;
+        self.apply_action(&cached.id, DeskAction::Write(writes)).await?;
         Ok(cached)
+    }
+
+    /// Returns the name and the keys of the record that gets new labels and fields for a purpose.
+    async fn details_record(
+        &self,
+        rules: &Rules,
+        cached: &CachedConversation,
+        purpose: &str,
+    ) -> ApiResult<(RecordName, Vec<Kid>)> {
+        let mut keys = vec![cached.tenant(), cached.principal];
+        if !self.context.records().supports(VERSION_10).await? {
+            return Ok((details_name(&cached.id), keys));
+        }
+        let key = self
+            .gate
+            .served(cached)?
+            .map_or(Ok(None), |person| self.gate.purpose_key(rules, person, purpose))?;
+        keys.extend(key);
+        Ok((
+            purpose_details_name(&cached.id, cached.purpose(purpose)?, key),
+            keys,
+        ))
     }
 
     /// Advances a participant's read marker to a message as the caller numbers it, or with 0 to the newest.

@@ -11,7 +11,7 @@ use super::permitted_read::{Content, PermittedRead, ReadFor};
 use crate::api_error::ApiResult;
 use crate::chat::attachment::send::StoredAttachment;
 use crate::chat::cache::CachedConversation;
-use crate::chat::decrypt::{EncryptedPage, EncryptedView, SectionKind};
+use crate::chat::decrypt::{EncryptedPage, EncryptedView, ObsoletePurpose, SectionKind};
 use crate::chat::desk_state::details_name;
 use crate::rights::permit::{self, Involvement, Refusal, Rules, is_permitted};
 
@@ -23,7 +23,7 @@ impl Permitted<EncryptedView> {
         Self(view)
     }
 
-    /// Returns the name of the conversation's labels and fields. They are served only with its title.
+    /// Returns the prefix of the conversation's labels and fields. They are served only with its title.
     pub(crate) fn details(&self) -> Option<Permitted<RecordName>> {
         (!self.is_withheld).then(|| Permitted(details_name(&self.id)))
     }
@@ -68,7 +68,36 @@ impl PolicyGate {
         }
         // The rules may have changed since the read was permitted.
         view.is_withheld = !is_permitted(self.check_purpose(cached, read.purpose))?;
+        view.obsolete = self.obsolete_purposes(&rules, cached)?;
         Ok(Permitted(view))
+    }
+
+    /// Returns the purposes of a conversation that the policy no longer has, or that are blocked or have ended once
+    /// for its person.
+    pub(crate) fn obsolete_purposes(
+        &self,
+        rules: &Rules,
+        cached: &CachedConversation,
+    ) -> ApiResult<Vec<ObsoletePurpose>> {
+        let known = self
+            .served(cached)?
+            .map_or(Ok(None), |kid| self.status(rules, kid))?;
+        let obsolete = (0..).zip(&cached.purposes).filter_map(|(number, name)| {
+            let entry = permit::entry(known.as_ref().map(|it| &it.status), name);
+            if rules.removed_purpose(name).is_some()
+                || entry.is_some_and(|it| permit::blocks(permit::state(it)))
+            {
+                return Some(ObsoletePurpose {
+                    number,
+                    current_key: None,
+                });
+            }
+            entry.filter(|it| it.has_ended).map(|it| ObsoletePurpose {
+                number,
+                current_key: permit::current_key(it),
+            })
+        });
+        Ok(obsolete.collect())
     }
 
     /// Permits a participant's reference, unless it must not be served.

@@ -126,6 +126,7 @@ impl RightsService {
         let sweep = Sweep {
             owner: (Owner::Person, target.kid),
             status: &status,
+            purposes: &[],
             all_attributes: target.job.remove_unheld,
         };
         is_clean &= self.delete_obsolete(sweep, cleanup).await?;
@@ -149,6 +150,14 @@ impl RightsService {
                 cleanup.erased_conversations += u64::from(erasure.is_some());
                 is_clean &= erasure.is_some();
             } else {
+                if is_own {
+                    let own = Sweep {
+                        owner: (Owner::Conversation, id.kid()),
+                        purposes: &row.purposes,
+                        ..sweep
+                    };
+                    is_clean &= self.delete_obsolete(own, cleanup).await?;
+                }
                 let has_ended: Vec<bool> = row.purposes.iter().map(has_ended).collect();
                 cleanup.redacted_messages += self.redact_unkeyed(target.kid, &id, is_own, &has_ended).await?;
             }

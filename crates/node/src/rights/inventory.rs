@@ -33,6 +33,8 @@ pub(crate) enum NamedBy {
     IdPrefix,
     /// Its id is the name.
     Id,
+    /// Its id starts with the purpose's index among those of its conversation.
+    Index,
     /// Its content is an automated decision.
     Decision,
 }
@@ -80,7 +82,7 @@ pub(crate) fn lifecycle(collection: Collection) -> Lifecycle {
         C::AutomatedDecision => (Owner::Person, Declared(NamedBy::Decision), End::WithOwner),
         C::Unused => (Owner::Person, Operation, End::WhenDone),
         C::Journal => (Owner::Conversation, Enforcement, End::WithOwner),
-        C::Details => (Owner::Conversation, Operation, End::WithOwner),
+        C::Details => (Owner::Conversation, Declared(NamedBy::Index), End::WithOwner),
         C::ReadMarker => (Owner::Conversation, Operation, End::WithOwner),
         C::HoldText => (Owner::Target, Enforcement, End::WhenDone),
         C::ReaderProfile => (Owner::Target, Evidence, End::Retention),

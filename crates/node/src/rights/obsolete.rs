@@ -18,6 +18,8 @@ pub(super) struct Sweep<'a> {
     pub(super) owner: (Owner, Kid),
     /// The person's status.
     pub(super) status: &'a Status,
+    /// The purposes of the conversation.
+    pub(super) purposes: &'a [String],
     /// Whether all attributes go, ahead of a deferred erasure.
     pub(super) all_attributes: bool,
 }
@@ -76,6 +78,13 @@ impl RightsService {
                 .unwrap_or_default()
                 .to_vec(),
             NamedBy::Id => name.id.clone(),
+            NamedBy::Index => name
+                .id
+                .first()
+                .and_then(|at| sweep.purposes.get(usize::from(*at)))
+                .cloned()
+                .unwrap_or_default()
+                .into_bytes(),
             NamedBy::Decision => {
                 let stored = self
                     .context

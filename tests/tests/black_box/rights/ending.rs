@@ -2,6 +2,7 @@
 
 use eunoe_tests::cluster::Cluster;
 use futures::FutureExt as _;
+use serde_json::json;
 
 use super::Scenario;
 use super::tenant::Tenant;
@@ -11,6 +12,7 @@ pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
         automated_decisions_end_with_their_purpose_unless_held(cluster).boxed_local(),
         a_linked_person_keeps_the_evidence_of_a_visitors_consent(cluster).boxed_local(),
         a_consent_that_was_never_given_keeps_no_conversation(cluster).boxed_local(),
+        labels_and_fields_end_with_their_purpose(cluster).boxed_local(),
     ]
 }
 
@@ -114,4 +116,66 @@ async fn a_consent_that_was_never_given_keeps_no_conversation(cluster: &Cluster)
         .await;
     tenant.append("new", "support", "again").await;
     tenant.assert_texts("--ref new", &["again"]).await;
+}
+
+async fn labels_and_fields_end_with_their_purpose(cluster: &Cluster) {
+    let tenant = Tenant::with_policy(cluster, "labelled").await;
+    let details = async |name: &str| {
+        let shown = tenant.run(&format!("conversation show --ref {name}")).await;
+        (shown["labels"].clone(), shown["fields"].clone())
+    };
+    for name in ["anna", "bert"] {
+        tenant.marketing_chat(name).await;
+        let update = format!("conversation update --ref {name}");
+        tenant
+            .run(&format!(
+                "{update} --label bike --label new --field order=7 --field size=M"
+            ))
+            .await;
+        tenant
+            .run(&format!(
+                "{update} --purpose marketing --label lead --label bike --unlabel new --field size=L"
+            ))
+            .await;
+        assert_eq!(
+            details(name).await,
+            (json!(["bike", "lead"]), json!({"order": "7", "size": "L"}))
+        );
+    }
+    tenant.run(&hold("bert")).await;
+    for name in ["anna", "bert"] {
+        tenant
+            .run(&format!("consent withdraw {name} --purpose marketing"))
+            .await;
+        assert_eq!(
+            details(name).await,
+            (json!(["bike"]), json!({"order": "7"})),
+            "{name}"
+        );
+        tenant.consent(name).await;
+        tenant
+            .run(&format!(
+                "conversation update --ref {name} --purpose marketing --label back"
+            ))
+            .await;
+        assert_eq!(
+            details(name).await,
+            (json!(["back", "bike"]), json!({"order": "7"})),
+            "{name}"
+        );
+    }
+
+    // A purpose without a purpose key.
+    tenant
+        .run("conversation create --ref cleo --visitor cleo --purpose support --purpose fraud")
+        .await;
+    tenant.run("conversation update --ref cleo --label bike").await;
+    tenant
+        .run("conversation update --ref cleo --purpose fraud --label suspect")
+        .await;
+    tenant.run("subject object cleo --purpose fraud").await;
+    assert_eq!(details("cleo").await.0, json!(["bike"]));
+    assert!(tenant.export("cleo", "objected", "").await.contains("suspect"));
+    tenant.run("subject complete cleo --purpose fraud").await;
+    assert!(!tenant.export("cleo", "completed", "").await.contains("suspect"));
 }
