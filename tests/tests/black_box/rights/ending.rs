@@ -5,6 +5,7 @@ use futures::FutureExt as _;
 use serde_json::json;
 
 use super::Scenario;
+use super::scenario::string;
 use super::tenant::Tenant;
 
 pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
@@ -13,6 +14,7 @@ pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
         a_linked_person_keeps_the_evidence_of_a_visitors_consent(cluster).boxed_local(),
         a_consent_that_was_never_given_keeps_no_conversation(cluster).boxed_local(),
         labels_and_fields_end_with_their_purpose(cluster).boxed_local(),
+        a_reviewers_name_ends_with_their_erasure(cluster).boxed_local(),
     ]
 }
 
@@ -178,4 +180,32 @@ async fn labels_and_fields_end_with_their_purpose(cluster: &Cluster) {
     assert!(tenant.export("cleo", "objected", "").await.contains("suspect"));
     tenant.run("subject complete cleo --purpose fraud").await;
     assert!(!tenant.export("cleo", "completed", "").await.contains("suspect"));
+}
+
+async fn a_reviewers_name_ends_with_their_erasure(cluster: &Cluster) {
+    let tenant = Tenant::with_policy(cluster, "reviewer").await;
+    for (name, reviewer) in [("anna", "dora"), ("bert", "emil")] {
+        tenant.chat(name).await;
+        let case = string(&tenant.run(&format!("subject review {name}")).await, "case");
+        let token = tenant.token("dpo", reviewer).await;
+        assert_eq!(
+            tenant
+                .run(&format!("case close {case} --outcome fulfilled {token}"))
+                .await["reviewer"],
+            reviewer
+        );
+    }
+    tenant.run("subject erase dora").await;
+    let closed = json!(tenant.lines("case list --closed").await).to_string();
+    assert!(
+        closed.contains("anna") && !closed.contains("dora") && closed.contains("emil"),
+        "{closed}"
+    );
+    assert!(!tenant.export("bert", "reviewed", "").await.contains("emil"));
+    tenant.run("subject erase bert").await;
+    assert!(
+        !json!(tenant.lines("case list --closed").await)
+            .to_string()
+            .contains("emil")
+    );
 }

@@ -20,7 +20,7 @@ const CONVERSATIONS_MAX: usize = 64;
 impl AccessLedger {
     /// Returns the key of a person who reads. Staff get a key and a stored reference on their first read, so
     /// that the ledger can name them even if they take part in no conversation.
-    pub(super) async fn reader_key(&self, tenant: &Tenant, role: Role, name: &str) -> ApiResult<Option<Kid>> {
+    pub(crate) async fn reader_key(&self, tenant: &Tenant, role: Role, name: &str) -> ApiResult<Option<Kid>> {
         let known = self.gate.find_subject(tenant, name)?;
         if role == Role::Subject || known.is_some_and(|kid| self.buffer.named.get(&kid).is_some()) {
             return Ok(known);

@@ -202,8 +202,8 @@ impl RightsService {
             // Texts were erased with the person, and new ones are not stored.
             (case.ground, case.reviewer) = Default::default();
         }
-        self.store_closed((tenant_id, tenant), &stored, self.case_writes(&stored)?)
-            .await?;
+        let writes = Box::pin(self.closing_writes(tenant_id, &mut stored)).await?;
+        self.store_closed((tenant_id, tenant), &stored, writes).await?;
         Ok(stored.case)
     }
 

@@ -1,9 +1,10 @@
 //! Reads and writes the records of a case.
 
+use eunoe_core::VERSION_10;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_proto::record::CaseFacts;
 use eunoe_proto::rights::Case;
-use eunoe_types::{CaseId, Kid};
+use eunoe_types::{CaseId, Kid, Role, TenantId};
 
 use super::deadline::{deadline_name, end_of_months};
 use crate::api_error::{ApiError, ApiResult};
@@ -38,6 +39,11 @@ fn split(mut case: Case) -> (Case, Case) {
     (case, text)
 }
 
+/// Returns the name of the record that names a case's reviewer. It is also encrypted under the reviewer's key.
+pub(super) fn reviewer_name(subject: Kid, id: [u8; 16]) -> RecordName {
+    RecordName::new(Collection::CaseText, subject, [&id[..], b"r"].concat())
+}
+
 impl StoredCase {
     fn listed_as(&self) -> Option<RecordName> {
         let is_open = self.case.close_time.is_none();
@@ -61,12 +67,13 @@ impl RightsService {
             .records()
             .get::<Case>(&RecordName::new(Collection::CaseText, subject, id))?;
         let text = text.map(|text| text.value).unwrap_or_default();
+        let reviewer = self.context.records().get::<Case>(&reviewer_name(subject, id))?;
         let case = Case {
             subject: text.subject,
             note: text.note,
             extension_reason: text.extension_reason,
             ground: text.ground,
-            reviewer: text.reviewer,
+            reviewer: reviewer.map_or(text.reviewer, |it| it.value.reviewer),
             ..facts.value.case.unwrap_or_default()
         };
         let mut stored = StoredCase {
@@ -130,6 +137,42 @@ impl RightsService {
         Ok(writes)
     }
 
+    /// Like [`case_writes`](Self::case_writes), for a case that is being closed.
+    pub(super) async fn closing_writes(
+        &self,
+        tenant: &TenantId,
+        stored: &mut StoredCase,
+    ) -> ApiResult<Vec<RecordWrite>> {
+        let records = self.context.records();
+        if stored.case.reviewer.is_empty() || !records.supports(VERSION_10).await? {
+            return self.case_writes(stored);
+        }
+        let text = Case {
+            reviewer: std::mem::take(&mut stored.case.reviewer),
+            ..Case::default()
+        };
+        let reviewer = self
+            .ledger
+            .reader_key(
+                &*self.context.known_tenant(tenant).await?,
+                Role::Dpo,
+                &text.reviewer,
+            )
+            .await?;
+        let (mut writes, keys) = (
+            self.case_writes(stored)?,
+            Vec::from_iter([stored.tenant].into_iter().chain(reviewer)),
+        );
+        writes.push(records.put(
+            reviewer_name(stored.subject, stored.id),
+            &keys,
+            Expected::Any,
+            &text,
+        )?);
+        stored.case.reviewer = text.reviewer;
+        Ok(writes)
+    }
+
     /// Completes a new case, adds the writes that store it to `writes`, and returns it.
     pub(in crate::rights) fn new_case(
         &self,
@@ -162,11 +205,10 @@ impl RightsService {
         })
     }
 
-    /// Returns the case whose id is that of another record.
+    /// Returns the case whose id is that of another record. There is none for the record of a reviewer.
     pub(in crate::rights) fn case_with_id(&self, tenant: Kid, id: &[u8]) -> ApiResult<Option<Case>> {
-        Ok(self
-            .read_case(tenant, stored_kid(id)?.0)?
-            .map(|stored| stored.case))
+        let stored = id.try_into().map_or(Ok(None), |id| self.read_case(tenant, id))?;
+        Ok(stored.map(|stored| stored.case))
     }
 
     /// Returns the writes that record in an open case that a call takes effect now. There are none if `id` is
