@@ -1,6 +1,6 @@
 //! Formats a policy as JSON, and as TOML that can be applied again.
 
-use eunoe_cli_common::json::{insert_time, object, short, spelling, time_text};
+use eunoe_cli_common::json::{insert_text, insert_time, object, short, spelling, time_text};
 use eunoe_cli_common::output::{json_line, printable};
 use eunoe_client::types::{
     Controller, GetProcessingPolicyResponse, Notice, ProcessingPolicy, Purpose, Recipient, ReferenceRule,
@@ -95,6 +95,7 @@ pub fn summary_json(policy: &ProcessingPolicy) -> Map<String, Value> {
         ("notices", object(notices).into()),
     ]);
     insert_time(&mut json, "put_at_ms", policy.put_time.as_ref());
+    insert_text(&mut json, "keep_consents_reason", &policy.keep_consents_reason);
     json
 }
 
@@ -109,6 +110,9 @@ pub fn summary_text(policy: &ProcessingPolicy) -> String {
     );
     for notice in &policy.notices {
         line.push_str(&format!("  notice {} version {}", notice.name, notice.version));
+    }
+    if !policy.keep_consents_reason.is_empty() {
+        line.push_str(&format!("  consents kept: {}", policy.keep_consents_reason));
     }
     printable(&line)
 }
@@ -137,6 +141,7 @@ pub fn stored_json(stored: &GetProcessingPolicyResponse) -> Map<String, Value> {
         );
     }
     insert_time(&mut json, "put_at_ms", policy.put_time.as_ref());
+    insert_text(&mut json, "keep_consents_reason", &policy.keep_consents_reason);
     insert_time(
         &mut json,
         "unconfirmed_since_ms",

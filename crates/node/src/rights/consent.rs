@@ -35,6 +35,16 @@ fn not_based_on_consent() -> ApiError {
     }
 }
 
+fn not_shown() -> ApiError {
+    ApiError {
+        field: Some("notice".into()),
+        ..ApiError::precondition(
+            "NOTICE_NOT_SHOWN",
+            "the person was not shown a notice that covers the purpose as it is now",
+        )
+    }
+}
+
 /// Fails if a purpose may not start again, because too many of its earlier keys are held.
 pub(super) fn check_retired_keys(family: &Family, purpose: &str) -> ApiResult<()> {
     let mut entries = family.members.iter().filter_map(|member| member.entry(purpose));
@@ -87,13 +97,6 @@ impl RightsService {
         if !is_based_on_consent(&self.gate.declared(subject.tenant, &request.purpose)?) {
             return Err(not_based_on_consent());
         }
-        let not_shown = || ApiError {
-            field: Some("notice".into()),
-            ..ApiError::precondition(
-                "NOTICE_NOT_SHOWN",
-                "the person was not shown a notice that covers the purpose",
-            )
-        };
         subject.kid().map_err(|_| not_shown())?;
         let mut family = self.family(subject.tenant, &subject.kids)?;
         let shown = self
@@ -112,14 +115,20 @@ impl RightsService {
             evidence: request.evidence.clone(),
             ..PurposeDecision::default()
         };
+        let rules = self.gate.rules(subject.tenant)?;
+        let is_paused = |decision: &PurposeDecision| permit::is_paused(&rules.settings, decision);
+        if is_paused(&decision) {
+            return Err(not_shown());
+        }
         let is_retry = |known: &PurposeDecision| {
-            (known.state, &known.notice, known.notice_version, known.method)
-                == (
-                    decision.state,
-                    &decision.notice,
-                    decision.notice_version,
-                    decision.method,
-                )
+            !family.decisions(&request.purpose).any(is_paused)
+                && (known.state, &known.notice, known.notice_version, known.method)
+                    == (
+                        decision.state,
+                        &decision.notice,
+                        decision.notice_version,
+                        decision.method,
+                    )
         };
         if let Some(known) = family.decision(&request.purpose).filter(is_retry) {
             return Ok(known);

@@ -351,12 +351,17 @@ impl RightsService {
             backed_up: export
                 .is_some_and(|export| written.is_none_or(|written| written.epoch < export.epoch)),
         };
+        let rules = self.gate.rules(tenant)?;
+        for decision in &mut report.decisions {
+            decision.paused = permit::is_paused(&rules.settings, decision);
+        }
         if report.linked {
             // A visitor learns what binds it, and nothing else of the person.
             for decision in &mut report.decisions {
                 *decision = PurposeDecision {
                     purpose: std::mem::take(&mut decision.purpose),
                     state: decision.state,
+                    paused: decision.paused,
                     ..PurposeDecision::default()
                 };
             }

@@ -1,6 +1,6 @@
 //! Links an anonymous visitor to a known person.
 
-use eunoe_proto::record::ChangeKind;
+use eunoe_proto::record::{ChangeKind, Settings};
 use eunoe_proto::rights::{
     LinkSubjectRequest, LinkSubjectResponse, PurposeDecision, PurposeState, SubjectStatus,
 };
@@ -17,7 +17,11 @@ use crate::identity::caller::Caller;
 use crate::records::retry_conflicts;
 
 /// Gives all members the strictest of their decisions, restrictions and reviews.
-fn merge(family: &mut Family, now: Option<Timestamp>) {
+fn merge(family: &mut Family, settings: &Settings, now: Option<Timestamp>) {
+    // A valid consent replaces a paused one.
+    let rank = |decision: &PurposeDecision| {
+        strictness(decision).map(|it| (it, !permit::is_paused(settings, decision)))
+    };
     let entries = family.members.iter().flat_map(|member| &member.status.purposes);
     let decisions: Vec<PurposeDecision> = entries.filter_map(|entry| entry.decision.clone()).collect();
     let restriction = family.members.iter().find_map(|member| member.status.restriction);
@@ -27,8 +31,8 @@ fn merge(family: &mut Family, now: Option<Timestamp>) {
         for decision in &decisions {
             let own = member.entry(&decision.purpose);
             let is_completed = own.map(permit::state) == Some(PurposeState::Completed);
-            let own = own.and_then(|entry| entry.decision.as_ref()).and_then(strictness);
-            if strictness(decision) > own && (!is_completed || permit::blocks(decision.state())) {
+            let own = own.and_then(|entry| entry.decision.as_ref()).and_then(rank);
+            if rank(decision) > own && (!is_completed || permit::blocks(decision.state())) {
                 // The cleanup erases conversations from before this time.
                 let time = if permit::ends(decision.state()) {
                     now
@@ -125,7 +129,11 @@ impl RightsService {
         }
         self.list_visitors(&mut family)?;
         let made = decisions_of(&family, &visitor.kids);
-        merge(&mut family, self.context.now());
+        merge(
+            &mut family,
+            &self.gate.rules(person.tenant)?.settings,
+            self.context.now(),
+        );
         Box::pin(self.share_evidence(tenant, &family, &made)).await?;
         self.ledger
             .note_status_change(&person, caller, ChangeKind::Status, "", family.kids())

@@ -3,7 +3,7 @@
 
 use eunoe_proto::policy::{LegalBasis, Purpose};
 use eunoe_proto::record::{PurposeStatus, Settings, Status};
-use eunoe_proto::rights::PurposeState;
+use eunoe_proto::rights::{PurposeDecision, PurposeState};
 use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{KeyRefs, Kid, TimeMs};
 
@@ -133,7 +133,8 @@ impl Rules {
         if purpose.is_none() && self.settings.policy.is_some() {
             return Err(Refusal::PurposeUndeclared);
         }
-        let state = entry(status, name).map(state);
+        let decision = entry(status, name).and_then(|entry| entry.decision.as_ref());
+        let state = decision.map(PurposeDecision::state);
         if sabotage::is(Sabotage::IgnoredWithdrawal) && state == Some(PurposeState::Withdrawn) {
             return Ok(());
         }
@@ -141,7 +142,10 @@ impl Rules {
             return Err(Refusal::PurposeEnded);
         }
         let needs_consent = involvement == Involvement::Owner && purpose.is_some_and(is_based_on_consent);
-        match needs_consent && state != Some(PurposeState::Consented) {
+        match needs_consent
+            && (state != Some(PurposeState::Consented)
+                || decision.is_some_and(|it| is_paused(&self.settings, it)))
+        {
             true => Err(Refusal::ConsentRequired),
             false => Ok(()),
         }
@@ -156,6 +160,18 @@ impl Rules {
 /// Whether a purpose's legal basis is consent.
 pub(crate) fn is_based_on_consent(purpose: &Purpose) -> bool {
     purpose.basis() == LegalBasis::Consent
+}
+
+/// Whether a decision is a consent to a notice that is older than a change of its purpose.
+pub(crate) fn is_paused(settings: &Settings, decision: &PurposeDecision) -> bool {
+    let floors = settings
+        .consent_floors
+        .iter()
+        .filter(|floor| floor.purpose == decision.purpose);
+    decision.state() == PurposeState::Consented
+        && floors
+            .flat_map(|floor| &floor.notices)
+            .any(|it| it.name == decision.notice && it.version > decision.notice_version)
 }
 
 /// Whether a person is restricted, on request or because their erasure is deferred.
@@ -220,7 +236,7 @@ pub(crate) fn blocks(state: PurposeState) -> bool {
 #[cfg(test)]
 mod tests {
     use eunoe_proto::policy::ProcessingPolicy;
-    use eunoe_proto::rights::{PurposeDecision, Restriction};
+    use eunoe_proto::rights::Restriction;
     use eunoe_types::{KeyKind, KeyRef};
 
     use super::Involvement::{Mentioned, Owner};

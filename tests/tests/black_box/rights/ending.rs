@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::Scenario;
 use super::scenario::string;
-use super::tenant::Tenant;
+use super::tenant::{POLICY, Tenant};
 
 pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
     vec![
@@ -15,6 +15,7 @@ pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
         a_consent_that_was_never_given_keeps_no_conversation(cluster).boxed_local(),
         labels_and_fields_end_with_their_purpose(cluster).boxed_local(),
         a_reviewers_name_ends_with_their_erasure(cluster).boxed_local(),
+        a_wider_purpose_pauses_its_consents(cluster).boxed_local(),
     ]
 }
 
@@ -208,4 +209,54 @@ async fn a_reviewers_name_ends_with_their_erasure(cluster: &Cluster) {
             .to_string()
             .contains("emil")
     );
+}
+
+async fn a_wider_purpose_pauses_its_consents(cluster: &Cluster) {
+    let tenant = Tenant::new(cluster, "paused");
+    let apply = async |offers: &str, options: &str| {
+        let file = tenant.write("policy.toml", &POLICY.replace("\"Seasonal offers\"", offers));
+        tenant.run(&format!("policy apply {file} {options}")).await["paused_consents"].clone()
+    };
+    let read = |name: &str| format!("--ref {name} --purpose marketing");
+    assert_eq!(apply("\"Ofers\"", "").await, 0);
+    for name in ["anna", "bert", "anon"] {
+        tenant.marketing_chat(name).await;
+    }
+    tenant.run("subject link anon anna").await;
+    assert_eq!(apply("\"Offers\"", "--keep-consents spelling").await, 0);
+    assert_eq!(
+        tenant.run("policy show").await["keep_consents_reason"],
+        "spelling"
+    );
+    assert_eq!(apply("\"Our offers\"", "").await, 2);
+    tenant
+        .assert_refused(&format!("read {}", read("anna")), "CONSENT_REQUIRED")
+        .await;
+    assert_eq!(apply("\"Our offers\"", "--keep-consents wording").await, 0);
+    tenant.assert_texts(&read("anna"), &["help", "offer"]).await;
+
+    assert_eq!(apply("\"Our offers\"\nrecipients = [\"workshop\"]", "").await, 2);
+    for name in ["anna", "bert", "anon"] {
+        tenant
+            .assert_refused_everywhere(&format!("read {}", read(name)), "CONSENT_REQUIRED")
+            .await;
+    }
+    assert_eq!(
+        tenant.run("consent list anna").await["decisions"][0]["paused"],
+        true
+    );
+    tenant
+        .assert_refused(
+            "consent give anna --purpose marketing --notice chat --method checkbox",
+            "NOTICE_NOT_SHOWN",
+        )
+        .await;
+    tenant.consent("anna").await;
+    tenant.consent("guest").await;
+    tenant.run("subject link guest bert").await;
+    // Dropping a recipient narrows the purpose.
+    assert_eq!(apply("\"Our offers\"", "").await, 0);
+    for name in ["anna", "bert", "anon"] {
+        tenant.assert_texts(&read(name), &["help", "offer"]).await;
+    }
 }

@@ -31,6 +31,7 @@ pub(super) fn decision_json(decision: &PurposeDecision) -> Map<String, Value> {
     insert_text(&mut json, "method", method(decision));
     insert_text(&mut json, "evidence", &decision.evidence);
     insert_text(&mut json, "case", &decision.case_id);
+    json.extend(decision.paused.then(|| ("paused".to_owned(), true.into())));
     json
 }
 
@@ -42,6 +43,9 @@ pub(super) fn decision_text(decision: &PurposeDecision) -> String {
         let (notice, version) = (&decision.notice, decision.notice_version);
         let method = spelling(method(decision));
         line.push_str(&format!("  by {method}, notice {notice} version {version}"));
+    }
+    if decision.paused {
+        line.push_str("  paused: the purpose has changed since");
     }
     if !decision.case_id.is_empty() {
         line.push_str(&format!("  case {}", decision.case_id));

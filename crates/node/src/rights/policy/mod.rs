@@ -1,6 +1,7 @@
 //! A tenant's processing policy and related settings.
 
 mod facts;
+mod floors;
 mod former;
 mod replay;
 mod restore;

@@ -1,7 +1,7 @@
 //! Stores and returns the versions of a tenant's policy, and its reference rule.
 
-use eunoe_core::control;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
+use eunoe_core::{VERSION_10, control};
 use eunoe_proto::policy::{
     GetProcessingPolicyRequest, GetProcessingPolicyResponse, Notice, ProcessingPolicy, Purpose,
     PutProcessingPolicyRequest, PutProcessingPolicyResponse, PutReferenceRuleRequest,
@@ -10,15 +10,19 @@ use eunoe_proto::policy::{
 use eunoe_proto::record::Settings;
 use eunoe_types::{ErrorCode, Kid, TenantId};
 
-use super::former;
 use super::validate::validate;
+use super::{floors, former};
 use crate::api_error::{ApiError, ApiResult};
 use crate::records::{retry_conflicts, unchanged};
 use crate::rights::RightsService;
-use crate::wire::timestamp;
+use crate::rights::permit::is_paused;
+use crate::rights::scan::TenantRecords;
+use crate::wire::{bounded, timestamp};
 
 /// Maximum versions of a policy.
 const VERSIONS_MAX: u32 = 1_000;
+/// Maximum bytes of the reason for keeping consents.
+const REASON_BYTES_MAX: usize = 1_024;
 
 fn version_name(tenant: Kid, version: u32) -> RecordName {
     RecordName::new(Collection::Policy, tenant, version.to_be_bytes())
@@ -43,7 +47,7 @@ fn substance<'a>(
     (notice, purposes, recipients)
 }
 
-/// Makes `new` the policy of `settings`, and numbers its notices. Its own version and time stay the previous
+/// Makes `new` the policy of `settings`, and numbers its notices. Its own version, time and reason stay the previous
 /// ones.
 fn replace(settings: &mut Settings, mut new: ProcessingPolicy) -> ApiResult<()> {
     let old = settings.policy.take().unwrap_or_default();
@@ -87,7 +91,8 @@ fn replace(settings: &mut Settings, mut new: ProcessingPolicy) -> ApiResult<()> 
     settings
         .removed_notices
         .retain(|it| new.notices.iter().all(|kept| kept.name != it.name));
-    (new.version, new.put_time) = (old.version, old.put_time);
+    (new.version, new.put_time, new.keep_consents_reason) =
+        (old.version, old.put_time, old.keep_consents_reason);
     settings.policy = Some(new);
     Ok(())
 }
@@ -103,6 +108,17 @@ impl RightsService {
             .policy
             .ok_or_else(|| ApiError::invalid("policy", "must be set"))?;
         validate(&policy).map_err(|error| error.within("policy"))?;
+        let reason = request.keep_consents_reason.trim();
+        bounded(
+            "keep_consents_reason",
+            reason,
+            (!request.keep_consents_reason.is_empty()).into(),
+            REASON_BYTES_MAX,
+        )?;
+        reason.clone_into(&mut policy.keep_consents_reason);
+        if !reason.is_empty() {
+            self.context.records().require(VERSION_10).await?;
+        }
         policy
             .recipients
             .iter_mut()
@@ -138,6 +154,13 @@ impl RightsService {
             let log_size = self.context.groups.control().with_view(control::event_count)??;
             former::remember(&mut settings, old, log_size);
         }
+        if new.keep_consents_reason.is_empty() {
+            if self.context.records().supports(VERSION_10).await? {
+                floors::raise(&mut settings, &before);
+            }
+        } else if settings == before {
+            floors::undo(&mut settings);
+        }
         let (changed, mut writes) = (settings != before, Vec::new());
         if let (true, Some(policy)) = (changed, &mut settings.policy) {
             if after.is_some_and(|after| after != policy.version) {
@@ -155,6 +178,7 @@ impl RightsService {
                 ));
             }
             (policy.version, policy.put_time) = (policy.version + 1, self.context.now());
+            policy.keep_consents_reason.clone_from(&new.keep_consents_reason);
             let name = version_name(tenant, policy.version);
             writes.push(
                 self.context
@@ -164,11 +188,36 @@ impl RightsService {
             writes.push(self.settings_write(tenant, expected, &settings)?);
         }
         self.bind(tenant, writes).await?;
+        let paused_consents = self
+            .count_paused(tenant, &before, &settings)
+            .await
+            .map_err(ApiError::after_the_effect)?;
         Ok(PutProcessingPolicyResponse {
             policy: settings.policy,
             changed,
-            paused_consents: 0,
+            paused_consents,
         })
+    }
+
+    /// Counts the consents that a change of the settings pauses. A linked visitor has their person's.
+    async fn count_paused(&self, tenant: Kid, before: &Settings, after: &Settings) -> ApiResult<u64> {
+        if before.consent_floors == after.consent_floors {
+            return Ok(0);
+        }
+        let (mut statuses, mut count) = (
+            TenantRecords::new(self.context.records(), tenant, Collection::Status),
+            0,
+        );
+        while let Some(page) = statuses.next_statuses().await? {
+            let people = page.iter().filter(|(_, status)| status.person.is_empty());
+            let decisions = people
+                .flat_map(|(_, status)| &status.purposes)
+                .filter_map(|entry| entry.decision.as_ref());
+            count += decisions
+                .filter(|it| is_paused(after, it) && !is_paused(before, it))
+                .count() as u64;
+        }
+        Ok(count)
     }
 
     /// Returns a version of a tenant's policy, and its other settings.

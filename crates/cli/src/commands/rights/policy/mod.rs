@@ -39,6 +39,10 @@ pub(crate) enum PolicyCommand {
         /// Apply only if this is the latest version of the policy; 0 if there is no policy yet
         #[arg(long, value_name = "VERSION")]
         after: Option<u32>,
+        /// Keep the consents to purposes that change, and record this reason. With an unchanged file, end the pause
+        /// that the latest version caused
+        #[arg(long, value_name = "REASON", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+        keep_consents: Option<String>,
     },
     /// Print the policy as a file that can be applied again
     Show {
@@ -75,7 +79,11 @@ pub(crate) enum Rule {
 /// Runs the subcommand.
 pub(crate) async fn run(global: &Global, command: PolicyCommand) -> Result<(), Failure> {
     match command {
-        PolicyCommand::Apply { file, after } => apply(global, &file, after).await,
+        PolicyCommand::Apply {
+            file,
+            after,
+            keep_consents,
+        } => apply(global, &file, after, keep_consents).await,
         PolicyCommand::Show { version } => {
             let stored = get(&tenant_client(global).await?, version.unwrap_or_default()).await?;
             output::result(global.output, &show::stored_json(&stored).into(), || {
@@ -88,7 +96,12 @@ pub(crate) async fn run(global: &Global, command: PolicyCommand) -> Result<(), F
     }
 }
 
-async fn apply(global: &Global, path: &Path, after: Option<u32>) -> Result<(), Failure> {
+async fn apply(
+    global: &Global,
+    path: &Path,
+    after: Option<u32>,
+    keep_consents: Option<String>,
+) -> Result<(), Failure> {
     let text = read(path)?;
     let policy = file::parse(&text).map_err(|problem| Failure::Key {
         file: path.display().to_string(),
@@ -99,6 +112,7 @@ async fn apply(global: &Global, path: &Path, after: Option<u32>) -> Result<(), F
     let request = PutProcessingPolicyRequest {
         policy: Some(policy),
         after_version: after,
+        keep_consents_reason: keep_consents.unwrap_or_default(),
         ..Default::default()
     };
     let client = tenant_client_as(global, Role::Dpo).await?;
@@ -107,9 +121,17 @@ async fn apply(global: &Global, path: &Path, after: Option<u32>) -> Result<(), F
     let policy = put.policy.unwrap_or_default();
     let mut json = show::summary_json(&policy);
     json.insert("changed".to_owned(), put.changed.into());
+    json.insert("paused_consents".to_owned(), put.paused_consents.into());
     output::result(global.output, &json.into(), || {
         let unchanged = if put.changed { "" } else { "  (unchanged)" };
-        format!("{}{unchanged}", show::summary_text(&policy))
+        let paused = match put.paused_consents {
+            0 => String::new(),
+            count => format!(
+                "\nconsents paused until they are given again: {count}\nIf the change does not alter what people \
+                 agreed to, apply the file again with --keep-consents REASON."
+            ),
+        };
+        format!("{}{unchanged}{paused}", show::summary_text(&policy))
     })
 }
 
