@@ -72,6 +72,21 @@ pub fn recipient_fields(recipient: &Recipient) -> Fields {
     ]
 }
 
+/// Returns the periods that are set.
+fn expiry_fields(policy: &ProcessingPolicy) -> Fields {
+    let expiry = policy.expiry.unwrap_or_default();
+    let periods = [
+        ("idle_days", expiry.idle_days),
+        ("visitor_days", expiry.visitor_days),
+        ("case_days", expiry.case_days),
+    ];
+    periods
+        .into_iter()
+        .filter(|(_, days)| *days > 0)
+        .map(|(key, days)| (key, days.into()))
+        .collect()
+}
+
 /// Formats a purpose as JSON.
 pub fn purpose_json(purpose: &Purpose) -> Map<String, Value> {
     object(purpose_fields(purpose, basis(purpose)))
@@ -95,6 +110,11 @@ pub fn summary_json(policy: &ProcessingPolicy) -> Map<String, Value> {
         ("notices", object(notices).into()),
     ]);
     insert_time(&mut json, "put_at_ms", policy.put_time.as_ref());
+    json.extend(
+        policy
+            .expiry
+            .map(|_| ("expiry".to_owned(), object(expiry_fields(policy)).into())),
+    );
     insert_text(&mut json, "keep_consents_reason", &policy.keep_consents_reason);
     json
 }
@@ -110,6 +130,9 @@ pub fn summary_text(policy: &ProcessingPolicy) -> String {
     );
     for notice in &policy.notices {
         line.push_str(&format!("  notice {} version {}", notice.name, notice.version));
+    }
+    for (key, days) in expiry_fields(policy) {
+        line.push_str(&format!("  {key} {days}"));
     }
     if !policy.keep_consents_reason.is_empty() {
         line.push_str(&format!("  consents kept: {}", policy.keep_consents_reason));
@@ -141,6 +164,11 @@ pub fn stored_json(stored: &GetProcessingPolicyResponse) -> Map<String, Value> {
         );
     }
     insert_time(&mut json, "put_at_ms", policy.put_time.as_ref());
+    json.extend(
+        policy
+            .expiry
+            .map(|_| ("expiry".to_owned(), object(expiry_fields(&policy)).into())),
+    );
     insert_text(&mut json, "keep_consents_reason", &policy.keep_consents_reason);
     insert_time(
         &mut json,
@@ -184,6 +212,9 @@ pub fn stored_toml(stored: &GetProcessingPolicyResponse) -> String {
     }
     for recipient in &policy.recipients {
         push_table(&mut lines, "[[recipient]]", recipient_fields(recipient));
+    }
+    if policy.expiry.is_some() {
+        push_table(&mut lines, "[expiry]", expiry_fields(&policy));
     }
     lines.join("\n")
 }

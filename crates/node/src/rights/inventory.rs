@@ -1,5 +1,5 @@
 //! The owner, purpose and end of every kind of record. A new collection does not compile until it is declared here.
-//! The cleanup of a purpose acts on these declarations.
+//! The cleanup of a purpose and the expiry of visitors act on these declarations.
 
 use eunoe_core::record::Collection;
 
@@ -48,6 +48,8 @@ pub(crate) enum End {
     WhenDone,
     /// The rule of a retention class.
     Retention,
+    /// The policy's `case_days`, if it is set.
+    CaseExpiry,
 }
 
 /// The declaration of a collection.
@@ -71,11 +73,11 @@ pub(crate) fn lifecycle(collection: Collection) -> Lifecycle {
         C::Policy | C::ErasureNote | C::Deliveries | C::Breach | C::Document => {
             (Owner::Tenant, Evidence, End::WithOwner)
         }
-        C::Case => (Owner::Tenant, Evidence, End::WithOwner),
+        C::Case => (Owner::Tenant, Evidence, End::CaseExpiry),
         C::ImportedLine => (Owner::Tenant, Operation, End::WithOwner),
         C::Status => (Owner::Person, Enforcement, End::WithOwner),
         C::Decision | C::NoticeShown | C::Restriction => (Owner::Person, Evidence, End::WithOwner),
-        C::CaseText => (Owner::Person, Evidence, End::WithOwner),
+        C::CaseText => (Owner::Person, Evidence, End::CaseExpiry),
         C::Access => (Owner::Person, Evidence, End::Retention),
         C::Attribute => (Owner::Person, Declared(NamedBy::IdPrefix), End::Retention),
         C::Reference => (Owner::Person, Declared(NamedBy::Id), End::Retention),

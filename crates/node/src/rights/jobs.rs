@@ -1,18 +1,18 @@
 //! The background work for rights. The control group's leader completes the jobs that calls left, and the
-//! releases of holds. It acts on stored state, so a crash or a new leader loses nothing.
+//! releases of holds, and runs the passes of expiry. It acts on stored state, so a crash or a new leader loses nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use eunoe_core::control;
 use eunoe_core::record::{self, Collection, RecordName};
 use eunoe_proto::rights::Cleanup;
-use eunoe_types::Incarnation;
+use eunoe_types::{Incarnation, TimeMs};
 
-use super::RightsService;
 use super::family::stored_kid;
 use super::holds::expired_days::{self, Done};
+use super::{RightsService, expiry};
 use crate::api_error::ApiResult;
 use crate::desk::DeskService;
 use crate::error::NodeError;
@@ -49,6 +49,7 @@ pub(crate) fn run(
 ) -> impl Future<Output = Result<(), NodeError>> + Send + use<> {
     let stopping = rights.context.stopping.clone();
     let (rights, desk) = (Arc::downgrade(rights), Arc::downgrade(desk));
+    let passes = run_expiry(rights.clone());
     let rounds = async move {
         let mut runner = Runner::default();
         loop {
@@ -68,7 +69,33 @@ pub(crate) fn run(
             }
         }
     };
-    async move { stopping.run_until_cancelled(rounds).await.unwrap_or(Ok(())) }
+    let both = async move { tokio::try_join!(Box::pin(rounds), Box::pin(passes)).map(drop) };
+    async move { stopping.run_until_cancelled(both).await.unwrap_or(Ok(())) }
+}
+
+/// Runs the passes of expiry concurrently with the rounds, which a long pass must not delay.
+async fn run_expiry(rights: Weak<RightsService>) -> Result<(), NodeError> {
+    let mut due = TimeMs(0);
+    loop {
+        tokio::time::sleep(INTERVAL).await;
+        let Some(rights) = rights.upgrade() else {
+            return Ok(());
+        };
+        let (groups, now) = (
+            &rights.context.groups,
+            rights.context.groups.clock().expiry_time(),
+        );
+        if now > due && groups.control().leadership().is_leader && rights.context.keys.unsealed().is_ok() {
+            due = TimeMs(now.0 + expiry::INTERVAL_MS);
+            if let Err(error) = Box::pin(rights.expire(now)).await {
+                tracing::warn!(
+                    reason = error.reason,
+                    "an expiry failed; the next pass repeats it"
+                );
+                error.fault.map_or(Ok(()), Err)?;
+            }
+        }
+    }
 }
 
 impl Runner {

@@ -11,6 +11,7 @@ mod consent;
 mod deferred;
 pub(crate) mod ended;
 mod evidence;
+mod expiry;
 pub mod export;
 pub(crate) mod family;
 pub(crate) mod holds;

@@ -42,7 +42,7 @@ async fn automated_decisions_end_with_their_purpose_unless_held(cluster: &Cluste
     assert!(tenant.export("bert", "held", "").await.contains("declined"));
 }
 
-fn hold(subject: &str) -> String {
+pub(super) fn hold(subject: &str) -> String {
     format!("hold place --subject {subject} --ground legal-claims --review 2099-01-31")
 }
 

@@ -6,6 +6,7 @@ mod consent;
 mod deferral;
 mod ending;
 mod erasure;
+mod expiry;
 mod export;
 mod gate;
 mod holds;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use eunoe_proto::accountability::{BreachRisk, DocumentKind as Kind, Finding, Severity, TransferBasis};
-use eunoe_proto::policy::Purpose;
+use eunoe_proto::policy::{Expiry, Purpose};
 use eunoe_types::TimeMs;
 
 use super::finding::Check;
@@ -31,6 +31,7 @@ pub(super) fn run(state: &TenantState) -> Vec<Finding> {
         policy,
         notices,
         retention,
+        expiry,
         dpo,
         agreements,
         transfers,
@@ -156,6 +157,36 @@ fn retention(state: &TenantState) -> Vec<Finding> {
         }
     }
     check.or_passed("Every retention class has a chosen time limit.")
+}
+
+fn expiry(state: &TenantState) -> Vec<Finding> {
+    let mut check = Check::new("expiry", "Art. 5(1)(e)");
+    let Expiry {
+        idle_days,
+        visitor_days,
+        case_days,
+    } = state.policy.expiry.unwrap_or_default();
+    for (days, key, what) in [
+        (
+            idle_days,
+            "idle_days",
+            "The titles, participants, labels and fields of conversations that are never closed",
+        ),
+        (
+            visitor_days,
+            "visitor_days",
+            "The consents, shown notices and automated decisions of visitors without a conversation",
+        ),
+        (case_days, "case_days", "Closed cases"),
+    ] {
+        if days == 0 {
+            check.warn(
+                format!("{what} are kept without a time limit."),
+                &format!("Set `{key}` under `[expiry]` {EDIT_POLICY}"),
+            );
+        }
+    }
+    check.or_passed("Idle conversations, visitors without a conversation and closed cases expire.")
 }
 
 fn dpo(state: &TenantState) -> Vec<Finding> {

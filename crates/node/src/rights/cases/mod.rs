@@ -5,5 +5,6 @@
 
 mod calls;
 pub mod deadline;
+mod expiry;
 mod settle;
 mod store;

@@ -1,5 +1,7 @@
 //! Applies the outcome of a closed objection or review to the statuses that wait for it.
 
+use std::collections::BTreeSet;
+
 use eunoe_core::record::{Collection, RecordWrite};
 use eunoe_proto::record::Status;
 use eunoe_proto::rights::{Case, CaseKind, CaseOutcome, PurposeDecision, PurposeState};
@@ -110,6 +112,22 @@ impl RightsService {
             kids.extend(waiting.map(|(kid, _)| *kid));
         }
         Ok(kids)
+    }
+
+    /// Returns the ids of the cases whose outcome a status of a tenant waits for.
+    pub(super) async fn awaited_cases(&self, tenant: Kid) -> ApiResult<BTreeSet<String>> {
+        let (mut statuses, mut ids) = (
+            TenantRecords::new(self.context.records(), tenant, Collection::Status),
+            BTreeSet::new(),
+        );
+        while let Some(page) = statuses.next_statuses().await? {
+            ids.extend(
+                page.iter()
+                    .flat_map(|(_, status)| awaited(status))
+                    .map(|(id, _)| id.to_owned()),
+            );
+        }
+        Ok(ids)
     }
 
     /// Applies a closed case to a person's statuses. Returns the decision, if it makes one.

@@ -3,7 +3,7 @@
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_core::{VERSION_10, control};
 use eunoe_proto::policy::{
-    GetProcessingPolicyRequest, GetProcessingPolicyResponse, Notice, ProcessingPolicy, Purpose,
+    Expiry, GetProcessingPolicyRequest, GetProcessingPolicyResponse, Notice, ProcessingPolicy, Purpose,
     PutProcessingPolicyRequest, PutProcessingPolicyResponse, PutReferenceRuleRequest,
     PutReferenceRuleResponse, Recipient, ReferenceRule,
 };
@@ -116,7 +116,8 @@ impl RightsService {
             REASON_BYTES_MAX,
         )?;
         reason.clone_into(&mut policy.keep_consents_reason);
-        if !reason.is_empty() {
+        policy.expiry.take_if(|expiry| *expiry == Expiry::default());
+        if !reason.is_empty() || policy.expiry.is_some() {
             self.context.records().require(VERSION_10).await?;
         }
         policy

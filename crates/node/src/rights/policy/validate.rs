@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use eunoe_core::placement::Country;
-use eunoe_proto::policy::{Controller, LegalBasis, Notice, ProcessingPolicy, Purpose, Recipient};
+use eunoe_proto::policy::{Controller, Expiry, LegalBasis, Notice, ProcessingPolicy, Purpose, Recipient};
 use eunoe_types::{limits, reference};
 use prost::Message as _;
 
@@ -42,6 +42,20 @@ pub(super) fn validate(policy: &ProcessingPolicy) -> ApiResult<()> {
         |it| &it.name,
         |it| notice(it, &purposes),
     )?;
+    let Expiry {
+        idle_days,
+        visitor_days,
+        case_days,
+    } = policy.expiry.unwrap_or_default();
+    for (field, days) in [
+        ("idle_days", idle_days),
+        ("visitor_days", visitor_days),
+        ("case_days", case_days),
+    ] {
+        if days > limits::RETENTION_DAYS_MAX {
+            return Err(ApiError::invalid(field, "must be at most 36,525").within("expiry"));
+        }
+    }
     if policy.encoded_len() > POLICY_BYTES_MAX {
         return Err(ApiError::invalid(
             "notices",

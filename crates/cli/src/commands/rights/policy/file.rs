@@ -1,12 +1,13 @@
 //! Parses a policy file. The cluster validates what the values mean, and [`locate`] finds the line of a field
 //! that it rejects.
 
-use eunoe_client::types::{Controller, LegalBasis, Notice, ProcessingPolicy, Purpose, Recipient};
+use eunoe_client::types::{Controller, Expiry, LegalBasis, Notice, ProcessingPolicy, Purpose, Recipient};
 use toml::de::DeTable;
 
 use super::table::{Problem, Table, suggestion};
 
-const TABLES: &[&str] = &["controller", "purpose", "notice", "recipient"];
+const TABLES: &[&str] = &["controller", "purpose", "notice", "recipient", "expiry"];
+const EXPIRY_KEYS: &[&str] = &["idle_days", "visitor_days", "case_days"];
 const CONTROLLER_KEYS: &[&str] = &["name", "address", "contact", "dpo", "authority"];
 const PURPOSE_KEYS: &[&str] = &[
     "name",
@@ -49,7 +50,20 @@ pub(crate) fn parse(text: &str) -> Result<ProcessingPolicy, Problem> {
         purposes: purposes.iter().map(purpose).collect::<Result<_, _>>()?,
         notices: notices.iter().map(notice).collect::<Result<_, _>>()?,
         recipients: recipients.iter().map(recipient).collect::<Result<_, _>>()?,
+        expiry: top
+            .optional_table("expiry", EXPIRY_KEYS)?
+            .as_ref()
+            .map(expiry)
+            .transpose()?,
         ..Default::default()
+    })
+}
+
+fn expiry(table: &Table<'_, '_>) -> Result<Expiry, Problem> {
+    Ok(Expiry {
+        idle_days: table.number("idle_days")?,
+        visitor_days: table.number("visitor_days")?,
+        case_days: table.number("case_days")?,
     })
 }
 
@@ -263,6 +277,16 @@ country = "IE"
             ("name = \"Shop\"\n", "", "2 controller.name: is missing"),
             ("\"Shop\"", "Shop", "3 name: invalid TOML"),
             ("linking = true", "name = \"again\"", "17 name: invalid TOML"),
+            (
+                "# A comment.",
+                "expiry = {idle_days = -1}",
+                "1 expiry.idle_days: expected a whole number",
+            ),
+            (
+                "# A comment.",
+                "expiry = {idle_days = \"7\"}",
+                "1 expiry.idle_days: expected a whole number",
+            ),
             (FILE, "", "1 controller: is missing"),
         ] {
             let problem = problem(from, to);

@@ -34,7 +34,7 @@ pub(crate) enum PolicyCommand {
     /// Replace the whole policy with a TOML file (role dpo). From the first policy on, the cluster rejects
     /// undeclared purposes
     Apply {
-        /// TOML file with the tables controller, purpose, notice and recipient
+        /// TOML file with the tables controller, purpose, notice, recipient and expiry
         file: PathBuf,
         /// Apply only if this is the latest version of the policy; 0 if there is no policy yet
         #[arg(long, value_name = "VERSION")]

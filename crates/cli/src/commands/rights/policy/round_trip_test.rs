@@ -2,8 +2,8 @@
 
 use eunoe_cli_common::output::printable_lines;
 use eunoe_client::types::{
-    Controller, GetProcessingPolicyResponse, LegalBasis, Notice, ProcessingPolicy, Purpose, Recipient,
-    ReferenceRule, Timestamp,
+    Controller, Expiry, GetProcessingPolicyResponse, LegalBasis, Notice, ProcessingPolicy, Purpose,
+    Recipient, ReferenceRule, Timestamp,
 };
 use eunoe_views::policy::stored_toml;
 
@@ -49,6 +49,11 @@ fn a_printed_policy_parses_to_the_same_policy() {
             country: "IE".to_owned(),
             processor: true,
         }],
+        expiry: Some(Expiry {
+            idle_days: 7,
+            visitor_days: 0,
+            case_days: 1_095,
+        }),
         ..Default::default()
     };
     let stored = GetProcessingPolicyResponse {

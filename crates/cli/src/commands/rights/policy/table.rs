@@ -81,12 +81,29 @@ impl<'a, 'i> Table<'a, 'i> {
         flag.ok_or_else(|| self.mistyped(key, value, "true or false"))
     }
 
+    /// Returns a whole number, or 0 if the key is absent.
+    pub(super) fn number(&self, key: &str) -> Result<u32, Problem> {
+        let Some(value) = self.get(key) else { return Ok(0) };
+        let integer = value
+            .get_ref()
+            .as_integer()
+            .ok_or_else(|| self.mistyped(key, value, "a whole number"))?;
+        u32::from_str_radix(integer.as_str(), integer.radix())
+            .map_err(|_| self.invalid(key, "expected a whole number from 0 to 4,294,967,295".to_owned()))
+    }
+
     /// Returns the table `[key]`, which may have only `keys`.
     pub(super) fn table(&self, key: &'static str, keys: &[&str]) -> Result<Self, Problem> {
-        match self.get(key) {
-            Some(value) => self.child(key, value, &format!("a table that starts with [{key}]"), keys),
-            None => Err(self.problem(self.offset, key, "is missing".to_owned())),
-        }
+        self.optional_table(key, keys)?
+            .ok_or_else(|| self.problem(self.offset, key, "is missing".to_owned()))
+    }
+
+    /// Like [`table`](Self::table), for one that may be absent.
+    pub(super) fn optional_table(&self, key: &'static str, keys: &[&str]) -> Result<Option<Self>, Problem> {
+        let expected = format!("a table that starts with [{key}]");
+        self.get(key)
+            .map(|value| self.child(key, value, &expected, keys))
+            .transpose()
     }
 
     /// Returns the tables `[[key]]`, which may have only `keys`.
