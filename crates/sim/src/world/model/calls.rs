@@ -12,10 +12,12 @@ use eunoe_node::erasure::request::{ErasureRequest, ErasureTarget, ErasureViewer}
 use eunoe_node::identity::requester::RequesterIdentity;
 use eunoe_node::services::Services;
 use eunoe_node::wire::timestamp;
+use eunoe_proto::desk;
 use eunoe_proto::policy::{self, LegalBasis};
 use eunoe_proto::rights::{self, CaseOutcome, DeferredErasure, place_hold_request};
 use eunoe_types::{ErasureId, Role, TenantId, TimeMs};
 
+use super::expected::Served;
 use super::ops::{Chat, Op, Outcome, Purpose, Who};
 
 const PLATFORM: &Caller = &Caller::PLATFORM;
@@ -68,12 +70,12 @@ pub(super) struct Calls {
 }
 
 impl Calls {
-    pub(super) async fn put_policy(&self) -> ApiResult<()> {
+    pub(super) async fn put_policy(&self, description: &str) -> ApiResult<()> {
         let declare = |name: String, basis: LegalBasis| {
             request!(policy::Purpose {
                 linking: name == "accounts",
                 name,
-                description: "A purpose".into(),
+                description: description.into(),
                 basis: basis.into(),
                 categories: vec!["messages".into()],
                 automated_decisions: true,
@@ -154,6 +156,7 @@ impl Calls {
                 });
                 Box::pin(service.link_subject(tenant, request, PLATFORM)).await?;
             }
+            Op::Widen => Box::pin(self.put_policy(&id)).await?,
             Op::Hold(_) => return Box::pin(self.hold(subject)).await,
             Op::Release(_) => {
                 let request = request!(rights::ReleaseHoldRequest { hold_id: id.clone() });
@@ -346,7 +349,7 @@ impl Calls {
             profile: Profile::Support,
             external_ref: text.to_owned(),
             request_id: String::new(),
-            title: String::new(),
+            title: text.to_owned(),
             participants: vec![opener.unwrap_or_else(|| visitor.clone())],
             purposes: listed.map(name).collect(),
             retention_class: DEFAULT_CLASS.into(),
@@ -370,11 +373,24 @@ impl Calls {
             }],
             purpose: name(chat.purpose),
         };
-        self.services.chat.append(&self.tenant, message).await.map(drop)
+        self.services.chat.append(&self.tenant, message).await?;
+        let (target, change) = (
+            ConversationName::Id(view.id),
+            request!(desk::UpdateConversationRequest {
+                add_labels: vec![text.to_owned()]
+            }),
+        );
+        Box::pin(self.services.desk.update_conversation(
+            (&self.tenant, &target, &name(chat.purpose)),
+            PLATFORM,
+            &change,
+        ))
+        .await
+        .map(drop)
     }
 
-    /// Returns whether a read of the conversation with the reference `text` returns that text.
-    pub(super) async fn read(&self, text: &str, purpose: Purpose) -> ApiResult<bool> {
+    /// Returns where reads of the conversation with the reference `text` return that text.
+    pub(super) async fn read(&self, text: &str, purpose: Purpose) -> ApiResult<Served> {
         let request = PageRequest {
             backward: false,
             start: PageStart::End,
@@ -387,8 +403,32 @@ impl Calls {
             .messages(&self.tenant, PLATFORM, &chat, &name(purpose), request)
             .await?;
         let mut parts = page.messages.iter().flat_map(|message| &message.parts);
-        Ok(parts.any(
+        let message = parts.any(
             |part| matches!(&part.content, MaybeErased::Ok(PartContent::Text(served)) if served == text),
+        );
+        let view = Box::pin(self.services.chat.get_conversation(
+            &self.tenant,
+            PLATFORM,
+            &chat,
+            &name(purpose),
         ))
+        .await?;
+        Ok(Served {
+            message,
+            label: view.desk.details.labels == [text],
+            title: matches!(view.naming, MaybeErased::Ok(naming) if naming.title == text),
+        })
+    }
+
+    /// Returns whether a person's history has the consent that is in force for them.
+    pub(super) async fn has_evidence(&self, who: Who) -> ApiResult<bool> {
+        let request = request!(rights::ListConsentsRequest {
+            subject: reference(who)
+        });
+        let listed = self.services.rights.list_consents(&self.tenant, request).await?;
+        Ok(listed
+            .decisions
+            .iter()
+            .any(|it| it.state() == rights::PurposeState::Consented && listed.history.contains(it)))
     }
 }

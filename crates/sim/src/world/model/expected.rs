@@ -8,6 +8,8 @@ enum State {
     #[default]
     Open,
     Consented,
+    /// Consented before the purpose changed.
+    Paused,
     /// Ended by the controller.
     Completed,
     /// Ended by the person: withdrawn, or objected to with success.
@@ -41,6 +43,18 @@ pub(super) struct Message {
     pub(super) name: String,
     /// Whether its purpose has ended for one of its people. It is then never served again.
     pub(super) has_ended: bool,
+    /// Whether its purpose has ended for its conversation's person.
+    has_label_ended: bool,
+    /// Whether none of its conversation's purposes was left at some time.
+    has_title_ended: bool,
+}
+
+/// What a read returns of a chat.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Served {
+    pub(super) message: bool,
+    pub(super) label: bool,
+    pub(super) title: bool,
 }
 
 #[derive(Default)]
@@ -54,6 +68,8 @@ pub(super) struct Model {
     pub(super) holds: Vec<String>,
     pub(super) erasures: Vec<Erasure>,
     pub(super) messages: Vec<Message>,
+    /// Set by a hold, an erasure or a link, after which the model does not describe when a conversation ends.
+    has_unknown_ends: bool,
 }
 
 impl Model {
@@ -120,14 +136,30 @@ impl Model {
         self.permits_owner(chat.who, purpose) && chat.about.is_none_or(|who| self.permits(who, purpose))
     }
 
-    /// Whether a read for a purpose returns a message.
-    pub(super) fn serves(&self, message: &Message, purpose: Purpose) -> bool {
-        let people = [Some(message.chat.who), message.chat.about].into_iter().flatten();
-        !message.has_ended
-            && people
-                .into_iter()
-                .all(|who| self.open_objections(who, message.chat.purpose) == 0)
-            && self.permits_chat(&message.chat, purpose)
+    /// Returns what a read for a purpose must return. What the model does not describe is as `actual`.
+    pub(super) fn serves(&self, message: &Message, purpose: Purpose, actual: Served) -> Served {
+        let (chat, is_readable) = (&message.chat, self.permits_owner(message.chat.who, purpose));
+        let is_unopposed = |who| self.open_objections(who, chat.purpose) == 0;
+        Served {
+            message: !message.has_ended
+                && is_unopposed(chat.who)
+                && chat.about.is_none_or(is_unopposed)
+                && self.permits_chat(chat, purpose),
+            label: is_readable && !message.has_label_ended && is_unopposed(chat.who),
+            title: is_readable
+                && if self.has_unknown_ends && message.has_label_ended {
+                    actual.title
+                } else {
+                    !message.has_title_ended
+                },
+        }
+    }
+
+    /// Whether a consent is in force under someone's own reference, and not only through a link to a person.
+    pub(super) fn has_own_consent(&self, who: Who) -> bool {
+        self.person_of(who) == who
+            && !self.is_erased(who)
+            && self.state(who, Purpose::Offers) == State::Consented
     }
 
     /// Whether the model describes an operation now. If not, it is skipped.
@@ -160,8 +192,21 @@ impl Model {
         self.objections
             .retain(|(_, by, to)| !(family.contains(by) && *to == purpose));
         for message in self.messages.iter_mut().filter(|it| it.chat.purpose == purpose) {
-            message.has_ended |= family.contains(&message.chat.who)
-                || message.chat.about.is_some_and(|it| family.contains(&it));
+            message.has_label_ended |= family.contains(&message.chat.who);
+            message.has_ended |=
+                message.has_label_ended || message.chat.about.is_some_and(|it| family.contains(&it));
+        }
+        let is_left = |purpose: Purpose| {
+            !self.has_ended(who, purpose)
+                && (purpose != Purpose::Offers || self.state(who, purpose) != State::Open)
+        };
+        let is_any_left = Purpose::ALL.into_iter().any(is_left);
+        for message in self
+            .messages
+            .iter_mut()
+            .filter(|it| it.chat.who == who && it.has_label_ended)
+        {
+            message.has_title_ended |= !(message.chat.lists_all && is_any_left);
         }
     }
 
@@ -209,12 +254,17 @@ impl Model {
                 self.end(person, purpose, State::Refused);
             } else if self.open_objections(person, purpose) > 0 {
                 self.reopen_completed(person, purpose);
-            } else if states.contains(&State::Consented) {
+            } else if let Some(consent) = [State::Consented, State::Paused]
+                .into_iter()
+                .find(|it| states.contains(it))
+            {
                 // A visitor who is being erased learns of it only through the person.
                 let reaches_all = self.state(person, purpose) != State::Completed;
                 for who in self.family(person) {
-                    if self.state(who, purpose) == State::Open && (reaches_all || !self.is_erased(who)) {
-                        self.people[who].purposes[purpose as usize] = State::Consented;
+                    if matches!(self.state(who, purpose), State::Open | State::Paused)
+                        && (reaches_all || !self.is_erased(who))
+                    {
+                        self.people[who].purposes[purpose as usize] = consent;
                     }
                 }
             }
@@ -229,6 +279,31 @@ impl Model {
         // A visitor cannot reverse what has ended.
         if !is_repeated && (self.person_of(who) == who || !self.has_ended(who, Purpose::Offers)) {
             self.change(who, Purpose::Offers, |_| State::Consented);
+        }
+    }
+
+    fn complete(&mut self, who: Who, purpose: Purpose) {
+        let is_refused =
+            self.open_objections(who, purpose) > 0 || self.states(who, purpose).contains(&State::Refused);
+        self.end(
+            who,
+            purpose,
+            if is_refused {
+                State::Refused
+            } else {
+                State::Completed
+            },
+        );
+    }
+
+    fn pause_consents(&mut self) {
+        for state in self
+            .people
+            .iter_mut()
+            .flat_map(|it| &mut it.purposes)
+            .filter(|it| **it == State::Consented)
+        {
+            *state = State::Paused;
         }
     }
 
@@ -250,25 +325,16 @@ impl Model {
                 chat,
                 name: id.to_owned(),
                 has_ended: false,
+                has_label_ended: false,
+                has_title_ended: false,
             }),
             Op::Consent(who) => self.consent(who),
             Op::Withdraw(who) => self.end(who, Purpose::Offers, State::Refused),
             Op::Object(who, purpose) => self.object(who, purpose, id),
             Op::Review(_) => {}
+            Op::Widen => self.pause_consents(),
             Op::Close(_, outcome) => self.close(id, outcome),
-            Op::Complete(who, purpose) => {
-                let is_refused = self.open_objections(who, purpose) > 0
-                    || self.states(who, purpose).contains(&State::Refused);
-                self.end(
-                    who,
-                    purpose,
-                    if is_refused {
-                        State::Refused
-                    } else {
-                        State::Completed
-                    },
-                );
-            }
+            Op::Complete(who, purpose) => self.complete(who, purpose),
             Op::Resume { who, purpose, by_dpo } => self.resume(who, purpose, by_dpo),
             Op::Restrict(who) | Op::Lift(who) => {
                 for who in self.family(who) {
@@ -291,6 +357,7 @@ impl Model {
             }
             Op::Cancel(_) => self.erasures.retain(|it| it.id != id),
         }
+        self.has_unknown_ends |= matches!(op, Op::Hold(_) | Op::Erase { .. } | Op::Link { .. });
         if matches!(op, Op::Object(..) | Op::Review(_))
             && !self.cases.iter().chain(&self.closed_cases).any(|it| it == id)
         {

@@ -32,7 +32,7 @@ pub(super) enum Outcome {
     Withdrawn,
 }
 
-/// A new conversation with one message.
+/// A new conversation with a title, and with one message and one label for its purpose.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Chat {
     pub(super) who: Who,
@@ -74,6 +74,8 @@ pub(super) enum Op {
         is_final: bool,
     },
     Cancel(usize),
+    /// Changes the purpose that is based on consent.
+    Widen,
 }
 
 impl Op {
@@ -95,7 +97,7 @@ impl Op {
             | Self::Lift(who)
             | Self::Hold(who)
             | Self::Erase { who, .. } => vec![who],
-            Self::Close(..) | Self::Release(_) | Self::Cancel(_) => Vec::new(),
+            Self::Close(..) | Self::Release(_) | Self::Cancel(_) | Self::Widen => Vec::new(),
         }
     }
 }
@@ -126,7 +128,7 @@ fn operation(random: &mut SmallRng, favourite: Purpose) -> Op {
         .get(random.random_range(0..8))
         .copied()
         .unwrap_or(favourite);
-    match random.random_range(0..40) {
+    match random.random_range(0..41) {
         0..=6 => Op::Write(Chat {
             who,
             purpose,
@@ -160,6 +162,7 @@ fn operation(random: &mut SmallRng, favourite: Purpose) -> Op {
             who,
             is_final: random.random_ratio(1, 4),
         },
+        37 => Op::Widen,
         _ => Op::Cancel(number),
     }
 }

@@ -43,13 +43,14 @@ pub(super) struct Sequence {
 impl Sequence {
     /// Returns the first violation, with the number of operations that lead to it.
     pub(super) async fn run(mut self, ops: &[Op]) -> Result<(), (usize, Violation)> {
-        self.call(|calls| async move { calls.put_policy().await })
+        self.call(|calls| async move { calls.put_policy("A purpose").await })
             .await
             .map_err(|it| (0, it))?;
         for (done, op) in (1..).zip(ops) {
             self.step(*op).await.map_err(|it| (done, it))?;
             self.compare().await.map_err(|it| (done, it))?;
         }
+        self.check_evidence().await.map_err(|it| (ops.len(), it))?;
         let ended = self.end_every_block().await;
         ended.map_err(|it| (ops.len(), format!("after the DPO has ended every block, {it}")))
     }
@@ -191,16 +192,27 @@ impl Sequence {
                 .collect::<ApiResult<Vec<_>>>()
         };
         for ((at, _, purpose), served) in reads.into_iter().zip(self.call(read_all).await?) {
-            let (message, is_served) = (&self.model.messages[at], served == Some(true));
-            if is_served != self.model.serves(message, purpose) {
-                let fault = if is_served {
-                    "served against a right"
-                } else {
-                    "lost or blocked without a cause"
-                };
+            let (message, actual) = (&self.model.messages[at], served.unwrap_or_default());
+            let expected = self.model.serves(message, purpose, actual);
+            if actual != expected {
                 return Err(format!(
-                    "a message was {fault}, in a read for {purpose:?}: {:?}",
+                    "a read for {purpose:?} returned {actual:?}, and not {expected:?}: {:?}",
                     message.chat
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    async fn check_evidence(&mut self) -> Result<(), Violation> {
+        for who in 0..PEOPLE {
+            if self.model.has_own_consent(who)
+                && !self
+                    .call(move |calls| async move { calls.has_evidence(who).await })
+                    .await?
+            {
+                return Err(format!(
+                    "the consent of person {who} is in force without evidence"
                 ));
             }
         }
