@@ -23,7 +23,7 @@ async fn fill(tenant: &Tenant<'_>, expiry: &str) {
     for name in ["idle", "held"] {
         let case = string(
             &tenant.run(&format!("case open {name} --kind access")).await,
-            "id",
+            "case",
         );
         tenant
             .run(&format!("case close {case} --outcome fulfilled"))
