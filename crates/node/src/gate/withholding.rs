@@ -72,7 +72,7 @@ impl PolicyGate {
         Ok(Permitted(view))
     }
 
-    /// Returns the purposes of a conversation that the policy no longer has, or that are blocked or have ended once
+    /// Returns the purposes of a conversation that the policy no longer has, or that are blocked, paused or have ended once
     /// for its person.
     pub(crate) fn obsolete_purposes(
         &self,
@@ -85,7 +85,7 @@ impl PolicyGate {
         let obsolete = (0..).zip(&cached.purposes).filter_map(|(number, name)| {
             let entry = permit::entry(known.as_ref().map(|it| &it.status), name);
             if rules.removed_purpose(name).is_some()
-                || entry.is_some_and(|it| permit::blocks(permit::state(it)))
+                || entry.is_some_and(|it| permit::blocks(permit::state(it)) || rules.is_paused(it))
             {
                 return Some(ObsoletePurpose {
                     number,
@@ -173,7 +173,12 @@ impl PolicyGate {
                 .permit(status, read.purpose, involvement)
                 .err()
                 .or(is_restricted.then_some(Refusal::Restricted));
-            refusal = refusal.or(own).or(is_obsolete.then_some(Refusal::PurposeEnded));
+            let is_paused = involvement == Involvement::Owner
+                && permit::entry(status, stored_for).is_some_and(|it| rules.is_paused(it));
+            refusal = refusal
+                .or(own)
+                .or(is_obsolete.then_some(Refusal::PurposeEnded))
+                .or(is_paused.then_some(Refusal::ConsentRequired));
         }
         let keys = &self.context.keys;
         // The purpose key of an ended purpose exists until the re-key, and so does the content.

@@ -116,6 +116,14 @@ impl Rules {
             .find(|purpose| purpose.name == name)
     }
 
+    /// Whether a purpose's last decision is a paused consent.
+    pub(crate) fn is_paused(&self, entry: &PurposeStatus) -> bool {
+        entry
+            .decision
+            .as_ref()
+            .is_some_and(|it| is_paused(&self.settings, it))
+    }
+
     /// Decides whether a person's data may be processed for a purpose. A person without a status has none.
     pub fn permit(
         &self,

@@ -241,6 +241,7 @@ async fn a_wider_purpose_pauses_its_consents(cluster: &Cluster) {
             .assert_refused_everywhere(&format!("read {}", read(name)), "CONSENT_REQUIRED")
             .await;
     }
+    tenant.assert_texts("--ref anna", &["help", "WITHHELD"]).await;
     assert_eq!(
         tenant.run("consent list anna").await["decisions"][0]["paused"],
         true

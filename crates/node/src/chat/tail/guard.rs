@@ -206,9 +206,12 @@ impl Watched {
     /// control group index.
     fn any_withholds(&self, kids: impl IntoIterator<Item = Kid>, control_index: u64) -> ApiResult<bool> {
         let rules = self.chat.gate.rules(self.conversation().tenant())?;
-        let is_removed = |name: &String| rules.removed_purpose(name).is_some();
+        let is_lost = |name: &String| {
+            rules.removed_purpose(name).is_some()
+                || rules.settings.consent_floors.iter().any(|it| it.purpose == *name)
+        };
         let lost_purpose =
-            rules.settings_index > control_index && self.conversation().purposes.iter().any(is_removed);
+            rules.settings_index > control_index && self.conversation().purposes.iter().any(is_lost);
         for kid in kids {
             if lost_purpose && kid == self.conversation().tenant() {
                 return Ok(true);

@@ -140,12 +140,14 @@ impl Model {
     pub(super) fn serves(&self, message: &Message, purpose: Purpose, actual: Served) -> Served {
         let (chat, is_readable) = (&message.chat, self.permits_owner(message.chat.who, purpose));
         let is_unopposed = |who| self.open_objections(who, chat.purpose) == 0;
+        let is_in_force = self.state(chat.who, chat.purpose) != State::Paused;
         Served {
-            message: !message.has_ended
+            message: is_in_force
+                && !message.has_ended
                 && is_unopposed(chat.who)
                 && chat.about.is_none_or(is_unopposed)
                 && self.permits_chat(chat, purpose),
-            label: is_readable && !message.has_label_ended && is_unopposed(chat.who),
+            label: is_readable && is_in_force && !message.has_label_ended && is_unopposed(chat.who),
             title: is_readable
                 && if self.has_unknown_ends && message.has_label_ended {
                     actual.title
