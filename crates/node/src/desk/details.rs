@@ -90,7 +90,11 @@ impl DeskService {
             return Ok(cached);
         }
         let rules = self.gate.rules(cached.tenant())?;
-        let stored = stored_details(records, &prefix, &self.gate.obsolete_purposes(&rules, &cached)?)?;
+        let stored = stored_details(
+            records,
+            &prefix,
+            &self.gate.obsolete_purposes(&rules, &cached, false)?,
+        )?;
         let old = merged(&stored);
         let new = updated(old.clone(), change)?;
         if loses_any(&old, &new) && is_held(&self.context.groups, cached.tenant(), &cached.id)? {

@@ -68,25 +68,25 @@ impl PolicyGate {
         }
         // The rules may have changed since the read was permitted.
         view.is_withheld = !is_permitted(self.check_purpose(cached, read.purpose))?;
-        view.obsolete = self.obsolete_purposes(&rules, cached)?;
+        view.obsolete = self.obsolete_purposes(&rules, cached, true)?;
         Ok(Permitted(view))
     }
 
-    /// Returns the purposes of a conversation that the policy no longer has, or that are blocked, paused or have ended once
-    /// for its person.
+    /// Returns the purposes of a conversation that have ended once for its person. For a read, also those that are
+    /// blocked, paused or removed from the policy, and may come back.
     pub(crate) fn obsolete_purposes(
         &self,
         rules: &Rules,
         cached: &CachedConversation,
+        is_read: bool,
     ) -> ApiResult<Vec<ObsoletePurpose>> {
         let known = self
             .served(cached)?
             .map_or(Ok(None), |kid| self.status(rules, kid))?;
         let obsolete = (0..).zip(&cached.purposes).filter_map(|(number, name)| {
             let entry = permit::entry(known.as_ref().map(|it| &it.status), name);
-            if rules.removed_purpose(name).is_some()
-                || entry.is_some_and(|it| permit::blocks(permit::state(it)) || rules.is_paused(it))
-            {
+            let is_blocked = |it| permit::blocks(permit::state(it)) || rules.is_paused(it);
+            if is_read && (rules.removed_purpose(name).is_some() || entry.is_some_and(is_blocked)) {
                 return Some(ObsoletePurpose {
                     number,
                     current_key: None,

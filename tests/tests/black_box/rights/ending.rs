@@ -174,11 +174,20 @@ async fn labels_and_fields_end_with_their_purpose(cluster: &Cluster) {
         .await;
     tenant.run("conversation update --ref cleo --label bike").await;
     tenant
-        .run("conversation update --ref cleo --purpose fraud --label suspect")
+        .run("conversation update --ref cleo --purpose fraud --label suspect --field risk=high")
         .await;
     tenant.run("subject object cleo --purpose fraud").await;
     assert_eq!(details("cleo").await.0, json!(["bike"]));
     assert!(tenant.export("cleo", "objected", "").await.contains("suspect"));
+    tenant
+        .run("conversation update --ref cleo --field risk=low")
+        .await;
+    assert!(
+        tenant
+            .export("cleo", "overwritten", "")
+            .await
+            .contains(r#""risk":"low""#)
+    );
     tenant.run("subject complete cleo --purpose fraud").await;
     assert!(!tenant.export("cleo", "completed", "").await.contains("suspect"));
 }
