@@ -43,6 +43,7 @@ fn merge(job: &Job, new: &RequestErasure, is_own: bool) -> Result<RequestErasure
     Ok(RequestErasure {
         hold_s: old.hold_s.min(new.hold_s),
         urgent: old.urgent || new.urgent,
+        time: old.time,
         same_name_keys: new.same_name_keys.clone(),
         ..if job.requested_by_person && !is_own {
             old

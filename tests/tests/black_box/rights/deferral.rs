@@ -49,7 +49,12 @@ async fn a_deferred_erasure_is_listed_with_its_holds(cluster: &Cluster) {
         .assert_refused("conversation erase --ref anna", "LEGAL_HOLD")
         .await;
 
+    let requested = tenant.run("hold deferred").await["requested_at_ms"].clone();
+    tenant
+        .assert_refused("conversation erase --ref anna", "LEGAL_HOLD")
+        .await;
     let deferred = tenant.run("hold deferred").await;
+    assert_eq!(deferred["requested_at_ms"], requested);
     assert_eq!(deferred["conversation"], id);
     assert_eq!(deferred["holds"].as_array().unwrap().len(), 2);
     for listed in tenant.lines("hold list").await {
