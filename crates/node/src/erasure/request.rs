@@ -157,7 +157,8 @@ impl ErasureService {
                     view,
                     created,
                     ticket,
-                    coverage,
+                    // The count includes conversations in which only a private note names the person.
+                    coverage: coverage.filter(|_| !request.own_ids),
                 })
             }
             Reply::Rejected(rejection) => Err(erasure_rejection(rejection)),

@@ -46,6 +46,14 @@ async fn an_earlier_request_neither_delays_nor_cancels_a_persons_own(cluster: &C
             .assert_refused(&format!("erasure cancel {first} --role {role}"), "ASKED_AGAIN")
             .await;
     }
+    tenant.chat("bert").await;
+    let own = tenant
+        .run(&format!(
+            "subject erase bert {}",
+            tenant.token("subject", "bert").await
+        ))
+        .await;
+    assert!(own["conversations"].is_null(), "{own}");
 }
 
 async fn a_changed_message_stays_about_the_same_people(cluster: &Cluster) {
