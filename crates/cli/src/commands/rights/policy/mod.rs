@@ -17,11 +17,12 @@ use eunoe_cli_common::json::spelling;
 use eunoe_cli_common::options::Global;
 use eunoe_cli_common::output;
 use eunoe_client::types::{
-    GetProcessingPolicyRequest, GetProcessingPolicyResponse, PutProcessingPolicyRequest,
+    GetProcessingPolicyRequest, GetProcessingPolicyResponse, ProcessingPolicy, PutProcessingPolicyRequest,
     PutReferenceRuleRequest, ReferenceRule,
 };
 use eunoe_client::{Client, ClientError};
 use eunoe_types::{Role, text_file};
+use eunoe_views::page::wording::counted;
 use eunoe_views::policy as show;
 use serde_json::json;
 
@@ -124,15 +125,40 @@ async fn apply(
     json.insert("paused_consents".to_owned(), put.paused_consents.into());
     output::result(global.output, &json.into(), || {
         let unchanged = if put.changed { "" } else { "  (unchanged)" };
-        let paused = match put.paused_consents {
-            0 => String::new(),
-            count => format!(
-                "\nconsents paused until they are given again: {count}\nIf the change does not alter what people \
-                 agreed to, apply the file again with --keep-consents REASON."
-            ),
-        };
-        format!("{}{unchanged}{paused}", show::summary_text(&policy))
+        let summary = format!("{}{unchanged}", show::summary_text(&policy));
+        [vec![summary], consequences(&policy, put.paused_consents)]
+            .concat()
+            .join("\n")
     })
+}
+
+/// Returns what a DPO must know after applying a policy.
+fn consequences(policy: &ProcessingPolicy, paused: u64) -> Vec<String> {
+    let mut lines = Vec::new();
+    if paused > 0 {
+        lines.push(format!("consents paused until they are given again: {paused}"));
+        lines.push("If the change does not alter what people agreed to, apply this file again with --keep-consents REASON, before any other change.".to_owned());
+    }
+    if !policy.keep_consents_reason.is_empty() {
+        lines.push("Consents that were paused before the latest change stay paused.".to_owned());
+    }
+    let expiry = policy.expiry.unwrap_or_default();
+    for (days, effect) in [
+        (expiry.idle_days, "a conversation without a new message is closed"),
+        (
+            expiry.visitor_days,
+            "a person without a conversation or other activity is erased",
+        ),
+        (expiry.case_days, "a closed case is deleted"),
+    ] {
+        lines.extend((days > 0).then(|| format!("After {}, {effect}.", counted(days.into(), "day", "days"))));
+    }
+    lines.extend(
+        policy
+            .expiry
+            .map(|_| "A new or shorter period takes effect one day after it was applied.".to_owned()),
+    );
+    lines
 }
 
 fn read(path: &Path) -> Result<String, Failure> {
@@ -199,4 +225,34 @@ async fn references(global: &Global, rule: Rule) -> Result<(), Failure> {
     output::result(global.output, &json!({"references": rule}), || {
         format!("references: {}", spelling(rule))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use eunoe_client::types::Expiry;
+
+    use super::*;
+
+    #[test]
+    fn applying_a_policy_states_what_it_erases_and_what_stays_paused() {
+        let mut policy = ProcessingPolicy::default();
+        assert!(consequences(&policy, 0).is_empty());
+        assert!(consequences(&policy, 2)[0].ends_with("given again: 2"));
+        (policy.keep_consents_reason, policy.expiry) = (
+            "spelling".into(),
+            Some(Expiry {
+                visitor_days: 1,
+                ..Expiry::default()
+            }),
+        );
+        let lines = consequences(&policy, 0);
+        assert!(
+            lines[0].ends_with("stay paused.") && lines[2].contains("takes effect"),
+            "{lines:?}"
+        );
+        assert_eq!(
+            lines[1],
+            "After 1 day, a person without a conversation or other activity is erased."
+        );
+    }
 }

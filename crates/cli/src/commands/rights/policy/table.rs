@@ -88,8 +88,12 @@ impl<'a, 'i> Table<'a, 'i> {
             .get_ref()
             .as_integer()
             .ok_or_else(|| self.mistyped(key, value, "a whole number"))?;
-        u32::from_str_radix(integer.as_str(), integer.radix())
-            .map_err(|_| self.invalid(key, "expected a whole number from 0 to 4,294,967,295".to_owned()))
+        u32::from_str_radix(integer.as_str(), integer.radix()).map_err(|_| {
+            self.invalid(
+                key,
+                "expected a whole number; this one is negative or too large".to_owned(),
+            )
+        })
     }
 
     /// Returns the table `[key]`, which may have only `keys`.
