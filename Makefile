@@ -1,6 +1,6 @@
 # Each target runs a script in scripts/, which installs and builds what it needs.
 .DEFAULT_GOAL := help
-.PHONY: help build check dist test-dist demo chat test test-all test-k8s test-sdk test-web sim soak soak-disks upgrade compat reference lint bench bench-peers fuzz proofs
+.PHONY: help build check dist test-dist demo chat test test-all test-k8s test-sdk test-web sim soak soak-disks upgrade compat reference lint bench bench-quick bench-peers fuzz proofs
 
 help: ## List the targets
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile | expand -t 20
@@ -62,6 +62,8 @@ lint: ## Check formatting, clippy, the protocol, scripts, alerts and the chart
 bench: ## Run the benchmarks and print a table with ratios
 	@scripts/bench.sh $(BENCH)
 
+bench-quick: ## Measure the CPU time of a live-chat message in two minutes (BENCH=compare adds the first build)
+	@scripts/bench/quick.sh $(BENCH)
 bench-peers: ## Compare with etcd, PostgreSQL, NATS JetStream and Redis in one run
 	@scripts/bench-peers.sh
 

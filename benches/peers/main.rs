@@ -7,7 +7,8 @@
 //!
 //! benches/README.md describes the live chat and the `EUNOE_BENCH_*` settings. `EUNOE_ETCD`,
 //! `EUNOE_NATS_SERVER`, `EUNOE_REDIS_SERVER` and `EUNOE_POSTGRES_BIN` locate the servers; `make bench-peers`
-//! installs them. The argument `training` runs the load for profile-guided optimisation instead.
+//! installs them. The argument `training` runs the load for profile-guided optimisation instead, and
+//! `quick` the live chat at one rate.
 
 mod disk;
 mod etcd;
@@ -23,13 +24,11 @@ mod system;
 mod targets;
 mod training;
 
-use std::time::Duration;
-
 use disk::Files;
 use etcd::Etcd;
 use eunoe::{Calls, Eunoe};
+use eunoe_benches::plot;
 use eunoe_benches::record::Record;
-use eunoe_benches::{plot, setting};
 use nats::Nats;
 use plan::{Part, Plan};
 use postgres::{Postgres, StorageFormat};
@@ -46,14 +45,19 @@ async fn main() -> Result<(), Failure> {
     if std::env::args().any(|argument| argument == "training") {
         return Box::pin(training::run(&plan)).await;
     }
+    let mut arguments = std::env::args().skip_while(|argument| argument != "quick");
+    if arguments.next().is_some() {
+        return Box::pin(live::quick::run(plan, arguments)).await;
+    }
     let mut record = Record::from_env();
     // The workloads take turns, so that the idle servers of one take no CPU from another.
     let live = Box::pin(live::run(&plan, &mut record)).await?;
+    Box::pin(live::with_own_connections(&plan, &mut record)).await?;
     let ratios = Box::pin(ratios::run(&plan, &mut record)).await?;
     let (mut report, mut eunoe) = (Report::default(), None);
     if plan.includes(Part::Calls) {
         let eunoe = eunoe.insert(Eunoe::start(plan.data_groups).await?);
-        report = Box::pin(compare_calls(eunoe, plan.length, &mut record)).await?;
+        report = Box::pin(compare_calls(eunoe, &plan, &mut record)).await?;
     }
     record.add("targets", targets::print(&plan, live.as_ref(), &report, &ratios))?;
     let Some(mut eunoe) = eunoe else { return Ok(()) };
@@ -63,8 +67,8 @@ async fn main() -> Result<(), Failure> {
 }
 
 /// Runs the appends and pages on all systems, and prints their tables.
-async fn compare_calls(eunoe: &Eunoe, length: Duration, record: &mut Record) -> Result<Report, Failure> {
-    let rounds = setting("EUNOE_BENCH_ROUNDS", 3);
+async fn compare_calls(eunoe: &Eunoe, plan: &Plan, record: &mut Record) -> Result<Report, Failure> {
+    let (rounds, length) = (plan.rounds, plan.length);
     let dir = tempfile::Builder::new().prefix("eunoe-peers-").tempdir()?;
     let etcd = Etcd::start(dir.path()).await?;
     let nats = Nats::start(dir.path()).await?;

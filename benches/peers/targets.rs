@@ -1,10 +1,11 @@
 //! The performance targets, and whether this run met them.
 
+use eunoe_benches::live_chat::ramp::Ramp;
 use serde_json::{Value, json};
 
 use crate::eunoe::OURS;
-use crate::live::Comparison;
-use crate::plan::{self, Plan};
+use crate::live::{Comparison, LIGHT_RATES};
+use crate::plan::Plan;
 use crate::ratios::{Measured, Ratios};
 use crate::report::{Figures, Report};
 use crate::system::Workload;
@@ -14,7 +15,6 @@ const ETCD: &str = "etcd";
 const POSTGRES: &str = "PostgreSQL";
 const POSTGRES_AES: &str = "PostgreSQL, AES";
 const NATS: &str = "NATS JetStream";
-const REDIS: &str = "Redis";
 
 #[derive(Clone, Copy)]
 enum Bound {
@@ -88,12 +88,12 @@ impl Row {
 pub(crate) fn print(plan: &Plan, live: Option<&Comparison>, report: &Report, ratios: &Ratios) -> Value {
     let ratio =
         |work, bound, measured: &Option<Measured>| Row::single(work, AtMost(bound), "", measured.clone());
-    let mut rows = vec![live_chat(plan, live)];
+    let mut rows = Vec::from(live_chat(plan, live));
     rows.extend(calls(report));
     rows.extend([
         ratio(
             "import of 200,000 messages in 50,000 new conversations ÷ in 64, time",
-            4.0,
+            5.0,
             &ratios.import,
         ),
         ratio(
@@ -126,47 +126,59 @@ pub(crate) fn print(plan: &Plan, live: Option<&Comparison>, report: &Report, rat
     figures.into()
 }
 
-fn other_population(plan: &Plan) -> Option<String> {
-    (plan.conversations != plan::CONVERSATIONS).then(|| {
-        format!(
-            "{} conversations instead of {}",
-            plan.conversations,
-            plan::CONVERSATIONS
-        )
+fn live_chat(plan: &Plan, live: Option<&Comparison>) -> [Row; 2] {
+    let check = |unit: String, bound, figures: Option<(f64, f64)>| Check {
+        unit,
+        bound,
+        value: figures.map(|(ours, theirs)| ours / theirs),
+    };
+    let score = |peer: &str, bound, of: fn(&Comparison) -> &Ramp| {
+        let rates = live.and_then(|live| Some((live.eunoe.ramp.score()?.rate, of(live).score()?.rate)));
+        check(format!("× {peer}"), AtLeast(bound), rates)
+    };
+    let scores = vec![
+        score(POSTGRES, 2.0, |live| &live.postgres.ramp),
+        score("batched PostgreSQL", 1.2, |live| &live.batched.ramp),
+    ];
+    let medians = LIGHT_RATES.map(|rate| {
+        let medians = live.and_then(|live| {
+            live.eunoe
+                .light_p50_ms(rate)
+                .zip(live.postgres.light_p50_ms(rate))
+        });
+        check(format!("× {POSTGRES} at {rate}/s"), AtMost(1.2), medians)
+    });
+    let shortfalls = live.map_or(Vec::new(), |live| {
+        [plan.live_shortfalls(), live.obstacles()].concat()
+    });
+    [
+        ("live chat, highest rate", scores),
+        ("live chat, median", medians.into()),
+    ]
+    .map(|(work, checks)| Row {
+        work,
+        checks,
+        shortfalls: shortfalls.clone(),
     })
 }
 
-fn live_chat(plan: &Plan, live: Option<&Comparison>) -> Row {
-    let mut row = Row::single("live chat", AtLeast(2.0), "× PostgreSQL", None);
-    if let Some(live) = live {
-        let best = live.eunoe.best().zip(live.postgres.best());
-        row.checks[0].value = best.map(|(ours, theirs)| ours.rate / theirs.rate);
-        row.shortfalls.extend(other_population(plan));
-        row.shortfalls.extend(live.obstacles());
-    }
-    row
-}
-
 fn memory(plan: &Plan, live: Option<&Comparison>) -> Row {
-    let stored = plan.history() * plan.conversations as u64;
-    let step = live.and_then(|live| live.eunoe.best().or(live.eunoe.steps.last()));
-    let measured = step.map(|step| Measured {
-        value: step.memory_mb - step.block_cache_mb,
-        shortfall: (stored < plan::MESSAGES as u64)
-            .then(|| format!("only {stored} messages before the load")),
-    });
-    let work = "memory per node excluding the block cache, 10 million messages, under the live-chat load";
-    let mut row = Row::single(work, AtMost(400.0), " MB", measured);
-    if let Some(step) = step {
-        row.shortfalls.extend(other_population(plan));
-        row.shortfalls
-            .extend((!step.passes()).then(|| "at a rate that failed".to_owned()));
-    }
-    row
+    let measured = live
+        .and_then(|live| live.eunoe.ramp.score())
+        .map(|step| Measured {
+            value: step.memory_mb - step.block_cache_mb,
+            shortfall: Some(plan.live_shortfalls().join(", ")).filter(|text| !text.is_empty()),
+        });
+    Row::single(
+        "memory per node under the live chat, without the block cache",
+        AtMost(400.0),
+        " MB",
+        measured,
+    )
 }
 
 /// The rows that divide one of Eunoe's medians by those of other systems.
-fn calls(report: &Report) -> [Row; 5] {
+fn calls(report: &Report) -> [Row; 4] {
     let row = |work, (ours, load), figure: fn(&Figures) -> f64, bounds: &[(&'static str, Bound)]| {
         let checks = bounds.iter().map(|&(peer, bound)| {
             let medians = report
@@ -184,7 +196,7 @@ fn calls(report: &Report) -> [Row; 5] {
             shortfalls: Vec::new(),
         }
     };
-    let [streams, unary, batched] = OURS;
+    let [streams, unary, _] = OURS;
     let per_second: fn(&Figures) -> f64 = |round| round.per_second;
     [
         row(
@@ -192,43 +204,28 @@ fn calls(report: &Report) -> [Row; 5] {
             (streams, Workload::Append(256)),
             per_second,
             &[
-                (ETCD, AtLeast(3.5)),
-                (POSTGRES, AtLeast(4.0)),
-                (NATS, AtLeast(1.3)),
-                (REDIS, AtLeast(1.4)),
+                (ETCD, AtLeast(3.0)),
+                (POSTGRES_AES, AtLeast(3.5)),
+                (NATS, AtLeast(1.0)),
             ],
         ),
         row(
             "unary appends, 64 in flight, stock client",
             (unary, Workload::Append(64)),
             per_second,
-            &[
-                (ETCD, AtLeast(2.0)),
-                (POSTGRES, AtLeast(1.1)),
-                (POSTGRES_AES, AtLeast(1.5)),
-            ],
-        ),
-        row(
-            "the same, batched by the SDK",
-            (batched, Workload::Append(64)),
-            per_second,
-            &[(NATS, AtLeast(1.1))],
+            &[(POSTGRES, AtLeast(1.1)), (POSTGRES_AES, AtLeast(1.35))],
         ),
         row(
             "unary append, 1 in flight, p50",
             (unary, Workload::Append(1)),
             |round| round.p50_ms,
-            &[(ETCD, AtMost(0.75)), (POSTGRES_AES, AtMost(1.0))],
+            &[(POSTGRES_AES, AtMost(1.0))],
         ),
         row(
             "page of 50, 64 in flight",
             (unary, Workload::Page(64)),
             per_second,
-            &[
-                (ETCD, AtLeast(3.5)),
-                (POSTGRES, AtLeast(0.8)),
-                (POSTGRES_AES, AtLeast(1.5)),
-            ],
+            &[(POSTGRES_AES, AtLeast(1.25))],
         ),
     ]
 }

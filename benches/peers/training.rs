@@ -6,7 +6,7 @@ use std::time::Duration;
 use eunoe_benches::cluster::Cluster;
 
 use crate::eunoe::{Calls, Eunoe};
-use crate::live::{LiveChat, SETTINGS};
+use crate::live::{Population, Subscribers};
 use crate::plan::Plan;
 use crate::report::Report;
 use crate::system::{Failure, Workload};
@@ -17,8 +17,11 @@ const RATE: f64 = 800.0;
 const CASE_LENGTH: Duration = Duration::from_secs(1);
 
 pub(crate) async fn run(plan: &Plan) -> Result<(), Failure> {
-    let cluster = Cluster::start_configured(plan.data_groups, SETTINGS).await;
-    let steps = LiveChat::start(&cluster, plan).await?.around_epoch(RATE).await?;
+    let cluster = Cluster::start(plan.live_setup()).await;
+    let population = Population::create(&cluster, plan.conversations, plan.history()).await?;
+    let chat = population.subscribe(&cluster, Subscribers::Feeds).await?;
+    let steps = chat.around_epoch(RATE, plan.length).await?;
+    drop(chat);
     if let Some(fault) = steps.into_iter().find_map(|step| step.fault) {
         return Err(fault.into());
     }

@@ -123,16 +123,6 @@ impl Cluster {
         }
     }
 
-    /// Starts an empty cluster with these lines in the `[limits]` table of the nodes' configuration.
-    pub async fn start_configured(data_groups: usize, limits: &'static str) -> Self {
-        let configured = Setup {
-            data_groups: Some(data_groups),
-            limits,
-            ..setup()
-        };
-        Self::start(configured).await
-    }
-
     /// Kills all nodes simultaneously, as `kill -9` does, and restarts them.
     pub async fn kill_and_start(&mut self) {
         self.end_all(Signal::KILL);
@@ -141,7 +131,7 @@ impl Cluster {
 
     /// Stops all nodes gracefully, calls `inspect` to examine their files, and restarts them.
     pub async fn while_stopped<T>(&mut self, inspect: impl FnOnce(&Self) -> T) -> T {
-        self.harness.stop().await;
+        self.stop().await;
         let result = inspect(self);
         self.start_again().await;
         result
@@ -158,7 +148,13 @@ impl Cluster {
         end(&all, signal);
     }
 
-    async fn start_again(&mut self) {
+    /// Stops all nodes gracefully, and keeps their data.
+    pub async fn stop(&self) {
+        self.harness.stop().await;
+    }
+
+    /// Starts the stopped nodes, and waits until all of them serve.
+    pub async fn start_again(&mut self) {
         self.harness.start_again().await;
         self.pids = pids_of(&self.harness);
     }

@@ -3,7 +3,13 @@
 mod comparison;
 mod eunoe;
 mod postgres;
+mod postgres_batches;
+pub(crate) mod quick;
+mod subscribers;
+mod table;
 mod tls;
 
-pub(crate) use comparison::{Comparison, cell, run};
-pub(crate) use eunoe::{LiveChat, SETTINGS};
+pub(crate) use comparison::{Comparison, LIGHT_RATES, run, with_own_connections};
+pub(crate) use eunoe::Population;
+pub(crate) use subscribers::Subscribers;
+pub(crate) use table::cell;

@@ -7,11 +7,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use eunoe_benches::live_chat::deliveries::{Deliveries, SUBSCRIBERS, text};
 use eunoe_benches::live_chat::load::{Chat, Load};
-use eunoe_benches::live_chat::ramp::Ramp;
 use tokio::sync::Semaphore;
 use tokio_postgres::types::ToSql;
 use tokio_postgres::{AsyncMessage, Client, Row, Statement};
 
+use super::postgres_batches::{Batched, Store};
 use super::tls::Certificates;
 use crate::plan::Plan;
 use crate::postgres::Cluster;
@@ -24,7 +24,7 @@ const SETTINGS: &str = "ssl = on\nssl_min_protocol_version = 'TLSv1.3'\njit = of
 const STANDBYS: &str = "SELECT pid FROM pg_stat_replication JOIN pg_stat_ssl USING (pid) \
                         WHERE ssl AND sync_state = 'quorum' AND replay_lsn >= pg_current_wal_flush_lsn()";
 
-struct PostgresChat {
+pub(super) struct PostgresChat {
     idle: Mutex<Vec<Session>>,
     /// One permit for each idle session.
     permits: Semaphore,
@@ -34,43 +34,61 @@ struct PostgresChat {
 struct Session {
     client: Client,
     append: Statement,
+    append_many: Statement,
     page: Statement,
     create: Statement,
 }
 
-pub(super) async fn measure(certificates: &Certificates, plan: &Plan) -> Result<Ramp, Failure> {
-    let files = [
-        ("server.crt", &certificates.certificate[..]),
-        ("server.key", &certificates.key[..]),
-    ];
-    let cluster = Cluster::start(SETTINGS, &files).await?;
-    let connect = async || {
-        let (client, connection) = certificates.connect(cluster.port()).await?;
-        tokio::spawn(connection);
-        Ok::<_, Failure>(client)
-    };
-    populate(&connect().await?, plan).await?;
-    let mut sessions = Vec::with_capacity(POOL);
-    for _ in 0..POOL {
-        sessions.push(Session::prepare(connect().await?).await?);
-    }
-    let deliveries = Arc::new(Deliveries::new(plan.conversations, plan.history()));
-    let mut gateways = Vec::new();
-    for subscriber in 0..SUBSCRIBERS {
-        gateways.push(listen(certificates, cluster.port(), subscriber, Arc::clone(&deliveries)).await?);
-    }
-    let load = Load {
-        chat: Arc::new(PostgresChat {
+/// A populated cluster, with a load that commits each message alone and one that shares transactions.
+pub(super) struct Postgres {
+    pub(super) single: Load<PostgresChat>,
+    pub(super) batched: Load<Batched<PostgresChat>>,
+    _gateways: Vec<Client>,
+    _cluster: Cluster,
+}
+
+impl Postgres {
+    pub(super) async fn start(certificates: &Certificates, plan: &Plan) -> Result<Self, Failure> {
+        let files = [
+            ("server.crt", &certificates.certificate[..]),
+            ("server.key", &certificates.key[..]),
+        ];
+        let cluster = Cluster::start(SETTINGS, &files).await?;
+        let connect = async || {
+            let (client, connection) = certificates.connect(cluster.port()).await?;
+            tokio::spawn(connection);
+            Ok::<_, Failure>(client)
+        };
+        populate(&connect().await?, plan).await?;
+        let mut sessions = Vec::with_capacity(POOL);
+        for _ in 0..POOL {
+            sessions.push(Session::prepare(connect().await?).await?);
+        }
+        let deliveries = Arc::new(Deliveries::new(plan.conversations, plan.history()));
+        let mut gateways = Vec::new();
+        for subscriber in 0..SUBSCRIBERS {
+            gateways.push(listen(certificates, cluster.port(), subscriber, Arc::clone(&deliveries)).await?);
+        }
+        let chat = Arc::new(PostgresChat {
             idle: Mutex::new(sessions),
             permits: Semaphore::new(POOL),
             next_person: AtomicI64::new(plan.conversations.try_into()?),
-        }),
-        deliveries,
-        pids: cluster.pids(),
-        length: plan.length,
-    };
-    eprintln!("live chat on PostgreSQL, processes {:?}", load.pids);
-    Ok(Ramp::search(async |rate| load.run(rate).await).await)
+        });
+        Ok(Self {
+            batched: Load {
+                chat: Arc::new(Batched::start(Arc::clone(&chat))),
+                deliveries: Arc::clone(&deliveries),
+                pids: cluster.pids(),
+            },
+            single: Load {
+                chat,
+                deliveries,
+                pids: cluster.pids(),
+            },
+            _gateways: gateways,
+            _cluster: cluster,
+        })
+    }
 }
 
 /// Stores the conversations and their history, and waits until both standbys have replayed them over TLS.
@@ -143,6 +161,7 @@ impl Session {
         );
         Ok(Self {
             append: client.prepare("CALL append_message($1, $2, $3, NULL)").await?,
+            append_many: client.prepare("CALL append_messages($1, $2, $3, NULL)").await?,
             page: client.prepare(&page).await?,
             create: client.prepare("SELECT create_conversation($1)").await?,
             client,
@@ -168,6 +187,22 @@ impl PostgresChat {
                 .map_or(error.to_string(), ToString::to_string)
                 .into()
         })
+    }
+}
+
+impl Store for PostgresChat {
+    async fn send_all(&self, messages: &[(usize, u64)]) -> Result<Vec<u64>, Failure> {
+        let ids = messages
+            .iter()
+            .map(|(conversation, _)| i64::try_from(*conversation));
+        let ids = ids.collect::<Result<Vec<_>, _>>()?;
+        let each = |of: fn(usize, u64) -> String| Vec::from_iter(messages.iter().map(|it| of(it.0, it.1)));
+        let (requests, texts) = (each(request_id), each(text));
+        let rows = self
+            .query(|session| &session.append_many, &[&ids, &requests, &texts])
+            .await?;
+        let seqs: Vec<i64> = rows.first().ok_or("a batch returned no row")?.try_get(0)?;
+        Ok(seqs.into_iter().map(i64::unsigned_abs).collect())
     }
 }
 

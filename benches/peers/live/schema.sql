@@ -59,3 +59,13 @@ BEGIN
     COMMIT;
     PERFORM pg_notify('messages', chat || ' ' || assigned || ' ' || content);
 END $$;
+
+CREATE PROCEDURE append_messages(chats bigint[], requests text[], contents text[], INOUT assigned bigint[])
+LANGUAGE plpgsql AS $$
+BEGIN
+    SELECT array_agg(store_message(chat, request, content) ORDER BY place) INTO assigned
+    FROM unnest(chats, requests, contents) WITH ORDINALITY AS batch (chat, request, content, place);
+    COMMIT;
+    PERFORM pg_notify('messages', chat || ' ' || seq || ' ' || content)
+    FROM unnest(chats, assigned, contents) AS batch (chat, seq, content);
+END $$;

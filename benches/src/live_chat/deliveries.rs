@@ -99,6 +99,11 @@ impl Deliveries {
         Some((conversation, state.conversations[conversation].acknowledged))
     }
 
+    /// The number of a conversation's acknowledged messages.
+    pub fn acknowledged(&self, conversation: usize) -> u64 {
+        self.lock().conversations[conversation].acknowledged
+    }
+
     pub(super) fn acknowledge(&self, conversation: usize, seq: u64) {
         let mut state = self.lock();
         if seq != state.conversations[conversation].sent {

@@ -69,19 +69,17 @@ pub struct Load<C> {
     pub deliveries: Arc<Deliveries>,
     /// Its servers.
     pub pids: Vec<u32>,
-    /// The duration of one rate.
-    pub length: Duration,
 }
 
 impl<C: Chat> Load<C> {
     /// Runs one rate and waits for its deliveries. Fails if an earlier rate lost part of the population.
-    pub async fn run(&self, rate: f64) -> Result<Step, Failure> {
+    pub async fn run(&self, rate: f64, length: Duration) -> Result<Step, Failure> {
         if let Some(loss) = self.deliveries.loss() {
             return Err(loss.into());
         }
         let (before, client_before) = (total_cpu(&self.pids)?, own_cpu());
         let mut calls = JoinSet::new();
-        let is_overloaded = !self.send_all(rate, &mut calls).await?;
+        let is_overloaded = !self.send_all(rate, length, &mut calls).await?;
         self.drain(&mut calls).await?;
         let server = total_cpu(&self.pids)?.saturating_sub(before);
         let client = own_cpu().saturating_sub(client_before);
@@ -104,8 +102,8 @@ impl<C: Chat> Load<C> {
     }
 
     /// Starts each call when it is due. Returns false if it gave up.
-    async fn send_all(&self, rate: f64, calls: &mut JoinSet<()>) -> Result<bool, Failure> {
-        let messages = (rate * self.length.as_secs_f64()).ceil() as usize;
+    async fn send_all(&self, rate: f64, length: Duration, calls: &mut JoinSet<()>) -> Result<bool, Failure> {
+        let messages = (rate * length.as_secs_f64()).ceil() as usize;
         // With such a backlog, over 1% of the messages are late. More would only prolong the recovery.
         let backlog_max = (rate as usize).max(messages / 50);
         let started = Instant::now();
