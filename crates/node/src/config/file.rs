@@ -10,13 +10,14 @@ use tracing::level_filters::LevelFilter;
 
 use super::audit::AuditFile;
 use super::backup::BackupFile;
+use super::limits::LimitsFile;
+use super::machine::Machine;
 use super::oidc::IdentityFile;
-use super::permits::CallLimits;
 use super::telemetry::TelemetryFile;
 use super::tls::TlsFile;
 use super::vault::VaultFile;
 use super::web::WebFile;
-use super::{Config, ConfigError, Erasure, Limits, Listen, LogConfig, Member};
+use super::{Config, ConfigError, Erasure, Listen, LogConfig, Member};
 use crate::hex_bytes::parse_hex;
 
 #[derive(Deserialize)]
@@ -143,50 +144,14 @@ struct LogFile {
     level: Option<String>,
 }
 
-#[derive(Deserialize, Default)]
-#[serde(deny_unknown_fields)]
-struct LimitsFile {
-    /// Messages per second per tenant on this node: 1 to 10,000,000.
-    tenant_messages_per_second: Option<u32>,
-    /// Milliseconds between the Raft rounds of all groups: 0 to 50. With 0, a round starts as soon as a call
-    /// needs it. A larger value saves CPU under load and adds latency. Use the same value on all nodes.
-    round_interval_ms: Option<u32>,
-    /// Proposals per group that may await a reply: 1 to 1,048,576.
-    proposals_in_flight: Option<usize>,
-    /// A group builds a snapshot once it has logged this many bytes since the last one: 1 MiB to 1 TiB.
-    snapshot_log_bytes: Option<u64>,
-    /// Size of the block cache that all groups share, including indexes and filters: 16 MiB to 1 TiB.
-    block_cache_bytes: Option<usize>,
-    /// Total size of all groups' memtables: 16 MiB to 64 GiB. A larger value saves compactions, but up to
-    /// that much is applied again after a crash.
-    memtable_bytes: Option<usize>,
-    /// Number of recently used conversations whose keys and numbers are cached: 256 to 1,048,576. A miss costs
-    /// a few state lookups.
-    cached_conversations: Option<usize>,
-    /// Concurrent client connections: 1 to 1,048,576.
-    client_connections: Option<usize>,
-    /// Concurrent client connections from one address: 1 to 1,048,576. Further ones are closed. Behind a
-    /// proxy that hides client addresses, set it to `client_connections`.
-    client_connections_per_address: Option<usize>,
-    /// Concurrent requests and streams per client connection: 1 to 65,536.
-    streams_per_connection: Option<u32>,
-    /// Concurrent tails on this node: 1 to 1,048,576. A tail that is not being read buffers about 768 KiB.
-    tails: Option<usize>,
-    /// Concurrent tails of the callers that may read all of one tenant: 1 to 1,048,576.
-    tails_per_tenant: Option<usize>,
-    /// Concurrent tails of one person: 1 to 1,048,576.
-    tails_per_person: Option<usize>,
-    /// Seconds after its last chunk until an attachment that no message references is removed: 1 to
-    /// 2,592,000.
-    uploads_kept_s: Option<u32>,
-}
-
 fn default_data_groups() -> u32 {
     4
 }
 
 impl File {
-    pub(super) fn read(self) -> Result<Config, ConfigError> {
+    pub(super) fn read(self, mut machine: Machine) -> Result<Config, ConfigError> {
+        // A development node also uses keys that it cannot lock.
+        machine.locked_bytes = machine.locked_bytes.filter(|_| !self.development);
         let realm =
             parse_hex(&self.realm).ok_or_else(|| ConfigError::field("realm", "must be 32 hex digits"))?;
         let members = self.members.into_iter().enumerate();
@@ -210,7 +175,7 @@ impl File {
             oidc: self.identity.read(),
             members,
             log: self.log.read()?,
-            limits: self.limits.read(),
+            limits: self.limits.read(machine),
             erasure: self.erasure.read()?,
             telemetry: self.telemetry.read()?,
             vault: self.vault.read(self.node_id)?,
@@ -304,35 +269,5 @@ impl ErasureFile {
             lease_s,
             purge_deadline_s,
         })
-    }
-}
-
-impl LimitsFile {
-    fn read(self) -> Limits {
-        let default = Limits::default();
-        Limits {
-            tenant_messages_per_second: self
-                .tenant_messages_per_second
-                .unwrap_or(default.tenant_messages_per_second),
-            round_interval_ms: self.round_interval_ms.unwrap_or(default.round_interval_ms),
-            proposals_in_flight: self.proposals_in_flight.unwrap_or(default.proposals_in_flight),
-            snapshot_log_bytes: self.snapshot_log_bytes.unwrap_or(default.snapshot_log_bytes),
-            block_cache_bytes: self.block_cache_bytes.unwrap_or(default.block_cache_bytes),
-            memtable_bytes: self.memtable_bytes.unwrap_or(default.memtable_bytes),
-            cached_conversations: self.cached_conversations.unwrap_or(default.cached_conversations),
-            client_connections: self.client_connections.unwrap_or(default.client_connections),
-            client_connections_per_address: self
-                .client_connections_per_address
-                .unwrap_or(default.client_connections_per_address),
-            streams_per_connection: self
-                .streams_per_connection
-                .unwrap_or(default.streams_per_connection),
-            tails: CallLimits {
-                all: self.tails.unwrap_or(default.tails.all),
-                per_tenant: self.tails_per_tenant.unwrap_or(default.tails.per_tenant),
-                per_person: self.tails_per_person.unwrap_or(default.tails.per_person),
-            },
-            uploads_kept_s: self.uploads_kept_s.unwrap_or(default.uploads_kept_s),
-        }
     }
 }

@@ -6,6 +6,8 @@ mod error;
 mod file;
 #[cfg(test)]
 pub(crate) mod fixture;
+mod limits;
+mod machine;
 mod oidc;
 pub(crate) mod permits;
 mod telemetry;
@@ -22,11 +24,12 @@ use eunoe_types::limits::{DATA_GROUPS_MAX, VOTERS_MAX};
 use eunoe_types::{NodeId, Realm};
 
 use crate::identity::peer::{PeerEntry, SpkiHash};
-use permits::CallLimits;
+use machine::Machine;
 
 pub use audit::{AuditConfig, WitnessConfig};
 pub use backup::{BackupConfig, BackupTarget, S3Config};
 pub use error::ConfigError;
+pub use limits::Limits;
 pub use oidc::Oidc;
 pub use telemetry::{Collector, TelemetryConfig};
 pub use tls::TlsConfig;
@@ -152,79 +155,26 @@ pub struct LogConfig {
     pub level: tracing::level_filters::LevelFilter,
 }
 
-/// A node's resource limits. Every resource has one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Limits {
-    /// Messages per second per tenant on this node.
-    pub tenant_messages_per_second: u32,
-    /// Milliseconds between the Raft rounds of all groups. With 0 they start on demand.
-    pub round_interval_ms: u32,
-    /// Proposals per group that may await a reply.
-    pub proposals_in_flight: usize,
-    /// A snapshot is built once this many bytes have been logged since the last one.
-    pub snapshot_log_bytes: u64,
-    /// Size of the block cache shared by all groups' states, including the indexes and filters of their
-    /// tables.
-    pub block_cache_bytes: usize,
-    /// Total size of all groups' memtables. A larger value saves compactions, but up to that much is applied
-    /// again after a crash.
-    pub memtable_bytes: usize,
-    /// Number of recently used conversations whose keys and numbers are cached. A miss costs a few state
-    /// lookups.
-    pub cached_conversations: usize,
-    /// Concurrent client connections.
-    pub client_connections: usize,
-    /// Concurrent client connections from one address; further ones are closed. Behind a proxy that hides
-    /// client addresses, set it to `client_connections`.
-    pub client_connections_per_address: usize,
-    /// Concurrent requests and streams per client connection.
-    pub streams_per_connection: u32,
-    /// Concurrent tails. One that is not being read buffers about 768 KiB.
-    pub tails: CallLimits,
-    /// Seconds after its last chunk until an attachment that no message references is removed.
-    pub uploads_kept_s: u32,
-}
-
-impl Default for Limits {
-    fn default() -> Self {
-        let raft = eunoe_raft::RaftConfig::default();
-        let states = eunoe_store::RocksOptions::default();
-        Self {
-            tenant_messages_per_second: 100_000,
-            round_interval_ms: 0,
-            proposals_in_flight: raft.proposals_in_flight_max,
-            snapshot_log_bytes: raft.snapshot_log_bytes,
-            block_cache_bytes: states.cache_bytes,
-            memtable_bytes: states.memtables_bytes,
-            cached_conversations: eunoe_custody::KeyringLimits::default().conversations,
-            client_connections: 4_096,
-            client_connections_per_address: 1_024,
-            streams_per_connection: 1_024,
-            tails: CallLimits {
-                all: 4_096,
-                per_tenant: 2_048,
-                per_person: 32,
-            },
-            uploads_kept_s: 24 * 3_600,
-        }
-    }
-}
-
 impl Config {
-    /// Reads and validates the file at `path`, without opening the files that it refers to.
+    /// Reads and validates the file at `path`, without opening the files that it refers to. The default
+    /// limits are sized for this process.
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
         let text = std::fs::read(path).and_then(|bytes| eunoe_types::text_file::decode(&bytes));
         let text = text.map_err(|source| ConfigError::Read {
             path: path.to_owned(),
             source,
         })?;
-        Self::parse(&text)
+        Self::parse_for(&text, Machine::detect())
     }
 
-    /// Parses and validates a file's text.
+    /// Parses and validates a file's text. The default limits are those of the smallest machine.
     pub fn parse(text: &str) -> Result<Self, ConfigError> {
+        Self::parse_for(text, Machine::SMALLEST)
+    }
+
+    fn parse_for(text: &str, machine: Machine) -> Result<Self, ConfigError> {
         let file: file::File = toml::from_str(text).map_err(|error| ConfigError::syntax(text, &error))?;
-        let mut config = file.read()?;
+        let mut config = file.read(machine)?;
         config.check()?;
         config.members.sort_by_key(|member| member.node_id);
         Ok(config)
@@ -338,61 +288,6 @@ impl Config {
             own.is_some_and(|own| own.site == self.site),
             "site",
             "must be this node's site in `members`",
-        )
-    }
-}
-
-impl Limits {
-    fn check(&self) -> Result<(), ConfigError> {
-        let between = |holds, field| require(holds, field, "is out of range");
-        between(
-            (1..=10_000_000).contains(&self.tenant_messages_per_second),
-            "limits.tenant_messages_per_second",
-        )?;
-        between(self.round_interval_ms <= 50, "limits.round_interval_ms")?;
-        between(
-            (1..=1 << 20).contains(&self.proposals_in_flight),
-            "limits.proposals_in_flight",
-        )?;
-        between(
-            (1 << 20..=1 << 40).contains(&self.snapshot_log_bytes),
-            "limits.snapshot_log_bytes",
-        )?;
-        between(
-            (16 << 20..=1 << 40).contains(&self.block_cache_bytes),
-            "limits.block_cache_bytes",
-        )?;
-        between(
-            (16 << 20..=1 << 36).contains(&self.memtable_bytes),
-            "limits.memtable_bytes",
-        )?;
-        between(
-            (256..=1 << 20).contains(&self.cached_conversations),
-            "limits.cached_conversations",
-        )?;
-        between(
-            (1..=1 << 20).contains(&self.client_connections),
-            "limits.client_connections",
-        )?;
-        between(
-            (1..=1 << 20).contains(&self.client_connections_per_address),
-            "limits.client_connections_per_address",
-        )?;
-        between(
-            (1..=1 << 16).contains(&self.streams_per_connection),
-            "limits.streams_per_connection",
-        )?;
-        let CallLimits {
-            all,
-            per_tenant,
-            per_person,
-        } = self.tails;
-        between((1..=1 << 20).contains(&all), "limits.tails")?;
-        between((1..=1 << 20).contains(&per_tenant), "limits.tails_per_tenant")?;
-        between((1..=1 << 20).contains(&per_person), "limits.tails_per_person")?;
-        between(
-            (1..=30 * 24 * 3_600).contains(&self.uploads_kept_s),
-            "limits.uploads_kept_s",
         )
     }
 }

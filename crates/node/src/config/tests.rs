@@ -1,3 +1,4 @@
+use super::permits::CallLimits;
 use super::*;
 
 const GOOD: &str = r#"
@@ -96,9 +97,32 @@ fn settings_that_are_given_replace_the_defaults() {
                 per_person: 3,
                 ..Limits::default().tails
             },
+            subscriptions: CallLimits {
+                per_person: 3,
+                ..Limits::default().subscriptions
+            },
             ..Limits::default()
         }
     );
+}
+
+#[test]
+fn subscriptions_follow_the_memory_unless_tails_are_set() {
+    for (lines, expected) in [
+        ("", (4_096, 32_768, 16_384)),
+        ("memory_bytes = 8589934592", (32_768, 262_144, 131_072)),
+        ("tails = 9\ntails_per_tenant = 5", (9, 9, 5)),
+        (
+            "tails = 9\nsubscriptions = 90\nsubscriptions_per_tenant = 50",
+            (9, 90, 50),
+        ),
+    ] {
+        let limits = Config::parse(&format!("{GOOD}\n[limits]\n{lines}\n"))
+            .unwrap()
+            .limits;
+        let CallLimits { all, per_tenant, .. } = limits.subscriptions;
+        assert_eq!((limits.tails.all, all, per_tenant), expected, "{lines}");
+    }
 }
 
 /// The text to replace in the valid configuration, its replacement, and the expected error.

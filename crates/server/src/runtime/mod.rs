@@ -60,6 +60,7 @@ enum ExitReason {
 
 /// Runs a node until shutdown is requested (`Ok`) or it faults.
 pub async fn run(config: Config) -> Result<(), NodeError> {
+    tracing::info!(limits = ?config.limits, "the limits of this node");
     credentials::wait(&config).await;
     let disk = {
         let config = config.clone();

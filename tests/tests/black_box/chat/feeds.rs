@@ -244,6 +244,30 @@ async fn unsubscribing_releases_the_tail_limit() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_feed_counts_as_one_tail() {
+    let setup = Setup {
+        nodes: 1,
+        limits: "tails_per_tenant = 1\nsubscriptions_per_tenant = 4",
+        ..Setup::default()
+    };
+    let cluster = Cluster::start_with(setup).await;
+    create(&cluster.client_of(1, TENANT).await, "anna").await;
+    let mut context = cluster.context("platform", TENANT, Some(1));
+    // Shorter than the wait that a full node asks for, so its refusal is final.
+    context.timeouts.call = Duration::from_secs(4);
+    let client = connect(context).await;
+    let (mut first, mut second) = (client.feed(), client.feed());
+    for _ in 0..3 {
+        follow(&mut first, "anna", PURPOSE, 1).await;
+    }
+    let refused = subscribe(&mut second, "anna", PURPOSE, 0);
+    assert_next(&mut second, refused, "CALLER_TAILS", &[]).await;
+    follow(&mut first, "anna", PURPOSE, 1).await;
+    let refused = subscribe(&mut first, "anna", PURPOSE, 0);
+    assert_next(&mut first, refused, "CALLER_TAILS", &[]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn with_a_round_interval_one_node_leads_and_feeds_work() {
     let setup = Setup {
         limits: "round_interval_ms = 12",

@@ -2,7 +2,7 @@
 //! passes one control barrier and sends their events together. A single tail is a feed with one subscription.
 
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use eunoe_types::TenantId;
@@ -179,6 +179,7 @@ impl Feed {
             caller: caller.clone(),
             reader: caller.reader()?,
             inbox: Arc::default(),
+            tail_permit: Mutex::default(),
         };
         Ok(Self {
             subscriber: Arc::new(subscriber),

@@ -1,7 +1,7 @@
 //! A subscription streams the messages after a position, exactly once and in order. One that ends can be resumed
 //! from its last position on any node.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use eunoe_core::{StateView, data};
 use eunoe_types::{Fault, Seq, TenantId, TimeMs};
@@ -66,6 +66,8 @@ pub(super) struct Subscriber {
     pub(super) caller: Caller,
     pub(super) reader: Reader,
     pub(super) inbox: Arc<Inbox>,
+    /// The permit for the feed's buffer, which its subscriptions hold together.
+    pub(super) tail_permit: Mutex<Weak<CallPermit>>,
 }
 
 /// What a cursor shares with its events in transit, which may outlive it.
@@ -73,7 +75,7 @@ pub(super) struct Subscription {
     pub(super) watched: Watched,
     pub(super) signal: Arc<Signal>,
     state: Mutex<State>,
-    _permit: CallPermit,
+    _permits: (CallPermit, Arc<CallPermit>),
 }
 
 enum State {
@@ -126,7 +128,10 @@ impl Subscriber {
         let Self {
             chat, tenant, reader, ..
         } = self;
-        let permit = chat.context.tails.acquire(tenant, reader)?;
+        let permits = (
+            chat.context.subscriptions.acquire(tenant, reader)?,
+            self.tail_permit()?,
+        );
         let read = chat
             .readable(tenant, reader, &request.name, &request.purpose)
             .await?;
@@ -176,13 +181,23 @@ impl Subscriber {
                 watched,
                 signal,
                 state: Mutex::new(State::Open(checked)),
-                _permit: permit,
+                _permits: permits,
             }),
             last,
             revision: position.map_or(revisions, |at| at.revision),
             _listener: listener,
         };
         Ok((cursor, first))
+    }
+
+    fn tail_permit(&self) -> ApiResult<Arc<CallPermit>> {
+        let mut shared = self.tail_permit.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(permit) = shared.upgrade() {
+            return Ok(permit);
+        }
+        let permit = Arc::new(self.chat.context.tails.acquire(&self.tenant, &self.reader)?);
+        *shared = Arc::downgrade(&permit);
+        Ok(permit)
     }
 
     fn resume(&self, token: &str, sight: &Sight, head: Seq, revisions: u64) -> ApiResult<Position> {
