@@ -19,7 +19,7 @@ mod state_view;
 mod table;
 mod txn;
 
-pub use machine::{Applied, Effect, Machine};
+pub use machine::{AppendedRow, Applied, Effect, Machine};
 pub use state_view::{Row, RowVisitor, ScanRange, StateView};
 pub use txn::{Changes, Txn};
 

@@ -1,6 +1,6 @@
 //! The contract between a state machine and the Raft log that feeds it.
 
-use eunoe_types::{ConversationId, Fault, LogPosition};
+use eunoe_types::{ConversationId, Fault, LogPosition, Seq};
 
 use crate::Txn;
 
@@ -17,12 +17,23 @@ pub struct Applied {
 ///
 /// Effects are only hints. Consumers reconcile with the applied state, and also do so after a snapshot
 /// install or a restart, which emit no effects (docs/design/erasure.md, rule R4).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// The conversation has a new message or a new state.
+    /// The conversation has new messages or a new state.
     ConversationChanged(ConversationId),
+    /// The conversation has one new message, which is no private note, and nothing else of it has changed. A
+    /// consumer that has seen all earlier changes need not read the state.
+    MessageAppended(ConversationId, AppendedRow),
     /// The control group's rules, fences, epoch or members changed. Not emitted for key creation.
     ControlChanged,
+}
+
+/// A new message's row, as it is stored.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AppendedRow {
+    /// Its sequence number.
+    pub seq: Seq,
+    pub(crate) encoded: Vec<u8>,
 }
 
 /// A deterministic state machine over one group's rows.
@@ -31,7 +42,7 @@ pub enum Effect {
 ///
 /// - The same rows, position and command produce the same writes and reply, on every node and in every
 ///   release with the same cluster version. Effects need to match only within a release, because they only
-///   trigger a read of the state.
+///   trigger or save a read of the state.
 /// - Every command gets a reply. A command that does not decode was not written by this project, and is a
 ///   fault.
 /// - Keys that start with byte 0 belong to the store. A state machine never touches them.

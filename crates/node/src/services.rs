@@ -71,6 +71,7 @@ impl Services {
         let chat = connect!(ChatService[context, gate, cipher, conversations, ledger, retention] {
             hub: Arc::clone(&shared.hub),
             tokens_have_control_index: AtomicBool::new(false),
+            marks_positions: AtomicBool::new(false),
             relays: Arc::new(Semaphore::new(RELAYS_MAX)),
         });
         let rights = connect!(RightsService[

@@ -4,13 +4,14 @@
 use eunoe_types::{ConversationId, Fault, Kid, LogPosition, Seq, TimeMs, limits};
 
 use super::command::{CreateConversation, NewParticipant, Operation, decode_command};
+use super::effects::Hints;
 use super::last_head::LastHead;
 use super::purge_row::ClosedConversation;
 use super::query::head;
 use super::reply::{Rejection, Reply, encode_replies};
 use super::row::{ConversationRow, ConversationState, HeadRow, ParticipantRow, SubjectRow, UsableKeySets};
 use super::{append, attach, desk, purge, records, revise};
-use crate::{Applied, Effect, Machine, Txn};
+use crate::{Applied, Machine, Txn};
 
 /// The state machine of a data group.
 #[derive(Clone, Copy, Debug, Default)]
@@ -23,7 +24,7 @@ impl Machine for DataMachine {
     fn apply(&self, txn: &mut Txn<'_>, _at: LogPosition, command: &[u8]) -> Result<Applied, Fault> {
         let operations = decode_command(command)?;
         let mut replies = Vec::with_capacity(operations.len());
-        let mut effects = Vec::new();
+        let mut hints = Hints::default();
         let (mut last, mut changed) = (LastHead::default(), desk::index::Changed::new());
         for operation in &operations {
             if !matches!(operation, Operation::Append(_)) {
@@ -46,10 +47,10 @@ impl Machine for DataMachine {
                 Operation::Desk(conversation, action) => desk::apply::change(txn, conversation, action)?,
                 Operation::BuildIndex => desk::index::build(txn).map(|()| Ok(Reply::Done))?,
             };
-            if answer.is_ok()
+            if let Ok(reply) = &answer
                 && let Some(conversation) = operation.conversation()
             {
-                note_change(&mut effects, conversation);
+                hints.note(conversation, operation, reply);
                 *changed.entry(conversation).or_default() |=
                     matches!(operation, Operation::Annotated(..) | Operation::Desk(..));
             }
@@ -59,7 +60,7 @@ impl Machine for DataMachine {
         desk::index::update(txn, &changed)?;
         Ok(Applied {
             reply: encode_replies(&replies),
-            effects,
+            effects: hints.into_effects(txn)?,
         })
     }
 }
@@ -80,14 +81,6 @@ impl Operation<'_> {
             | Operation::WriteRecords(_)
             | Operation::BuildIndex => None,
         }
-    }
-}
-
-/// Emits one hint for consecutive operations on the same conversation.
-fn note_change(effects: &mut Vec<Effect>, conversation: ConversationId) {
-    let effect = Effect::ConversationChanged(conversation);
-    if effects.last() != Some(&effect) {
-        effects.push(effect);
     }
 }
 

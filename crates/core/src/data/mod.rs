@@ -12,6 +12,7 @@ mod attachment;
 mod codec_test;
 mod command;
 mod desk;
+mod effects;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
 mod invariant;

@@ -3,7 +3,7 @@
 //! is plaintext content.
 
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use eunoe_core::StateView;
 use eunoe_core::data::{self, Appended, ConversationRow, ParticipantKind, Profile};
@@ -12,6 +12,7 @@ use eunoe_custody::Tenant;
 use eunoe_types::{ConversationId, Fault, Kid, RetentionClass};
 
 use super::ConversationName;
+use super::tail::live::RecentRows;
 use crate::api_error::{ApiError, ApiResult};
 use crate::call::CallContext;
 
@@ -28,7 +29,10 @@ pub(crate) struct CachedConversation {
     pub(crate) purposes: Vec<String>,
     pub(crate) retention: RetentionClass,
     tenant: Kid,
+    /// The first visitor of a conversation that staff opened, once one has joined.
+    pub(crate) visitor: OnceLock<Kid>,
     numbers: Mutex<Numbers>,
+    recent_rows: Mutex<RecentRows>,
 }
 
 /// The participant and key-set numbers that appends refer to.
@@ -93,6 +97,10 @@ impl CachedConversation {
     pub(crate) fn numbers(&self) -> MutexGuard<'_, Numbers> {
         // Numbers are inserted one at a time, so they remain valid after a panic between two inserts.
         self.numbers.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn recent_rows(&self) -> MutexGuard<'_, RecentRows> {
+        self.recent_rows.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Caches the numbers in an append reply.
@@ -219,6 +227,8 @@ fn load(view: &dyn StateView, id: &ConversationId) -> Result<Option<CachedConver
         purposes,
         retention,
         tenant,
+        visitor: OnceLock::new(),
         numbers: Mutex::new(numbers),
+        recent_rows: Mutex::default(),
     }))
 }

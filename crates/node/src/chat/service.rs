@@ -35,6 +35,8 @@ pub struct ChatService {
     pub(crate) hub: Arc<Hub>,
     /// Whether every node can decode page tokens that include the control index.
     pub(crate) tokens_have_control_index: AtomicBool,
+    /// Whether every node understands the mark in a visitor's position.
+    pub(crate) marks_positions: AtomicBool,
     /// Permits for typing notices in flight to other nodes.
     pub(crate) relays: Arc<Semaphore>,
 }

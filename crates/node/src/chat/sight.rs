@@ -1,6 +1,8 @@
 //! What one reader sees of a conversation. A visitor sees no private note, and sees sequence numbers that do
 //! not count notes, so that their pages have no gaps.
 
+use std::sync::atomic::Ordering;
+
 use eunoe_core::data::{self, DeskOf, DeskRow, MessageRow, Query as _};
 use eunoe_core::{StateView, VERSION_7, control};
 use eunoe_types::{ConversationId, Fault, Seq};
@@ -142,8 +144,14 @@ impl ChatService {
     /// Returns the sequence number for a reader's position. Before version 7 there is no note, and older nodes
     /// would not understand the mark.
     pub(crate) fn position_seq(&self, viewer: Viewer, shown: Seq) -> ApiResult<Seq> {
-        let control = self.context.groups.control();
-        let is_marked = viewer.is_visitor && control.with_view(control::cluster_version)?? >= Some(VERSION_7);
+        let (control, marks) = (self.context.groups.control(), &self.marks_positions);
+        if viewer.is_visitor
+            && !marks.load(Ordering::Relaxed)
+            && control.with_view(control::cluster_version)?? >= Some(VERSION_7)
+        {
+            marks.store(true, Ordering::Relaxed);
+        }
+        let is_marked = viewer.is_visitor && marks.load(Ordering::Relaxed);
         Ok(Seq(shown.0 | if is_marked { PUBLIC } else { 0 }))
     }
 }

@@ -66,8 +66,14 @@ impl PolicyGate {
     pub(crate) fn served(&self, cached: &CachedConversation) -> ApiResult<Option<Kid>> {
         Ok(match cached.profile {
             Profile::Support if cached.is_staff_led => {
-                Some(served_person(&self.context.groups, &cached.id, cached.principal)?)
-                    .filter(|kid| *kid != cached.id.kid())
+                if let Some(visitor) = cached.visitor.get() {
+                    return Ok(Some(*visitor));
+                }
+                let person = served_person(&self.context.groups, &cached.id, cached.principal)?;
+                if person != cached.principal {
+                    cached.visitor.get_or_init(|| person);
+                }
+                Some(person).filter(|kid| *kid != cached.id.kid())
             }
             Profile::Support => Some(cached.principal),
             Profile::Peer => None,

@@ -1,6 +1,7 @@
 //! One group's database.
 
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use eunoe_core::invariant::{Invariant, Pass};
 use eunoe_core::{Changes, Row, RowVisitor, ScanRange, StateView};
@@ -25,6 +26,13 @@ const RECORD_BYTES_MAX: usize = 11;
 const BATCH_BYTES: usize = 64;
 /// File name suffix of RocksDB's table files.
 const TABLE_SUFFIX: &str = ".sst";
+
+static LOOKUPS: AtomicU64 = AtomicU64::new(0);
+
+/// The number of rows that this process has looked up by key, in all databases.
+pub fn lookups() -> u64 {
+    LOOKUPS.load(Ordering::Relaxed)
+}
 
 /// The state of one group in RocksDB.
 pub struct RocksState {
@@ -106,6 +114,7 @@ impl<'a> RocksView<'a> {
 
 impl StateView for RocksView<'_> {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
+        LOOKUPS.fetch_add(1, Ordering::Relaxed);
         self.db
             .get_opt(key, &self.read)
             .map_err(|error| fault("read", self.group, &error))

@@ -3,10 +3,10 @@
 mod attachments;
 mod batched_appends;
 mod browser;
+mod counts;
 mod feeds;
 mod idempotency;
 mod import;
 mod lists;
 mod revisions;
-mod syncs;
 mod tail_and_typing;

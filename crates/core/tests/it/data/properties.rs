@@ -3,8 +3,10 @@
 
 use std::collections::BTreeMap;
 
+use eunoe_core::Effect;
 use eunoe_core::data::{
-    self, Appended, DataMachine, Edited, Operation, Redacted, Reply, RevisionState, Section,
+    self, Appended, DataMachine, DeskOf, Edited, Operation, Query as _, Redacted, Reply, RevisionState,
+    Section,
 };
 use eunoe_types::{ConversationId, Seq};
 use proptest::prelude::*;
@@ -46,6 +48,23 @@ proptest! {
             if rejected {
                 prop_assert_eq!(&rows, &before);
                 prop_assert!(answers[0].effects.is_empty());
+            }
+        }
+    }
+
+    #[test]
+    fn an_effect_carries_a_row_only_if_that_is_all_that_a_reader_would_find(operations in history()) {
+        let mut rows = Rows::default();
+        for command in commands(&operations) {
+            let before = rows.clone();
+            for effect in &run(&DataMachine, &mut rows, &[command], 1)[0].effects {
+                let Effect::MessageAppended(id, appended) = effect else { continue };
+                prop_assert_eq!(appended.decode().ok(), data::message(&rows, id, appended.seq).unwrap());
+                let [old, new] = [&before, &rows].map(|rows| {
+                    let head = data::head(rows, id).unwrap().unwrap();
+                    (head.last_seq.0, (head.state, head.revisions, DeskOf(*id).run(rows).unwrap()))
+                });
+                prop_assert_eq!((old.0 + 1, new.0, old.1), (appended.seq.0, appended.seq.0, new.1));
             }
         }
     }

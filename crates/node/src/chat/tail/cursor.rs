@@ -1,5 +1,5 @@
-//! A subscription's place in its conversation. It reads what is new from this node's applied state, and turns it
-//! into events once the control barrier has passed.
+//! A subscription's place in its conversation. It takes what is new from apply or from this node's applied state,
+//! and turns it into events once the control barrier has passed.
 
 use std::sync::Arc;
 
@@ -9,6 +9,7 @@ use eunoe_types::{ConversationId, Fault, Seq, TimeMs};
 
 use super::guard::Watched;
 use super::hub::{Listener, TypingNotice};
+use super::live::LiveMessage;
 use super::subscription::{Subscriber, Subscription, TailEvent};
 use crate::api_error::ApiResult;
 use crate::chat::Position;
@@ -31,7 +32,18 @@ pub(super) struct Cursor {
     /// The last message revision that was sent or skipped. A revision is skipped if its message is sent
     /// later, in its state at that time.
     pub(super) revision: u64,
+    /// The conversation's newest message, if nothing else is left to read.
+    pub(super) caught_up: Option<Newest>,
+    /// Whether rows were read in this round, so that `last` and `revision` have yet to advance.
+    pub(super) has_unsent: bool,
     pub(super) _listener: Listener,
+}
+
+/// The stored number of a conversation's newest message, and the reader's.
+#[derive(Clone, Copy)]
+pub(super) struct Newest {
+    stored: Seq,
+    shown: Seq,
 }
 
 /// Rows that are read and not yet decrypted.
@@ -69,27 +81,75 @@ impl Cursor {
         &self.subscription.watched
     }
 
-    /// Reads one batch of what is new. Revisions precede new messages and the close event.
-    pub(super) fn read(&self, subscriber: &Subscriber) -> ApiResult<Option<Unsent>> {
+    /// Takes a new message without a read, if it directly follows what has been read.
+    pub(super) fn follow(
+        &mut self,
+        subscriber: &Subscriber,
+        live: &LiveMessage,
+    ) -> ApiResult<Option<Unsent>> {
+        if let Some(Newest { stored, shown }) = self.caught_up {
+            if live.seq <= stored {
+                return Ok(None);
+            }
+            let shown = Seq(shown.0 + 1);
+            let page = self.watched().conversation().recent_rows().page(shown, &live.row);
+            if let Some(page) = page.filter(|_| live.seq.0 == stored.0 + 1) {
+                (self.caught_up, self.has_unsent) = (
+                    Some(Newest {
+                        stored: live.seq,
+                        shown,
+                    }),
+                    true,
+                );
+                return Ok(Some(Unsent::Messages(page, false)));
+            }
+        }
+        self.read(subscriber)
+    }
+
+    /// Reads one batch of what is new, at most once in a round.
+    pub(super) fn read(&mut self, subscriber: &Subscriber) -> ApiResult<Option<Unsent>> {
+        self.caught_up = None;
+        if self.has_unsent {
+            self.subscription.signal.wake();
+            return Ok(None);
+        }
+        let (unsent, caught_up) = self.read_state(subscriber)?;
+        if let Some(Unsent::Messages(page, false)) = &unsent {
+            self.watched().conversation().recent_rows().remember(page);
+        }
+        (self.caught_up, self.has_unsent) = (caught_up, unsent.is_some());
+        Ok(unsent)
+    }
+
+    /// Revisions precede new messages and the close event.
+    fn read_state(&self, subscriber: &Subscriber) -> ApiResult<(Option<Unsent>, Option<Newest>)> {
         let id = &self.watched().conversation().id;
         subscriber.chat.context.groups.of(id).with_view(|view| {
             let Some(head) = data::head(view, id)? else {
-                return Ok(None);
+                return Ok((None, None));
             };
             let sight = Sight::read(view, id, self.watched().read.viewer())?;
             sight.admit()?;
             if head.revisions > self.revision {
-                return Ok(Some(revised(view, (id, &sight), self.revision, self.last)?));
+                return Ok((Some(revised(view, (id, &sight), self.revision, self.last)?), None));
             }
             let newest = sight.shown(head.last_seq);
             let page = sight.page(view, id, (Seq(self.last.0 + 1), newest), false, BATCH)?;
             let reached = page.messages.last().map(|(seq, _)| *seq);
+            let caught_up = Newest {
+                stored: head.last_seq,
+                shown: newest,
+            };
             Ok(match (reached, head.state) {
-                (None, ConversationState::Open) => None,
-                (None, ConversationState::Closed(time)) => Some(Unsent::Closed(time)),
+                (None, ConversationState::Open) => (None, Some(caught_up).filter(|_| self.last == newest)),
+                (None, ConversationState::Closed(time)) => (Some(Unsent::Closed(time)), None),
                 (Some(reached), state) => {
                     let has_more = reached < newest || state != ConversationState::Open;
-                    Some(Unsent::Messages(page, has_more))
+                    (
+                        Some(Unsent::Messages(page, has_more)),
+                        Some(caught_up).filter(|_| !has_more),
+                    )
                 }
             })
         })?
@@ -118,6 +178,7 @@ impl Cursor {
         mut emit: impl FnMut(TailEvent, Position),
     ) -> ApiResult<()> {
         let (tenant, caller) = (&subscriber.tenant, &subscriber.caller);
+        self.has_unsent = false;
         match unsent {
             Unsent::Messages(page, has_more) => {
                 for message in self.watched().decrypt(page, tenant, caller).await? {

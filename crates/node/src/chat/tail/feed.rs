@@ -329,7 +329,7 @@ impl Feed {
         while bytes < ROUND_BYTES
             && let Some((id, need)) = due.next()
         {
-            let Some(cursor) = self.cursors.get(&id) else {
+            let Some(cursor) = self.cursors.get_mut(&id) else {
                 continue;
             };
             let read = match need {
@@ -340,6 +340,7 @@ impl Feed {
                 }
                 Due::Check => continue,
                 Due::Read => cursor.read(&self.subscriber),
+                Due::Live(message) => cursor.follow(&self.subscriber, &message),
                 Due::Typing(notice) => cursor.read_typing(&self.subscriber, notice),
             };
             match read {

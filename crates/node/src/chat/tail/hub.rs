@@ -9,6 +9,7 @@ use eunoe_types::{ConversationId, GroupId, Kid};
 
 use super::guard::Checked;
 use super::inbox::Signal;
+use super::live::LiveMessage;
 
 /// A typing notice. It carries a participant's number, never a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -145,6 +146,17 @@ impl StateObserver for Hub {
         for effect in effects {
             match effect {
                 Effect::ConversationChanged(id) => listeners.of(*id).for_each(Signal::wake),
+                Effect::MessageAppended(id, appended) => {
+                    let (mut message, seq) = (None, appended.seq);
+                    let decode = || appended.decode().map(|row| Arc::new(LiveMessage { seq, row }));
+                    for signal in listeners.of(*id) {
+                        match message.get_or_insert_with(decode) {
+                            Ok(message) => signal.offer(message),
+                            // The read reports the fault.
+                            Err(_) => signal.wake(),
+                        }
+                    }
+                }
                 Effect::ControlChanged => {}
             }
         }

@@ -1,4 +1,5 @@
-//! The subscriptions of one feed that need attention. An entry is only a hint: the feed reads the state itself.
+//! The subscriptions of one feed that need attention. An entry is a hint to read the state, or the one message
+//! that such a read would find.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -7,17 +8,23 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use tokio::sync::Notify;
 
 use super::hub::TypingNotice;
+use super::live::LiveMessage;
 
 /// Number of typing notices buffered for a slow feed before it misses some.
 const TYPING_MAX: usize = 256;
 /// Checks per round. A new policy makes all subscriptions of a tenant check, which must not delay messages.
 const CHECKS_MAX: usize = 32;
 
+/// Number of live messages buffered for a feed, each of at most 4 KiB. Beyond that, its subscriptions read.
+const LIVE_MAX: usize = 128;
+
 /// What a subscription needs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Due {
     /// Its conversation may have changed.
     Read,
+    /// Its conversation has a new message, and no other change since its last read.
+    Live(Arc<LiveMessage>),
     /// One of its keys or rules may have changed.
     Check,
     Typing(TypingNotice),
@@ -33,6 +40,7 @@ pub(super) struct Inbox {
 #[derive(Default)]
 struct Queues {
     reads: VecDeque<Arc<Signal>>,
+    live: Vec<(Arc<Signal>, Arc<LiveMessage>)>,
     checks: VecDeque<u64>,
     typing: VecDeque<(Arc<Signal>, TypingNotice)>,
 }
@@ -65,11 +73,12 @@ impl Inbox {
         })
     }
 
-    /// Takes all typing notices, some checks and up to `reads_max` reads, at most one of each subscription. A later change
-    /// queues the subscription again.
+    /// Takes all typing notices and live messages, some checks and up to `reads_max` reads, at most one of each
+    /// subscription. A later change queues the subscription again.
     pub(super) fn take(&self, reads_max: usize) -> Vec<(u64, Due)> {
         let Queues {
             reads,
+            live,
             checks,
             typing,
         } = &mut *self.lock();
@@ -83,6 +92,12 @@ impl Inbox {
                 .drain(..CHECKS_MAX.min(checks.len()))
                 .map(|id| (id, Due::Check)),
         );
+        // A queued read may be for a redaction of the message, or for the reader's removal.
+        let is_current = |signal: &Signal| {
+            !signal.is_queued.load(Ordering::SeqCst) && !signal.is_unlisted.load(Ordering::SeqCst)
+        };
+        let live = live.drain(..).filter(|(signal, _)| is_current(signal));
+        due.extend(live.map(|(signal, message)| (signal.id, Due::Live(message))));
         let mut ids = BTreeSet::new();
         for signal in reads.drain(..reads_max.min(reads.len())) {
             signal.is_queued.store(false, Ordering::SeqCst);
@@ -101,7 +116,10 @@ impl Inbox {
 
     fn is_empty(&self) -> bool {
         let queues = self.lock();
-        queues.reads.is_empty() && queues.checks.is_empty() && queues.typing.is_empty()
+        queues.reads.is_empty()
+            && queues.live.is_empty()
+            && queues.checks.is_empty()
+            && queues.typing.is_empty()
     }
 }
 
@@ -114,6 +132,18 @@ impl Signal {
             inbox.lock().reads.push_back(Arc::clone(self));
             inbox.filled.notify_one();
         }
+    }
+
+    /// Queues a new message, or else a read.
+    pub(super) fn offer(self: &Arc<Self>, message: &Arc<LiveMessage>) {
+        let Some(inbox) = self.inbox.upgrade() else { return };
+        let mut queues = inbox.lock();
+        if queues.live.len() == LIVE_MAX {
+            drop(queues);
+            return self.wake();
+        }
+        queues.live.push((Arc::clone(self), Arc::clone(message)));
+        inbox.filled.notify_one();
     }
 
     pub(super) fn typing(self: &Arc<Self>, notice: TypingNotice) {
@@ -149,7 +179,42 @@ impl Signal {
 
 #[cfg(test)]
 mod tests {
+    use eunoe_core::data::{MessageRow, RevisionState};
+    use eunoe_types::{MessageId, Seq, TimeMs};
+
     use super::*;
+
+    fn message() -> Arc<LiveMessage> {
+        let row = MessageRow {
+            id: MessageId([1; 16]),
+            time: TimeMs(1),
+            participant: 0,
+            purpose: 0,
+            sections: Vec::new(),
+            attachments: Vec::new(),
+            revision_state: RevisionState::Original,
+        };
+        Arc::new(LiveMessage { seq: Seq(1), row })
+    }
+
+    #[test]
+    fn any_other_change_replaces_a_waiting_message_with_a_read() {
+        let inbox = Arc::new(Inbox::default());
+        let [changed, ended, quiet] = [1, 2, 3].map(|id| inbox.signal(id));
+        [&changed, &ended, &quiet]
+            .into_iter()
+            .for_each(|signal| signal.offer(&message()));
+        changed.wake();
+        ended.unlist();
+        assert_eq!(inbox.take(8), [(3, Due::Live(message())), (1, Due::Read)]);
+    }
+
+    #[test]
+    fn slow_feed_reads_instead_of_buffering_messages() {
+        let inbox = Arc::new(Inbox::default());
+        (0..=LIVE_MAX as u64).for_each(|id| inbox.signal(id).offer(&message()));
+        assert_eq!(inbox.take(8)[LIVE_MAX..], [(LIVE_MAX as u64, Due::Read)]);
+    }
 
     #[test]
     fn subscription_is_queued_once_until_it_is_taken() {

@@ -1,13 +1,15 @@
 //! Live subscriptions to conversations, and typing notices.
 //!
 //! A subscription has no task of its own. The `hub` marks it as due in the `inbox` of its `feed`, whose task
-//! reads all due subscriptions and passes one barrier for them.
+//! reads all due subscriptions and passes one barrier for them. A subscription that has caught up takes a new
+//! message from apply (`live`) instead of reading it.
 
 mod cursor;
 pub(crate) mod feed;
 pub(crate) mod guard;
 pub(crate) mod hub;
 mod inbox;
+pub(super) mod live;
 mod outbox;
 pub(crate) mod screen;
 pub(crate) mod subscription;

@@ -185,6 +185,8 @@ impl Subscriber {
             }),
             last,
             revision: position.map_or(revisions, |at| at.revision),
+            caught_up: None,
+            has_unsent: false,
             _listener: listener,
         };
         Ok((cursor, first))

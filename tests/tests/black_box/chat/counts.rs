@@ -1,0 +1,110 @@
+//! Eunoe's speed rests on work that is shared or avoided. These tests count it, so they hold on a machine of any
+//! speed.
+
+use eunoe_client::types::ParticipantKind;
+use eunoe_client::{Feed, StreamOptions, TailEvent, TailStart, input};
+use eunoe_tests::cluster::Cluster;
+use eunoe_tests::exposition;
+use eunoe_tests::wait::WAIT_TIMEOUT;
+
+use crate::erasure::{PURPOSE, TENANT, create_chat, visitor};
+use crate::rights::scenario::start_cluster;
+use crate::rights::tenant::Tenant;
+
+const MESSAGES: u32 = 4_096;
+/// The least average number of messages for each sync. Without batching it is 1.
+const MESSAGES_PER_SYNC_MIN: u32 = 4;
+
+const SYNCS: &str = "eunoe_log_syncs_total";
+
+async fn count(cluster: &Cluster, node: u64, name: &str) -> f64 {
+    exposition::parse(&cluster.metrics(node).await).unwrap()[name].sum(name, &[])
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn streamed_appends_share_syncs_on_every_node() {
+    let cluster = Cluster::start().await;
+    let client = cluster.client(TENANT).await;
+    let id = create_chat(&client, "anna").await;
+    let mut before = Vec::new();
+    for node in cluster.nodes() {
+        before.push((node, count(&cluster, node, SYNCS).await));
+    }
+    let (mut stream, mut acks) = (client.stream_append(StreamOptions::default()), Vec::new());
+    for _ in 0..MESSAGES {
+        let message = input::text_message(&id, visitor("anna"), PURPOSE, "hello");
+        acks.push(stream.send(message).await.unwrap());
+    }
+    for ack in acks {
+        ack.await.unwrap();
+    }
+    for (node, before) in before {
+        let syncs = count(&cluster, node, SYNCS).await - before;
+        let allowed = 1.0..=f64::from(MESSAGES / MESSAGES_PER_SYNC_MIN);
+        assert!(
+            allowed.contains(&syncs),
+            "node {node} made {syncs} syncs for {MESSAGES} messages"
+        );
+    }
+}
+
+/// Subscriptions of each of two feeds.
+const SUBSCRIPTIONS: u32 = 32;
+const LIVE_MESSAGES: u32 = 100;
+
+async fn lookups(cluster: &Cluster) -> f64 {
+    let mut sum = 0.0;
+    for node in cluster.nodes() {
+        sum += count(cluster, node, "eunoe_state_lookups_total").await;
+    }
+    sum
+}
+
+async fn receive(feed: &mut Feed, seq: u64) {
+    for _ in 0..SUBSCRIPTIONS {
+        let next = tokio::time::timeout(WAIT_TIMEOUT, Box::pin(feed.next())).await;
+        let event = next.unwrap().unwrap().1;
+        assert!(
+            matches!(event, Ok(TailEvent::Message(message)) if message.seq == seq && !message.parts.is_empty())
+        );
+    }
+}
+
+/// The appends and the nodes' timers look up rows too, but far fewer than one for each delivery of a feed.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_live_delivery_looks_up_no_row() {
+    let cluster = start_cluster().await;
+    let tenant = Tenant::with_policy(&cluster, "live").await;
+    tenant.consent("anna").await;
+    let client = cluster.client("live").await;
+    let anna = input::participant(ParticipantKind::Visitor, "anna");
+    let agent = input::participant(ParticipantKind::Agent, "bert");
+    let opened = input::support("chat", agent.clone(), "marketing");
+    let id = client.create_conversation(opened).await.unwrap().conversation.id;
+    let send = async |author, is_private| {
+        let mut message = input::text_message(&id, author, "marketing", "hello");
+        message.private = is_private;
+        client.append(message).await.unwrap().seq
+    };
+    send(anna.clone(), false).await;
+    // The visitor's numbers then differ from the stored ones.
+    send(agent.clone(), true).await;
+    let (mut staff, mut own) = (client.feed(), tenant.client_of("subject", "anna").await.feed());
+    for _ in 0..SUBSCRIPTIONS {
+        staff.subscribe(input::by_id(&id), "marketing", TailStart::AfterSeq(2));
+        own.subscribe(input::by_id(&id), "marketing", TailStart::AfterSeq(1));
+    }
+    let mut chat = async |messages| {
+        for author in [anna.clone(), agent.clone()].into_iter().cycle().take(messages) {
+            let seq = send(author, false).await;
+            tokio::join!(receive(&mut staff, seq), receive(&mut own, seq - 1));
+        }
+    };
+    // The feeds move to the leader meanwhile.
+    chat(20).await;
+    let before = lookups(&cluster).await;
+    chat(LIVE_MESSAGES as usize).await;
+    let counted = lookups(&cluster).await - before;
+    let allowed = f64::from(LIVE_MESSAGES)..f64::from(LIVE_MESSAGES * SUBSCRIPTIONS);
+    assert!(allowed.contains(&counted), "{counted} lookups");
+}
