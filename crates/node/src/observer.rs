@@ -89,7 +89,7 @@ impl StateObserver for Custodian {
             self.reconcile(&shared);
         }
         if !group.is_control() {
-            shared.traffic.count();
+            shared.traffic.count(effects.len());
         }
         shared.hub.applied(group, effects);
     }

@@ -16,9 +16,8 @@ use crate::accountability::recipients::Notifier;
 use crate::api_error::ApiResult;
 use crate::call::CallContext;
 use crate::chat::cache::ConversationCache;
-use crate::chat::screen;
 use crate::chat::service::RELAYS_MAX;
-use crate::chat::{ChatService, Cipher};
+use crate::chat::{ChatService, Cipher, presence, screen};
 use crate::context::NodeContext;
 use crate::desk::DeskService;
 use crate::erasure::ErasureService;
@@ -98,6 +97,7 @@ impl Services {
         shared.spawn(jobs::run(&self.rights, &self.desk));
         shared.spawn(flush::run(&self.chat.ledger));
         shared.spawn(screen::run(&self.chat));
+        shared.spawn(presence::run(&self.chat));
     }
 
     /// Stores this node's buffered reads in the access ledger. Do not cancel it unless the node is stopping.

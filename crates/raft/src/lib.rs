@@ -43,6 +43,7 @@ pub use group::{
     CompactionError, GroupFailure, GroupHandle, GroupStatus, Leadership, Members, Removal, Replication,
 };
 pub use linger::Linger;
+pub use network::{APPLY_INTERVAL, READER_SPAN};
 pub use node::{NodeParts, PinnedSnapshot, RaftNode};
 pub use peer::Node;
 pub use runtime::seed_elections;

@@ -52,8 +52,8 @@ pub use sequence::Sequencer;
 pub use service::ChatService;
 pub use tail::feed::{FeedEvent, FeedHandle};
 pub use tail::hub::{Hub, TypingNotice};
-pub(crate) use tail::screen;
 pub use tail::subscription::{TailEvent, TailRequest, TailStart};
+pub(crate) use tail::{presence, screen};
 pub use tokens::Position;
 
 /// A person as identified by a caller.

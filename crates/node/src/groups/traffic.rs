@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use eunoe_raft::APPLY_INTERVAL;
 use tokio::time::Instant;
 
 /// The cluster is busy while this many writes were counted within [`WINDOW`]. That is more than a few people
@@ -28,16 +29,20 @@ impl Traffic {
         writes.len() == BUSY_WRITES && writes.front().is_some_and(|oldest| oldest.elapsed() < WINDOW)
     }
 
-    /// Counts applied entries that changed a conversation. Bulk work changes none.
-    pub(crate) fn count(&self) {
+    /// Counts an applied batch with this many changes of conversations. Bulk work changes none. A follower applies
+    /// in one batch what was written since the last one.
+    pub(crate) fn count(&self, changes: usize) {
         let mut writes = self.lock();
-        if writes.back().is_some_and(|newest| newest.elapsed() < SPACING) {
-            return;
-        }
-        if writes.len() == BUSY_WRITES {
-            writes.pop_front();
-        }
-        writes.push_back(Instant::now());
+        let elapsed = writes.back().map(Instant::elapsed);
+        let spanned = elapsed
+            .filter(|elapsed| *elapsed < 2 * APPLY_INTERVAL)
+            .unwrap_or(SPACING);
+        let counted = (1..)
+            .take_while(|number| SPACING * *number <= spanned)
+            .take(changes);
+        writes.extend(counted.map(|_| Instant::now()));
+        let surplus = writes.len().saturating_sub(BUSY_WRITES);
+        writes.drain(..surplus);
     }
 
     fn lock(&self) -> MutexGuard<'_, VecDeque<Instant>> {
@@ -52,7 +57,7 @@ pub(super) mod tests {
     /// Counts `times` writes, each followed by `interval_ms`.
     pub(in crate::groups) async fn repeat(traffic: Traffic, times: u32, interval_ms: u64) {
         for _ in 0..times {
-            traffic.count();
+            traffic.count(1);
             tokio::time::sleep(Duration::from_millis(interval_ms)).await;
         }
     }
@@ -69,6 +74,16 @@ pub(super) mod tests {
         assert!(is_busy_after(20, 50).await);
         assert!(!is_busy_after(100, 200).await, "a trickle");
         assert!(!is_busy_after(100, 1).await, "a burst");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_follower_sees_the_load_in_its_late_batches() {
+        let traffic = Traffic::default();
+        traffic.count(100);
+        assert!(!traffic.is_busy(), "a burst");
+        tokio::time::sleep(APPLY_INTERVAL).await;
+        traffic.count(100);
+        assert!(traffic.is_busy());
     }
 
     #[tokio::test(start_paused = true)]

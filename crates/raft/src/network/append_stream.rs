@@ -91,7 +91,14 @@ where
     // Key leases and fences wait for the control group's commits, so it is paced only if CPU time matters more.
     let input = match peer.group.is_control() && !peer.cadence.is_on() {
         true => input.boxed(),
-        false => paced(input, peer.target.id, &peer.followers, peer.cadence.pacing()).boxed(),
+        false => paced(
+            input,
+            peer.target.id,
+            &peer.followers,
+            peer.cadence.pacing(),
+            !peer.group.is_control(),
+        )
+        .boxed(),
     };
     let input = stream::iter([first]).chain(input);
     // openraft's timeout is sized for a heartbeat, but a follower answers an append only after its disk has

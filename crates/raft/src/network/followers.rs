@@ -2,8 +2,10 @@
 //! request is sent, never what counts as committed.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use eunoe_types::NodeId;
+use tokio::time::Instant;
 
 use crate::types::LogId;
 use crate::{Leadership, Members, watch};
@@ -14,6 +16,10 @@ const LATE_MIN: u32 = 4;
 /// After this many times it competes again, because it may have become the faster one by less than its pacing
 /// delay.
 const LATE_MAX: u32 = 128;
+
+/// How long after a read barrier a follower counts as having readers. A node with subscriptions passes one more
+/// often than this.
+pub const READER_SPAN: Duration = Duration::from_secs(3);
 
 /// The followers of one group, as seen by its leader. Clones share the state.
 #[derive(Clone)]
@@ -30,12 +36,19 @@ pub(super) struct Follower {
     late: u32,
     /// The position that a read on the follower is waiting for.
     pub(super) awaited: Option<LogId>,
+    /// When it last asked for a read position.
+    read_at: Option<Instant>,
 }
 
 impl Follower {
     /// Whether entries are being committed without this follower.
     pub(super) fn is_surplus(&self) -> bool {
         self.late >= LATE_MIN
+    }
+
+    /// Whether a caller on the follower is likely to wait for what is committed next.
+    pub(super) fn has_readers(&self) -> bool {
+        self.read_at.is_some_and(|at| at.elapsed() < READER_SPAN)
     }
 }
 
@@ -51,10 +64,11 @@ impl Followers {
     /// Records that a read on `id` is waiting for `position`.
     pub(crate) fn note_read(&self, id: NodeId, position: LogId) {
         self.states.send_if_modified(|states| {
-            let awaited = &mut states.entry(id).or_default().awaited;
-            let is_further = *awaited < Some(position);
-            *awaited = Some(position).max(*awaited);
-            is_further
+            let follower = states.entry(id).or_default();
+            let is_urgent = follower.awaited < Some(position) || !follower.has_readers();
+            follower.awaited = Some(position).max(follower.awaited);
+            follower.read_at = Some(Instant::now());
+            is_urgent
         });
     }
 

@@ -19,6 +19,8 @@ use crate::log_store::LogPins;
 use crate::types::TypeConfig;
 use crate::{Blocking, Cadence, Channel, Node, PeerTransport, Target};
 pub(crate) use followers::Followers;
+pub use followers::READER_SPAN;
+pub use pacing::APPLY_INTERVAL;
 pub(crate) use reversion::AckTracker;
 
 /// Creates the clients of one group.

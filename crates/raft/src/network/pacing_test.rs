@@ -10,8 +10,8 @@ use openraft::entry::RaftEntry as _;
 use openraft::vote::RaftLeaderId as _;
 
 use super::*;
-use crate::Leadership;
 use crate::types::{Command, LeaderId, Vote};
+use crate::{Leadership, READER_SPAN};
 
 const FAST: NodeId = NodeId(2);
 const SLOW: NodeId = NodeId(3);
@@ -32,11 +32,15 @@ impl Link {
     /// Creates a link in a group of `voters` voters, on which entry 10 and commit index 9 have just been
     /// sent.
     async fn new(voters: u64) -> Self {
+        Self::open(voters, false).await
+    }
+
+    async fn open(voters: u64, may_apply_late: bool) -> Self {
         let mut leadership = Leadership::default();
         leadership.members.voters = (1..=voters).map(NodeId).collect();
         let followers = Followers::new(watch::channel(leadership).1);
         let (input, requests) = mpsc::unbounded();
-        let output = paced(requests, SLOW, &followers, Duration::ZERO).boxed();
+        let output = paced(requests, SLOW, &followers, Duration::ZERO, may_apply_late).boxed();
         let mut link = Self {
             followers,
             input,
@@ -182,4 +186,44 @@ async fn a_surplus_follower_competes_again() {
         link.answer(index..=index, &[FAST, SLOW]);
         !link.is_surplus(SLOW)
     }));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_without_readers_gets_entries_now_and_their_commit_late() {
+    let mut link = Link::open(3, true).await;
+    tokio::time::advance(PACING_INTERVAL).await;
+    link.entry(11, 10);
+    assert_eq!(link.sent().await, (vec![11], 9, NO_DELAY));
+    // openraft sends nothing after this request.
+    link.entry(12, 12);
+    assert_eq!(link.sent().await, (vec![12], 9, NO_DELAY));
+    let (entries, commit, delay) = link.sent().await;
+    assert_eq!(
+        (entries, commit, delay + PACING_INTERVAL),
+        (vec![], 12, APPLY_INTERVAL)
+    );
+
+    tokio::time::advance(PACING_INTERVAL).await;
+    link.push(12, Some(DELAYED_BYTES_MAX), 13);
+    assert_eq!(link.sent().await, (vec![13], 13, NO_DELAY), "a full batch");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_read_ends_late_commits_for_a_while() {
+    let mut link = Link::open(3, true).await;
+    link.entry(11, 11);
+    assert_eq!(link.sent().await, (vec![11], 9, NO_DELAY));
+    assert!(link.output.next().now_or_never().is_none());
+    link.followers.note_read(SLOW, id(11));
+    assert_eq!(link.sent().await, (vec![], 11, NO_DELAY));
+    link.entry(12, 11);
+    link.sent().await;
+    link.commit(12);
+    assert_eq!(link.sent().await, (vec![], 12, PACING_INTERVAL));
+
+    tokio::time::advance(READER_SPAN).await;
+    link.entry(13, 12);
+    link.sent().await;
+    link.commit(13);
+    assert_eq!(link.sent().await, (vec![], 13, APPLY_INTERVAL));
 }

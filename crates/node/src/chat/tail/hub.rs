@@ -1,6 +1,6 @@
 //! Finds the subscriptions on this node that a change concerns, and marks them as due.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use eunoe_core::Effect;
@@ -88,6 +88,22 @@ impl Hub {
 
     pub(super) fn has_listeners(&self) -> bool {
         !self.lock().signals.is_empty()
+    }
+
+    /// Returns the data groups in which a conversation has a subscription.
+    pub(super) fn groups(&self, data_groups: u32) -> BTreeSet<GroupId> {
+        let listeners = self.lock();
+        let first_from = |shard| {
+            let mut first = ConversationId([0; 16]);
+            first.0[0] = shard;
+            listeners
+                .signals
+                .range((first, 0)..)
+                .next()
+                .map(|((id, _), _)| id.shard())
+        };
+        let shards = std::iter::successors(first_from(0), |shard| first_from(shard.0.checked_add(1)?));
+        shards.map(|shard| shard.group(data_groups)).collect()
     }
 
     /// Passes a typing notice to the subscriptions of a conversation.
@@ -196,6 +212,16 @@ mod tests {
         assert_eq!(inbox.take(8), [(7, Due::Typing(notice))]);
         drop(listener);
         assert!(!hub.has_listeners() && hub.lock().tenants.is_empty());
+    }
+
+    #[test]
+    fn groups_are_those_with_a_listener() {
+        let (hub, inbox) = (Arc::new(Hub::default()), Arc::new(Inbox::default()));
+        let ids = [ONE, TWO, ConversationId([u8::MAX; 16])];
+        let listeners = ids.map(|id| hub.listen(id, ACME, inbox.signal(7)));
+        assert_eq!(hub.groups(64), ids.map(|id| id.shard().group(64)).into());
+        drop(listeners);
+        assert_eq!(hub.groups(64), BTreeSet::new());
     }
 
     #[test]

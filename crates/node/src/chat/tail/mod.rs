@@ -11,6 +11,7 @@ pub(crate) mod hub;
 mod inbox;
 pub(super) mod live;
 mod outbox;
+pub(crate) mod presence;
 pub(crate) mod screen;
 pub(crate) mod subscription;
 mod typing;
