@@ -121,7 +121,7 @@ impl NodeContext {
             hub: Arc::new(Hub::default()),
             traffic: Traffic::default(),
             rules: Arc::new(RuleCache::new(config.limits.cached_conversations)),
-            ledger: Arc::new(Ledger::new(boot)),
+            ledger: Arc::new(Ledger::new(boot, config.limits.cached_conversations)),
             custodian: Arc::new(Custodian::default()),
             health: Health::default(),
             faults: Faults::default(),

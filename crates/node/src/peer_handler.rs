@@ -114,7 +114,7 @@ impl PeerHandler for Handler {
     }
 
     async fn flush_ledger(&self) -> bool {
-        self.shared.ledger.flushed().await
+        self.shared.ledger.flushed_with_counts().await
     }
 
     async fn relay_typing(&self, conversation: ConversationId, participant: u32, active: bool) {

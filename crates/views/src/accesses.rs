@@ -39,6 +39,9 @@ pub fn access_json(access: &Access) -> Map<String, Value> {
     let mut json = access.reader.as_ref().map(accessor_json).unwrap_or_default();
     json.insert("kind".to_owned(), kind(access).into());
     json.insert("reads".to_owned(), access.reads.into());
+    if access.open {
+        json.insert("open".to_owned(), true.into());
+    }
     insert_text(&mut json, "purpose", &access.purpose);
     insert_text(&mut json, "country", &access.country);
     insert_text(&mut json, "conversation", &access.conversation_id);
@@ -62,7 +65,10 @@ pub fn access_text(access: &Access) -> String {
         ("country", &access.country),
     ]);
     let (kind, reads) = (spelling(kind(access)), counted(access.reads, "read"));
-    format!("{first}  {reader}  {kind}{details}  {reads} until {last}")
+    match access.open {
+        true => format!("{first}  {reader}  {kind}{details}  at least {reads}, until {last} at the latest"),
+        false => format!("{first}  {reader}  {kind}{details}  {reads} until {last}"),
+    }
 }
 
 #[cfg(test)]

@@ -3,13 +3,15 @@
 use eunoe_client::accountability_types::ListAccessesRequest;
 use eunoe_client::{MessageQuery, input};
 use eunoe_tests::cluster::Cluster;
+use eunoe_tests::exposition;
+use eunoe_tests::wait::until_true;
 use serde_json::json;
 
 use super::shop::{column, erase, shop};
 use super::shutdown;
 use crate::erasure::visitor;
 use crate::rights::scenario::start_cluster;
-use crate::rights::tenant::{Tenant, caught_up};
+use crate::rights::tenant::{Tenant, caught_up, next_event};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_ledger_records_every_kind_of_read() {
@@ -17,6 +19,10 @@ async fn the_ledger_records_every_kind_of_read() {
     a_thousand_pages_are_one_entry(&cluster).await;
     readers_are_named_until_they_are_erased(&shop(&cluster, "readers").await).await;
     only_people_whose_data_was_served_get_an_entry(&shop(&cluster, "owners").await).await;
+    Box::pin(a_crash_loses_the_count_of_a_subscription_but_not_its_access(
+        &mut cluster,
+    ))
+    .await;
     let plain = Tenant::new(&cluster, "plain");
     plain.chat("anna").await;
     plain.assert_refused("subject accesses anna", "NO_POLICY").await;
@@ -24,6 +30,50 @@ async fn the_ledger_records_every_kind_of_read() {
         &mut cluster,
     ))
     .await;
+}
+
+async fn a_crash_loses_the_count_of_a_subscription_but_not_its_access(cluster: &mut Cluster) {
+    const NODE: u64 = 3;
+    let tenant = shop(cluster, "crashed").await;
+    tenant.chat("anna").await;
+    let client = tenant.client_on("subject", "anna", Some(NODE)).await;
+    let mut tail = caught_up(&client, "anna", "support", 1).await;
+    let mut deliver = async || {
+        tenant.append("anna", "support", "more").await;
+        next_event(&mut tail).await.unwrap();
+        until_true("the node has stored its entries", async || {
+            let name = "eunoe_ledger_pending_entries";
+            exposition::parse(&cluster.metrics(NODE).await).unwrap()[name].sum(name, &[]) < 1.0
+        })
+        .await;
+    };
+    // The hour may change during the test, so the newest entry is the one to check.
+    let own = async |tenant: &Tenant<'_>| {
+        let entries = tenant.lines("subject accesses anna").await;
+        Vec::from_iter(entries.into_iter().filter(|entry| entry["self"] == true))
+    };
+    deliver().await;
+    deliver().await;
+    let counted = own(&tenant).await;
+    assert_eq!(
+        counted
+            .iter()
+            .map(|entry| entry["reads"].as_u64().unwrap())
+            .sum::<u64>(),
+        3
+    );
+    assert!(counted.iter().all(|entry| entry.get("open").is_none()));
+
+    deliver().await;
+    deliver().await;
+    drop(tail);
+    cluster.kill(NODE).await;
+    cluster.restart(&[NODE]).await;
+    let kept = own(&Tenant::new(cluster, "crashed")).await.pop().unwrap();
+    assert_eq!(
+        (&kept["open"], kept["last_at_ms"].as_u64().unwrap() % 3_600_000),
+        (&json!(true), 3_599_999)
+    );
 }
 
 async fn a_thousand_pages_are_one_entry(cluster: &Cluster) {

@@ -278,12 +278,17 @@ impl<'a> Tenant<'a> {
 
     /// Returns a client that authenticates as a person.
     pub(crate) async fn client_of(&self, role: &str, subject: &str) -> Client {
+        self.client_on(role, subject, None).await
+    }
+
+    /// Like [`Self::client_of`], for one node or all.
+    pub(crate) async fn client_on(&self, role: &str, subject: &str, node: Option<u64>) -> Client {
         let option = self.token(role, subject).await;
         let file = self
             .cluster
             .dir()
             .join(option.trim_start_matches("--token-file "));
-        let mut context = self.cluster.context("platform", self.name, None);
+        let mut context = self.cluster.context("platform", self.name, node);
         (context.certificate, context.token) = (None, Some(Token::Path(file)));
         connect(context).await
     }

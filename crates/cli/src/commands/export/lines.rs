@@ -283,6 +283,7 @@ pub(super) fn access(access: &Access) -> Value {
         country,
         conversation_id,
         recipient,
+        open,
     } = access;
     let Accessor {
         role,
@@ -301,6 +302,7 @@ pub(super) fn access(access: &Access) -> Value {
         "conversation_id": conversation_id,
         "recipient": recipient,
         "reads": reads,
+        "open": open.then_some(true),
         "first_time": format_time(*first_time),
         "last_time": format_time(*last_time),
     }))

@@ -157,6 +157,7 @@ pub(super) fn access(access: &Access) -> Markup {
         country,
         conversation_id,
         recipient,
+        open,
     } = access;
     let heading = match AccessKind::try_from(*kind).unwrap_or_default() {
         AccessKind::Conversation => "A conversation was read",
@@ -184,8 +185,11 @@ pub(super) fn access(access: &Access) -> Markup {
         ("Country code", inline(country)),
         ("Conversation id", inline(conversation_id)),
         ("First", time(*first_time)),
-        ("Last", time(*last_time)),
-        ("Times", html! { (reads) }),
+        (
+            if *open { "Last, at the latest" } else { "Last" },
+            time(*last_time),
+        ),
+        (if *open { "Times, at least" } else { "Times" }, html! { (reads) }),
     ];
     card(html! { (heading) }, &rows)
 }

@@ -1,7 +1,7 @@
 //! The reads that a node has served and the changes that it has proposed, counted in memory until they are
 //! stored. It holds key ids and no reference.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -18,7 +18,9 @@ pub(super) const SUFFIX_BYTES: usize = 12;
 const PENDING_MAX: usize = 65_536;
 /// Number of changed entries that start a flush before its interval has passed.
 const BATCH: usize = 4_096;
-/// Number of entries at which the stored ones are forgotten. A later read then starts a new entry.
+/// The most open entries that are closed for a caller who waits, so that the flush ends in time.
+const CLOSED_MAX: usize = 16_384;
+/// Number of closed entries at which the stored ones are forgotten. A later read then starts a new entry.
 const ENTRIES_MAX: usize = 2 * PENDING_MAX;
 /// Number of pairs of a reader and a person that are remembered, so that a person counts once an hour.
 const PAIRS: usize = 262_144;
@@ -84,6 +86,8 @@ pub(super) struct Tally {
     pub(super) stored_for: Arc<[String]>,
     /// The number of reads that its record has.
     pub(super) stored: u64,
+    /// Whether its record covers the rest of the hour, so that further reads need no write (ADR 0031).
+    pub(super) is_open: bool,
     is_queued: bool,
 }
 
@@ -92,6 +96,8 @@ struct State {
     entries: HashMap<Key, Tally>,
     /// The entries that have changed since they were last taken, in a deterministic order.
     queue: Vec<Key>,
+    /// The open entries, oldest first.
+    open: VecDeque<Key>,
     /// The number of entries that a flush has taken and not settled.
     taken: usize,
     created: u32,
@@ -103,9 +109,27 @@ struct State {
     unusual: Vec<TimeMs>,
 }
 
+impl State {
+    /// Closes the oldest open entries as long as they are due, and queues their counts.
+    fn close(&mut self, max: usize, is_due: impl Fn(&Key) -> bool) {
+        let due = self.open.iter().take(max).take_while(|key| is_due(key)).count();
+        for key in self.open.drain(..due) {
+            let Some(tally) = self.entries.get_mut(&key) else {
+                continue;
+            };
+            tally.is_open = false;
+            if !std::mem::replace(&mut tally.is_queued, true) {
+                self.queue.push(key);
+            }
+        }
+    }
+}
+
 /// A node's unstored reads.
 pub struct Ledger {
     boot: BootId,
+    /// Beyond this many open entries, subscriptions are counted like other reads.
+    open_max: usize,
     state: Mutex<State>,
     /// Asks for a flush.
     pub(super) wake: Notify,
@@ -118,9 +142,10 @@ pub struct Ledger {
 }
 
 impl Ledger {
-    pub(crate) fn new(boot: BootId) -> Self {
+    pub(crate) fn new(boot: BootId, open_max: usize) -> Self {
         Self {
             boot,
+            open_max,
             state: Mutex::default(),
             wake: Notify::new(),
             turn: tokio::sync::Mutex::new(()),
@@ -136,6 +161,15 @@ impl Ledger {
 
     /// Counts one read of an entry.
     pub(super) fn note(&self, key: Key, now: TimeMs, stored_for: &[String]) {
+        self.count(key, now, stored_for, false);
+    }
+
+    /// Counts one batch of a subscription. More are likely to follow, so it opens the entry.
+    pub(super) fn note_delivery(&self, key: Key, now: TimeMs, stored_for: &[String]) {
+        self.count(key, now, stored_for, true);
+    }
+
+    fn count(&self, key: Key, now: TimeMs, stored_for: &[String], opens: bool) {
         let state = &mut *self.state();
         let tally = state.entries.entry(key.clone()).or_insert_with(|| {
             state.created = state.created.wrapping_add(1);
@@ -149,12 +183,18 @@ impl Ledger {
                 reads: 0,
                 stored_for: stored_for.into(),
                 stored: 0,
+                is_open: false,
                 is_queued: false,
             }
         });
+        let is_covered = tally.is_open && now >= tally.first;
         (tally.first, tally.last) = (tally.first.min(now), tally.last.max(now));
         tally.reads += 1;
-        if !std::mem::replace(&mut tally.is_queued, true) {
+        if opens && !tally.is_open && state.open.len() < self.open_max {
+            tally.is_open = true;
+            state.open.push_back(key.clone());
+        }
+        if !is_covered && !std::mem::replace(&mut tally.is_queued, true) {
             state.queue.push(key);
             if state.queue.len().is_multiple_of(BATCH) {
                 self.wake.notify_one();
@@ -162,7 +202,26 @@ impl Ledger {
         }
     }
 
-    /// The number of entries with reads that are not stored.
+    /// Closes some of the entries whose hour has ended.
+    pub(super) fn close_ended(&self, hour: u64) {
+        let max = self.spare().min(BATCH);
+        self.state().close(max, |key| key.hour != hour);
+    }
+
+    /// How many entries may be queued for their counts. Reads must never wait because of them.
+    fn spare(&self) -> usize {
+        (PENDING_MAX / 2).saturating_sub(self.pending())
+    }
+
+    /// Closes up to [`CLOSED_MAX`] entries, and returns whether others are open.
+    pub(super) fn close_some(&self) -> bool {
+        let max = self.spare().min(CLOSED_MAX);
+        let state = &mut *self.state();
+        state.close(max, |_| true);
+        !state.open.is_empty()
+    }
+
+    /// The number of entries that wait for a write.
     pub fn pending(&self) -> usize {
         let state = self.state();
         state.queue.len() + state.taken
@@ -214,13 +273,19 @@ impl Ledger {
             }
         }
         state.taken = 0;
-        let is_crowded = state.entries.len() >= ENTRIES_MAX;
+        let is_crowded = state.entries.len() - state.open.len() >= ENTRIES_MAX;
         if is_crowded || std::mem::replace(&mut state.swept, hour) != hour {
             state
                 .entries
-                .retain(|key, tally| tally.is_queued || (!is_crowded && key.hour >= hour));
+                .retain(|key, tally| tally.is_queued || tally.is_open || (!is_crowded && key.hour >= hour));
         }
         self.finished.send_replace((state.round, is_complete));
+    }
+
+    /// Like [`flushed`](Self::flushed), and also stores the counts of open entries, as far as the time allows.
+    pub async fn flushed_with_counts(&self) -> bool {
+        self.close_some();
+        self.flushed().await
     }
 
     /// Waits for a flush of all reads so far, and returns whether it stored them.
@@ -290,7 +355,7 @@ mod tests {
 
     #[test]
     fn reads_survive_a_failed_flush_and_one_that_they_overlap() {
-        let ledger = Ledger::new(BootId::default());
+        let ledger = Ledger::new(BootId::default(), 2);
         ledger.note(key(1, 0), TimeMs(5), &[]);
         flush(&ledger, false, 0);
         assert!(!ledger.is_stored(&key(1, 0)));
@@ -306,7 +371,7 @@ mod tests {
 
     #[test]
     fn a_forgotten_entry_starts_a_record_of_its_own() {
-        let ledger = Ledger::new(BootId::default());
+        let ledger = Ledger::new(BootId::default(), 2);
         ledger.note(key(1, 0), TimeMs(5), &[]);
         let first = flush(&ledger, true, 1).remove(0);
         ledger.note(key(1, 0), TimeMs(6), &[]);
@@ -315,9 +380,53 @@ mod tests {
         assert_ne!(first.suffix, second.suffix);
     }
 
+    /// Returns the reads of each entry that a flush writes, and whether it is open.
+    fn written(ledger: &Ledger, hour: u64) -> Vec<(u64, bool)> {
+        ledger.close_ended(hour);
+        flush(ledger, true, hour)
+            .iter()
+            .map(|it| (it.reads, it.is_open))
+            .collect()
+    }
+
+    #[test]
+    fn a_subscription_is_written_at_its_first_read_and_after_the_hour() {
+        let ledger = Ledger::new(BootId::default(), 2);
+        ledger.note_delivery(key(1, 0), TimeMs(5), &[]);
+        flush(&ledger, false, 0);
+        assert_eq!(written(&ledger, 0), [(1, true)]);
+        ledger.note_delivery(key(1, 0), TimeMs(6), &[]);
+        ledger.note(key(1, 0), TimeMs(7), &[]);
+        assert_eq!(written(&ledger, 0), []);
+        // The clock went back, so the record does not cover this read.
+        ledger.note_delivery(key(1, 0), TimeMs(4), &[]);
+        assert_eq!(written(&ledger, 0), [(4, true)]);
+        assert_eq!(flush(&ledger, true, 1).len(), 0, "the sweep keeps an open entry");
+        assert_eq!(written(&ledger, 1), [(4, false)]);
+    }
+
+    #[test]
+    fn a_read_after_the_close_opens_the_entry_again() {
+        let ledger = Ledger::new(BootId::default(), 2);
+        ledger.note_delivery(key(1, 0), TimeMs(5), &[]);
+        assert!(!ledger.close_some());
+        assert_eq!(written(&ledger, 0), [(1, false)]);
+        ledger.note_delivery(key(1, 0), TimeMs(6), &[]);
+        assert_eq!(written(&ledger, 0), [(2, true)]);
+    }
+
+    #[test]
+    fn beyond_the_limit_of_open_entries_every_read_is_written() {
+        let ledger = Ledger::new(BootId::default(), 2);
+        for expected in [&[(1, true), (1, true), (1, false)][..], &[(2, false)]] {
+            (0..3).for_each(|owner| ledger.note_delivery(key(owner, 0), TimeMs(5), &[]));
+            assert_eq!(written(&ledger, 0), expected);
+        }
+    }
+
     #[test]
     fn the_buffer_is_full_until_its_entries_are_stored() {
-        let ledger = Ledger::new(BootId::default());
+        let ledger = Ledger::new(BootId::default(), 2);
         (0..65_536).for_each(|owner| ledger.note(key(owner, 0), TimeMs(1), &[]));
         flush(&ledger, false, 0);
         assert!(ledger.is_full());

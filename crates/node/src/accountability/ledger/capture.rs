@@ -118,39 +118,44 @@ impl AccessLedger {
         keys: impl Iterator<Item = Kid>,
     ) -> ApiResult<()> {
         let Some(visit) = visit else { return Ok(()) };
+        self.note_reads(visit, self.owners(cached, keys)?, &cached.purposes);
+        Ok(())
+    }
+
+    fn owners(&self, cached: &CachedConversation, keys: impl Iterator<Item = Kid>) -> ApiResult<Vec<Kid>> {
         let served = self.gate.served(cached)?;
         let others = keys.filter(|kid| served.is_none() || *kid != cached.principal);
         let mut owners: Vec<Kid> = others.chain(served).collect();
         owners.sort_unstable();
         owners.dedup();
-        self.note_reads(visit, owners, &cached.purposes);
-        Ok(())
+        Ok(owners)
     }
 
-    /// Notes a read of the parts of a page that are not withheld, and of its visitors' references.
+    /// Notes a read of a page.
     pub(crate) fn note_page(
         &self,
         visit: Option<&Arc<Visit>>,
         cached: &CachedConversation,
         page: &EncryptedPage,
     ) -> ApiResult<()> {
-        let is_served = |number: u32| {
-            let mut sections = page
-                .messages
-                .iter()
-                .flat_map(|(_, row)| row.sections.iter().map(move |it| (row, it)));
-            page.withheld.is_empty()
-                || sections.any(|(row, it)| {
-                    it.key_set == number && !page.withheld.contains(&SectionKind::of(row, it))
-                })
-        };
-        let sets = page.key_sets.iter().filter(|(number, _)| is_served(**number));
-        let visitors = page
-            .participants
-            .iter()
-            .filter(|(number, row)| row.kind == ParticipantKind::Visitor && !page.concealed.contains(number));
-        let keys = sets.flat_map(|(_, set)| set.refs.owners().map(|key| key.kid));
-        self.note_content(visit, cached, keys.chain(visitors.map(|(_, row)| row.kid)))
+        self.note_content(visit, cached, served_keys(page))
+    }
+
+    /// Like [`note_page`](Self::note_page), for a batch of a subscription.
+    pub(crate) fn note_delivery(
+        &self,
+        visit: Option<&Arc<Visit>>,
+        cached: &CachedConversation,
+        page: &EncryptedPage,
+    ) -> ApiResult<()> {
+        let Some(visit) = visit else { return Ok(()) };
+        let now = self.context.groups.clock().date_or_own();
+        for owner in self.owners(cached, served_keys(page))? {
+            let (visit, hour) = (Arc::clone(visit), now.0 / HOUR_MS);
+            self.buffer
+                .note_delivery(Key { visit, owner, hour }, now, &cached.purposes);
+        }
+        Ok(())
     }
 
     /// Notes a read of a conversation's title and participants.
@@ -163,4 +168,27 @@ impl AccessLedger {
             }
         }
     }
+}
+
+/// Returns the keys of a page's parts that are not withheld, and of its visitors' references.
+fn served_keys(page: &EncryptedPage) -> impl Iterator<Item = Kid> {
+    let is_served = move |number: u32| {
+        let mut sections = page
+            .messages
+            .iter()
+            .flat_map(|(_, row)| row.sections.iter().map(move |it| (row, it)));
+        page.withheld.is_empty()
+            || sections
+                .any(|(row, it)| it.key_set == number && !page.withheld.contains(&SectionKind::of(row, it)))
+    };
+    let sets = page
+        .key_sets
+        .iter()
+        .filter(move |(number, _)| is_served(**number));
+    let visitors = page
+        .participants
+        .iter()
+        .filter(|(number, row)| row.kind == ParticipantKind::Visitor && !page.concealed.contains(number));
+    let keys = sets.flat_map(|(_, set)| set.refs.owners().map(|key| key.kid));
+    keys.chain(visitors.map(|(_, row)| row.kid))
 }

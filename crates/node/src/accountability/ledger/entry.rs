@@ -7,7 +7,7 @@ use eunoe_proto::accountability::AccessKind;
 use eunoe_proto::record::LedgerEntry;
 use prost::Message as _;
 
-use super::buffer::{Key, Object, SUFFIX_BYTES, Tally};
+use super::buffer::{HOUR_MS, Key, Object, SUFFIX_BYTES, Tally};
 use crate::accountability::keyed::keyed;
 
 /// Bytes of an id that the entries of one access share.
@@ -57,6 +57,10 @@ pub(super) fn record(tenant: &Tenant, key: &Key, tally: &Tally) -> (RecordName, 
     let access = keyed(tenant, "access", &[&key.owner.0, &hour, &entry.encode_to_vec()]);
     let id = [&hour[..], &access[..ACCESS_BYTES - hour.len()], &tally.suffix].concat();
     (entry.first_ms, entry.last_ms, entry.reads) = (tally.first.0, tally.last.0, tally.reads);
+    if tally.is_open {
+        // Every reader, even one of an earlier release, then takes the entry to last until the hour ends.
+        (entry.open, entry.last_ms) = (true, (key.hour + 1) * HOUR_MS - 1);
+    }
     entry.stored_for = tally.stored_for.to_vec();
     (RecordName::new(Collection::Access, key.owner, id), entry)
 }

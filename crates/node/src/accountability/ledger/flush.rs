@@ -17,7 +17,7 @@ use super::entry;
 use crate::api_error::{ApiError, ApiResult};
 use crate::error::NodeError;
 
-/// Interval between flushes. Together with [`SPREAD`], it bounds the reads that a crash can lose.
+/// Interval between flushes. Together with [`SPREAD`], it bounds the accesses that a crash can lose.
 const INTERVAL: Duration = Duration::from_secs(4);
 /// A flush that no caller waits for takes up to this long. In one piece, thousands of entries would occupy
 /// every node for longer than a message may take.
@@ -41,6 +41,7 @@ pub(crate) fn run(ledger: &Arc<AccessLedger>) -> impl Future<Output = Result<(),
             let Some(ledger) = due.await.and_then(|_| weak.upgrade()) else {
                 return Ok(());
             };
+            buffer.close_ended(ledger.hour());
             let flushed = ledger.flush_over(SPREAD).await;
             drop(ledger);
             if let Err(error) = flushed {
@@ -68,10 +69,21 @@ enum Plan {
 type DayKeys = BTreeMap<Kid, Option<Kid>>;
 
 impl AccessLedger {
-    /// Stores this node's buffered reads. What fails stays in the buffer. Do not cancel it unless the node is
+    /// Stores this node's buffered reads and all counts. What fails stays in the buffer. Do not cancel it unless the node is
     /// stopping.
     pub(crate) async fn flush_ledger(&self) -> ApiResult<()> {
-        self.flush_over(Duration::ZERO).await
+        loop {
+            let (pending, has_more) = (self.buffer.pending(), self.buffer.close_some());
+            self.flush_over(Duration::ZERO).await?;
+            // Entries of fenced owners may leave no space for counts.
+            if !has_more || (pending > 0 && self.buffer.pending() >= pending) {
+                return Ok(());
+            }
+        }
+    }
+
+    fn hour(&self) -> u64 {
+        self.context.groups.clock().date_or_own().0 / HOUR_MS
     }
 
     /// Flushes in slices that are spread over a time, until someone waits.
@@ -124,8 +136,11 @@ impl AccessLedger {
         }
         // The profiles are estimates, so they are not tried again.
         let profiled = self.update_profiles(&new).await;
-        let hour = self.context.groups.clock().date_or_own().0 / HOUR_MS;
-        ledger.finish(taken.into_iter().zip(is_done).collect(), failure.is_none(), hour);
+        ledger.finish(
+            taken.into_iter().zip(is_done).collect(),
+            failure.is_none(),
+            self.hour(),
+        );
         failure.map_or(profiled, Err)
     }
 
@@ -176,7 +191,7 @@ impl AccessLedger {
         nodes.retain(|node| !recovery_holders.contains(node));
         let flushes = nodes.into_iter().map(async |node| {
             let is_flushed = match node == control.node_id() {
-                true => self.buffer.flushed().await,
+                true => self.buffer.flushed_with_counts().await,
                 false => self.context.peers.flush_ledger(node, FLUSH_TIMEOUT).await.is_ok(),
             };
             (!is_flushed).then_some(node)

@@ -45,6 +45,7 @@ impl AccessLedger {
                 first_time: Some(timestamp(TimeMs(entry.first_ms))),
                 last_time: Some(timestamp(TimeMs(entry.last_ms))),
                 reads: entry.reads,
+                open: entry.open,
                 purpose: entry.purpose,
                 country: entry.country,
                 conversation_id: hex::encode(&entry.conversation),
@@ -76,6 +77,7 @@ impl AccessLedger {
                     sum.first_ms = sum.first_ms.min(entry.value.first_ms);
                     sum.last_ms = sum.last_ms.max(entry.value.last_ms);
                     sum.reads += entry.value.reads;
+                    sum.open |= entry.value.open;
                 } else if sums.len() == size {
                     return Ok((sums, previous));
                 } else {

@@ -256,7 +256,11 @@ impl Watched {
             .visit_conversation(tenant, caller, &self.read)
             .await?;
         self.check_purpose()?;
-        self.chat.serve_page(&self.read, visit.as_ref(), page)
+        let page = self.chat.gate.permit_page(&self.read, page)?;
+        self.chat
+            .ledger
+            .note_delivery(visit.as_ref(), self.conversation(), &page)?;
+        self.chat.cipher.decrypt_page(&self.conversation().id, &page)
     }
 
     /// Returns whether a key that encrypts any of the conversation was fenced since the last call.
