@@ -1,12 +1,12 @@
 //! The live chat on Eunoe. Its purpose needs consent.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use eunoe_benches::cases::PURPOSE;
 use eunoe_benches::cluster::Cluster;
-use eunoe_benches::consent::{consent, put_policy};
+use eunoe_benches::consent::{put_policy, start};
 use eunoe_benches::live_chat::deliveries::{Deliveries, SUBSCRIBERS, text};
 use eunoe_benches::live_chat::load::{Chat, Load, Step};
 use eunoe_benches::{erasures, to_failure};
@@ -31,14 +31,19 @@ const AVAILABLE_BYTES_MIN: u64 = 1 << 30;
 /// The stored conversations, which outlast a restart of the cluster.
 pub(crate) struct Population {
     ids: Arc<[String]>,
-    next_person: Arc<AtomicUsize>,
+    people: Arc<People>,
     deliveries: Arc<Deliveries>,
+}
+
+struct People {
+    next: AtomicUsize,
+    takes_steps: AtomicBool,
 }
 
 struct EunoeChat {
     client: Client,
     ids: Arc<[String]>,
-    next_person: Arc<AtomicUsize>,
+    people: Arc<People>,
 }
 
 /// A cluster with the population and its subscribers.
@@ -60,8 +65,12 @@ impl Population {
             connect(cluster, "platform").await?,
             Vec::with_capacity(conversations),
         );
+        let people = Arc::new(People {
+            next: AtomicUsize::new(conversations),
+            takes_steps: AtomicBool::new(false),
+        });
         let fill = async |number| {
-            let id = create(&client, number).await?;
+            let (_, id) = people.start(&client, Some(number)).await?;
             let messages = (1..=history).map(|seq| message(&id, number, seq)).collect();
             for ack in client.append_many(messages).await {
                 ack?;
@@ -71,7 +80,7 @@ impl Population {
         prepare_all("conversations", conversations, fill, |_, id| ids.push(id)).await?;
         Ok(Self {
             ids: ids.into(),
-            next_person: Arc::new(AtomicUsize::new(conversations)),
+            people,
             deliveries: Arc::new(Deliveries::new(conversations, history)),
         })
     }
@@ -113,7 +122,7 @@ impl Population {
         let chat = EunoeChat {
             client: connect(cluster, "platform").await?.with_batched_appends(),
             ids: Arc::clone(&self.ids),
-            next_person: Arc::clone(&self.next_person),
+            people: Arc::clone(&self.people),
         };
         let load = Load {
             chat: Arc::new(chat),
@@ -141,8 +150,7 @@ impl LiveChat<'_> {
     /// subscribers.
     pub(crate) async fn around_epoch(&self, rate: f64, length: Duration) -> Result<[Step; 2], Failure> {
         let (before, chat) = (self.run(rate, length).await?, &self.load.chat);
-        let person = chat.next_person.fetch_add(1, Ordering::Relaxed);
-        create(&chat.client, person).await?;
+        let (person, _) = chat.people.start(&chat.client, None).await?;
         let erased = erasures::erase(&chat.client, &[visitor(person).subject]).await;
         erased.map_err(to_failure)?;
         Ok([before, self.run(rate, length).await?])
@@ -194,11 +202,13 @@ fn message(id: &str, conversation: usize, seq: u64) -> MessageInput {
     input::text_message(id, visitor(conversation), PURPOSE, text(conversation, seq))
 }
 
-async fn create(client: &Client, number: usize) -> Result<String, Failure> {
-    let visitor = visitor(number);
-    consent(client, &visitor.subject, PURPOSE).await?;
-    let request = input::support(format!("chat-{number}"), visitor, PURPOSE);
-    Ok(client.create_conversation(request).await?.conversation.id)
+impl People {
+    /// Starts the conversation of the person with this number, or else of a new one.
+    async fn start(&self, client: &Client, number: Option<usize>) -> Result<(usize, String), Failure> {
+        let number = number.unwrap_or_else(|| self.next.fetch_add(1, Ordering::Relaxed));
+        let request = input::support(format!("chat-{number}"), visitor(number), PURPOSE);
+        Ok((number, start(client, request, &self.takes_steps).await?))
+    }
 }
 
 impl Chat for EunoeChat {
@@ -219,7 +229,7 @@ impl Chat for EunoeChat {
     }
 
     async fn create(&self) -> Result<(), Failure> {
-        create(&self.client, self.next_person.fetch_add(1, Ordering::Relaxed)).await?;
+        self.people.start(&self.client, None).await?;
         Ok(())
     }
 }

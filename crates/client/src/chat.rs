@@ -1,15 +1,13 @@
 //! The unary calls of `ChatService`.
 
 use std::ops::ControlFlow;
-use std::sync::atomic::Ordering;
 
 use eunoe_proto::chat as proto;
 use eunoe_proto::chat::chat_service_client::ChatServiceClient;
 use eunoe_proto::chat::get_message_request::Message as Which;
 use eunoe_proto::chat::{
     Ack, AppendMessageRequest, CloseConversationRequest, Conversation, ConversationName,
-    CreateConversationRequest, GetConversationRequest, GetMessageRequest, Message, MessageInput, Participant,
-    TypingRequest,
+    GetConversationRequest, GetMessageRequest, Message, MessageInput, Participant, TypingRequest,
 };
 use prost_types::Timestamp;
 
@@ -19,47 +17,7 @@ use crate::hints::HintKey;
 use crate::retry::{CallState, Repeat, ensure_request_id};
 use crate::{Client, ClientError};
 
-/// The result of [`Client::create_conversation`].
-#[derive(Clone)]
-pub struct Created {
-    /// The stored conversation.
-    pub conversation: Conversation,
-    /// False if the conversation already existed.
-    pub created: bool,
-}
-
 impl Client {
-    /// Creates a conversation for the client's tenant. Generates a random request id if it is empty.
-    pub async fn create_conversation(
-        &self,
-        request: CreateConversationRequest,
-    ) -> Result<Created, ClientError> {
-        Ok(self.import_conversation(request).await?.0)
-    }
-
-    /// Like [`Self::create_conversation`], and also returns whether the cluster stored the request's
-    /// `origin`.
-    pub async fn import_conversation(
-        &self,
-        mut request: CreateConversationRequest,
-    ) -> Result<(Created, bool), ClientError> {
-        request.tenant = self.tenant().to_owned();
-        ensure_request_id(&mut request.request_id);
-        let reply = self
-            .call(Repeat::Safe, request, |channel, request| async move {
-                chat(channel).create_conversation(request).await
-            })
-            .await?;
-        // Origins and private notes need the same cluster version, so an import needs no further check.
-        self.stores_notes()
-            .fetch_or(reply.origin_stored, Ordering::Relaxed);
-        let created = Created {
-            conversation: present(reply.conversation)?,
-            created: reply.created,
-        };
-        Ok((created, reply.origin_stored))
-    }
-
     /// Returns one conversation.
     pub async fn get_conversation(
         &self,

@@ -37,6 +37,7 @@ mod chat;
 mod client;
 mod cluster;
 mod context;
+mod creation;
 mod credentials;
 mod desk;
 mod erasure;
@@ -57,10 +58,10 @@ mod tls;
 
 pub use attachments::Download;
 pub use audit::Audit;
-pub use chat::Created;
 pub use client::Client;
 pub use cluster::Cluster;
 pub use context::{ClientCertificate, Context, Pem, Timeouts, Token};
+pub use creation::Created;
 pub use desk::inbox_watch::InboxWatch;
 pub use erasure::{ErasurePages, Erasures, RequestedErasure, Waited};
 pub use erasure_watch::ErasureWatch;
@@ -103,8 +104,8 @@ pub mod types {
         RecordNoticeShownResponse, RectifyMessageRequest, RectifyMessageResponse, ReleaseHoldRequest,
         ReleaseHoldResponse, RequestReviewRequest, RequestReviewResponse, RestrictSubjectRequest,
         RestrictSubjectResponse, Restriction, RestrictionGround, SetAttributesRequest, SetAttributesResponse,
-        SubjectStatus, WithdrawConsentRequest, WithdrawConsentResponse, export_subject_response,
-        place_hold_request, rectify_message_request,
+        StartConversationRequest, StartConversationResponse, SubjectStatus, WithdrawConsentRequest,
+        WithdrawConsentResponse, export_subject_response, place_hold_request, rectify_message_request,
     };
     pub use prost_types::Timestamp;
 }

@@ -26,6 +26,8 @@ pub enum Effect {
     MessageAppended(ConversationId, AppendedRow),
     /// The control group's rules, fences, epoch or members changed. Not emitted for key creation.
     ControlChanged,
+    /// Only statuses changed, and no other node must wait for that, as after a consent.
+    StatusesChanged,
 }
 
 /// A new message's row, as it is stored.

@@ -4,6 +4,7 @@
 
 mod batch;
 mod chat;
+mod creator;
 mod decode;
 mod ending;
 mod erased;

@@ -18,6 +18,7 @@ use tokio::sync::{OnceCell, Semaphore};
 
 use crate::batch::{ALREADY_EXPIRED, CreatedChat, Pending};
 use crate::chat::{Attachment, Chat, Content, Desk, Millis, Piece, Turn};
+use crate::creator::Creator;
 use crate::ending::{Ending, take_desk};
 use crate::expiry::Rule;
 use crate::place::{Place, malformed};
@@ -35,6 +36,7 @@ const DESK_KEPT: &str =
 /// What the tasks that open conversations share.
 pub(super) struct Opener {
     client: Client,
+    creator: Creator,
     purpose: String,
     tally: Arc<Tally>,
     now: Millis,
@@ -48,6 +50,7 @@ pub(super) struct Opener {
 impl Opener {
     pub(super) fn new(client: Client, purpose: String, tally: Arc<Tally>, now: Millis) -> Self {
         Self {
+            creator: Creator::start(client.clone()),
             client,
             purpose,
             tally,
@@ -158,7 +161,7 @@ impl Opener {
             return Err(unsupported());
         }
         let request = create_request(chat, &self.purpose);
-        let (created, origin_stored) = match self.client.import_conversation(request).await {
+        let (created, origin_stored) = match self.creator.create(request).await? {
             Ok(reply) => reply,
             Err(error) if error.reason == "ORIGIN_ERASED" => return Ok(None),
             Err(error) => return Err(at(chat.place, error)),

@@ -17,7 +17,7 @@ use crate::tally::Tally;
 
 /// Maximum number of conversations being created concurrently. A creation is a sequence of Raft rounds, and
 /// only concurrent ones share them.
-const OPENING_MAX: usize = 256;
+const OPENING_MAX: usize = 512;
 /// Maximum number of batches in flight.
 const BATCHES_MAX: usize = 8;
 

@@ -82,11 +82,30 @@ impl Custodian {
     }
 }
 
+fn reconcile_statuses(shared: &NodeContext) {
+    let Some(control) = shared.group(GroupId::CONTROL) else {
+        return;
+    };
+    match control
+        .with_view(|view| shared.rules.reconcile(view))
+        .and_then(|changed| changed)
+    {
+        Ok(true) => shared.hub.keys_changed(),
+        Ok(false) => {}
+        Err(fault) => {
+            shared.keyring.seal();
+            shared.fail(fault.into());
+        }
+    }
+}
+
 impl StateObserver for Custodian {
     fn applied(&self, group: GroupId, effects: &[Effect]) {
         let Some(shared) = self.node() else { return };
         if group.is_control() && effects.contains(&Effect::ControlChanged) {
             self.reconcile(&shared);
+        } else if group.is_control() && effects.contains(&Effect::StatusesChanged) {
+            reconcile_statuses(&shared);
         }
         if !group.is_control() {
             shared.traffic.count(effects.len());

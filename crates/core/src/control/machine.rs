@@ -16,7 +16,8 @@ use super::reply::Reply;
 use super::residency::apply::{distance_limit, documents, egress, entries, latency, suspension};
 use super::transparency::apply::log_key;
 use super::version::raise;
-use super::{retention, rights};
+use super::{RightsAction, RightsCommand, retention, rights};
+use crate::record::Collection;
 use crate::{Applied, Effect, Machine, Txn};
 
 /// The control group's state machine.
@@ -82,17 +83,29 @@ impl Machine for ControlMachine {
             Command::ApproveNode(payload) => approval::record_approval(txn, payload)?,
             Command::Rights(payload) => rights::apply::apply(txn, at, payload)?,
         };
-        // Creating keys changes no rule, fence, epoch or member. Without this exception, every new subject
-        // would wake all tasks that watch those.
-        let notifies = answer.is_ok() && !matches!(decoded, Command::CreateKeys { .. });
-        let effects = if notifies {
-            vec![Effect::ControlChanged]
-        } else {
-            Vec::new()
-        };
+        let effects = Vec::from_iter(effect_of(&decoded).filter(|_| answer.is_ok()));
         Ok(Applied {
             reply: answer.unwrap_or_else(Reply::Rejected).encode(),
             effects,
         })
     }
+}
+
+/// Every new person brings keys and a consent, which must not wake all tasks that watch fences, epochs and members.
+fn effect_of(command: &Command<'_>) -> Option<Effect> {
+    if let Command::Rights(RightsCommand {
+        action: RightsAction::Write(batch),
+        ..
+    }) = command
+        && !batch.is_binding
+        && batch.adoptions.is_empty()
+        && batch.logged.is_empty()
+        && batch
+            .writes
+            .iter()
+            .all(|write| write.name.collection == Collection::Status)
+    {
+        return Some(Effect::StatusesChanged);
+    }
+    (!matches!(command, Command::CreateKeys { .. })).then_some(Effect::ControlChanged)
 }

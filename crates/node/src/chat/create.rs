@@ -1,21 +1,30 @@
 //! Creates a conversation, once per name. A creation that is refused leaves no key of a person behind.
 
+use std::sync::Arc;
+
 use eunoe_core::VERSION_10;
 use eunoe_core::data::{
     self, ConversationState, CreateConversation, NewParticipant, Operation, ParticipantKind, Profile, Reply,
 };
+use eunoe_core::record::{RecordName, RecordWrite};
 use eunoe_custody::Tenant;
+use eunoe_proto::record::Status;
 use eunoe_types::{ConversationId, Kid, RetentionClass, Seq, TenantId, TimeMs};
+use tokio::time::Instant;
 
 use super::cache::by_external_ref;
 use super::content::{Naming, ROW_CONVERSATION};
 use super::conversations::{ConversationView, reply_error};
 use super::rejection::rejection_error;
+use super::service::CAPACITY_TIMEOUT;
 use super::{Caller, ChatService, ParticipantView, Person};
 use crate::api_error::{ApiError, ApiResult};
+use crate::groups::SubmitError;
+use crate::records::conflict;
 use crate::rights::permit::{Involvement, Refusal};
 
 /// A conversation to create, already validated against the limits.
+#[derive(Clone)]
 pub struct NewConversation {
     /// Determines whose keys encrypt its parts.
     pub profile: Profile,
@@ -62,12 +71,39 @@ struct Found {
     is_own_principal: bool,
 }
 
+/// A creation that has passed its checks. It holds no key, so a call may keep it while it waits for a quorum.
+pub(crate) struct Creation {
+    tenant: Kid,
+    new: NewConversation,
+    name: Vec<u8>,
+    retention: RetentionClass,
+    origin: Option<RecordName>,
+    found: Found,
+    /// Records of the principal, to store in the same command.
+    pub(crate) records: Vec<RecordWrite>,
+}
+
+impl Creation {
+    /// Whether neither its principal nor its name has a key.
+    pub(crate) fn is_about_new_person(&self) -> bool {
+        let found = &self.found;
+        found.id.is_none() && !found.is_own_principal && found.kids[found.first].is_none()
+    }
+}
+
+/// The keys of a conversation to create.
+pub(crate) struct CreationKeys {
+    id: ConversationId,
+    pub(crate) principal: Option<Kid>,
+    kids: Vec<Kid>,
+}
+
 fn differs() -> ApiError {
     rejection_error(&data::Rejection::ConversationDiffers)
 }
 
 impl NewConversation {
-    fn first_visitor(&self) -> Option<usize> {
+    pub(crate) fn first_visitor(&self) -> Option<usize> {
         self.participants
             .iter()
             .position(|person| person.kind == ParticipantKind::Visitor)
@@ -80,9 +116,26 @@ impl ChatService {
         &self,
         tenant_id: &TenantId,
         caller: &Caller,
-        mut new: NewConversation,
+        new: NewConversation,
     ) -> ApiResult<(ConversationView, bool)> {
         self.context.quota.take(tenant_id, 1)?;
+        let mut creation = Box::pin(self.check_creation(tenant_id, new, None)).await?;
+        if let Some(id) = self.existing(&creation.new, &creation.found).await? {
+            self.store_origin(creation.tenant, creation.origin, &id).await?;
+            return Ok((self.view_of_existing(tenant_id, caller, &id).await?, false));
+        }
+        let keys = Box::pin(self.create_keys(tenant_id, &mut creation, &[])).await?;
+        Box::pin(self.store_creation(tenant_id, caller, creation, keys)).await
+    }
+
+    /// Checks a creation against the policy and the stored names, and changes nothing. `granted` is the status that
+    /// its person is about to get, if they are new. The caller has then passed the control barrier.
+    pub(crate) async fn check_creation(
+        &self,
+        tenant_id: &TenantId,
+        mut new: NewConversation,
+        granted: Option<&Status>,
+    ) -> ApiResult<Creation> {
         let date = |time| self.date("create_time", Some(time));
         new.time = new.time.map(date).transpose()?;
         let tenant = self.context.keys.tenant(tenant_id).await?;
@@ -95,34 +148,96 @@ impl ChatService {
             "" => by_request_id(&new.request_id),
             reference => by_external_ref(reference),
         };
-        let found = self.find_current(&tenant, &mut new, &name).await?;
-        let tenant_kid = tenant.key().kid();
-        if let Some(id) = self.existing(&new, &found).await? {
-            drop(tenant);
-            self.store_origin(tenant_kid, origin, &id).await?;
-            return Ok((self.view_of_existing(tenant_id, caller, &id).await?, false));
-        }
+        // The search for an origin has passed the barrier too.
+        let is_current = granted.is_some() || origin.is_some();
+        let found = self
+            .find_current(&tenant, &mut new, &name, granted, is_current)
+            .await?;
+        Ok(Creation {
+            tenant: tenant.key().kid(),
+            new,
+            name,
+            retention,
+            origin,
+            found,
+            records: Vec::new(),
+        })
+    }
+
+    /// Creates the keys that a creation lacks. A new principal also gets the purpose keys that `grants` name.
+    pub(crate) async fn create_keys(
+        &self,
+        tenant_id: &TenantId,
+        Creation {
+            tenant,
+            new,
+            name,
+            found,
+            ..
+        }: &mut Creation,
+        grants: &[Vec<u8>],
+    ) -> ApiResult<CreationKeys> {
+        let (keys, tenant) = (&self.context.keys, self.same_tenant(tenant_id, *tenant)?);
         // During an upgrade, a retry may reach a node that expects the first participant to be the principal.
         if found.first > 0 && (found.id.is_some() || self.context.records().are_supported().await?) {
             new.participants[..=found.first].rotate_right(1);
+            found.kids[..=found.first].rotate_right(1);
         }
-        let subjects = new
-            .participants
+        let first = async {
+            let subject = &new.participants[0].subject;
+            if found.kids[0].is_none()
+                && !found.is_own_principal
+                && let Some((kid, id)) = keys
+                    .person_with_conversation(&tenant, subject, grants, name)
+                    .await?
+            {
+                return Ok((kid, Some(id)));
+            }
+            ApiResult::Ok((keys.subject(&tenant, subject).await?, None))
+        };
+        let others = new.participants[1..]
             .iter()
-            .map(|person| self.context.keys.subject(&tenant, &person.subject));
-        let kids = futures::future::try_join_all(subjects).await?;
-        let principal = kids.first().copied().filter(|_| !found.is_own_principal);
-        let id = self.context.keys.conversation(&tenant, principal, &name).await?;
+            .map(|person| keys.subject(&tenant, &person.subject));
+        let ((first, id), mut kids) = tokio::try_join!(first, futures::future::try_join_all(others))?;
+        kids.insert(0, first);
+        let principal = Some(first).filter(|_| !found.is_own_principal);
+        let id = match id {
+            Some(id) => id,
+            None => keys.conversation(&tenant, principal, name).await?,
+        };
         if principal.is_some_and(|kid| kid.shard() != id.shard()) {
             return Err(differs());
         }
+        Ok(CreationKeys { id, principal, kids })
+    }
+
+    /// Stores a conversation. Also returns whether it is new.
+    pub(crate) async fn store_creation(
+        &self,
+        tenant_id: &TenantId,
+        caller: &Caller,
+        creation: Creation,
+        CreationKeys { id, principal, kids }: CreationKeys,
+    ) -> ApiResult<(ConversationView, bool)> {
+        let Creation {
+            new,
+            retention,
+            origin,
+            records,
+            tenant: tenant_kid,
+            ..
+        } = creation;
+        let tenant = self.same_tenant(tenant_id, tenant_kid)?;
         let (operation, encrypted) = self
             .encode_creation(&tenant, &id, (&new, retention), (principal, &kids))
             .await?;
         // Release the keys first: waiting for a quorum may take a long time.
         drop(tenant);
         // Run the fence barrier in parallel, as for a message's ack.
-        let execution = self.context.keys.with_fence_barrier(self.execute(&id, operation));
+        let execution = self
+            .context
+            .keys
+            .with_fence_barrier(self.execute_after(&id, records, operation));
         let (reply, origin_stored) =
             tokio::join!(execution, Box::pin(self.store_origin(tenant_kid, origin, &id)));
         let reply = reply?;
@@ -135,6 +250,40 @@ impl ChatService {
             false => self.view_of_existing(tenant_id, caller, &id).await,
         };
         Ok((view.map_err(ApiError::after_the_effect)?, is_new))
+    }
+
+    /// Returns the tenant whose rules a creation was checked against. Its name may have a new key by now.
+    fn same_tenant(&self, id: &TenantId, kid: Kid) -> ApiResult<Arc<Tenant>> {
+        let tenant = self.context.keys.known_tenant(id)?;
+        tenant
+            .filter(|tenant| tenant.key().kid() == kid)
+            .ok_or_else(ApiError::erased)
+    }
+
+    /// Executes an operation in one command with a write of records, whose rejection replaces its reply.
+    async fn execute_after(
+        &self,
+        id: &ConversationId,
+        records: Vec<RecordWrite>,
+        operation: Vec<u8>,
+    ) -> ApiResult<Reply> {
+        if records.is_empty() {
+            return self.execute(id, operation).await;
+        }
+        let (write, deadline) = (
+            data::encode_operation(&Operation::WriteRecords(records)),
+            Instant::now() + CAPACITY_TIMEOUT,
+        );
+        let submitted = self
+            .context
+            .groups
+            .submit_pair(id, write, operation, deadline)
+            .await?;
+        let reply = submitted.await.unwrap_or(Err(SubmitError::Unknown))?;
+        match reply == Reply::Rejected(data::Rejection::RecordConflict) {
+            true => Err(conflict()),
+            false => Ok(reply),
+        }
     }
 
     /// Returns the response to a repeated creation, which names no purpose to read for.
@@ -169,17 +318,26 @@ impl ChatService {
         tenant: &Tenant,
         new: &mut NewConversation,
         name: &[u8],
+        granted: Option<&Status>,
+        is_current: bool,
     ) -> ApiResult<Found> {
-        let may_be_own = self.may_be_own_principal(new).await?;
-        match self.find(tenant, new, name, may_be_own) {
-            Ok(found) if found.kids.iter().all(Option::is_some) => Ok(found),
-            Err(error) if !Refusal::caused(&error) => Err(error),
-            // Another node may have just recorded a consent, or created the conversation.
-            Ok(_) | Err(_) => {
-                self.context.keys.barrier().await?;
-                self.find(tenant, new, name, may_be_own)
+        let (keys, may_be_own) = (&self.context.keys, self.may_be_own_principal(new).await?);
+        if !is_current {
+            // A person who is not in memory is probably new, so a search before the barrier would be wasted.
+            let is_held = |person: &Person| {
+                keys.unsealed()
+                    .is_ok_and(|it| it.held_subject(tenant, &person.subject).is_some())
+            };
+            if new.participants.iter().all(is_held) {
+                match self.find(tenant, new, name, may_be_own, granted) {
+                    // Another node may have just recorded a consent.
+                    Err(error) if Refusal::caused(&error) => {}
+                    found => return found,
+                }
             }
+            keys.barrier().await?;
         }
+        self.find(tenant, new, name, may_be_own, granted)
     }
 
     /// Returns the conversation that a creation repeats, if it is stored. Fails if it is another one with the same
@@ -219,6 +377,7 @@ impl ChatService {
         new: &mut NewConversation,
         name: &[u8],
         may_be_own: bool,
+        granted: Option<&Status>,
     ) -> ApiResult<Found> {
         let (keys, rules) = (&self.context.keys, self.gate.rules(tenant.key().kid())?);
         let mut kids = Vec::with_capacity(new.participants.len());
@@ -262,7 +421,12 @@ impl ChatService {
                 .permit_tenant(purpose)
                 .map_err(|refusal| field(refusal.into()))?;
             if is_support && (visitor.is_some() || !is_own_principal) {
-                permitted.push(self.gate.permit(&rules, kids[first], purpose, Involvement::Owner));
+                permitted.push(match kids[first] {
+                    None => rules
+                        .permit(granted, purpose, Involvement::Owner)
+                        .map_err(ApiError::from),
+                    known => self.gate.permit(&rules, known, purpose, Involvement::Owner),
+                });
             }
         }
         // One permitted purpose is enough: the person may consent to another during the chat.

@@ -6,7 +6,7 @@ pub(crate) mod cache;
 mod cipher;
 mod content;
 pub(crate) mod conversations;
-mod create;
+pub(crate) mod create;
 pub(crate) mod dating;
 pub(crate) mod decrypt;
 pub(crate) mod desk_state;

@@ -28,6 +28,8 @@ const COMMAND_BYTES: usize = 512 << 10;
 const COMMAND_INTERVAL: Duration = Duration::from_millis(4);
 
 struct Pending {
+    /// An operation that precedes the other in the same command. Its reply counts only if it is a rejection.
+    leading: Option<Vec<u8>>,
     operation: Vec<u8>,
     since: Instant,
     reply: oneshot::Sender<Result<data::Reply, SubmitError>>,
@@ -35,6 +37,15 @@ struct Pending {
     span: Option<trace::Context>,
     /// Queue capacity, released when the reply is sent.
     _permit: OwnedSemaphorePermit,
+}
+
+impl Pending {
+    fn operations(&self) -> impl Iterator<Item = &[u8]> {
+        self.leading
+            .as_deref()
+            .into_iter()
+            .chain([self.operation.as_slice()])
+    }
 }
 
 /// The handle for submitting to one batcher.
@@ -56,14 +67,17 @@ impl ProposalBatcher {
 
     pub(super) async fn submit(
         &self,
+        leading: Option<Vec<u8>>,
         operation: Vec<u8>,
         deadline: Instant,
     ) -> Result<Submitted, SubmitError> {
         let enqueue = async {
             let permit = Arc::clone(&self.bytes)
-                .acquire_many_owned(permits_for(&operation)?)
+                .acquire_many_owned(permits_for(
+                    leading.as_ref().map_or(0, Vec::len) + operation.len(),
+                )?)
                 .await;
-            let (pending, submitted) = pending(operation, permit.map_err(|_| SubmitError::Stopped)?);
+            let (pending, submitted) = pending(leading, operation, permit.map_err(|_| SubmitError::Stopped)?);
             self.queue.send(pending).await.map_err(|_| SubmitError::Stopped)?;
             Ok(submitted)
         };
@@ -74,8 +88,8 @@ impl ProposalBatcher {
     }
 
     pub(super) fn try_submit(&self, operation: Vec<u8>) -> Result<Submitted, SubmitError> {
-        let permit = Arc::clone(&self.bytes).try_acquire_many_owned(permits_for(&operation)?);
-        let (pending, submitted) = pending(operation, permit.map_err(|_| SubmitError::Overloaded)?);
+        let permit = Arc::clone(&self.bytes).try_acquire_many_owned(permits_for(operation.len())?);
+        let (pending, submitted) = pending(None, operation, permit.map_err(|_| SubmitError::Overloaded)?);
         match self.queue.try_send(pending) {
             Ok(()) => Ok(submitted),
             Err(mpsc::error::TrySendError::Full(_)) => Err(SubmitError::Overloaded),
@@ -84,18 +98,23 @@ impl ProposalBatcher {
     }
 }
 
-fn permits_for(operation: &[u8]) -> Result<u32, SubmitError> {
-    match u32::try_from(operation.len()) {
-        Ok(bytes) if operation.len() <= COMMAND_BYTES => Ok(bytes),
+fn permits_for(bytes: usize) -> Result<u32, SubmitError> {
+    match u32::try_from(bytes) {
+        Ok(permits) if bytes <= COMMAND_BYTES => Ok(permits),
         // The message size limits keep operations far below this.
         _ => Err(SubmitError::Overloaded),
     }
 }
 
-fn pending(operation: Vec<u8>, permit: OwnedSemaphorePermit) -> (Pending, Submitted) {
+fn pending(
+    leading: Option<Vec<u8>>,
+    operation: Vec<u8>,
+    permit: OwnedSemaphorePermit,
+) -> (Pending, Submitted) {
     let (reply, submitted) = oneshot::channel();
     (
         Pending {
+            leading,
             operation,
             since: Instant::now(),
             reply,
@@ -122,10 +141,11 @@ async fn run(group: GroupHandle, peers: Peers, mut waiting: mpsc::Receiver<Pendi
 fn take_batch(ready: &mut Vec<Pending>) -> Vec<Pending> {
     // Skip an operation whose caller has already given up, so that it takes no space in the Raft log.
     ready.retain(|pending| !pending.reply.is_closed());
-    let mut bytes = 0;
+    let (mut bytes, mut operations) = (0, 0);
     let fits = |pending: &&Pending| {
-        bytes += pending.operation.len();
-        bytes <= COMMAND_BYTES
+        bytes += pending.operations().map(<[u8]>::len).sum::<usize>();
+        operations += pending.operations().count();
+        bytes <= COMMAND_BYTES && operations <= limits::COMMAND_OPERATIONS_MAX
     };
     let count = ready.iter().take_while(fits).count();
     ready.drain(..count).collect()
@@ -136,27 +156,28 @@ async fn send(group: &GroupHandle, peers: &Peers, batch: Vec<Pending>) {
     let Some(oldest) = batch.first().map(|pending| pending.since) else {
         return;
     };
-    let command = data::encode_command(batch.iter().map(|pending| pending.operation.as_slice()));
+    let operations = Vec::from_iter(batch.iter().flat_map(Pending::operations));
+    let (count, command) = (operations.len(), data::encode_command(operations.into_iter()));
     let deadline = (oldest + PROPOSE_TIMEOUT).max(Instant::now() + PROPOSE_TIMEOUT_MIN);
     // A command serves many calls but appears in at most one trace.
     let span = batch.iter().find_map(|pending| pending.span.clone());
-    metrics::values(&metrics::BATCH, batch.len() as f64, &[]);
+    metrics::values(&metrics::BATCH, count as f64, &[]);
     let (started, labels) = (Instant::now(), [Attribute::Group(group.id())]);
     let proposed = proposal::propose(group, peers, command.into(), deadline);
     let response = trace::under(span, Stage::Propose, &labels, proposed).await;
     metrics::record_duration(&metrics::PROPOSE, started.elapsed(), &[]);
-    let replies = response.and_then(|bytes| match data::decode_replies(&bytes) {
-        Ok(replies) if replies.len() == batch.len() => Ok(replies),
+    let mut replies = response.and_then(|bytes| match data::decode_replies(&bytes) {
+        Ok(replies) if replies.len() == count => Ok(replies.into_iter()),
         // The command took effect, but its reply cannot be decoded.
         Ok(_) | Err(_) => Err(SubmitError::Unknown),
     });
-    match replies {
-        Ok(replies) => batch.into_iter().zip(replies).for_each(|(pending, reply)| {
-            // If the caller has disconnected, the reply is not needed.
-            let _gone = pending.reply.send(Ok(reply));
-        }),
-        Err(error) => batch.into_iter().for_each(|pending| {
-            let _gone = pending.reply.send(Err(error));
-        }),
+    for pending in batch {
+        let reply = replies.as_mut().map_err(|error| *error).and_then(|replies| {
+            let leading = pending.leading.as_ref().and_then(|_| replies.next());
+            let rejection = leading.filter(|reply| matches!(reply, data::Reply::Rejected(_)));
+            rejection.or(replies.next()).ok_or(SubmitError::Unknown)
+        });
+        // If the caller has disconnected, the reply is not needed.
+        let _gone = pending.reply.send(reply);
     }
 }

@@ -178,7 +178,21 @@ impl Groups {
         operation: Vec<u8>,
         deadline: Instant,
     ) -> Result<Submitted, SubmitError> {
-        self.batcher(conversation).submit(operation, deadline).await
+        self.batcher(conversation).submit(None, operation, deadline).await
+    }
+
+    /// Submits two operations for one command. Each takes effect by itself. The reply is that of the second, unless
+    /// the first is rejected.
+    pub(crate) async fn submit_pair(
+        &self,
+        conversation: &ConversationId,
+        first: Vec<u8>,
+        second: Vec<u8>,
+        deadline: Instant,
+    ) -> Result<Submitted, SubmitError> {
+        self.batcher(conversation)
+            .submit(Some(first), second, deadline)
+            .await
     }
 
     /// Submits a large, non-urgent operation. It is not ordered with respect to those of [`Groups::submit`].
@@ -189,7 +203,7 @@ impl Groups {
         deadline: Instant,
     ) -> Result<Submitted, SubmitError> {
         let batcher = &self.bulk[self.position(conversation.shard())];
-        batcher.submit(operation, deadline).await
+        batcher.submit(None, operation, deadline).await
     }
 
     /// Submits an operation if the queue has capacity now.

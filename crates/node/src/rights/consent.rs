@@ -27,7 +27,7 @@ const EVIDENCE_BYTES_MAX: usize = 1_024;
 /// Maximum purpose keys of one purpose that a legal hold keeps from being erased.
 const RETIRED_KEYS_MAX: usize = 32;
 
-fn not_based_on_consent() -> ApiError {
+pub(super) fn not_based_on_consent() -> ApiError {
     let rule = "must be based on consent; a person objects to any other purpose";
     ApiError {
         reason: "BASIS_NOT_CONSENT",
@@ -35,7 +35,7 @@ fn not_based_on_consent() -> ApiError {
     }
 }
 
-fn not_shown() -> ApiError {
+pub(super) fn not_shown() -> ApiError {
     ApiError {
         field: Some("notice".into()),
         ..ApiError::precondition(
@@ -43,6 +43,23 @@ fn not_shown() -> ApiError {
             "the person was not shown a notice that covers the purpose as it is now",
         )
     }
+}
+
+/// Fails unless a choice is an affirmative act.
+pub(super) fn check_choice(method: ConsentMethod, preselected: bool, evidence: &str) -> ApiResult<()> {
+    if method == ConsentMethod::Unspecified {
+        return Err(ApiError::invalid("method", "must be a known method"));
+    }
+    if preselected {
+        return Err(ApiError {
+            reason: "CONSENT_NOT_AFFIRMATIVE",
+            ..ApiError::invalid(
+                "preselected",
+                "a pre-ticked box or a default setting is not consent",
+            )
+        });
+    }
+    bounded("evidence", evidence, 0, EVIDENCE_BYTES_MAX)
 }
 
 /// Fails if a purpose may not start again, because too many of its earlier keys are held.
@@ -67,19 +84,7 @@ impl RightsService {
         request: RecordConsentRequest,
         caller: &Caller,
     ) -> ApiResult<RecordConsentResponse> {
-        if request.method() == ConsentMethod::Unspecified {
-            return Err(ApiError::invalid("method", "must be a known method"));
-        }
-        if request.preselected {
-            return Err(ApiError {
-                reason: "CONSENT_NOT_AFFIRMATIVE",
-                ..ApiError::invalid(
-                    "preselected",
-                    "a pre-ticked box or a default setting is not consent",
-                )
-            });
-        }
-        bounded("evidence", &request.evidence, 0, EVIDENCE_BYTES_MAX)?;
+        check_choice(request.method(), request.preselected, &request.evidence)?;
         bounded("notice", &request.notice, 1, limits::PURPOSE_BYTES_MAX)?;
         let decision = retry_conflicts(|| self.try_record_consent(tenant, &request, caller)).await?;
         Ok(RecordConsentResponse {

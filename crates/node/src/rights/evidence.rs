@@ -93,7 +93,7 @@ impl RightsService {
         }
     }
 
-    async fn decision_name(
+    pub(super) async fn decision_name(
         &self,
         tenant: &TenantId,
         kid: Kid,

@@ -162,6 +162,16 @@ pub(super) fn strictness(decision: &PurposeDecision) -> Option<u8> {
     }
 }
 
+/// Names the purpose key for a change of a status. A retry finds the same key, and a later grant, which reads
+/// another version, does not.
+pub(super) fn grant_name(status: Expected, purpose: &str) -> Vec<u8> {
+    let version = match status {
+        Expected::Version(version) => version,
+        Expected::Any | Expected::Absent => 0,
+    };
+    [&version.to_be_bytes(), purpose.as_bytes()].concat()
+}
+
 /// Parses a key id in a record.
 pub(crate) fn stored_kid(bytes: &[u8]) -> Result<Kid, Fault> {
     Kid::try_from(bytes).map_err(|_| Fault::broken("a key id in a record is malformed"))
@@ -243,12 +253,7 @@ impl RightsService {
                 if state != PurposeState::Consented && !(state == PurposeState::Active && entry.has_ended) {
                     continue;
                 }
-                // A retry finds the same key, and a later grant, which reads another version, does not.
-                let version = match member.expected {
-                    Expected::Version(version) => version,
-                    Expected::Any | Expected::Absent => 0,
-                };
-                let grant = [&version.to_be_bytes(), purpose_of(entry).as_bytes()].concat();
+                let grant = grant_name(member.expected, purpose_of(entry));
                 entry.key = self
                     .context
                     .keys

@@ -29,6 +29,7 @@ mod reinstate;
 mod restriction;
 mod review;
 mod scan;
+pub mod start;
 
 use std::sync::Arc;
 

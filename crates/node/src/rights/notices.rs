@@ -44,7 +44,12 @@ impl RightsService {
     }
 
     /// Returns a version of a notice, or the current one for 0, with the newest policy that has it.
-    fn notice(&self, tenant: Kid, name: &str, version: u32) -> ApiResult<(Notice, ProcessingPolicy)> {
+    pub(super) fn notice(
+        &self,
+        tenant: Kid,
+        name: &str,
+        version: u32,
+    ) -> ApiResult<(Notice, ProcessingPolicy)> {
         bounded("notice", name, 1, limits::PURPOSE_BYTES_MAX)?;
         let rules = self.gate.rules(tenant)?;
         let mut policy = rules.settings.policy.clone().unwrap_or_default();

@@ -31,11 +31,11 @@ pub(super) fn tenant(identity: &ClientIdentity, name: &str) -> ApiResult<TenantI
     }
 }
 
-/// Checks the tenant in a later request of a stream, which may leave it empty.
+/// Checks the tenant in a nested request or in a later one of a stream, which may leave it empty.
 pub(super) fn same_tenant(first: &TenantId, name: &str) -> ApiResult<()> {
     match name.is_empty() || name == first.as_str() {
         true => Ok(()),
-        false => Err(ApiError::invalid("tenant", "must stay the same in a stream")),
+        false => Err(ApiError::invalid("tenant", "must stay the same in a call")),
     }
 }
 

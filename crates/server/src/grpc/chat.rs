@@ -3,20 +3,23 @@
 use std::sync::Arc;
 
 use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::chat::{ChatService, ConversationName, MessageRef, PageRequest, PageStart, TailRequest};
+use eunoe_node::chat::{
+    Caller, ChatService, ConversationName, MessageRef, PageRequest, PageStart, TailRequest,
+};
 use eunoe_node::health::Faults;
 use eunoe_proto::chat as proto;
 use eunoe_proto::chat::chat_service_server;
 use eunoe_proto::chat::{
-    edit_message_request, get_message_request, list_messages_request, redact_message_request,
+    create_result, edit_message_request, get_message_request, list_messages_request, redact_message_request,
 };
-use eunoe_types::Seq;
+use eunoe_types::{Seq, TenantId, limits};
 use futures::StreamExt;
+use futures::future::join_all;
 use tonic::Streaming;
 
 use super::append::{self, AppendStream};
 use super::service::{ResponseStream, service};
-use super::status::to_status;
+use super::status::{to_rpc_status, to_status};
 use super::{auth, convert, input, tails, transfers};
 use crate::tls::ClientIdentity;
 
@@ -39,13 +42,47 @@ impl Chat {
         request: proto::CreateConversationRequest,
     ) -> ApiResult<proto::CreateConversationResponse> {
         let tenant = auth::tenant(&caller, &request.tenant)?;
+        self.create_for(&tenant, &auth::accessor(&caller), request).await
+    }
+
+    async fn create_many(
+        &self,
+        caller: ClientIdentity,
+        request: proto::CreateConversationsRequest,
+    ) -> ApiResult<proto::CreateConversationsResponse> {
+        let (tenant, caller) = (auth::tenant(&caller, &request.tenant)?, auth::accessor(&caller));
+        if !(1..=limits::BATCH_CONVERSATIONS_MAX).contains(&request.conversations.len()) {
+            let rule = format!("must be 1 to {}", limits::BATCH_CONVERSATIONS_MAX);
+            return Err(ApiError::invalid("conversations", rule));
+        }
+        // Concurrently, so that they share their barriers and commands.
+        let creations = request
+            .conversations
+            .into_iter()
+            .map(|new| self.create_for(&tenant, &caller, new));
+        let results = join_all(creations).await.into_iter().map(|created| {
+            let result = Some(match created {
+                Ok(stored) => create_result::Result::Stored(stored),
+                Err(error) => create_result::Result::Error(to_rpc_status(&error, &self.faults)),
+            });
+            proto::CreateResult { result }
+        });
+        Ok(proto::CreateConversationsResponse {
+            results: results.collect(),
+        })
+    }
+
+    async fn create_for(
+        &self,
+        tenant: &TenantId,
+        caller: &Caller,
+        request: proto::CreateConversationRequest,
+    ) -> ApiResult<proto::CreateConversationResponse> {
+        auth::same_tenant(tenant, &request.tenant)?;
         let new = input::new_conversation(request)?;
         // The cluster version only increases, so an origin that can be stored now is stored by the call.
         let origin_stored = !new.origin.is_empty() && self.service.stores_origins().await?;
-        let (view, created) = self
-            .service
-            .create_conversation(&tenant, &auth::accessor(&caller), new)
-            .await?;
+        let (view, created) = self.service.create_conversation(tenant, caller, new).await?;
         Ok(proto::CreateConversationResponse {
             conversation: Some(convert::conversation(view)),
             created,
@@ -380,6 +417,7 @@ pub(super) fn page_request(request: &proto::ListMessagesRequest) -> ApiResult<Pa
 service! {
     chat_service_server::ChatService, for Chat {
         create_conversation(CreateConversationRequest) -> CreateConversationResponse = create(caller, body);
+        create_conversations(CreateConversationsRequest) -> CreateConversationsResponse = create_many(caller, body);
         get_conversation(GetConversationRequest) -> GetConversationResponse = get(caller, body);
         list_conversations(ListConversationsRequest) -> ListConversationsResponse = list(caller, body);
         close_conversation(CloseConversationRequest) -> CloseConversationResponse = close(caller, body);

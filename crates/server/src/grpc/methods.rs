@@ -51,6 +51,7 @@ const METHODS: &[(&str, &[Row])] = &[
         "eunoe.chat.v1.ChatService",
         &[
             ("CreateConversation", WRITERS),
+            ("CreateConversations", WRITERS),
             ("GetConversation", READERS),
             ("ListConversations", READERS),
             ("CloseConversation", WRITERS),
@@ -110,6 +111,7 @@ const METHODS: &[(&str, &[Row])] = &[
             ("GetNotice", NOTICE_READERS),
             ("RecordNoticeShown", SELF_SERVICE),
             ("RecordConsent", SELF_SERVICE),
+            ("StartConversation", WRITERS),
             ("WithdrawConsent", ERASERS),
             ("ListConsents", ERASERS),
         ],
@@ -293,9 +295,11 @@ fn chat_method(path: &str) -> Option<&str> {
     path.strip_prefix("/eunoe.chat.v1.ChatService/")
 }
 
-/// Returns whether the method with this path belongs to the chat or desk service.
+/// Returns whether the method with this path belongs to the chat or desk service, or starts a conversation.
 pub(super) fn is_chat(path: &str) -> bool {
-    chat_method(path).is_some() || path.starts_with("/eunoe.desk.v1.DeskService/")
+    chat_method(path).is_some()
+        || path == "/eunoe.rights.v1.ConsentService/StartConversation"
+        || path.starts_with("/eunoe.desk.v1.DeskService/")
 }
 
 /// Returns whether the method with this path reads content.

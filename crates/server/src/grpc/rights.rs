@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use eunoe_node::api_error::ApiResult;
+use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_node::health::Faults;
 use eunoe_node::rights::RightsService;
 use eunoe_node::rights::export::stream::ExportItem;
@@ -50,6 +50,30 @@ impl Rights {
             item.map(export_item).map_err(|error| to_status(&error, &faults))
         };
         Ok(auth::until_expired(caller, items).map(respond).boxed())
+    }
+
+    async fn start(
+        &self,
+        caller: ClientIdentity,
+        mut body: proto::StartConversationRequest,
+    ) -> ApiResult<proto::StartConversationResponse> {
+        let (tenant, caller) = (auth::tenant(&caller, &body.tenant)?, auth::accessor(&caller));
+        let new = body
+            .conversation
+            .take()
+            .ok_or_else(|| ApiError::invalid("conversation", "must be set"))?;
+        let new = auth::same_tenant(&tenant, &new.tenant).and_then(|()| input::new_conversation(new));
+        let new = new.map_err(|error| error.within("conversation"))?;
+        let started = self
+            .service
+            .start_conversation(&tenant, &caller, new, &body)
+            .await?;
+        Ok(proto::StartConversationResponse {
+            conversation: Some(convert::conversation(started.conversation)),
+            created: started.created,
+            shown: started.shown,
+            decisions: started.decisions,
+        })
     }
 
     async fn rectify(
@@ -101,6 +125,7 @@ service! {
         get_notice(GetNoticeRequest) -> GetNoticeResponse;
         record_notice_shown(RecordNoticeShownRequest.subject) -> RecordNoticeShownResponse;
         record_consent(RecordConsentRequest.subject, accessor) -> RecordConsentResponse;
+        start_conversation(StartConversationRequest) -> StartConversationResponse = start(caller, body);
         withdraw_consent(WithdrawConsentRequest.subject, accessor) -> WithdrawConsentResponse;
         list_consents(ListConsentsRequest.subject) -> ListConsentsResponse;
     }

@@ -9,6 +9,7 @@ use eunoe_tests::wait::WAIT_TIMEOUT;
 
 use crate::erasure::{PURPOSE, TENANT, create_chat, visitor};
 use crate::rights::scenario::start_cluster;
+use crate::rights::starting::start_of;
 use crate::rights::tenant::Tenant;
 
 const MESSAGES: u32 = 4_096;
@@ -107,4 +108,39 @@ async fn a_live_delivery_looks_up_no_row() {
     let counted = lookups(&cluster).await - before;
     let allowed = f64::from(LIVE_MESSAGES)..f64::from(LIVE_MESSAGES * SUBSCRIPTIONS);
     assert!(allowed.contains(&counted), "{counted} lookups");
+}
+
+/// The ledger and the nodes' timers add entries too, so this takes the median of many chats.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_chat_takes_three_entries() {
+    let cluster = start_cluster().await;
+    let client = cluster
+        .client_of(1, Tenant::with_policy(&cluster, "new").await.name)
+        .await;
+    let entries = async || {
+        let mut newest = Vec::new();
+        for node in cluster.nodes() {
+            let groups = cluster.status_of(node).await.groups;
+            newest.resize(groups.len(), 0);
+            newest
+                .iter_mut()
+                .zip(groups)
+                .for_each(|(index, group)| *index = group.applied.max(*index));
+        }
+        newest.into_iter().sum::<u64>()
+    };
+    let mut counts = Vec::new();
+    for number in 0..15 {
+        let before = entries().await;
+        assert!(
+            client
+                .start_conversation(start_of(&format!("{number}")))
+                .await
+                .unwrap()
+                .created
+        );
+        counts.push(entries().await - before);
+    }
+    counts.sort_unstable();
+    assert_eq!(counts[counts.len() / 2], 3, "{counts:?}");
 }

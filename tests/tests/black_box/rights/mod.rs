@@ -16,6 +16,7 @@ mod restore;
 mod restriction;
 pub(crate) mod scenario;
 mod settling;
+pub(crate) mod starting;
 pub(crate) mod tenant;
 
 use std::panic::AssertUnwindSafe;
@@ -36,6 +37,7 @@ async fn policies_consent_and_rights_bind_every_node() {
     run(vec![
         ("policy", policy::scenarios(&cluster)),
         ("consent", consent::scenarios(&cluster)),
+        ("starting", starting::scenarios(&cluster)),
         ("restriction", restriction::scenarios(&cluster)),
         ("attributes", attributes::scenarios(&cluster)),
         ("linking", linking::scenarios(&cluster)),

@@ -156,6 +156,14 @@ pub(crate) fn unused<T>() -> RpcResult<T> {
 
 #[tonic::async_trait]
 impl ChatService for Chat {
+    /// As on a node of an earlier release, so that an import creates its conversations one by one.
+    async fn create_conversations(
+        &self,
+        _: Request<CreateConversationsRequest>,
+    ) -> RpcResult<CreateConversationsResponse> {
+        unused()
+    }
+
     async fn create_conversation(
         &self,
         request: Request<CreateConversationRequest>,

@@ -269,6 +269,13 @@ impl ChatService for Chat {
         }))
     }
 
+    async fn create_conversations(
+        &self,
+        _: Request<CreateConversationsRequest>,
+    ) -> Result<Response<CreateConversationsResponse>, Status> {
+        Err(Status::unimplemented("not used"))
+    }
+
     async fn create_conversation(
         &self,
         request: Request<CreateConversationRequest>,

@@ -173,7 +173,7 @@ impl StateObserver for Hub {
                         }
                     }
                 }
-                Effect::ControlChanged => {}
+                Effect::ControlChanged | Effect::StatusesChanged => {}
             }
         }
     }

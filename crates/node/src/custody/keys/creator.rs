@@ -15,7 +15,7 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::env;
 use crate::groups::{Groups, SubmitError};
 
-/// Maximum queued keys.
+/// Maximum queued callers.
 const QUEUE: usize = 4_096;
 /// Maximum keys per command, about 300 KiB.
 const COMMAND_KEYS: usize = 512;
@@ -23,8 +23,9 @@ const COMMAND_KEYS: usize = 512;
 const COMMAND_INTERVAL: Duration = Duration::from_millis(4);
 
 struct Pending {
-    key: PreparedKey,
-    outcome: oneshot::Sender<Result<KeyOutcome, SubmitError>>,
+    /// They are in one command, in this order.
+    keys: Vec<PreparedKey>,
+    outcomes: oneshot::Sender<Result<Vec<KeyOutcome>, SubmitError>>,
 }
 
 /// Handle to the task that creates keys.
@@ -40,13 +41,14 @@ impl Creator {
         Self { queue }
     }
 
-    /// Creates a key, or returns why it was not created. A created key is also applied on this node.
+    /// Creates a few keys in one command, and returns the outcome of each. A key's parent may precede it. A created
+    /// key is also applied on this node.
     ///
     /// A retried attempt may return `Exists` for the key that it created itself, so look the key up again.
-    pub(super) async fn create(&self, key: PreparedKey) -> ApiResult<KeyOutcome> {
-        let (outcome, created) = oneshot::channel();
+    pub(super) async fn create(&self, keys: Vec<PreparedKey>) -> ApiResult<Vec<KeyOutcome>> {
+        let (outcomes, created) = oneshot::channel();
         self.queue
-            .try_send(Pending { key, outcome })
+            .try_send(Pending { keys, outcomes })
             .map_err(|error| match error {
                 mpsc::error::TrySendError::Full(_) => {
                     ApiError::exhausted("OVERLOADED", "too many keys are waiting to be created", 50)
@@ -54,7 +56,7 @@ impl Creator {
                 mpsc::error::TrySendError::Closed(_) => SubmitError::Stopped.into(),
             })?;
         match created.await {
-            Ok(Ok(outcome)) => Ok(outcome),
+            Ok(Ok(outcomes)) => Ok(outcomes),
             // If the key was created after all, the next attempt finds it, so the caller sees no effect.
             Ok(Err(SubmitError::Unknown)) => Err(ApiError::unavailable(
                 "KEY_NOT_CREATED",
@@ -67,27 +69,35 @@ impl Creator {
 }
 
 async fn run(groups: Arc<Groups>, mut waiting: mpsc::Receiver<Pending>, tasks: TaskTracker) {
-    let mut batch: Vec<Pending> = Vec::new();
+    let mut ready: Vec<Pending> = Vec::new();
     let mut linger = Linger::new(COMMAND_INTERVAL, groups.control().cadence());
-    while linger.collect(&mut waiting, &mut batch, COMMAND_KEYS).await {
-        let keys = batch.iter().map(|pending| pending.key.as_new_key()).collect();
-        let command = Command::CreateKeys {
-            time: env::now(),
-            keys,
+    while linger.collect(&mut waiting, &mut ready, COMMAND_KEYS).await {
+        while !ready.is_empty() {
+            let mut count = 0;
+            let fits = ready.iter().take_while(|pending| {
+                count += pending.keys.len();
+                count <= COMMAND_KEYS
+            });
+            let fits = fits.count().max(1);
+            let batch = Vec::from_iter(ready.drain(..fits));
+            let outcomes = propose(&groups, &batch).await;
+            // A follower applies the command shortly after the leader replies. The next command need not wait for
+            // that.
+            tasks.spawn(send_outcomes(Arc::clone(&groups), batch, outcomes));
         }
-        .encode();
-        let outcomes = match groups.propose_control(command.into()).await {
-            Ok(reply) => outcomes(&reply, batch.len()),
-            Err(error) => Err(error),
-        };
-        // A follower applies the command shortly after the leader replies. The next command need not wait for
-        // that.
-        tasks.spawn(send_outcomes(
-            Arc::clone(&groups),
-            std::mem::take(&mut batch),
-            outcomes,
-        ));
     }
+}
+
+async fn propose(groups: &Groups, batch: &[Pending]) -> Result<Vec<KeyOutcome>, SubmitError> {
+    let keys = Vec::from_iter(
+        batch
+            .iter()
+            .flat_map(|pending| &pending.keys)
+            .map(PreparedKey::as_new_key),
+    );
+    let (count, time) = (keys.len(), env::now());
+    let command = Command::CreateKeys { time, keys }.encode();
+    outcomes(&groups.propose_control(command.into()).await?, count)
 }
 
 /// Sends the callers the outcomes of one command. If it created any keys, first waits until this node has
@@ -97,20 +107,23 @@ async fn send_outcomes(
     batch: Vec<Pending>,
     mut outcomes: Result<Vec<KeyOutcome>, SubmitError>,
 ) {
-    let mut keys = batch.iter().zip(outcomes.iter().flatten());
+    let mut keys = batch
+        .iter()
+        .flat_map(|pending| &pending.keys)
+        .zip(outcomes.iter().flatten());
     let created = keys.find(|(_, outcome)| **outcome == KeyOutcome::Created);
-    if let Some(kid) = created.map(|(pending, _)| pending.key.kid)
+    if let Some(kid) = created.map(|(key, _)| key.kid)
         && !wait_created(&groups, &kid).await
     {
         outcomes = Err(SubmitError::Unknown);
     }
-    for (index, pending) in batch.into_iter().enumerate() {
-        let outcome = outcomes
-            .as_ref()
-            .map(|outcomes| outcomes[index])
-            .map_err(|error| *error);
-        // If the caller has disconnected, the outcome is not needed.
-        let _gone = pending.outcome.send(outcome);
+    let mut outcomes = outcomes.map(Vec::into_iter);
+    for pending in batch {
+        let own = outcomes
+            .as_mut()
+            .map(|all| all.take(pending.keys.len()).collect());
+        // If the caller has disconnected, the outcomes are not needed.
+        let _gone = pending.outcomes.send(own.map_err(|error| *error));
     }
 }
 

@@ -257,6 +257,41 @@ impl Keys {
         Ok(ConversationId(kid.0))
     }
 
+    /// Creates in one command the keys of a new person, of their purposes and of a conversation about them. Returns
+    /// `None` if a name has a key already or a creation failed. The caller then takes the keys one by one.
+    pub(crate) async fn person_with_conversation(
+        &self,
+        tenant: &Tenant,
+        subject: &str,
+        grants: &[Vec<u8>],
+        reference: &[u8],
+    ) -> ApiResult<Option<(Kid, ConversationId)>> {
+        let prepared = self.lookup(|keys, view| {
+            let Ok(person) = Name::Subject(tenant, subject).prepare(keys, view)? else {
+                return Ok(None);
+            };
+            let (kid, mut all) = (person.kid, vec![person]);
+            let purposes = grants.iter().map(|grant| Name::Purpose(tenant, kid, grant));
+            for name in [Name::Conversation(tenant, Some(kid), reference)]
+                .into_iter()
+                .chain(purposes)
+            {
+                let Ok(key) = name.prepare(keys, view)? else {
+                    return Ok(None);
+                };
+                all.push(key);
+            }
+            Ok(Some(all))
+        })?;
+        let Some(keys) = prepared else { return Ok(None) };
+        let created = (keys[0].kid, ConversationId::from(&keys[1]));
+        let outcomes = Box::pin(self.while_held(self.creator.create(keys))).await??;
+        Ok(outcomes
+            .iter()
+            .all(|it| *it == KeyOutcome::Created)
+            .then_some(created))
+    }
+
     /// Returns a conversation's keys. `None` if it is erased or not yet applied on this node.
     pub fn of_conversation(&self, id: &ConversationId) -> ApiResult<Option<Arc<Conversation>>> {
         self.held_or(
@@ -311,10 +346,8 @@ impl Keys {
                 Ok(prepared) => prepared,
                 Err(in_use) => return Ok(in_use),
             };
-            let (kid, outcome) = (
-                prepared.kid,
-                self.while_held(self.creator.create(prepared)).await??,
-            );
+            let kid = prepared.kid;
+            let outcome = self.while_held(self.creator.create(vec![prepared])).await??[0];
             if outcome != KeyOutcome::Created {
                 // The leader knows what prevented the creation. Apply that on this node too.
                 self.barrier().await?;

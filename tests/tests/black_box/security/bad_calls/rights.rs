@@ -54,6 +54,8 @@ const METHODS: &[(&str, &str)] = &[
     ),
     (rights!("ConsentService/RecordNoticeShown"), "platform subject"),
     (rights!("ConsentService/RecordConsent"), "platform subject"),
+    (rights!("ConsentService/StartConversation"), "platform"),
+    ("/eunoe.chat.v1.ChatService/CreateConversations", "platform"),
     (rights!("ConsentService/WithdrawConsent"), "dpo platform subject"),
     (rights!("ConsentService/ListConsents"), "dpo platform subject"),
     (rights!("SubjectService/GetSubject"), "dpo platform subject"),

@@ -46,11 +46,13 @@ const NAMING: [&str; 11] = [
 ];
 
 /// The methods that must serve content unblocked. Otherwise the search for canaries would prove nothing.
-const SERVING: [&str; 21] = [
+const SERVING: [&str; 23] = [
     "AddParticipant",
     "AssignConversation",
     "CloseConversation",
     "CreateConversation",
+    "CreateConversations",
+    "StartConversation",
     "ExportSubject",
     "GetAttachment",
     "GetAttributes",

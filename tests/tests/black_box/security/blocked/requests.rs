@@ -136,8 +136,9 @@ impl Request<'_> {
             (
                 _,
                 _,
-                "attributes" | "author" | "conversation" | "decision" | "document" | "filter" | "header"
-                | "message" | "messages" | "participant" | "participants" | "parts" | "subscribe" | "tail",
+                "attributes" | "author" | "conversation" | "conversations" | "decision" | "document"
+                | "filter" | "header" | "message" | "messages" | "participant" | "participants" | "parts"
+                | "subscribe" | "tail",
             ) => Fill::Nested,
             _ => known(field),
         }

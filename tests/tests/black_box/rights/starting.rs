@@ -1,0 +1,176 @@
+//! One call starts a conversation with its notice and consent, and one creates many conversations.
+
+use eunoe_client::types::{ConsentMethod, ListConsentsRequest, PurposeState, StartConversationRequest};
+use eunoe_client::{Client, Outcome, input};
+use eunoe_tests::cluster::Cluster;
+use futures::FutureExt as _;
+use futures::future::join_all;
+
+use super::Scenario;
+use super::tenant::Tenant;
+use crate::erasure::visitor;
+
+pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
+    vec![
+        a_started_conversation_has_its_consent_until_that_is_withdrawn(cluster).boxed_local(),
+        a_refused_start_stores_nothing(cluster).boxed_local(),
+        concurrent_starts_make_one_person_and_one_conversation(cluster).boxed_local(),
+        each_of_many_creations_has_its_own_result(cluster).boxed_local(),
+    ]
+}
+
+/// A marketing conversation that is named after its visitor.
+pub(crate) fn start_of(name: &str) -> StartConversationRequest {
+    StartConversationRequest {
+        conversation: Some(input::support(name, visitor(name), "marketing")),
+        notice: "chat".into(),
+        consented_purposes: vec!["marketing".into()],
+        method: ConsentMethod::Checkbox.into(),
+        evidence: "form 7".into(),
+        ..Default::default()
+    }
+}
+
+async fn history(client: &Client, name: &str) -> Vec<(i32, String)> {
+    let request = ListConsentsRequest {
+        subject: visitor(name).subject,
+        ..Default::default()
+    };
+    let history = client.list_consents(request).await.unwrap().history;
+    history.into_iter().map(|it| (it.state, it.evidence)).collect()
+}
+
+async fn a_started_conversation_has_its_consent_until_that_is_withdrawn(cluster: &Cluster) {
+    let tenant = Tenant::with_policy(cluster, "starting").await;
+    let (client, subject) = (cluster.client(tenant.name).await, visitor("anna").subject);
+    let started = client.start_conversation(start_of("anna")).await.unwrap();
+    assert_eq!(
+        (started.created, started.shown.as_ref().unwrap().version),
+        (true, 1)
+    );
+    let id = started.conversation.unwrap().id;
+    for node in cluster.nodes() {
+        let message = input::text_message(&id, visitor("anna"), "marketing", "offer");
+        cluster
+            .client_of(node, tenant.name)
+            .await
+            .append(message)
+            .await
+            .unwrap();
+    }
+    let again = client.start_conversation(start_of("anna")).await.unwrap();
+    assert_eq!((again.created, &again.conversation.unwrap().id), (false, &id));
+    assert!(again.shown == started.shown && again.decisions[0].time == started.decisions[0].time);
+    assert_eq!(
+        history(&client, "anna").await,
+        [(PurposeState::Consented.into(), "form 7".to_owned())]
+    );
+
+    tenant
+        .run(&format!("consent withdraw {subject} --purpose marketing"))
+        .await;
+    let mut without = start_of("anna");
+    without.conversation.as_mut().unwrap().external_ref = "second".into();
+    let with = without.clone();
+    without.consented_purposes.clear();
+    assert_eq!(
+        client.start_conversation(without).await.err().unwrap().reason,
+        "PURPOSE_ENDED"
+    );
+    assert!(client.start_conversation(with).await.unwrap().created);
+    tenant.append("second", "marketing", "new").await;
+    let export = tenant.export(&subject, "anna", "").await;
+    assert!(export.contains("\"new\"") && !export.contains("\"offer\""));
+}
+
+async fn a_refused_start_stores_nothing(cluster: &Cluster) {
+    type Change = fn(&mut StartConversationRequest);
+    let tenant = Tenant::with_policy(cluster, "unstarted").await;
+    let client = cluster.client(tenant.name).await;
+    tenant.chat(&visitor("known").subject).await;
+    let changes: [(Change, &str); 7] = [
+        (|it| it.preselected = true, "preselected"),
+        (|it| it.method = 0, "method"),
+        (|it| it.notice_version = 9, "notice"),
+        (
+            |it| it.consented_purposes.push("support".into()),
+            "consented_purposes[1]",
+        ),
+        (
+            |it| it.consented_purposes.push("marketing".into()),
+            "consented_purposes",
+        ),
+        (
+            |it| it.conversation.as_mut().unwrap().purposes.push("x".into()),
+            "conversation.purposes[1]",
+        ),
+        (|it| it.consented_purposes.clear(), ""),
+    ];
+    for (change, field) in changes {
+        for name in ["new", "known"] {
+            let mut request = start_of(name);
+            request.conversation.as_mut().unwrap().external_ref = "refused".into();
+            change(&mut request);
+            let error = client.start_conversation(request).await.err().unwrap();
+            assert_eq!(
+                (error.field.as_deref().unwrap_or(""), error.outcome),
+                (field, Outcome::NoEffect),
+                "{error}"
+            );
+        }
+    }
+    tenant
+        .assert_refused(&format!("subject show {}", visitor("new").subject), "NOT_FOUND")
+        .await;
+    assert_eq!(history(&client, "known").await, []);
+}
+
+async fn concurrent_starts_make_one_person_and_one_conversation(cluster: &Cluster) {
+    let tenant = Tenant::with_policy(cluster, "racing").await;
+    let clients = join_all(
+        cluster
+            .nodes()
+            .into_iter()
+            .map(|node| cluster.client_of(node, tenant.name)),
+    )
+    .await;
+    for name in ["anna", "bert", "cleo", "dora"] {
+        let started = join_all(
+            clients
+                .iter()
+                .map(|client| client.start_conversation(start_of(name))),
+        )
+        .await;
+        let ids = Vec::from_iter(started.into_iter().map(|it| it.unwrap().conversation.unwrap().id));
+        assert!(ids.iter().all(|id| *id == ids[0]));
+        tenant.append(name, "marketing", "offer").await;
+        assert!(!history(&clients[0], name).await.is_empty());
+    }
+}
+
+async fn each_of_many_creations_has_its_own_result(cluster: &Cluster) {
+    let tenant = Tenant::with_policy(cluster, "many").await;
+    let client = cluster.client(tenant.name).await;
+    // More than one call takes. Every hundredth lacks consent, and the last repeats the second.
+    let request = |number: usize| {
+        let purpose = if number.is_multiple_of(100) {
+            "marketing"
+        } else {
+            "support"
+        };
+        input::support(format!("chat-{number}"), visitor(&format!("{number}")), purpose)
+    };
+    let numbers = Vec::from_iter((0..520).chain([1]));
+    let results = client
+        .create_conversations(numbers.iter().copied().map(request).collect())
+        .await;
+    assert_eq!(results.len(), numbers.len());
+    for (at, (number, result)) in numbers.into_iter().zip(results).enumerate() {
+        let result = result.map(|it| (it.conversation.external_ref, it.created));
+        let expected = match number.is_multiple_of(100) {
+            true => Err("CONSENT_REQUIRED".into()),
+            false => Ok((format!("chat-{number}"), at == number)),
+        };
+        assert_eq!(result.map_err(|error| error.reason), expected);
+    }
+}
