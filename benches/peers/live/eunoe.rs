@@ -91,6 +91,8 @@ impl Population {
         cluster: &'a Cluster,
         kind: Subscribers,
     ) -> Result<LiveChat<'a>, Failure> {
+        // The nodes may run another build by now.
+        self.people.takes_steps.store(false, Ordering::Relaxed);
         let (mut tasks, (proofs, proven)) = (JoinSet::new(), mpsc::unbounded_channel());
         for number in 0..SUBSCRIBERS {
             let subscriber = Subscriber {
