@@ -87,7 +87,7 @@ impl Creation {
     /// Whether neither its principal nor its name has a key.
     pub(crate) fn is_about_new_person(&self) -> bool {
         let found = &self.found;
-        found.id.is_none() && !found.is_own_principal && found.kids[found.first].is_none()
+        found.id.is_none() && !found.is_own_principal && found.kids.get(found.first) == Some(&None)
     }
 }
 
@@ -183,27 +183,22 @@ impl ChatService {
             new.participants[..=found.first].rotate_right(1);
             found.kids[..=found.first].rotate_right(1);
         }
-        let first = async {
-            let subject = &new.participants[0].subject;
-            if found.kids[0].is_none()
-                && !found.is_own_principal
-                && let Some((kid, id)) = keys
-                    .person_with_conversation(&tenant, subject, grants, name)
-                    .await?
-            {
-                return Ok((kid, Some(id)));
-            }
-            ApiResult::Ok((keys.subject(&tenant, subject).await?, None))
-        };
-        let others = new.participants[1..]
+        let mut id = None;
+        if !found.is_own_principal && found.kids.first() == Some(&None) {
+            id = keys
+                .person_with_conversation(&tenant, &new.participants[0].subject, grants, name)
+                .await?;
+        }
+        let subjects = new
+            .participants
             .iter()
             .map(|person| keys.subject(&tenant, &person.subject));
-        let ((first, id), mut kids) = tokio::try_join!(first, futures::future::try_join_all(others))?;
-        kids.insert(0, first);
-        let principal = Some(first).filter(|_| !found.is_own_principal);
+        let kids = futures::future::try_join_all(subjects).await?;
+        let principal = kids.first().copied().filter(|_| !found.is_own_principal);
         let id = match id {
-            Some(id) => id,
-            None => keys.conversation(&tenant, principal, name).await?,
+            // The person may have been erased since, and have another key.
+            Some((kid, id)) if principal == Some(kid) => id,
+            Some(_) | None => keys.conversation(&tenant, principal, name).await?,
         };
         if principal.is_some_and(|kid| kid.shard() != id.shard()) {
             return Err(differs());
