@@ -83,6 +83,9 @@ impl PolicyGate {
             Writer::Stored(_, is_visitor) | Writer::Rectified(_, is_visitor) => is_visitor,
         };
         let author_owns = is_visitor || cached.profile == Profile::Peer;
+        if self.may_lack_visitor(cached)? {
+            Box::pin(self.context.barriers(&cached.id)).await?;
+        }
         let check = || self.check_write(tenant, cached, purpose, (writer, author_owns), about);
         let (rules, mut author, all_have_keys) = match check() {
             Ok(checked @ (_, _, true)) => checked,
@@ -120,6 +123,17 @@ impl PolicyGate {
             second: owning_author.filter(|kid| Some(*kid) != first),
             author,
         })
+    }
+
+    /// Returns whether a visitor may have joined a conversation of staff without this node knowing. A follower applies
+    /// late, and would store the next message without the visitor's keys and rules.
+    fn may_lack_visitor(&self, cached: &CachedConversation) -> ApiResult<bool> {
+        if cached.profile != Profile::Support || !cached.is_staff_led {
+            return Ok(false);
+        }
+        let (served, group) = (self.served(cached)?, self.context.groups.of(&cached.id));
+        Ok(served.is_none_or(|kid| kid == cached.principal)
+            && group.confirmed_leader() != Some(group.node_id()))
     }
 
     /// Returns the visitor who joined a conversation first. Their key may have just been created on another node.

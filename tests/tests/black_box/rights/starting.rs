@@ -1,6 +1,8 @@
-//! One call starts a conversation with its notice and consent, and one creates many conversations.
+//! The start of a conversation: with its notice and consent, many in one call, and when its visitor joins.
 
-use eunoe_client::types::{ConsentMethod, ListConsentsRequest, PurposeState, StartConversationRequest};
+use eunoe_client::types::{
+    ConsentMethod, ListConsentsRequest, ParticipantKind, PurposeState, StartConversationRequest,
+};
 use eunoe_client::{Client, Outcome, input};
 use eunoe_tests::cluster::Cluster;
 use futures::FutureExt as _;
@@ -16,6 +18,7 @@ pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
         a_refused_start_stores_nothing(cluster).boxed_local(),
         concurrent_starts_make_one_person_and_one_conversation(cluster).boxed_local(),
         each_of_many_creations_has_its_own_result(cluster).boxed_local(),
+        every_node_applies_the_rules_of_a_visitor_who_has_just_joined(cluster).boxed_local(),
     ]
 }
 
@@ -172,5 +175,38 @@ async fn each_of_many_creations_has_its_own_result(cluster: &Cluster) {
             false => Ok((format!("chat-{number}"), at == number)),
         };
         assert_eq!(result.map_err(|error| error.reason), expected);
+    }
+}
+
+async fn every_node_applies_the_rules_of_a_visitor_who_has_just_joined(cluster: &Cluster) {
+    let tenant = Tenant::with_policy(cluster, "joining").await;
+    let clients = join_all(
+        cluster
+            .nodes()
+            .into_iter()
+            .map(|node| cluster.client_of(node, tenant.name)),
+    )
+    .await;
+    let agent = input::participant(ParticipantKind::Agent, "bert");
+    for (number, joined_at) in clients.iter().enumerate() {
+        let mut opened = input::support(format!("chat-{number}"), agent.clone(), "support");
+        opened.purposes.push("marketing".into());
+        let id = joined_at
+            .create_conversation(opened)
+            .await
+            .unwrap()
+            .conversation
+            .id;
+        let offer_everywhere = async || {
+            let offer = || input::text_message(&id, agent.clone(), "marketing", "offer");
+            let acks = join_all(clients.iter().map(|client| client.append(offer()))).await;
+            Vec::from_iter(acks.into_iter().map(|ack| ack.err().map(|error| error.reason)))
+        };
+        assert_eq!(offer_everywhere().await, [None, None, None]);
+        joined_at
+            .append(input::text_message(&id, visitor("anna"), "support", "help"))
+            .await
+            .unwrap();
+        assert_eq!(offer_everywhere().await, vec![Some("CONSENT_REQUIRED".into()); 3]);
     }
 }
