@@ -192,7 +192,7 @@ impl Node {
         shared.spawn(scrub::scrub(Arc::clone(shared)));
         shared.spawn(key_registration::register(Arc::clone(shared)));
         shared.spawn(latency::measure(Arc::clone(shared)));
-        shared.spawn(version::raise_version(Arc::clone(shared)));
+        shared.spawn(version::raise_version(Arc::clone(shared), self.raft.clone()));
         shared.spawn(lease::keep_renewed(Arc::clone(shared)));
         shared.spawn(lease::enforce_expiry(Arc::clone(shared)));
         shared.spawn(custodian::destroy_old_roots(Arc::clone(shared)));

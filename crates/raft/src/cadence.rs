@@ -37,11 +37,6 @@ impl Cadence {
         Self { interval, ..self }
     }
 
-    /// How long to hold back what no caller is waiting for. Zero without ticks.
-    pub(crate) fn pacing(self) -> Duration {
-        4 * self.interval
-    }
-
     /// Waits for the next tick.
     pub async fn tick(self) {
         let now = Instant::now();

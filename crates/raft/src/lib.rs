@@ -29,6 +29,7 @@ mod runtime;
 mod state;
 #[cfg(test)]
 mod suite_test;
+mod tasks;
 mod transport;
 mod types;
 mod usage;

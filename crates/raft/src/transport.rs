@@ -132,6 +132,8 @@ pub trait PeerTransport: Send + Sync + 'static {
     /// Opens a stream of log entries. It ends when `requests` has ended and all responses have arrived, or
     /// with an error.
     ///
+    /// The highest group id stands for all groups. Admit a peer to it only if it may join every group.
+    ///
     /// The caller drops it if it makes no progress. Dropping it must close the connection's stream.
     fn open_append_stream(
         &self,

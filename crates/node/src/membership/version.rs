@@ -5,8 +5,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_core::CLUSTER_VERSION;
 use eunoe_core::control::{self, Command};
+use eunoe_core::{CLUSTER_VERSION, VERSION_11};
+use eunoe_raft::RaftNode;
 use eunoe_types::{Fault, NodeId};
 use futures::future::join_all;
 
@@ -19,7 +20,7 @@ const INTERVAL: Duration = Duration::from_secs(5);
 
 /// Returns once the cluster is at the newest version that this release supports. Fails if the cluster is at a
 /// later version.
-pub(crate) async fn raise_version(shared: Arc<NodeContext>) -> Result<(), NodeError> {
+pub(crate) async fn raise_version(shared: Arc<NodeContext>, raft: RaftNode) -> Result<(), NodeError> {
     let mut changed = shared.custodian.watch();
     loop {
         changed.mark_unchanged();
@@ -27,6 +28,9 @@ pub(crate) async fn raise_version(shared: Arc<NodeContext>) -> Result<(), NodeEr
         let (current, nodes) = control.with_view(|view| {
             Ok::<_, Fault>((control::cluster_version(view)?, control::admitted(view)?))
         })??;
+        if current >= Some(VERSION_11) {
+            raft.use_links();
+        }
         match current {
             Some(CLUSTER_VERSION) => return Ok(()),
             Some(later) if later > CLUSTER_VERSION => return Err(NodeError::OldRelease(later)),

@@ -7,6 +7,7 @@
 mod append;
 mod applied;
 mod entry;
+mod frame;
 mod ids;
 mod membership;
 mod messages;
@@ -24,6 +25,10 @@ pub(crate) use append::{
 pub use applied::{applied_position, applied_voters, single_member_applied};
 pub(crate) use applied::{decode_applied, encode_applied};
 pub(crate) use entry::{decode_entry, encode_entry};
+pub(crate) use frame::{
+    PARTS_MAX, RequestPart, ResponsePart, decode_requests, decode_responses, encode_requests,
+    encode_responses,
+};
 pub(crate) use ids::{decode_log_id, decode_stored_vote, encode_log_id, encode_stored_vote};
 pub(crate) use messages::{
     decode_transfer, decode_transfer_result, decode_vote_request, decode_vote_response, encode_transfer,

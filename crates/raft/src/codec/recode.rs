@@ -25,6 +25,10 @@ pub(crate) const FORMS: &[Form] = &[
     ("append result", |bytes| {
         Ok(encode_append_result(&decode_append_result(bytes)?))
     }),
+    ("requests", |bytes| Ok(encode_requests(&decode_requests(bytes)?))),
+    ("responses", |bytes| {
+        Ok(encode_responses(&decode_responses(bytes)?))
+    }),
     ("vote request", |bytes| {
         Ok(encode_vote_request(&decode_vote_request(bytes)?))
     }),

@@ -91,7 +91,14 @@ type Golden = (&'static str, Bytes, String);
 
 /// Returns the golden cases for every encoding.
 fn golden() -> Vec<Golden> {
-    [stored_forms(), append_forms(), call_forms(), snapshot_forms()].concat()
+    [
+        stored_forms(),
+        append_forms(),
+        frame_forms(),
+        call_forms(),
+        snapshot_forms(),
+    ]
+    .concat()
 }
 
 fn blank() -> Entry {
@@ -129,6 +136,31 @@ fn stored_forms() -> Vec<Golden> {
             "applied",
             encode_applied(None, &StoredMembership::default()).into(),
             "01 00 00 00 00".into(),
+        ),
+    ]
+}
+
+fn frame_forms() -> Vec<Golden> {
+    let body = Bytes::from_static(b"hi");
+    let request = |call| RequestPart {
+        id: 300,
+        group: eunoe_types::GroupId(4),
+        call,
+        body: body.clone(),
+    };
+    let requests = [None, Some(crate::CallKind::Heartbeat)].map(request);
+    let responses = [Some(body), None].map(|body| ResponsePart { id: 300, body });
+    vec![
+        ("requests", encode_requests(&[]), "01 00".into()),
+        (
+            "requests",
+            encode_requests(&requests),
+            "01 02 ac02 04 00 026869 ac02 04 03 026869".into(),
+        ),
+        (
+            "responses",
+            encode_responses(&responses),
+            "01 02 ac02 01 026869 ac02 00".into(),
         ),
     ]
 }

@@ -17,10 +17,10 @@ use super::GroupHandle;
 use super::read_index::{ReadIndexCandidate, current_vote};
 use super::read_quorum::ReadQuorumCheck;
 use crate::codec::{decode_log_id, encode_stored_vote};
-use crate::network::Network;
+use crate::network::{Links, Network, Urgency};
 use crate::state::machine::GroupRaft;
 use crate::types::{LogId, Vote, position};
-use crate::{Cadence, CallKind, Channel, Linger, PeerTransport, ReadError, Target, watch};
+use crate::{Cadence, CallKind, Channel, Linger, ReadError, Target, watch};
 
 /// Maximum number of waiting readers per group.
 const READERS_MAX: usize = 16_384;
@@ -59,7 +59,7 @@ pub(crate) struct Rounds {
     rx: mpsc::Receiver<Waiter>,
     group: GroupId,
     raft: GroupRaft,
-    transport: Arc<dyn PeerTransport>,
+    links: Links,
     timeout: Duration,
     quorum_check: ReadQuorumCheck,
     cadence: Cadence,
@@ -70,7 +70,7 @@ impl Barrier {
     /// Creates a barrier and the task that serves it. A round fails after `timeout`.
     pub(crate) fn new(raft: GroupRaft, network: &Network, timeout: Duration) -> (Self, Rounds) {
         let (tx, rx) = mpsc::channel(READERS_MAX);
-        let (group, transport) = (network.group, Arc::clone(&network.transport));
+        let (group, links) = (network.group, network.links.clone());
         let transferred = watch::Sender::default();
         let rounds = Rounds {
             rx,
@@ -78,11 +78,11 @@ impl Barrier {
             raft,
             quorum_check: ReadQuorumCheck::new(
                 group,
-                Arc::clone(&transport),
-                Arc::clone(&network.acknowledged),
+                links.clone(),
+                (Arc::clone(&network.acknowledged), network.followers.clone()),
                 timeout,
             ),
-            transport,
+            links,
             timeout,
             cadence: network.cadence.of_barriers(),
             transferred: transferred.subscribe(),
@@ -178,9 +178,12 @@ impl Rounds {
         };
         let call = async {
             let vote = encode_stored_vote(&current_vote(&self.raft).await.ok_or(RoundError::Stopped)?);
-            let answer = self
-                .transport
-                .call(to, self.group, CallKind::ReadPosition, vote, self.timeout);
+            let answer = self.links.call(
+                to,
+                (self.group, CallKind::ReadPosition, vote),
+                Urgency::Now,
+                self.timeout,
+            );
             let answer = answer.await.map_err(|_| RoundError::NoLeader)?;
             decode_log_id(&answer).map_err(|_| RoundError::NoLeader)
         };
@@ -210,7 +213,7 @@ impl GroupHandle {
             true => candidate.committed,
             false => self.inner.barrier.position(true).await?,
         };
-        self.inner.followers.note_read(follower, position);
+        self.inner.followers.note_read(follower, position.index);
         Ok(position)
     }
 

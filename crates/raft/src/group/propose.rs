@@ -31,7 +31,7 @@ impl GroupHandle {
             return Ok(reply);
         }
         let outcome = self.submit(command).await?;
-        await_outcome(outcome).await
+        self.await_outcome(outcome).await
     }
 
     /// Injected bug that violates the guarantee of [`Self::propose`]: the leader returns the reply that the
@@ -62,7 +62,7 @@ impl GroupHandle {
         let mut replies = Vec::with_capacity(outcomes.len());
         for outcome in outcomes {
             replies.push(match outcome {
-                Ok(outcome) => await_outcome(outcome).await,
+                Ok(outcome) => self.await_outcome(outcome).await,
                 Err(error) => Err(error),
             });
         }
@@ -90,14 +90,18 @@ impl GroupHandle {
         sent.map_err(|_| ProposeError::Stopped)?;
         Ok(outcome)
     }
-}
 
-async fn await_outcome(outcome: Outcome) -> Result<Bytes, ProposeError> {
-    match outcome.await {
-        Ok(Ok(response)) => Ok(response.data.0),
-        Ok(Err(error)) => Err(propose_error(error)),
-        // openraft's core has stopped, and may or may not have written the entry.
-        Err(_) => Err(ProposeError::Unknown),
+    async fn await_outcome(&self, outcome: Outcome) -> Result<Bytes, ProposeError> {
+        // Without an outcome, openraft's core has stopped, and may or may not have written the entry.
+        let response = outcome
+            .await
+            .map_err(|_| ProposeError::Unknown)?
+            .map_err(propose_error)?;
+        // Key leases and fences wait for every node to apply the control group's entries.
+        if self.id().is_control() {
+            self.inner.followers.note_awaited(response.log_id.index);
+        }
+        Ok(response.data.0)
     }
 }
 

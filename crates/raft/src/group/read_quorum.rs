@@ -17,8 +17,8 @@ use tokio::time::{Instant, sleep_until};
 
 use super::read_index::ReadIndexCandidate;
 use crate::codec::{decode_append_result, encode_append};
-use crate::network::AckTracker;
-use crate::{CallKind, Channel, Node, PeerTransport, Target};
+use crate::network::{AckTracker, Followers, Links, Urgency};
+use crate::{CallKind, Channel, Node, Target};
 
 /// After this long without a majority, heartbeats go to all voters with no request outstanding. The delay
 /// then doubles, up to the maximum below.
@@ -33,8 +33,9 @@ type HeartbeatReply = (NodeId, u64, bool);
 /// The quorum checks of one group's leader.
 pub(super) struct ReadQuorumCheck {
     group: GroupId,
-    transport: Arc<dyn PeerTransport>,
+    links: Links,
     acknowledged: Arc<AckTracker>,
+    followers: Followers,
     timeout: Duration,
     round: u64,
     /// The followers that confirmed the last round.
@@ -50,14 +51,15 @@ impl ReadQuorumCheck {
     /// A heartbeat counts as unanswered after `timeout`.
     pub(super) fn new(
         group: GroupId,
-        transport: Arc<dyn PeerTransport>,
-        acknowledged: Arc<AckTracker>,
+        links: Links,
+        (acknowledged, followers): (Arc<AckTracker>, Followers),
         timeout: Duration,
     ) -> Self {
         Self {
             group,
-            transport,
+            links,
             acknowledged,
+            followers,
             timeout,
             round: 0,
             fastest: Vec::new(),
@@ -71,6 +73,11 @@ impl ReadQuorumCheck {
     /// majority.
     pub(super) async fn confirm(&mut self, candidate: &ReadIndexCandidate) {
         self.round += 1;
+        // Prefer the followers that get a frame for the entries anyway.
+        if self.fastest.iter().any(|id| self.followers.is_surplus(*id)) {
+            let voters = candidate.voters().map(|(id, _)| id);
+            self.fastest = voters.filter(|id| !self.followers.is_surplus(*id)).collect();
+        }
         let asks_all =
             self.round.is_multiple_of(FULL_ROUND_INTERVAL) || !candidate.is_confirmed_by(&self.fastest);
         let first = candidate
@@ -130,8 +137,8 @@ impl ReadQuorumCheck {
         });
         let (round, timeout) = (self.round, self.timeout);
         let call = self
-            .transport
-            .call(to, self.group, CallKind::Heartbeat, body, timeout);
+            .links
+            .call(to, (self.group, CallKind::Heartbeat, body), Urgency::Now, timeout);
         let reply = tokio::time::timeout(timeout, call).map(move |answer| {
             let answer = answer.ok().and_then(Result::ok);
             let result = answer.and_then(|bytes| decode_append_result(&bytes).ok());

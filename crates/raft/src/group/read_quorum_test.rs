@@ -44,8 +44,10 @@ impl Leader {
             call: Some(Box::new(call)),
             ..MockTransport::default()
         };
+        let links = Links::new(Arc::new(peers), TIMEOUT);
+        let hints = Followers::new(crate::watch::Sender::default().subscribe(), links.demands());
         Self {
-            quorum_check: ReadQuorumCheck::new(GroupId(1), Arc::new(peers), Arc::default(), TIMEOUT),
+            quorum_check: ReadQuorumCheck::new(GroupId(1), links, (Arc::default(), hints), TIMEOUT),
             followers,
             contacted,
         }

@@ -1,80 +1,29 @@
 //! The pipelined stream of append requests.
 //!
-//! Many requests are in flight concurrently. The peer responds in order, and each response releases a permit.
-//! The stream is abandoned if the oldest request is not answered in time, so that an unresponsive peer cannot
-//! block replication or log purges indefinitely.
+//! Many requests are in flight concurrently, and the peer responds in order. The stream is abandoned if the
+//! oldest request is not answered in time, so that an unresponsive peer cannot block replication or log purges
+//! indefinitely.
 
-use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures::stream::{self, BoxStream, Stream, StreamExt};
 use openraft::errors::{NetworkError, RPCError};
 use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
 use openraft::{OptionalSend, RPCTypes};
 use tokio::sync::Semaphore;
-use tokio::time::Instant;
 
 use super::Peer;
-use super::pacing::paced;
+use super::in_flight::InFlight;
+use super::link::{IN_FLIGHT_MAX, Substream};
+use super::pacing::Request;
 use crate::TransportError;
 use crate::codec::{decode_append_result, encode_append};
 use crate::types::{TypeConfig, Vote};
 
-/// Maximum requests in flight. Each is at most slightly over 1 MiB, so this also bounds memory.
-const IN_FLIGHT_MAX: usize = 32;
 type Results<'s> = BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>>;
-
-/// Requests that await a response.
-struct InFlight {
-    permits: Semaphore,
-    sent_at: Mutex<VecDeque<Instant>>,
-}
-
-impl InFlight {
-    fn new() -> Self {
-        Self {
-            permits: Semaphore::new(IN_FLIGHT_MAX),
-            sent_at: Mutex::default(),
-        }
-    }
-
-    async fn send(&self) {
-        if let Ok(permit) = self.permits.acquire().await {
-            permit.forget();
-        }
-        self.times(|times| times.push_back(Instant::now()));
-    }
-
-    /// Marks the oldest request as answered and returns how long it waited.
-    fn answered(&self) -> Duration {
-        match self.times(|times| times.pop_front()) {
-            Some(sent_at) => {
-                self.permits.add_permits(1);
-                sent_at.elapsed()
-            }
-            None => Duration::ZERO,
-        }
-    }
-
-    /// Completes when the oldest request has waited longer than `timeout`.
-    async fn stalled(&self, timeout: Duration) {
-        loop {
-            let now = Instant::now();
-            // A request sent during the sleep expires only after the sleep ends.
-            let oldest = self.times(|times| times.front().copied()).unwrap_or(now);
-            if now >= oldest + timeout {
-                return;
-            }
-            tokio::time::sleep_until(oldest + timeout).await;
-        }
-    }
-
-    fn times<T>(&self, with: impl FnOnce(&mut VecDeque<Instant>) -> T) -> T {
-        // No code panics while holding the lock.
-        with(&mut self.sent_at.lock().unwrap_or_else(PoisonError::into_inner))
-    }
-}
+type Answers = BoxStream<'static, Result<Bytes, TransportError>>;
 
 /// Opens the stream and sends `input` through it.
 ///
@@ -88,45 +37,62 @@ where
         return Ok(stream::empty().boxed());
     };
     let vote = first.vote;
-    // Key leases and fences wait for the control group's commits, so it is paced only if CPU time matters more.
-    let input = match peer.group.is_control() && !peer.cadence.is_on() {
-        true => input.boxed(),
-        false => paced(
-            input,
-            peer.target.id,
-            &peer.followers,
-            peer.cadence.pacing(),
-            !peer.group.is_control(),
-        )
-        .boxed(),
-    };
-    let input = stream::iter([first]).chain(input);
+    let input = stream::iter([first]).chain(input).boxed();
     // openraft's timeout is sized for a heartbeat, but a follower answers an append only after its disk has
     // synced.
     let timeout = peer.append_timeout;
-    let in_flight = Arc::new(InFlight::new());
-    let sending = Arc::clone(&in_flight);
-    let requests = input.then(move |request| {
-        let sending = Arc::clone(&sending);
-        async move {
-            sending.send().await;
-            encode_append(&request)
+    let (link, in_flight) = (peer.links.to(&peer.target), Arc::<InFlight>::default());
+    let answers = match peer.links.opener(&link) {
+        Some(open) => {
+            let group = (peer.group, peer.followers.clone());
+            let (substream, answers) = Substream::new(&link, group, input, Arc::clone(&in_flight));
+            open(substream);
+            answers
         }
-    });
-    let opening =
-        peer.transport
-            .open_append_stream(peer.target.clone(), peer.group, requests.boxed(), timeout);
-    let opened = tokio::time::timeout(timeout, opening)
-        .await
-        .unwrap_or(Err(TransportError::Timeout));
-    let answers = opened.map_err(|error| peer.rpc_error(error, RPCTypes::AppendEntries, timeout))?;
+        None => {
+            // Once this stream has ended, openraft opens another, which uses the link.
+            let opening = open_own(
+                peer,
+                input.take_until(link.opened()).boxed(),
+                Arc::clone(&in_flight),
+            );
+            let opened = tokio::time::timeout(timeout, opening)
+                .await
+                .unwrap_or(Err(TransportError::Timeout));
+            opened.map_err(|error| peer.rpc_error(error, RPCTypes::AppendEntries, timeout))?
+        }
+    };
     Ok(results(peer, vote, answers, in_flight, timeout))
+}
+
+/// Opens a stream for this group alone. It sends each request immediately.
+async fn open_own(
+    peer: &Peer,
+    input: BoxStream<'static, Request>,
+    in_flight: Arc<InFlight>,
+) -> Result<Answers, TransportError> {
+    let permits = Arc::new(Semaphore::new(IN_FLIGHT_MAX));
+    // The end of this stream drops `input`, which openraft waits for.
+    let state = (input, Arc::clone(&permits), in_flight);
+    let requests = stream::unfold(state, async |(mut input, permits, in_flight)| {
+        let request = input.next().await?;
+        permits.acquire().await.ok()?.forget();
+        in_flight.sent();
+        Some((encode_append(&request), (input, permits, in_flight)))
+    });
+    let opening = peer.transport.open_append_stream(
+        peer.target.clone(),
+        peer.group,
+        requests.boxed(),
+        peer.append_timeout,
+    );
+    Ok(opening.await?.inspect(move |_| permits.add_permits(1)).boxed())
 }
 
 fn results<'a>(
     peer: &'a Peer,
     vote: Vote,
-    answers: BoxStream<'static, Result<bytes::Bytes, TransportError>>,
+    answers: Answers,
     in_flight: Arc<InFlight>,
     timeout: Duration,
 ) -> Results<'a> {

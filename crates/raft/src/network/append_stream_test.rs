@@ -26,8 +26,12 @@ async fn result_after(
         },
         ..Leadership::default()
     };
+    let transport = Arc::new(MockTransport {
+        answers: std::sync::Mutex::new(Some(answers)),
+        ..MockTransport::default()
+    });
+    let links = crate::network::Links::new(transport.clone(), TIMEOUT);
     let peer = Peer {
-        cadence: crate::Cadence::new(Duration::ZERO),
         group: GroupId(1),
         node: NodeId(1),
         target: Target {
@@ -35,16 +39,17 @@ async fn result_after(
             node: Node::default(),
             channel: Channel::Append,
         },
-        transport: Arc::new(MockTransport {
-            answers: Mutex::new(Some(answers)),
-            ..MockTransport::default()
-        }),
+        transport,
         append_timeout: TIMEOUT,
         snapshot_chunk_bytes: 1,
         blocking: Blocking::Inline,
         acknowledged: Arc::default(),
         pins: crate::log_store::LogPins::default(),
-        followers: crate::network::Followers::new(crate::watch::Sender::new(leadership).subscribe()),
+        followers: crate::network::Followers::new(
+            crate::watch::Sender::new(leadership).subscribe(),
+            links.demands(),
+        ),
+        links,
     };
     let request = AppendEntriesRequest {
         vote: Vote::new_committed(1, 1),

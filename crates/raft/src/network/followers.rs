@@ -2,74 +2,129 @@
 //! request is sent, never what counts as committed.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use eunoe_types::NodeId;
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::types::LogId;
 use crate::{Leadership, Members, watch};
 
-/// A follower is surplus once a majority has acknowledged before it this many times in a row. Two equally
-/// fast followers could each be late once.
+/// A peer is surplus once a majority has acknowledged before it this many times in a row. Two equally fast
+/// peers could each be late once.
 const LATE_MIN: u32 = 4;
 /// After this many times it competes again, because it may have become the faster one by less than its pacing
 /// delay.
-const LATE_MAX: u32 = 128;
+const LATE_MAX: u32 = 256;
 
 /// How long after a read barrier a follower counts as having readers. A node with subscriptions passes one more
 /// often than this.
 pub const READER_SPAN: Duration = Duration::from_secs(3);
 
+/// How much the groups that this node leads need a peer. All groups share it, so that they choose the same peers.
+#[derive(Default)]
+pub(crate) struct Demand {
+    /// Consecutive acknowledgements that no majority needed.
+    late: AtomicU32,
+    /// Notified when a delayed request may have become due.
+    pub(super) changed: Notify,
+}
+
+impl Demand {
+    fn is_surplus(&self) -> bool {
+        self.late.load(Ordering::Relaxed) >= LATE_MIN
+    }
+
+    fn acknowledged(&self, is_late: bool) {
+        let before = self.late.load(Ordering::Relaxed);
+        let after = if is_late { (before + 1) % LATE_MAX } else { 0 };
+        self.late.store(after, Ordering::Relaxed);
+        if before >= LATE_MIN && after == 0 {
+            self.changed.notify_one();
+        }
+    }
+}
+
+/// The [`Demand`] for each peer of a node. Clones share them.
+#[derive(Clone, Default)]
+pub(crate) struct Demands(Arc<Mutex<BTreeMap<NodeId, Arc<Demand>>>>);
+
+impl Demands {
+    pub(super) fn of(&self, id: NodeId) -> Arc<Demand> {
+        Arc::clone(lock(&self.0).entry(id).or_default())
+    }
+
+    /// Makes all links look for due requests.
+    pub(super) fn notify_all(&self) {
+        lock(&self.0)
+            .values()
+            .for_each(|demand| demand.changed.notify_one());
+    }
+}
+
 /// The followers of one group, as seen by its leader. Clones share the state.
 #[derive(Clone)]
 pub(crate) struct Followers {
     leadership: watch::Receiver<Leadership>,
-    states: watch::Sender<BTreeMap<NodeId, Follower>>,
+    demands: Demands,
+    states: Arc<Mutex<States>>,
 }
 
-/// The state of one follower.
+#[derive(Default)]
+struct States {
+    followers: BTreeMap<NodeId, State>,
+    /// The index that a caller waits for all followers to apply.
+    awaited: Option<u64>,
+}
+
 #[derive(Clone, Copy, Default)]
-pub(super) struct Follower {
+struct State {
     matched: Option<LogId>,
-    /// Consecutive acknowledgements that the majority did not need.
-    late: u32,
-    /// The position that a read on the follower is waiting for.
-    pub(super) awaited: Option<LogId>,
+    awaited: Option<u64>,
     /// When it last asked for a read position.
     read_at: Option<Instant>,
 }
 
-impl Follower {
-    /// Whether entries are being committed without this follower.
-    pub(super) fn is_surplus(&self) -> bool {
-        self.late >= LATE_MIN
-    }
-
-    /// Whether a caller on the follower is likely to wait for what is committed next.
-    pub(super) fn has_readers(&self) -> bool {
-        self.read_at.is_some_and(|at| at.elapsed() < READER_SPAN)
-    }
+/// What a follower is needed for at one instant.
+#[derive(Clone, Copy)]
+pub(super) struct Follower {
+    /// Whether entries are being committed without it.
+    pub(super) is_surplus: bool,
+    /// Whether a caller on it is likely to wait for what is committed next.
+    pub(super) has_readers: bool,
+    /// The index that a caller waits for it to apply.
+    pub(super) awaited: Option<u64>,
 }
 
 impl Followers {
     /// Tracks the followers of the group whose members `leadership` reports.
-    pub(crate) fn new(leadership: watch::Receiver<Leadership>) -> Self {
+    pub(crate) fn new(leadership: watch::Receiver<Leadership>, demands: Demands) -> Self {
         Self {
             leadership,
-            states: watch::Sender::default(),
+            demands,
+            states: Arc::default(),
         }
     }
 
-    /// Records that a read on `id` is waiting for `position`.
-    pub(crate) fn note_read(&self, id: NodeId, position: LogId) {
-        self.states.send_if_modified(|states| {
-            let follower = states.entry(id).or_default();
-            let is_urgent = follower.awaited < Some(position) || !follower.has_readers();
-            follower.awaited = Some(position).max(follower.awaited);
-            follower.read_at = Some(Instant::now());
-            is_urgent
-        });
+    /// Records that a read on `id` is waiting for the entry at `index`.
+    pub(crate) fn note_read(&self, id: NodeId, index: u64) {
+        let mut states = lock(&self.states);
+        let follower = states.followers.entry(id).or_default();
+        follower.awaited = Some(index).max(follower.awaited);
+        follower.read_at = Some(Instant::now());
+        drop(states);
+        self.demands.of(id).changed.notify_one();
+    }
+
+    /// Records that a caller waits for all followers to apply the entry at `index`.
+    pub(crate) fn note_awaited(&self, index: u64) {
+        let mut states = lock(&self.states);
+        states.awaited = Some(index).max(states.awaited);
+        drop(states);
+        self.demands.notify_all();
     }
 
     /// Whether `id` is a voter.
@@ -77,30 +132,37 @@ impl Followers {
         self.leadership.borrow().members.is_voter(id)
     }
 
-    /// Records that `id` has all entries up to `last`.
-    pub(super) fn matched(&self, id: NodeId, last: LogId) {
-        let members = &self.leadership.borrow().members;
-        self.states.send_if_modified(|states| {
-            let has_entry = |id: &NodeId| states.get(id).is_some_and(|it| it.matched >= Some(last));
-            if has_entry(&id) {
-                return false;
-            }
-            let is_late = form_majority(members, has_entry);
-            let follower = states.entry(id).or_default();
-            let was_surplus = follower.is_surplus();
-            follower.matched = Some(last);
-            follower.late = if is_late {
-                (follower.late + 1) % LATE_MAX
-            } else {
-                0
-            };
-            was_surplus && !follower.is_surplus()
-        });
+    /// Whether entries are being committed without `id`.
+    pub(crate) fn is_surplus(&self, id: NodeId) -> bool {
+        self.demands.of(id).is_surplus()
     }
 
-    /// Returns a receiver that is notified when a delayed request may have become urgent.
-    pub(super) fn watch(&self) -> watch::Receiver<BTreeMap<NodeId, Follower>> {
-        self.states.subscribe()
+    pub(super) fn follower(&self, id: NodeId, now: Instant) -> Follower {
+        let is_surplus = self.is_surplus(id);
+        let states = lock(&self.states);
+        let state = states.followers.get(&id).copied().unwrap_or_default();
+        Follower {
+            is_surplus,
+            has_readers: state.read_at.is_some_and(|at| now < at + READER_SPAN),
+            awaited: state.awaited.max(states.awaited),
+        }
+    }
+
+    /// Records that `id` has all entries up to `last`.
+    pub(super) fn matched(&self, id: NodeId, last: LogId) {
+        let (leadership, mut states) = (self.leadership.borrow(), lock(&self.states));
+        let has_entry = |id: &NodeId| {
+            states
+                .followers
+                .get(id)
+                .is_some_and(|it| it.matched >= Some(last))
+        };
+        if !has_entry(&id) {
+            self.demands
+                .of(id)
+                .acknowledged(form_majority(&leadership.members, has_entry));
+            states.followers.entry(id).or_default().matched = Some(last);
+        }
     }
 }
 
@@ -109,4 +171,9 @@ impl Followers {
 fn form_majority(members: &Members, is_selected: impl Fn(&NodeId) -> bool) -> bool {
     let selected = members.voters.iter().filter(|voter| is_selected(voter)).count();
     selected >= members.voters.len() / 2 && !members.is_changing()
+}
+
+/// No code panics while it holds one of these locks.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

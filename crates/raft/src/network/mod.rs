@@ -5,6 +5,8 @@
 
 mod append_stream;
 mod followers;
+mod in_flight;
+mod link;
 mod pacing;
 mod reversion;
 mod rpc;
@@ -20,6 +22,7 @@ use crate::types::TypeConfig;
 use crate::{Blocking, Cadence, Channel, Node, PeerTransport, Target};
 pub(crate) use followers::Followers;
 pub use followers::READER_SPAN;
+pub(crate) use link::{ALL_GROUPS, IN_FLIGHT_MAX, Links, Urgency};
 pub use pacing::APPLY_INTERVAL;
 pub(crate) use reversion::AckTracker;
 
@@ -38,6 +41,7 @@ pub(crate) struct Network {
     pub(crate) pins: LogPins,
     /// Pacing hints for the followers.
     pub(crate) followers: Followers,
+    pub(crate) links: Links,
     pub(crate) cadence: Cadence,
 }
 
@@ -53,7 +57,7 @@ pub(crate) struct Peer {
     acknowledged: Arc<AckTracker>,
     pins: LogPins,
     followers: Followers,
-    cadence: Cadence,
+    links: Links,
 }
 
 impl Network {
@@ -73,7 +77,7 @@ impl Network {
             acknowledged: Arc::clone(&self.acknowledged),
             pins: self.pins.clone(),
             followers: self.followers.clone(),
-            cadence: self.cadence,
+            links: self.links.clone(),
         }
     }
 }

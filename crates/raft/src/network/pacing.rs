@@ -1,151 +1,174 @@
-//! Pacing of append requests to the followers of a data group (ADR 0015).
+//! Decides when a group's requests for one follower need a frame (ADR 0015).
 //!
-//! A request costs both nodes nearly the same whatever it contains, and so does applying the entries that it
-//! commits. Only urgent data is therefore sent immediately: entries for the followers that form the majority,
-//! and the commit index for a follower with a pending read. The rest is sent once per [`PACING_INTERVAL`]. To
-//! Raft this is just a slow network.
+//! A frame costs both nodes nearly the same whatever it contains, and so does applying the entries that it commits.
+//! Only urgent data therefore gets a frame immediately: entries for the followers that form the majority, and the
+//! commit index for a follower on which a caller waits. To Raft this is just a slow network.
 //!
 //! A large batch is much cheaper to apply than many small ones. A follower without readers therefore gets the
-//! commit index only once per [`APPLY_INTERVAL`]. Its log is the durable copy, so no guarantee depends on that.
+//! commit index late. Its log is the durable copy, so no guarantee depends on that.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-use eunoe_types::NodeId;
-use futures::stream::{self, Fuse, Stream, StreamExt};
+use eunoe_types::GroupId;
 use openraft::raft::AppendEntriesRequest;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::Instant;
 
-use super::followers::{Follower, Followers};
+use super::followers::Follower;
 use crate::codec::ENTRIES_MAX;
 use crate::types::{Entry, LogId, TypeConfig};
-use crate::watch;
 
-/// Maximum delay of a request. After an idle period of this length, the next request is not delayed.
-const PACING_INTERVAL: Duration = Duration::from_millis(10);
-/// Maximum delay of the commit index for a follower without readers.
+/// Maximum delay of what a follower with readers needs, and of an entry that the majority has not committed.
+pub(super) const PACING_INTERVAL: Duration = Duration::from_millis(10);
+/// Maximum delay of an entry that is committed without the follower.
+const SURPLUS_INTERVAL: Duration = Duration::from_millis(40);
+/// Maximum delay of a data group's commit index for a follower without readers.
 pub const APPLY_INTERVAL: Duration = Duration::from_millis(250);
+/// The same for the control group, whose state a node also uses without a read barrier.
+const CONTROL_APPLY_INTERVAL: Duration = Duration::from_millis(50);
 /// Bytes of commands at which a request, or their commit index, is sent without waiting for more. They are about
 /// a thousand short messages.
-const DELAYED_BYTES_MAX: usize = 256 << 10;
+pub(super) const DELAYED_BYTES_MAX: usize = 256 << 10;
 
-type Request = AppendEntriesRequest<TypeConfig>;
+pub(super) type Request = AppendEntriesRequest<TypeConfig>;
 
-/// Returns the requests of `input`, merging those that are not urgent. A longer `interval` replaces
-/// [`PACING_INTERVAL`]. `may_apply_late` is false for a group whose state a node uses without a read barrier.
-pub(super) fn paced<S>(
-    input: S,
-    to: NodeId,
-    followers: &Followers,
-    interval: Duration,
-    may_apply_late: bool,
-) -> impl Stream<Item = Request> + use<S>
-where
-    S: Stream<Item = Request> + Unpin,
-{
-    let pacer = Pacer {
-        input: input.fuse(),
-        to,
-        interval: interval.max(PACING_INTERVAL),
-        followers: followers.watch(),
-        unjoined: None,
-        send_at: Instant::now(),
-        sent_commit: None,
-        may_apply_late,
-        commit_sent_at: None,
-        uncommitted_bytes: 0,
-    };
-    stream::unfold(pacer, async |mut pacer| Some((pacer.next().await?, pacer)))
-}
-
-struct Pacer<S> {
-    input: Fuse<S>,
-    to: NodeId,
-    interval: Duration,
-    followers: watch::Receiver<BTreeMap<NodeId, Follower>>,
-    /// A request that could not be merged into the previous one.
+/// Merges the requests of one append stream until a frame takes them.
+pub(super) struct Pacer {
+    apply_interval: Duration,
+    pending: Option<Request>,
+    /// A request that could not be merged into the pending one.
     unjoined: Option<Request>,
-    /// When the next non-urgent request is sent.
-    send_at: Instant,
-    /// The last commit position sent to the follower.
+    /// No more requests follow.
+    is_closed: bool,
+    /// Since when an entry is pending.
+    entries_since: Option<Instant>,
+    /// A pending entry that is not committed, and since when that is watched.
+    uncommitted: Option<(LogId, Instant)>,
+    /// Since when a newer commit index than the sent one is pending.
+    commit_since: Option<Instant>,
     sent_commit: Option<LogId>,
-    may_apply_late: bool,
+    /// When it last advanced. `None` before the first request.
     commit_sent_at: Option<Instant>,
     /// Bytes of the commands that were sent since then.
-    uncommitted_bytes: usize,
+    unapplied_bytes: usize,
 }
 
-impl<S: Stream<Item = Request> + Unpin> Pacer<S> {
-    async fn next(&mut self) -> Option<Request> {
-        let mut request = match self.unjoined.take() {
-            Some(request) => request,
-            None => self.input.next().await?,
-        };
-        while let Some(due_at) = self.delay_of(&request) {
-            tokio::select! {
-                biased;
-                next = self.input.next() => self.unjoined = next.and_then(|next| join(&mut request, next)),
-                Ok(()) = self.followers.changed() => {}
-                () = sleep_until(due_at) => break,
-            }
+impl Pacer {
+    pub(super) fn new(group: GroupId) -> Self {
+        Self {
+            apply_interval: if group.is_control() {
+                CONTROL_APPLY_INTERVAL
+            } else {
+                APPLY_INTERVAL
+            },
+            pending: None,
+            unjoined: None,
+            is_closed: false,
+            entries_since: None,
+            uncommitted: None,
+            commit_since: None,
+            sent_commit: None,
+            commit_sent_at: None,
+            unapplied_bytes: 0,
         }
-        let now = Instant::now();
-        self.send_at = now + self.interval;
-        self.uncommitted_bytes += bytes(&request);
-        let may_hold = !request.entries.is_empty()
-            && self.commit_due_at().is_some_and(|at| now < at)
-            && !self.has_pending_read();
-        // openraft sends another request when these entries are committed, which can carry the latest commit
-        // position.
-        let is_followed = request.leader_commit < last(&request);
-        if may_hold && (is_followed || self.applies_late()) {
-            let leader_commit = std::mem::replace(&mut request.leader_commit, self.sent_commit);
-            if !is_followed {
-                self.unjoined.get_or_insert(Request {
-                    vote: request.vote,
-                    prev_log_id: last(&request),
-                    entries: Vec::new(),
-                    leader_commit,
-                });
-            }
-        } else {
+    }
+
+    /// Whether it accepts another request.
+    pub(super) fn can_grow(&self) -> bool {
+        self.unjoined.is_none()
+            && !self.is_closed
+            && self.pending.as_ref().map_or(0, bytes) < DELAYED_BYTES_MAX
+    }
+
+    /// Whether all requests of the stream have been taken.
+    pub(super) fn is_done(&self) -> bool {
+        self.is_closed && self.pending.is_none()
+    }
+
+    /// Adds the stream's next request, or its end.
+    pub(super) fn push(&mut self, next: Option<Request>, now: Instant) {
+        let Some(next) = next else {
+            self.is_closed = true;
+            return;
+        };
+        let newest = next.entries.last().map(|entry| entry.log_id);
+        if newest.is_some() {
+            self.entries_since.get_or_insert(now);
+        }
+        if next.leader_commit > self.sent_commit {
+            self.commit_since.get_or_insert(now);
+        }
+        let is_open = |id: &LogId| Some(*id) > next.leader_commit;
+        let newest = last(&next).filter(|id| is_open(id) && self.entries_since.is_some());
+        let watched = self.uncommitted.filter(|(id, _)| is_open(id));
+        self.uncommitted = watched.or(newest.map(|id| (id, now)));
+        match &mut self.pending {
+            Some(pending) => self.unjoined = join(pending, next),
+            None => self.pending = Some(next),
+        }
+    }
+
+    /// When the pending request needs a frame, if there is one. `follower` is asked only then.
+    pub(super) fn due_at(&self, follower: impl FnOnce() -> Follower, now: Instant) -> Option<Instant> {
+        let follower = self.pending.as_ref().map(|_| follower())?;
+        if self.is_urgent(follower) {
+            return Some(now);
+        }
+        let entries_at = self.entries_since.map(|since| match follower {
+            Follower {
+                is_surplus: false, ..
+            } => now,
+            Follower {
+                has_readers: true, ..
+            } => since + PACING_INTERVAL,
+            Follower { .. } => since + SURPLUS_INTERVAL,
+        });
+        // The followers that formed the majority may have stopped.
+        let needed_at = self.uncommitted.map(|(_, since)| since + PACING_INTERVAL);
+        let commit_at = self.commit_since.map(|since| match self.applies_late(follower) {
+            true => since + self.apply_interval,
+            false => self.commit_sent_at.map_or(now, |at| at + PACING_INTERVAL),
+        });
+        [entries_at, needed_at, commit_at].into_iter().flatten().min()
+    }
+
+    /// Returns what goes into a frame that is being sent.
+    pub(super) fn take(&mut self, follower: Follower, now: Instant) -> Option<Request> {
+        // Slightly early, so that it needs no frame of its own.
+        let is_ripe = |since: Instant| now >= since + self.apply_interval * 4 / 5;
+        let is_urgent = self.is_urgent(follower);
+        let sends_commit = is_urgent
+            || self
+                .commit_since
+                .is_some_and(|since| !self.applies_late(follower) || is_ripe(since));
+        let mut request = self
+            .pending
+            .take_if(|request| sends_commit || !request.entries.is_empty())?;
+        (self.entries_since, self.uncommitted) = (None, None);
+        self.unapplied_bytes += bytes(&request);
+        if sends_commit {
             self.sent_commit = request.leader_commit.min(last(&request));
-            (self.commit_sent_at, self.uncommitted_bytes) = (Some(now), 0);
+            (self.commit_since, self.commit_sent_at, self.unapplied_bytes) = (None, Some(now), 0);
+        } else if self.commit_since.is_some() {
+            self.pending = Some(Request {
+                vote: request.vote,
+                prev_log_id: last(&request),
+                entries: Vec::new(),
+                leader_commit: std::mem::replace(&mut request.leader_commit, self.sent_commit),
+            });
+        }
+        if let Some(next) = self.unjoined.take() {
+            self.push(Some(next), now);
         }
         Some(request)
     }
 
-    /// Returns until when a request waits for later ones. `None` if it is sent now.
-    fn delay_of(&mut self, request: &Request) -> Option<Instant> {
-        let can_grow = self.unjoined.is_none() && !self.input.is_done() && bytes(request) < DELAYED_BYTES_MAX;
-        self.followers.mark_unchanged();
-        let is_needed =
-            self.has_pending_read() || !(request.entries.is_empty() || self.follower().is_surplus());
-        let commit_due_at = self.commit_due_at().filter(|_| request.entries.is_empty());
-        let due_at = commit_due_at.map_or(self.send_at, |at| at.max(self.send_at));
-        (can_grow && !is_needed && Instant::now() < due_at).then_some(due_at)
+    fn is_urgent(&self, follower: Follower) -> bool {
+        let is_awaited = follower.awaited > self.sent_commit.map(|id| id.index);
+        is_awaited || self.commit_sent_at.is_none() || !self.can_grow()
     }
 
-    /// When a newer commit position is sent, unless a read needs it earlier. `None` before the first.
-    fn commit_due_at(&self) -> Option<Instant> {
-        let interval = match self.applies_late() {
-            true => self.interval.max(APPLY_INTERVAL),
-            false => self.interval,
-        };
-        self.commit_sent_at.map(|at| at + interval)
-    }
-
-    fn applies_late(&self) -> bool {
-        self.may_apply_late && self.uncommitted_bytes < DELAYED_BYTES_MAX && !self.follower().has_readers()
-    }
-
-    /// Whether a read on the follower is waiting for a commit position that has not been sent.
-    fn has_pending_read(&self) -> bool {
-        self.follower().awaited > self.sent_commit
-    }
-
-    fn follower(&self) -> Follower {
-        self.followers.borrow().get(&self.to).copied().unwrap_or_default()
+    fn applies_late(&self, follower: Follower) -> bool {
+        self.unapplied_bytes < DELAYED_BYTES_MAX && !follower.has_readers
     }
 }
 

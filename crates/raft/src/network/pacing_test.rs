@@ -2,16 +2,16 @@
 
 use std::ops::RangeInclusive;
 
-use futures::FutureExt as _;
-use futures::channel::mpsc;
-use futures::stream::BoxStream;
+use eunoe_types::NodeId;
 use openraft::EntryPayload;
 use openraft::entry::RaftEntry as _;
 use openraft::vote::RaftLeaderId as _;
 
 use super::*;
+use crate::network::Followers;
+use crate::network::followers::Demands;
 use crate::types::{Command, LeaderId, Vote};
-use crate::{Leadership, READER_SPAN};
+use crate::{Leadership, READER_SPAN, watch};
 
 const FAST: NodeId = NodeId(2);
 const SLOW: NodeId = NodeId(3);
@@ -21,55 +21,45 @@ fn id(index: u64) -> LogId {
     LogId::new(LeaderId::new(1, 1), index)
 }
 
-/// The link from the leader, node 1, to [`SLOW`].
-struct Link {
-    followers: Followers,
-    input: mpsc::UnboundedSender<Request>,
-    output: BoxStream<'static, Request>,
+fn followers(voters: u64, demands: &Demands) -> Followers {
+    let mut leadership = Leadership::default();
+    leadership.members.voters = (1..=voters).map(NodeId).collect();
+    Followers::new(watch::channel(leadership).1, demands.clone())
 }
 
-impl Link {
-    /// Creates a link in a group of `voters` voters, on which entry 10 and commit index 9 have just been
-    /// sent.
-    async fn new(voters: u64) -> Self {
-        Self::open(voters, false).await
+fn answer(followers: &Followers, indexes: RangeInclusive<u64>, in_order: &[NodeId]) {
+    for index in indexes {
+        in_order
+            .iter()
+            .for_each(|node| followers.matched(*node, id(index)));
     }
+}
 
-    async fn open(voters: u64, may_apply_late: bool) -> Self {
-        let mut leadership = Leadership::default();
-        leadership.members.voters = (1..=voters).map(NodeId).collect();
-        let followers = Followers::new(watch::channel(leadership).1);
-        let (input, requests) = mpsc::unbounded();
-        let output = paced(requests, SLOW, &followers, Duration::ZERO, may_apply_late).boxed();
-        let mut link = Self {
-            followers,
-            input,
-            output,
+/// A group's stream from the leader, node 1, to [`SLOW`].
+struct Stream {
+    followers: Followers,
+    pacer: Pacer,
+}
+
+impl Stream {
+    /// Creates a stream on which entry 10 and commit index 9 have just been sent.
+    async fn open(group: GroupId) -> Self {
+        let mut stream = Self {
+            followers: followers(3, &Demands::default()),
+            pacer: Pacer::new(group),
         };
-        link.entry(10, 9);
-        assert_eq!(link.sent().await, (vec![10], 9, NO_DELAY));
-        link
+        stream.entry(10, 9);
+        assert_eq!(stream.sent().await, (vec![10], 9, NO_DELAY));
+        stream
     }
 
     async fn surplus() -> Self {
-        let link = Self::new(3).await;
-        link.answer(1..=9, &[FAST, SLOW]);
-        link
+        let stream = Self::open(GroupId(1)).await;
+        answer(&stream.followers, 1..=9, &[FAST, SLOW]);
+        stream
     }
 
-    fn answer(&self, indexes: RangeInclusive<u64>, in_order: &[NodeId]) {
-        for index in indexes {
-            in_order
-                .iter()
-                .for_each(|node| self.followers.matched(*node, id(index)));
-        }
-    }
-
-    fn is_surplus(&self, node: NodeId) -> bool {
-        self.followers.watch().borrow()[&node].is_surplus()
-    }
-
-    fn push(&self, previous: u64, bytes: Option<usize>, commit: u64) {
+    fn push(&mut self, previous: u64, bytes: Option<usize>, commit: u64) {
         let entry = |bytes| {
             Entry::new(
                 id(previous + 1),
@@ -82,148 +72,154 @@ impl Link {
             entries: bytes.map(entry).into_iter().collect(),
             leader_commit: Some(id(commit)),
         };
-        self.input.unbounded_send(request).unwrap();
+        self.pacer.push(Some(request), Instant::now());
     }
 
-    fn entry(&self, index: u64, commit: u64) {
+    fn entry(&mut self, index: u64, commit: u64) {
         self.push(index - 1, Some(1), commit);
     }
 
-    fn commit(&self, index: u64) {
+    fn commit(&mut self, index: u64) {
         self.push(index, None, index);
+    }
+
+    fn delay(&self) -> Option<Duration> {
+        let now = Instant::now();
+        Some(self.pacer.due_at(|| self.followers.follower(SLOW, now), now)? - now)
+    }
+
+    /// Returns the entries and the commit index that join a frame now.
+    fn taken(&mut self) -> Option<(Vec<u64>, u64)> {
+        let now = Instant::now();
+        let request = self.pacer.take(self.followers.follower(SLOW, now), now)?;
+        Some((
+            request.entries.iter().map(Entry::index).collect(),
+            request.leader_commit.unwrap().index,
+        ))
     }
 
     /// Returns the entries and commit index of the next request, and its delay.
     async fn sent(&mut self) -> (Vec<u64>, u64, Duration) {
-        let started = Instant::now();
-        let request = self.output.next().await.unwrap();
-        let indexes = request.entries.iter().map(Entry::index).collect();
-        (indexes, request.leader_commit.unwrap().index, started.elapsed())
+        let delay = self.delay().unwrap();
+        tokio::time::advance(delay).await;
+        let (entries, commit) = self.taken().unwrap();
+        (entries, commit, delay)
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_majority_gets_entries_immediately_and_commits_paced() {
-    let mut link = Link::new(3).await;
-    link.commit(10);
-    link.entry(11, 10);
-    assert_eq!(link.sent().await, (vec![11], 9, NO_DELAY));
-    tokio::time::advance(PACING_INTERVAL).await;
-    link.entry(12, 11);
-    assert_eq!(link.sent().await, (vec![12], 11, NO_DELAY));
-    link.commit(12);
-    assert_eq!(link.sent().await, (vec![], 12, PACING_INTERVAL));
-    // No later request would carry this commit index.
-    link.entry(13, 13);
-    assert_eq!(link.sent().await, (vec![13], 13, NO_DELAY));
+async fn the_majority_gets_entries_immediately_and_their_commit_late() {
+    for (group, interval) in [
+        (GroupId(1), APPLY_INTERVAL),
+        (GroupId::CONTROL, CONTROL_APPLY_INTERVAL),
+    ] {
+        let mut stream = Stream::open(group).await;
+        stream.commit(10);
+        assert_eq!(stream.taken(), None, "another group's frame leaves it");
+        stream.entry(11, 10);
+        assert_eq!(stream.sent().await, (vec![11], 9, NO_DELAY));
+        // openraft sends nothing after this request.
+        stream.entry(12, 12);
+        assert_eq!(stream.sent().await, (vec![12], 9, NO_DELAY));
+        assert_eq!(stream.sent().await, (vec![], 12, interval));
+        assert_eq!(stream.delay(), None);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_commit_that_is_nearly_due_joins_a_frame() {
+    let mut stream = Stream::open(GroupId(1)).await;
+    stream.commit(10);
+    tokio::time::advance(APPLY_INTERVAL - PACING_INTERVAL).await;
+    assert_eq!(stream.taken(), Some((vec![], 10)));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_surplus_follower_gets_many_entries_in_one_request() {
-    let mut link = Link::surplus().await;
+    let mut stream = Stream::surplus().await;
     for index in 11..=13 {
-        link.entry(index, index - 1);
-        link.commit(index);
+        stream.entry(index, index - 1);
+        stream.commit(index);
     }
-    assert_eq!(link.sent().await, (vec![11, 12, 13], 13, PACING_INTERVAL));
-    tokio::time::advance(PACING_INTERVAL).await;
-    link.entry(14, 13);
+    assert_eq!(stream.sent().await, (vec![11, 12, 13], 9, SURPLUS_INTERVAL));
+    stream.entry(14, 13);
     assert_eq!(
-        link.sent().await,
-        (vec![14], 13, NO_DELAY),
-        "after an idle period"
+        stream.sent().await,
+        (vec![14], 9, PACING_INTERVAL),
+        "the majority has not committed it"
     );
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_request_that_cannot_grow_is_not_delayed() {
-    let mut link = Link::surplus().await;
-    link.push(10, Some(DELAYED_BYTES_MAX), 9);
-    assert_eq!(link.sent().await, (vec![11], 9, NO_DELAY));
-    link.entry(12, 9);
-    link.entry(20, 9);
-    assert_eq!(link.sent().await, (vec![12], 9, NO_DELAY));
-    link.input.close_channel();
-    assert_eq!(link.sent().await, (vec![20], 9, NO_DELAY));
-    assert!(link.output.next().await.is_none());
+    let mut stream = Stream::surplus().await;
+    stream.push(10, Some(DELAYED_BYTES_MAX), 10);
+    assert_eq!(stream.sent().await, (vec![11], 10, NO_DELAY));
+    stream.entry(12, 10);
+    stream.entry(20, 10);
+    assert_eq!(stream.sent().await, (vec![12], 10, NO_DELAY));
+    stream.pacer.push(None, Instant::now());
+    assert!(!stream.pacer.is_done());
+    assert_eq!(stream.sent().await, (vec![20], 10, NO_DELAY));
+    assert!(stream.pacer.is_done());
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_delayed_request_is_sent_once_it_becomes_urgent() {
-    let mut link = Link::surplus().await;
-    link.entry(11, 10);
-    assert!(link.output.next().now_or_never().is_none());
-    link.followers.note_read(SLOW, id(10));
-    assert_eq!(link.sent().await, (vec![11], 10, NO_DELAY));
+    let mut stream = Stream::surplus().await;
+    stream.entry(11, 10);
+    stream.followers.note_read(SLOW, 10);
+    assert_eq!(stream.sent().await, (vec![11], 10, NO_DELAY));
+    stream.entry(12, 11);
+    stream.followers.note_awaited(11);
+    assert_eq!(stream.sent().await, (vec![12], 11, NO_DELAY));
 
-    link.entry(12, 10);
-    assert!(link.output.next().now_or_never().is_none());
+    stream.entry(13, 11);
+    assert_eq!(stream.delay(), Some(PACING_INTERVAL));
     // The fast follower has stopped.
-    link.answer(11..=11, &[SLOW]);
-    assert_eq!(link.sent().await, (vec![12], 10, NO_DELAY));
-}
-
-#[tokio::test(start_paused = true)]
-async fn only_followers_beyond_the_majority_are_surplus() {
-    for (voters, needed) in [(2, 1), (3, 1), (4, 2), (5, 2), (7, 3)] {
-        let link = Link::new(voters).await;
-        let others: Vec<NodeId> = (2..=voters).map(NodeId).collect();
-        // A learner does not count towards a majority, however fast it is.
-        link.answer(1..=9, &[&[NodeId(99)], &others[..]].concat());
-        let eager: Vec<NodeId> = others
-            .iter()
-            .copied()
-            .filter(|node| !link.is_surplus(*node))
-            .collect();
-        assert_eq!(eager, others[..needed], "{voters} voters");
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_surplus_follower_competes_again() {
-    let link = Link::surplus().await;
-    assert!((10..1_000).any(|index| {
-        link.answer(index..=index, &[FAST, SLOW]);
-        !link.is_surplus(SLOW)
-    }));
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_follower_without_readers_gets_entries_now_and_their_commit_late() {
-    let mut link = Link::open(3, true).await;
-    tokio::time::advance(PACING_INTERVAL).await;
-    link.entry(11, 10);
-    assert_eq!(link.sent().await, (vec![11], 9, NO_DELAY));
-    // openraft sends nothing after this request.
-    link.entry(12, 12);
-    assert_eq!(link.sent().await, (vec![12], 9, NO_DELAY));
-    let (entries, commit, delay) = link.sent().await;
-    assert_eq!(
-        (entries, commit, delay + PACING_INTERVAL),
-        (vec![], 12, APPLY_INTERVAL)
-    );
-
-    tokio::time::advance(PACING_INTERVAL).await;
-    link.push(12, Some(DELAYED_BYTES_MAX), 13);
-    assert_eq!(link.sent().await, (vec![13], 13, NO_DELAY), "a full batch");
+    answer(&stream.followers, 11..=11, &[SLOW]);
+    assert_eq!(stream.sent().await, (vec![13], 11, NO_DELAY));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_read_ends_late_commits_for_a_while() {
-    let mut link = Link::open(3, true).await;
-    link.entry(11, 11);
-    assert_eq!(link.sent().await, (vec![11], 9, NO_DELAY));
-    assert!(link.output.next().now_or_never().is_none());
-    link.followers.note_read(SLOW, id(11));
-    assert_eq!(link.sent().await, (vec![], 11, NO_DELAY));
-    link.entry(12, 11);
-    link.sent().await;
-    link.commit(12);
-    assert_eq!(link.sent().await, (vec![], 12, PACING_INTERVAL));
+    let mut stream = Stream::open(GroupId(1)).await;
+    stream.entry(11, 11);
+    assert_eq!(stream.sent().await, (vec![11], 9, NO_DELAY));
+    stream.followers.note_read(SLOW, 11);
+    assert_eq!(stream.sent().await, (vec![], 11, NO_DELAY));
+    stream.entry(12, 11);
+    stream.sent().await;
+    stream.commit(12);
+    assert_eq!(stream.sent().await, (vec![], 12, PACING_INTERVAL));
 
     tokio::time::advance(READER_SPAN).await;
-    link.entry(13, 12);
-    link.sent().await;
-    link.commit(13);
-    assert_eq!(link.sent().await, (vec![], 13, APPLY_INTERVAL));
+    stream.entry(13, 12);
+    stream.sent().await;
+    stream.commit(13);
+    assert_eq!(stream.sent().await, (vec![], 13, APPLY_INTERVAL));
+}
+
+#[test]
+fn only_followers_beyond_the_majority_are_surplus() {
+    for (voters, needed) in [(2, 1), (3, 1), (4, 2), (5, 2), (7, 3)] {
+        let group = followers(voters, &Demands::default());
+        let others: Vec<NodeId> = (2..=voters).map(NodeId).collect();
+        // A learner does not count towards a majority, however fast it is.
+        answer(&group, 1..=9, &[&[NodeId(99)], &others[..]].concat());
+        let eager = Vec::from_iter(others.iter().copied().filter(|node| !group.is_surplus(*node)));
+        assert_eq!(eager, others[..needed], "{voters} voters");
+    }
+}
+
+#[test]
+fn a_peer_is_surplus_in_all_groups_until_it_competes_again() {
+    let demands = Demands::default();
+    let (one, other) = (followers(3, &demands), followers(3, &demands));
+    answer(&one, 1..=9, &[FAST, SLOW]);
+    assert!(other.is_surplus(SLOW));
+    assert!((10..1_000).any(|index| {
+        answer(&one, index..=index, &[FAST, SLOW]);
+        !other.is_surplus(SLOW)
+    }));
 }

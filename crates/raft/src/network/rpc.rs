@@ -15,7 +15,7 @@ use openraft::raft::{
 };
 use openraft::{OptionalSend, RPCTypes, RaftNetworkV2};
 
-use super::{Peer, append_stream};
+use super::{Peer, Urgency, append_stream};
 use crate::codec::{
     SnapshotHeader, decode_append_result, decode_snapshot_result, decode_transfer_result,
     decode_vote_response, encode_append, encode_header, encode_transfer, encode_vote_request,
@@ -43,7 +43,12 @@ impl Peer {
             channel: Channel::Control,
             ..self.target.clone()
         };
-        let call = self.transport.call(to, self.group, kind, body, timeout);
+        let call = match kind == CallKind::Heartbeat {
+            true => self
+                .links
+                .call(to, (self.group, kind, body), Urgency::NextFrame, timeout),
+            false => self.transport.call(to, self.group, kind, body, timeout),
+        };
         // The transport should time out by itself. If it did not, openraft would wait indefinitely, as it has
         // no timeout here.
         let answer = match tokio::time::timeout(timeout, call).await {

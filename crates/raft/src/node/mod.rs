@@ -1,12 +1,12 @@
 //! The Raft groups of a node, sharing one log.
 
 mod compaction;
+mod frames;
 mod maintenance;
 mod pinned_snapshot;
 mod recovery;
 mod serve;
 mod start;
-mod tasks;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -18,12 +18,13 @@ use eunoe_types::{GroupId, NodeId};
 use futures::future::join_all;
 
 use crate::group::GroupFailure;
+use crate::network::Links;
 use crate::state::StateObserver;
+use crate::tasks::TaskSet;
 use crate::{Blocking, GroupHandle, PeerTransport, RaftConfig, StartError, watch};
 use compaction::LogFiles;
 pub use pinned_snapshot::PinnedSnapshot;
 use start::Starter;
-pub(crate) use tasks::TaskSet;
 
 /// The components from which a node's groups are built.
 pub struct NodeParts<L, F> {
@@ -54,6 +55,7 @@ struct Inner {
     groups: RwLock<BTreeMap<GroupId, GroupHandle>>,
     failure: watch::Sender<Option<GroupFailure>>,
     files: LogFiles,
+    links: Links,
     tasks: TaskSet,
 }
 
@@ -61,13 +63,15 @@ impl RaftNode {
     /// Creates a node without groups. Must be called within a tokio runtime.
     pub fn new<L: LogEngine, F: StateFactory>(parts: NodeParts<L, F>) -> Result<Self, StartError> {
         let (log, config) = (parts.log.clone(), parts.config.clone());
-        let starter = start::starter(parts)?;
+        let links = Links::new(Arc::clone(&parts.transport), config.append_timeout);
+        let starter = start::starter(parts, links.clone())?;
         let failure = watch::Sender::new(None);
         let inner = Inner {
             starter,
             groups: RwLock::default(),
             failure,
             files: LogFiles::of(log.clone()),
+            links,
             tasks: TaskSet::default(),
         };
         let node = Self {
@@ -101,6 +105,16 @@ impl RaftNode {
             .unwrap_or_else(PoisonError::into_inner)
             .insert(group, handle.clone());
         Ok(handle)
+    }
+
+    /// Lets all groups share one stream to each peer from now on. Call it once every node can serve that.
+    pub fn use_links(&self) {
+        self.inner.links.enable();
+    }
+
+    /// The number of frames with log entries that this node has sent to its peers.
+    pub fn frames_with_entries(&self) -> u64 {
+        self.inner.links.frames_with_entries()
     }
 
     /// The handle of `group`, if it runs here.
@@ -143,6 +157,7 @@ impl RaftNode {
         self.inner.tasks.stop().await;
         let groups = std::mem::take(&mut *self.inner.groups.write().unwrap_or_else(PoisonError::into_inner));
         join_all(groups.values().map(GroupHandle::shutdown)).await;
+        self.inner.links.stop().await;
     }
 }
 

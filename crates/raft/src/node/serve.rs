@@ -9,20 +9,21 @@ use openraft::errors::RaftError;
 use openraft::raft::AppendEntriesRequest;
 use tokio::sync::oneshot;
 
-use super::RaftNode;
+use super::{RaftNode, frames};
 use crate::codec::{
     decode_append, decode_header, decode_stored_vote, decode_transfer, decode_vote_request,
     encode_append_result, encode_log_id, encode_snapshot_result, encode_transfer_result,
     encode_vote_response,
 };
 use crate::group::{LeaderContact, RoundError, Senders};
+use crate::network::ALL_GROUPS;
 use crate::state::machine::GroupRaft;
 use crate::state::receive;
 use crate::types::{TypeConfig, Vote};
 use crate::{CallKind, GroupHandle, ReadError, ServeError};
 
 /// A stream of responses.
-type Responses = BoxStream<'static, Result<Bytes, ServeError>>;
+pub(super) type Responses = BoxStream<'static, Result<Bytes, ServeError>>;
 
 /// The authenticated sender of a message, and its recipient.
 struct MessageOrigin {
@@ -162,19 +163,31 @@ impl RaftNode {
     }
 
     /// Serves a stream of append requests from node `from`, in order. The responses end with the requests or
-    /// with an error.
+    /// with an error. One such stream is the link of that node, and carries frames.
     pub fn handle_append_stream(
         &self,
         from: NodeId,
         group: GroupId,
         requests: impl Stream<Item = Bytes> + Send + 'static,
     ) -> Result<Responses, ServeError> {
+        match group {
+            ALL_GROUPS => Ok(frames::serve(self, from, requests.boxed())),
+            _ => self.serve_appends(from, group, requests.boxed()),
+        }
+    }
+
+    pub(super) fn serve_appends(
+        &self,
+        from: NodeId,
+        group: GroupId,
+        requests: BoxStream<'static, Bytes>,
+    ) -> Result<Responses, ServeError> {
         let handle = self.serving(group)?;
         // Do not capture the group handle: a stream that a peer keeps open must not keep the group alive.
         let raft = handle.inner.raft.clone();
         let (refusal, mut refused) = oneshot::channel();
         let appends = CheckedAppends {
-            requests: requests.boxed(),
+            requests,
             origin: MessageOrigin::new(from, &handle),
             accepted: None,
             leader_contact: handle.inner.leader_contact.clone(),

@@ -9,16 +9,17 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use openraft::errors::Fatal;
 
-use super::{NodeParts, TaskSet, recovery};
+use super::{NodeParts, recovery};
 use crate::admission::Admission;
 use crate::group::{
     Barrier, GroupFailure, GroupInner, LeaderContact, Senders, campaign_at_startup,
     complete_interrupted_changes, follow_successors, watch_leadership,
 };
 use crate::log_store::{LogMeter, LogStore};
-use crate::network::{Followers, Network};
+use crate::network::{Followers, Links, Network};
 use crate::state::machine::GroupRaft;
 use crate::state::{GroupState, Slot, Snapshots, StateMachine};
+use crate::tasks::TaskSet;
 use crate::types::TypeConfig;
 use crate::usage::{UsageWaiter, usage_token};
 use crate::{Cadence, GroupHandle, Leadership, Panicked, StartError, watch};
@@ -40,11 +41,13 @@ struct Parts<L, F> {
     parts: NodeParts<L, F>,
     openraft: Arc<openraft::Config>,
     cadence: Cadence,
+    links: Links,
 }
 
 /// Creates a starter that builds groups from `parts`.
 pub(super) fn starter<L: LogEngine, F: StateFactory>(
     parts: NodeParts<L, F>,
+    links: Links,
 ) -> Result<Box<dyn Starter>, StartError> {
     let openraft = parts.config.for_openraft()?;
     let cadence = Cadence::new(parts.config.round_interval);
@@ -52,6 +55,7 @@ pub(super) fn starter<L: LogEngine, F: StateFactory>(
         parts,
         openraft,
         cadence,
+        links,
     }))
 }
 
@@ -131,7 +135,8 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
             blocking: self.parts.blocking,
             acknowledged: Arc::default(),
             pins: meter.pins(),
-            followers: Followers::new(leadership),
+            followers: Followers::new(leadership, self.links.demands()),
+            links: self.links.clone(),
             cadence: self.cadence,
         }
     }
