@@ -23,9 +23,12 @@ use crate::peer::outcome::{
     RefusedGrant, RootMaterial, RootPart,
 };
 use crate::transparency::cosign;
+use eunoe_raft::Turn;
 
 /// How long a peer may wait for an entry to be applied here.
 const AWAIT_TIMEOUT: Duration = Duration::from_secs(2);
+/// A larger forwarded command, such as the chunk of an upload, joins no round, because it would delay the others.
+const ROUND_COMMAND_BYTES_MAX: usize = 64 << 10;
 
 /// Handles calls from peers.
 pub(crate) struct Handler {
@@ -58,7 +61,11 @@ impl PeerHandler for Handler {
             tracing::error!(node = %from, "a node proposed a malformed command, which would shut down every node that applies it");
             return ProposeOutcome::NotLeader(None);
         }
-        match group.propose(command).await {
+        let mut turn = match group.id().is_control() || command.len() > ROUND_COMMAND_BYTES_MAX {
+            true => Turn::default(),
+            false => group.turn().await,
+        };
+        match group.propose_in(&mut turn, command).await {
             Ok(reply) => ProposeOutcome::Reply(reply),
             Err(ProposeError::NotLeader { leader }) => ProposeOutcome::NotLeader(leader.map(|(id, _)| id)),
             Err(ProposeError::Overloaded) => ProposeOutcome::Overloaded,
@@ -198,7 +205,7 @@ pub fn state(shared: &NodeContext, requester: NodeId) -> PeerState {
         holds_share: shared.keeps_share(),
         vault_unresponsive: shared.vault_is_unresponsive(),
         lacks_last_export: shared.has_last_export() == Some(false),
-        has_round_interval: shared.config.limits.round_interval_ms > 0,
+        prefers_one_leader: true,
         without_quorum: without_quorum.map(GroupHandle::id).collect(),
         vault: shared.vault.descriptor().class,
         trust: (shared.authorities.trust)(),

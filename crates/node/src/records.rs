@@ -322,8 +322,8 @@ pub(crate) async fn propose(groups: &Groups, tenant: Kid, action: RightsAction) 
     let time = groups.clock().date_or_own();
     let command = Command::Rights(RightsCommand { tenant, time, action }).encode();
     check_size(count, command.len())?;
-    groups.control().cadence().tick().await;
-    let reply = groups.propose_control(command.into()).await?;
+    let mut turn = groups.control().turn().await;
+    let reply = groups.propose_control_in(&mut turn, command.into()).await?;
     match control::Reply::decode(&reply).map_err(Fault::from)? {
         control::Reply::Rejected(rejection) => Err(rejection_error(rejection)),
         control::Reply::Done | control::Reply::Keys(_) | control::Reply::Erasure { .. } => Ok(()),

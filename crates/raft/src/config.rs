@@ -37,11 +37,6 @@ pub struct RaftConfig {
     pub maintenance_interval: Duration,
     /// Size in bytes of a snapshot chunk on the wire.
     pub snapshot_chunk_bytes: usize,
-    /// Replicate entries as soon as they are submitted to the log instead of with the next batch. This gives
-    /// lower latency and smaller batches.
-    pub broadcast_submitted_on_append: bool,
-    /// The interval of the node's [`Cadence`](crate::Cadence). With zero, rounds start on demand.
-    pub round_interval: Duration,
     /// Number of small rows that each data group keeps in memory for its state machine.
     pub cached_rows: usize,
     /// The nodes that may lead a group until its log lists this node as a member.
@@ -65,8 +60,6 @@ impl Default for RaftConfig {
             log_disk_bytes_max: 1 << 30,
             maintenance_interval: Duration::from_millis(500),
             snapshot_chunk_bytes: 256 << 10,
-            broadcast_submitted_on_append: false,
-            round_interval: Duration::ZERO,
             cached_rows: 0,
             configured_members: Vec::new(),
             trusted_voters: Vec::new(),
@@ -121,7 +114,8 @@ impl RaftConfig {
             max_append_entries: Some(1_024),
             // Backoff for an unreachable peer: short at first, then longer.
             backoff: "50ms 100ms 200ms ..1s".to_owned(),
-            broadcast_submitted_on_append: Some(self.broadcast_submitted_on_append),
+            // A round sends its frames as soon as its entries are in the log.
+            broadcast_submitted_on_append: Some(true),
             ..openraft::Config::default()
         };
         let config = config

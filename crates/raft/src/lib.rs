@@ -11,20 +11,19 @@
 
 mod admission;
 mod blocking;
-mod cadence;
 mod codec;
 mod config;
 mod error;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 mod group;
-mod linger;
 mod log_store;
 mod network;
 mod node;
 mod peer;
 #[cfg(test)]
 mod peers_test;
+mod rounds;
 mod runtime;
 mod state;
 #[cfg(test)]
@@ -36,17 +35,16 @@ mod usage;
 pub mod watch;
 
 pub use blocking::{Blocking, Panicked, with_low_priority};
-pub use cadence::Cadence;
 pub use codec::{applied_position, applied_voters, single_member_applied};
 pub use config::RaftConfig;
 pub use error::{MembershipError, ProposeError, ReadError, ServeError, StartError};
 pub use group::{
     CompactionError, GroupFailure, GroupHandle, GroupStatus, Leadership, Members, Removal, Replication,
 };
-pub use linger::Linger;
 pub use network::{APPLY_INTERVAL, READER_SPAN};
-pub use node::{NodeParts, PinnedSnapshot, RaftNode};
+pub use node::{Counts, NodeParts, PinnedSnapshot, RaftNode};
 pub use peer::Node;
+pub use rounds::{RoundReceiver, RoundSender, Turn};
 pub use runtime::seed_elections;
 pub use state::StateObserver;
 pub use transport::{CallKind, Channel, PeerTransport, Target, TransportError, with_idle_timeout};

@@ -26,7 +26,7 @@ mod state_engine;
 #[cfg(test)]
 mod test_support;
 
-pub use log_engine::{Completion, GroupLog, LogEngine, LogRecord};
+pub use log_engine::{Completion, Deferral, GroupLog, LogEngine, LogRecord};
 pub use mem::{MemLog, MemState, MemStates};
 #[cfg(feature = "rocks")]
 pub use rocks::{RocksOptions, RocksState, RocksStates};

@@ -16,6 +16,9 @@ pub struct LogRecord {
 /// block.
 pub type Completion = Box<dyn FnOnce(Result<(), std::io::Error>) + Send>;
 
+/// Keeps appends from starting a sync until it is dropped.
+pub type Deferral = Box<dyn Send>;
+
 /// A summary of one group's log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GroupLog {
@@ -52,6 +55,10 @@ pub trait LogEngine: Clone + Send + Sync + 'static {
 
     /// Appends consecutive records after `last` (or after `purged`, or anywhere in an empty log).
     fn append(&self, group: GroupId, records: Vec<LogRecord>, done: Completion);
+
+    /// Lets the following appends share one sync, which starts when any deferral is dropped. Every other write, and
+    /// a full queue, starts it earlier.
+    fn defer_syncs(&self) -> Deferral;
 
     /// Drops the records after `index`; `None` drops all.
     fn truncate_after(&self, group: GroupId, index: Option<u64>, done: Completion);

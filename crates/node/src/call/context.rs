@@ -164,6 +164,7 @@ impl CallContext {
     pub(crate) async fn propagate_fences(&self) -> ApiResult<()> {
         let control_index = self.keys.barrier().await?;
         let control = self.groups.control();
+        control.send_commit(control_index);
         // Recovery holders accept no messages.
         let (nodes, recovery_holders) = control.with_view(|view| {
             Ok::<_, Fault>((control::admitted(view)?, control::recovery_holders(view)?))

@@ -11,7 +11,7 @@ use super::permits::CallLimits;
 pub struct Limits {
     /// Messages per second per tenant on this node.
     pub tenant_messages_per_second: u32,
-    /// Milliseconds between the Raft rounds of all groups. With 0 they start on demand.
+    /// Accepted for earlier configurations. It has no effect.
     pub round_interval_ms: u32,
     /// Proposals per group that may await a reply.
     pub proposals_in_flight: usize,
@@ -140,8 +140,7 @@ pub(super) struct LimitsFile {
     memory_bytes: Option<u64>,
     /// Messages per second per tenant on this node: 1 to 10,000,000.
     tenant_messages_per_second: Option<u32>,
-    /// Milliseconds between the Raft rounds of all groups: 0 to 50. With 0, a round starts as soon as a call
-    /// needs it. A larger value saves CPU under load and adds latency. Use the same value on all nodes.
+    /// Has no effect, because rounds adapt to the load: 0 to 50.
     round_interval_ms: Option<u32>,
     /// Proposals per group that may await a reply: 1 to 1,048,576.
     proposals_in_flight: Option<usize>,

@@ -1,11 +1,10 @@
-//! The proposal batcher collects operations while a command is in flight and proposes them together as the
-//! next command.
+//! The proposal batcher collects operations while a command is in flight, and proposes them as one command in the
+//! node's next round.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use eunoe_core::data;
-use eunoe_raft::{GroupHandle, Linger};
+use eunoe_raft::{GroupHandle, RoundReceiver, RoundSender, Turn};
 use eunoe_types::limits;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
@@ -23,9 +22,6 @@ const QUEUE_OPERATIONS: usize = 8_192;
 const QUEUE_BYTES: usize = 16 << 20;
 /// Maximum bytes of operations in one command. No single operation is larger.
 const COMMAND_BYTES: usize = 512 << 10;
-/// Interval between commands that operations share. Every command costs a round of RPCs and syncs on all
-/// replicas, whatever its size.
-const COMMAND_INTERVAL: Duration = Duration::from_millis(4);
 
 struct Pending {
     /// An operation that precedes the other in the same command. Its reply counts only if it is a rejection.
@@ -50,14 +46,27 @@ impl Pending {
 
 /// The handle for submitting to one batcher.
 pub(super) struct ProposalBatcher {
-    queue: mpsc::Sender<Pending>,
+    queue: RoundSender<Pending>,
     bytes: Arc<Semaphore>,
 }
 
 impl ProposalBatcher {
     /// Starts the batcher's task, which ends when the batcher is dropped.
     pub(super) fn start(group: GroupHandle, peers: Peers, tasks: &TaskTracker) -> Self {
-        let (queue, waiting) = mpsc::channel(QUEUE_OPERATIONS);
+        Self::spawn(group.proposal_queue(QUEUE_OPERATIONS), group, peers, tasks)
+    }
+
+    /// Starts a batcher for large operations. It joins no round, because it would delay the others.
+    pub(super) fn start_bulk(group: GroupHandle, peers: Peers, tasks: &TaskTracker) -> Self {
+        Self::spawn(RoundSender::outside_rounds(QUEUE_OPERATIONS), group, peers, tasks)
+    }
+
+    fn spawn(
+        (queue, waiting): (RoundSender<Pending>, RoundReceiver<Pending>),
+        group: GroupHandle,
+        peers: Peers,
+        tasks: &TaskTracker,
+    ) -> Self {
         tasks.spawn(run(group, peers, waiting));
         Self {
             queue,
@@ -125,15 +134,14 @@ fn pending(
     )
 }
 
-async fn run(group: GroupHandle, peers: Peers, mut waiting: mpsc::Receiver<Pending>) {
-    let (mut ready, mut linger) = (Vec::new(), Linger::new(COMMAND_INTERVAL, group.cadence()));
-    while linger
-        .collect(&mut waiting, &mut ready, limits::COMMAND_OPERATIONS_MAX)
+async fn run(group: GroupHandle, peers: Peers, mut waiting: RoundReceiver<Pending>) {
+    let (mut ready, mut turn) = (Vec::new(), Turn::default());
+    while let Some(next) = waiting
+        .collect(turn, &mut ready, limits::COMMAND_OPERATIONS_MAX)
         .await
     {
-        while !ready.is_empty() {
-            send(&group, &peers, take_batch(&mut ready)).await;
-        }
+        turn = next;
+        send(&group, &peers, &mut turn, take_batch(&mut ready)).await;
     }
 }
 
@@ -151,7 +159,7 @@ fn take_batch(ready: &mut Vec<Pending>) -> Vec<Pending> {
     ready.drain(..count).collect()
 }
 
-async fn send(group: &GroupHandle, peers: &Peers, batch: Vec<Pending>) {
+async fn send(group: &GroupHandle, peers: &Peers, turn: &mut Turn, batch: Vec<Pending>) {
     // The first operation has waited longest.
     let Some(oldest) = batch.first().map(|pending| pending.since) else {
         return;
@@ -163,7 +171,7 @@ async fn send(group: &GroupHandle, peers: &Peers, batch: Vec<Pending>) {
     let span = batch.iter().find_map(|pending| pending.span.clone());
     metrics::values(&metrics::BATCH, count as f64, &[]);
     let (started, labels) = (Instant::now(), [Attribute::Group(group.id())]);
-    let proposed = proposal::propose(group, peers, command.into(), deadline);
+    let proposed = proposal::propose(group, peers, turn, command.into(), deadline);
     let response = trace::under(span, Stage::Propose, &labels, proposed).await;
     metrics::record_duration(&metrics::PROPOSE, started.elapsed(), &[]);
     let mut replies = response.and_then(|bytes| match data::decode_replies(&bytes) {

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use eunoe_core::{control, data};
-use eunoe_raft::{GroupHandle, watch};
+use eunoe_raft::{GroupHandle, Turn, watch};
 use eunoe_types::{ConversationId, Fault, GroupId, Kid, VirtualShard};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -101,10 +101,12 @@ impl Groups {
         tasks: &TaskTracker,
     ) -> Arc<Self> {
         let start = |group: &GroupHandle| ProposalBatcher::start(group.clone(), peers.clone(), tasks);
+        let start_bulk =
+            |group: &GroupHandle| ProposalBatcher::start_bulk(group.clone(), peers.clone(), tasks);
         Arc::new(Self {
             control,
             batchers: data.iter().map(start).collect(),
-            bulk: data.iter().map(start).collect(),
+            bulk: data.iter().map(start_bulk).collect(),
             pacer: Pacer::new(traffic),
             data,
             peers,
@@ -218,15 +220,32 @@ impl Groups {
     /// Proposes a command to a data group's leader, bypassing the batchers. It may be retried, so the command
     /// must be idempotent.
     pub async fn propose_data(&self, group: &GroupHandle, command: Bytes) -> Result<Bytes, SubmitError> {
-        proposal::propose(group, &self.peers, command, Instant::now() + COMMAND_TIMEOUT).await
+        proposal::propose(
+            group,
+            &self.peers,
+            &mut Turn::default(),
+            command,
+            Instant::now() + COMMAND_TIMEOUT,
+        )
+        .await
     }
 
     /// Proposes a command to the control group's leader. It may be retried, so the command must be
     /// idempotent.
     pub async fn propose_control(&self, command: Bytes) -> Result<Bytes, SubmitError> {
+        self.propose_control_in(&mut Turn::default(), command).await
+    }
+
+    /// Like [`Self::propose_control`], for a routine command. It shares a round, and followers apply it later.
+    pub(crate) async fn propose_control_in(
+        &self,
+        turn: &mut Turn,
+        command: Bytes,
+    ) -> Result<Bytes, SubmitError> {
         proposal::propose(
             &self.control,
             &self.peers,
+            turn,
             command,
             Instant::now() + COMMAND_TIMEOUT,
         )

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use eunoe_core::control::{self, Command};
-use eunoe_raft::{GroupHandle, ProposeError};
+use eunoe_raft::{GroupHandle, ProposeError, Turn};
 use eunoe_types::NodeId;
 use tokio::time::{Instant, sleep_until};
 
@@ -19,9 +19,11 @@ const BACKOFF_MAX: Duration = Duration::from_millis(250);
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Proposes a command until a reply arrives or `deadline` passes. The command may take effect more than once.
+/// Only a first attempt on this node belongs to the round of `turn`.
 pub(super) async fn propose(
     group: &GroupHandle,
     peers: &Peers,
+    turn: &mut Turn,
     command: Bytes,
     deadline: Instant,
 ) -> Result<Bytes, SubmitError> {
@@ -30,7 +32,7 @@ pub(super) async fn propose(
     let mut unknown = false;
     loop {
         leadership.mark_unchanged();
-        match attempt(group, peers, command.clone(), deadline).await {
+        match attempt(group, peers, turn, command.clone(), deadline).await {
             Attempt::Reply(reply) => return Ok(reply),
             Attempt::Stopped | Attempt::OtherNode if unknown => return Err(SubmitError::Unknown),
             Attempt::Stopped => return Err(SubmitError::Stopped),
@@ -38,6 +40,7 @@ pub(super) async fn propose(
             Attempt::Unknown => unknown = true,
             Attempt::NoEffect => {}
         }
+        turn.leave();
         if Instant::now() + backoff >= deadline {
             return Err(if unknown {
                 SubmitError::Unknown
@@ -59,7 +62,13 @@ enum Attempt {
     OtherNode,
 }
 
-async fn attempt(group: &GroupHandle, peers: &Peers, command: Bytes, deadline: Instant) -> Attempt {
+async fn attempt(
+    group: &GroupHandle,
+    peers: &Peers,
+    turn: &mut Turn,
+    command: Bytes,
+    deadline: Instant,
+) -> Attempt {
     let now = group.leadership();
     match now.leader {
         _ if now.is_leader => {
@@ -67,12 +76,15 @@ async fn attempt(group: &GroupHandle, peers: &Peers, command: Bytes, deadline: I
             // here.
             tokio::select! {
                 biased;
-                proposed = group.propose(command) => local(proposed),
+                proposed = group.propose_in(turn, command) => local(proposed),
                 () = sleep_until(deadline) => Attempt::Unknown,
             }
         }
         _ if would_be_rejected(group, &command) => Attempt::OtherNode,
-        Some(leader) => forward(group, peers, leader, command, deadline).await,
+        Some(leader) => {
+            turn.leave();
+            forward(group, peers, leader, command, deadline).await
+        }
         None => Attempt::NoEffect,
     }
 }

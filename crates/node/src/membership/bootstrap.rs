@@ -102,16 +102,19 @@ fn others(config: &Config) -> Vec<NodeId> {
     ids.filter(|id| *id != config.node_id).collect()
 }
 
-/// Bootstraps the uninitialised groups that are assigned to this node. Group `g` is assigned to member `g`
-/// modulo the number of members, so that leaders are balanced from the start.
+/// Bootstraps the uninitialised groups, if this node has the lowest id. It is their preferred leader.
 pub(crate) async fn bootstrap_groups(shared: &NodeContext, groups: &[GroupHandle]) -> Result<(), NodeError> {
     let config = &shared.config;
-    if config.join {
+    if config.join
+        || config
+            .members
+            .iter()
+            .any(|member| member.node_id < config.node_id)
+    {
         return Ok(());
     }
     for group in groups {
-        let bootstrapper = &config.members[group.id().0 as usize % config.members.len()];
-        if bootstrapper.node_id != config.node_id || is_initialised(group) {
+        if is_initialised(group) {
             continue;
         }
         let others = wait_for_members(config, &shared.peers).await;

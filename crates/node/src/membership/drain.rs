@@ -1,4 +1,4 @@
-//! Draining a node without an election, and balancing leaders across nodes.
+//! Draining a node without an election, and moving leaderships to the preferred node.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -115,12 +115,7 @@ fn preferred(group: &GroupHandle) -> Option<NodeId> {
         return None;
     }
     members
-        // Rounds share their packets and syncs only if one node leads all groups.
-        .by_preference(if group.cadence().is_on() {
-            GroupId::CONTROL
-        } else {
-            group.id()
-        })
+        .by_preference()
         .first()
         .copied()
         .filter(|preferred| *preferred != group.node_id())
@@ -131,14 +126,13 @@ async fn try_transfer(shared: &NodeContext, group: &GroupHandle, to: NodeId) {
     if !group.status().replication.iter().any(caught_up) {
         return;
     }
-    // A node that differs in the use of a round interval prefers another leader, and may hand the group back.
-    let has_round_interval = group.cadence().is_on();
+    // A node of an earlier release may prefer another leader, and hand the group back.
     match shared.peers.ping(to).await {
-        Ok(state) if state.unsealed && !state.draining && state.has_round_interval == has_round_interval => {}
+        Ok(state) if state.unsealed && !state.draining && state.prefers_one_leader => {}
         Ok(_) | Err(_) => return,
     }
     match group.transfer_leader(to, Duration::from_secs(5)).await {
-        Ok(()) => tracing::info!(group = %group.id(), %to, "leadership transferred to balance the load"),
+        Ok(()) => tracing::info!(group = %group.id(), %to, "leadership transferred to the preferred node"),
         Err(error) => tracing::debug!(group = %group.id(), %to, %error, "leadership was not transferred"),
     }
 }

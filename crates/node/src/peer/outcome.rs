@@ -251,8 +251,8 @@ pub struct PeerState {
     pub vault_unresponsive: bool,
     /// Whether the node's backup destination lacks the last export of the key trees.
     pub lacks_last_export: bool,
-    /// Whether the node's `limits.round_interval_ms` is above zero.
-    pub has_round_interval: bool,
+    /// Whether the node prefers the same leader for all groups. Earlier releases spread them by default.
+    pub prefers_one_leader: bool,
     /// The groups that the node leads although no majority responds to it.
     pub without_quorum: Vec<GroupId>,
     /// How reliably its vault erases.

@@ -175,6 +175,8 @@ metrics! {
         KEYS = ("eunoe_keys_in_memory", Kind::Gauge, "1", [], "Keys in locked memory, across all caches");
         BLOCK_CACHE = ("eunoe_block_cache_bytes", Kind::Gauge, "By", [], "Bytes in the block cache shared by the state of all groups; included in resident memory");
         STATE_LOOKUPS = ("eunoe_state_lookups_total", Kind::Counter, "1", [], "Rows looked up by key in RocksDB, across all groups");
+        ROUNDS = ("eunoe_raft_rounds_total", Kind::Counter, "1", [], "Rounds that this node started; the proposals and read barriers of all groups share each");
+        FRAMES = ("eunoe_raft_frames_total", Kind::Counter, "1", [], "Frames with log entries that this node sent to its peers");
         LOG_SYNCS = ("eunoe_log_syncs_total", Kind::Counter, "1", [], "Syncs of Raft log files, across all groups");
         LOG_BATCHES = ("eunoe_log_batches_total", Kind::Counter, "1", [], "Batches written to the Raft log");
         LOG_RECORDS = ("eunoe_log_records_total", Kind::Counter, "1", [], "Records written to the Raft log");

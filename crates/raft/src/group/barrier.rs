@@ -1,8 +1,7 @@
 //! The read barrier: obtains the position that a read must wait for in order to be linearizable.
 //!
 //! Each group has one round in flight. A reader that arrives during a round waits for the next one, because a
-//! round's position is valid only for reads that started before it. After a round that served several
-//! readers, the next one lingers briefly so that it serves more.
+//! round's position is valid only for reads that started before it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,17 +17,15 @@ use super::read_index::{ReadIndexCandidate, current_vote};
 use super::read_quorum::ReadQuorumCheck;
 use crate::codec::{decode_log_id, encode_stored_vote};
 use crate::network::{Links, Network, Urgency};
+use crate::rounds::{Latch, Rounds, Work};
 use crate::state::machine::GroupRaft;
 use crate::types::{LogId, Vote, position};
-use crate::{Cadence, CallKind, Channel, Linger, ReadError, Target, watch};
+use crate::{CallKind, Channel, ReadError, RoundReceiver, RoundSender, Target, Turn, watch};
 
 /// Maximum number of waiting readers per group.
 const READERS_MAX: usize = 16_384;
 /// Delay before retrying a round that found no leader. A leadership change ends it early.
 const RETRY_DELAY: Duration = Duration::from_millis(25);
-
-/// Interval between rounds that readers share. A round costs one RPC however many readers it serves.
-const ROUND_INTERVAL: Duration = Duration::from_millis(2);
 
 /// The reason why a round returned no position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,29 +47,33 @@ struct Waiter {
 
 /// The handle through which readers join a group's rounds.
 pub(crate) struct Barrier {
-    tx: mpsc::Sender<Waiter>,
+    tx: RoundSender<Waiter>,
     transferred: watch::Sender<Option<Vote>>,
 }
 
-/// Runs the rounds of a group.
-pub(crate) struct Rounds {
-    rx: mpsc::Receiver<Waiter>,
+/// Obtains a group's read positions.
+pub(crate) struct Confirmer {
+    rx: RoundReceiver<Waiter>,
     group: GroupId,
     raft: GroupRaft,
     links: Links,
     timeout: Duration,
     quorum_check: ReadQuorumCheck,
-    cadence: Cadence,
     transferred: watch::Receiver<Option<Vote>>,
 }
 
 impl Barrier {
     /// Creates a barrier and the task that serves it. A round fails after `timeout`.
-    pub(crate) fn new(raft: GroupRaft, network: &Network, timeout: Duration) -> (Self, Rounds) {
-        let (tx, rx) = mpsc::channel(READERS_MAX);
+    pub(crate) fn new(
+        raft: GroupRaft,
+        network: &Network,
+        rounds: &Rounds,
+        timeout: Duration,
+    ) -> (Self, Confirmer) {
+        let (tx, rx) = rounds.queue(Work::Barrier(network.group), READERS_MAX);
         let (group, links) = (network.group, network.links.clone());
         let transferred = watch::Sender::default();
-        let rounds = Rounds {
+        let confirmer = Confirmer {
             rx,
             group,
             raft,
@@ -84,10 +85,9 @@ impl Barrier {
             ),
             links,
             timeout,
-            cadence: network.cadence.of_barriers(),
             transferred: transferred.subscribe(),
         };
-        (Self { tx, transferred }, rounds)
+        (Self { tx, transferred }, confirmer)
     }
 
     /// Stops this node's rounds as the leader with this vote. It accepts no more proposals, and each round
@@ -114,45 +114,45 @@ impl Barrier {
     }
 }
 
-impl Rounds {
+impl Confirmer {
     /// Serves rounds until the group's handles are dropped.
     pub(crate) async fn run(mut self) {
-        let (mut waiters, mut linger) = (Vec::new(), Linger::new(ROUND_INTERVAL, self.cadence));
+        let (mut waiters, mut turn) = (Vec::new(), Turn::default());
         loop {
-            tokio::select! {
+            let next = tokio::select! {
                 biased;
-                is_open = linger.collect(&mut self.rx, &mut waiters, READERS_MAX) => if !is_open {
-                    return;
-                },
+                next = self.rx.collect(turn, &mut waiters, READERS_MAX) => next,
                 never = self.quorum_check.idle() => never,
-            }
-            self.serve(&mut waiters).await;
+            };
+            let Some(next) = next else { return };
+            turn = next;
+            self.serve(&mut waiters, turn.placing()).await;
         }
     }
 
-    /// Runs one round for all of `waiters`.
-    async fn serve(&mut self, waiters: &mut Vec<Waiter>) {
-        let metrics = self.raft.metrics().borrow_watched().clone();
-        if metrics.state.is_leader() {
-            let position = self.confirm_locally().await;
+    /// Runs one round for all of `waiters`, and drops `placing` once its calls are queued.
+    async fn serve(&mut self, waiters: &mut Vec<Waiter>, placing: Option<Latch>) {
+        if self.raft.server_metrics().borrow_watched().state.is_leader() {
+            let position = self.confirm_locally(placing).await;
             answer(waiters.drain(..), position);
             return;
         }
         let (local_only, forwardable) = waiters.drain(..).partition::<Vec<_>, _>(|w| w.local_only);
         answer(local_only, Err(RoundError::NoLeader));
         if !forwardable.is_empty() {
+            let metrics = self.raft.server_metrics().borrow_watched().clone();
             let leader = metrics.current_leader;
             let node = leader.and_then(|id| metrics.membership_config.get_node(&id).cloned());
             answer(
                 forwardable,
-                self.ask_leader(crate::types::leader(leader, node)).await,
+                self.ask_leader(crate::types::leader(leader, node), placing).await,
             );
         }
     }
 
     /// Confirms with a majority that this node is the leader now. A leader lease is never used, because a
     /// restarted voter would not know about it.
-    async fn confirm_locally(&mut self) -> Result<LogId, RoundError> {
+    async fn confirm_locally(&mut self, placing: Option<Latch>) -> Result<LogId, RoundError> {
         let round = async {
             let candidate = ReadIndexCandidate::of(&self.raft).await?;
             if *self.transferred.borrow() == Some(candidate.vote) {
@@ -160,7 +160,7 @@ impl Rounds {
             }
             tokio::select! {
                 biased;
-                () = self.quorum_check.confirm(&candidate) => Ok(candidate.committed),
+                () = self.quorum_check.confirm(&candidate, placing) => Ok(candidate.committed),
                 () = candidate.lapsed(&self.raft) => Err(RoundError::NoLeader),
             }
         };
@@ -169,7 +169,11 @@ impl Rounds {
             .unwrap_or(Err(RoundError::NoLeader))
     }
 
-    async fn ask_leader(&mut self, leader: Option<(NodeId, crate::Node)>) -> Result<LogId, RoundError> {
+    async fn ask_leader(
+        &mut self,
+        leader: Option<(NodeId, crate::Node)>,
+        placing: Option<Latch>,
+    ) -> Result<LogId, RoundError> {
         let (id, node) = leader.ok_or(RoundError::NoLeader)?;
         let to = Target {
             id,
@@ -184,6 +188,7 @@ impl Rounds {
                 Urgency::Now,
                 self.timeout,
             );
+            drop(placing);
             let answer = answer.await.map_err(|_| RoundError::NoLeader)?;
             decode_log_id(&answer).map_err(|_| RoundError::NoLeader)
         };

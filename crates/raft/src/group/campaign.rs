@@ -5,7 +5,7 @@
 //! campaign immediately. The campaign starts with a pre-vote, which a leader and the nodes in contact with it
 //! reject. A node that rejoins a healthy cluster therefore causes no disruption.
 
-use eunoe_types::{GroupId, NodeId};
+use eunoe_types::NodeId;
 use tokio::time::{Instant, sleep};
 
 use super::read_index::current_vote;
@@ -34,7 +34,7 @@ impl GroupHandle {
 /// Campaigns until an election starts or a leader makes contact, and at most until openraft would campaign by
 /// itself.
 pub(crate) async fn campaign_at_startup(
-    (group, own): (GroupId, NodeId),
+    own: NodeId,
     raft: GroupRaft,
     leader_contact: LeaderContact,
     config: RaftConfig,
@@ -52,7 +52,7 @@ pub(crate) async fn campaign_at_startup(
         return;
     };
     let Some((turn, _)) = (0..)
-        .zip(members.by_preference(group))
+        .zip(members.by_preference())
         .find(|(_, voter)| *voter == own)
     else {
         return;

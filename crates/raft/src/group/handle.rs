@@ -12,12 +12,13 @@ use super::{Barrier, GroupStatus, Leadership, Replication, Senders};
 use crate::admission::Admission;
 use crate::log_store::LogMeter;
 use crate::network::Followers;
+use crate::rounds::Rounds;
 use crate::state::machine::GroupRaft;
 use crate::state::{GroupState, Snapshots, stored_position};
 use crate::tasks::TaskSet;
 use crate::types::{Metrics, position};
 use crate::usage::UsageWaiter;
-use crate::{Cadence, ReadError, watch};
+use crate::{ReadError, watch};
 
 /// How long shutdown waits for work in progress, mainly a snapshot build.
 const SHUTDOWN_MAX: Duration = Duration::from_secs(60);
@@ -49,7 +50,7 @@ pub(crate) struct GroupInner {
     pub(crate) leader_contact: LeaderContact,
     pub(crate) senders: Arc<Senders>,
     pub(crate) followers: Followers,
-    pub(crate) cadence: Cadence,
+    pub(crate) rounds: Rounds,
     pub(crate) election_timeout_max: Duration,
 }
 
@@ -70,11 +71,6 @@ impl LeaderContact {
 }
 
 impl GroupHandle {
-    /// The ticks for which routine proposals should wait.
-    pub fn cadence(&self) -> Cadence {
-        self.inner.cadence
-    }
-
     /// The group's id.
     pub fn id(&self) -> GroupId {
         self.inner.group

@@ -10,9 +10,10 @@ use openraft::raft::ClientWriteResult;
 use tokio::sync::oneshot;
 
 use super::GroupHandle;
-use crate::ProposeError;
 use crate::admission::Responder;
+use crate::rounds::Work;
 use crate::types::{Command, TypeConfig, leader};
+use crate::{ProposeError, RoundReceiver, RoundSender, Turn};
 
 type Outcome = oneshot::Receiver<ClientWriteResult<TypeConfig>>;
 
@@ -20,8 +21,32 @@ impl GroupHandle {
     /// Proposes `command` and awaits the state machine's reply, which is sent after the command is committed
     /// on a majority and applied on this node.
     ///
+    /// It waits for no round. In the control group, all followers then get its commit immediately, because key
+    /// leases and fences wait for them.
+    ///
     /// Dropping the future does not cancel the proposal.
     pub async fn propose(&self, command: Bytes) -> Result<Bytes, ProposeError> {
+        self.propose_in(&mut Turn::default(), command).await
+    }
+
+    /// Waits for a turn in the node's next round.
+    pub async fn turn(&self) -> Turn {
+        self.inner.rounds.join(Work::Proposal(self.id())).await
+    }
+
+    /// Creates a queue whose receiver gets a turn in each round for which it has callers.
+    pub fn proposal_queue<T>(&self, capacity: usize) -> (RoundSender<T>, RoundReceiver<T>) {
+        self.inner.rounds.queue(Work::Proposal(self.id()), capacity)
+    }
+
+    /// As the leader, sends all followers the commit of the entry at `index` without delay.
+    pub fn send_commit(&self, index: u64) {
+        self.inner.followers.note_awaited(index);
+    }
+
+    /// Like [`Self::propose`], but shares the sync and the frames of a round. Followers get its commit late.
+    pub async fn propose_in(&self, turn: &mut Turn, command: Bytes) -> Result<Bytes, ProposeError> {
+        let placing = turn.placing();
         // Injected only in data groups: a key that the control group acknowledged early could not be found at
         // all.
         if sabotage::is(Sabotage::AckBeforeCommit)
@@ -31,7 +56,11 @@ impl GroupHandle {
             return Ok(reply);
         }
         let outcome = self.submit(command).await?;
-        self.await_outcome(outcome).await
+        if let Some(placing) = placing {
+            // openraft's core has logged the entry when it reaches this. If it has stopped, the outcome reports that.
+            let _stopped = self.inner.raft.external_request(move |_| drop(placing)).await;
+        }
+        self.await_outcome(outcome, turn.is_in_round()).await
     }
 
     /// Injected bug that violates the guarantee of [`Self::propose`]: the leader returns the reply that the
@@ -62,7 +91,7 @@ impl GroupHandle {
         let mut replies = Vec::with_capacity(outcomes.len());
         for outcome in outcomes {
             replies.push(match outcome {
-                Ok(outcome) => self.await_outcome(outcome).await,
+                Ok(outcome) => self.await_outcome(outcome, false).await,
                 Err(error) => Err(error),
             });
         }
@@ -91,15 +120,14 @@ impl GroupHandle {
         Ok(outcome)
     }
 
-    async fn await_outcome(&self, outcome: Outcome) -> Result<Bytes, ProposeError> {
+    async fn await_outcome(&self, outcome: Outcome, is_in_round: bool) -> Result<Bytes, ProposeError> {
         // Without an outcome, openraft's core has stopped, and may or may not have written the entry.
         let response = outcome
             .await
             .map_err(|_| ProposeError::Unknown)?
             .map_err(propose_error)?;
-        // Key leases and fences wait for every node to apply the control group's entries.
-        if self.id().is_control() {
-            self.inner.followers.note_awaited(response.log_id.index);
+        if self.id().is_control() && !is_in_round {
+            self.send_commit(response.log_id.index);
         }
         Ok(response.data.0)
     }

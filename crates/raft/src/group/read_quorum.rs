@@ -18,6 +18,7 @@ use tokio::time::{Instant, sleep_until};
 use super::read_index::ReadIndexCandidate;
 use crate::codec::{decode_append_result, encode_append};
 use crate::network::{AckTracker, Followers, Links, Urgency};
+use crate::rounds::Latch;
 use crate::{CallKind, Channel, Node, Target};
 
 /// After this long without a majority, heartbeats go to all voters with no request outstanding. The delay
@@ -70,8 +71,8 @@ impl ReadQuorumCheck {
 
     /// Waits until a majority accepts the leader of `candidate`, counting only heartbeats sent after this
     /// call. A rejection does not end the wait: one follower must not prevent the others from forming a
-    /// majority.
-    pub(super) async fn confirm(&mut self, candidate: &ReadIndexCandidate) {
+    /// majority. `placing` is dropped once the first heartbeats are queued.
+    pub(super) async fn confirm(&mut self, candidate: &ReadIndexCandidate, mut placing: Option<Latch>) {
         self.round += 1;
         // Prefer the followers that get a frame for the entries anyway.
         if self.fastest.iter().any(|id| self.followers.is_surplus(*id)) {
@@ -88,6 +89,7 @@ impl ReadQuorumCheck {
         let mut retry_at = Instant::now() + retry_delay;
         while !candidate.is_confirmed_by(&confirmed) {
             to_ask.retain(|(id, node)| !self.send_heartbeat(*id, node, candidate));
+            drop(placing.take());
             tokio::select! {
                 biased;
                 Some((id, round, follows)) = self.next_reply() => {

@@ -59,7 +59,7 @@ impl Leader {
         *self.followers.lock().unwrap() = followers;
         let started = Instant::now();
         let read_candidate = candidate(&[&[1, 2, 3]]);
-        let is_confirmed = tokio::time::timeout(ROUND, self.quorum_check.confirm(&read_candidate))
+        let is_confirmed = tokio::time::timeout(ROUND, self.quorum_check.confirm(&read_candidate, None))
             .await
             .is_ok();
         let contacted = std::mem::take(&mut *self.contacted.lock().unwrap());

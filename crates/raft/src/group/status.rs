@@ -52,14 +52,11 @@ impl Members {
         !self.joint.is_empty()
     }
 
-    /// Returns the voters, starting with the preferred leader of `group`. Group *g* prefers voter *g* modulo
-    /// the number of voters, which spreads the leaders and gives the same result on every node without
-    /// communication.
-    pub fn by_preference(&self, group: GroupId) -> Vec<NodeId> {
+    /// Returns the voters, starting with the preferred leader. Groups with the same voters prefer the same one,
+    /// because only the groups of one node can share a round.
+    pub fn by_preference(&self) -> Vec<NodeId> {
         let mut voters = self.voters.clone();
         voters.sort_unstable();
-        let first = (group.0 as usize).checked_rem(voters.len());
-        voters.rotate_left(first.unwrap_or_default());
         voters
     }
 

@@ -96,6 +96,13 @@ fn results<'a>(
     in_flight: Arc<InFlight>,
     timeout: Duration,
 ) -> Results<'a> {
+    // An end before the first response must be an error. openraft would otherwise resume with its last replication
+    // task even if that has failed since, and read entries that are purged.
+    let first = async move {
+        let (first, others) = answers.into_future().await;
+        stream::iter([first.unwrap_or(Err(TransportError::Broken))]).chain(others)
+    };
+    let answers = stream::once(first).flatten().boxed();
     let stream = stream::unfold(Some((answers, in_flight)), move |state| async move {
         let (mut answers, in_flight) = state?;
         let answer = tokio::select! {

@@ -13,10 +13,10 @@ use crate::{Blocking, Channel, Leadership, Members, Node, Target};
 const TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// Returns the result that the leader, node 1, gets for a response that waited while the leader was paused
-/// for `delay`. The response comes from node 2, a learner. Node 3 is a voter.
+/// for `delay`. The response comes from node 2, a learner, and ends the stream. Node 3 is a voter.
 async fn result_after(
     delay: Duration,
-    result: StreamAppendResult<TypeConfig>,
+    result: impl Into<Option<StreamAppendResult<TypeConfig>>>,
 ) -> Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>> {
     let (answer, answers) = mpsc::unbounded_channel();
     let leadership = Leadership {
@@ -59,7 +59,10 @@ async fn result_after(
     };
     let requests = stream::iter([request]).chain(stream::pending());
     let mut results = open(&peer, requests).await.expect("the peer is reachable");
-    answer.send(encode_append_result(&result)).unwrap();
+    if let Some(result) = result.into() {
+        answer.send(encode_append_result(&result)).unwrap();
+    }
+    drop(answer);
     tokio::time::advance(delay).await;
     results.next().await.expect("an answer or an error")
 }
@@ -93,4 +96,9 @@ async fn a_higher_vote_names_a_leader_only_if_that_is_a_voter() {
         let outcome = result_after(Duration::ZERO, higher).await;
         assert_eq!(outcome.unwrap(), Err(StreamAppendError::HigherVote(adopted)));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stream_that_ends_without_a_response_has_failed() {
+    assert!(result_after(Duration::ZERO, None).await.is_err());
 }

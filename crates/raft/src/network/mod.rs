@@ -19,7 +19,7 @@ use openraft::RaftNetworkFactory;
 
 use crate::log_store::LogPins;
 use crate::types::TypeConfig;
-use crate::{Blocking, Cadence, Channel, Node, PeerTransport, Target};
+use crate::{Blocking, Channel, Node, PeerTransport, Target};
 pub(crate) use followers::Followers;
 pub use followers::READER_SPAN;
 pub(crate) use link::{ALL_GROUPS, IN_FLIGHT_MAX, Links, Urgency};
@@ -42,7 +42,6 @@ pub(crate) struct Network {
     /// Pacing hints for the followers.
     pub(crate) followers: Followers,
     pub(crate) links: Links,
-    pub(crate) cadence: Cadence,
 }
 
 /// A client for one peer on one channel.

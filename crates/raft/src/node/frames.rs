@@ -1,4 +1,4 @@
-//! Serves a peer's link. The requests of a frame go to their groups, and their responses return in one frame.
+//! Serves a peer's link. The requests of a frame share one sync, and their responses return in one frame.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::future::{poll_fn, ready};
@@ -14,12 +14,14 @@ use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream, FuturesUnordered, StreamExt as _};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep_until, timeout};
 
 use super::serve::Responses;
 use super::{Inner, RaftNode};
 use crate::codec::{PARTS_MAX, RequestPart, ResponsePart, decode_requests, encode_responses};
 use crate::network::IN_FLIGHT_MAX;
+use crate::rounds::{GATHER_MAX, Latch, latch};
+use crate::state::machine::GroupRaft;
 use crate::{CallKind, ServeError};
 
 /// How long a response waits for the others of its frame. A group that is stuck must not hold up the rest.
@@ -29,6 +31,9 @@ const CALLS_MAX: usize = 1_024;
 
 /// A response, and the number of the frame that had its request.
 type Numbered = (u64, ResponsePart);
+
+/// An append request, and a latch to drop once its entries are in the log.
+type Queued = (Bytes, Option<Latch>);
 
 /// Returns the responses to a link's frames. They are produced in a task, which ends when they are dropped.
 pub(super) fn serve(node: &RaftNode, from: NodeId, frames: BoxStream<'static, Bytes>) -> Responses {
@@ -66,7 +71,7 @@ struct ServedLink {
 struct ServedSubstream {
     id: u64,
     /// Its requests and responses. `None` once it has ended.
-    stream: Option<(mpsc::Sender<Bytes>, Responses)>,
+    stream: Option<(mpsc::Sender<Queued>, Responses)>,
     /// The frames of its unanswered requests.
     frames: VecDeque<u64>,
 }
@@ -135,28 +140,32 @@ impl ServedLink {
                 }
                 () = &mut timer, if deadline.is_some() => self.unsent.is_complete = true,
                 frame = frames.next() => match frame {
-                    Some(frame) => self.accept(decode_requests(&frame)?)?,
+                    Some(frame) => self.accept(decode_requests(&frame)?).await?,
                     None => return Ok(()),
                 },
             }
         }
     }
 
-    fn accept(&mut self, parts: Vec<RequestPart>) -> Result<(), ServeError> {
+    async fn accept(&mut self, parts: Vec<RequestPart>) -> Result<(), ServeError> {
         let node = RaftNode {
             inner: self.node.upgrade().ok_or(ServeError::Stopped)?,
         };
         let frame = self.unsent.expect(parts.len());
+        let is_shared = parts.iter().filter(|part| part.call.is_none()).count() > 1;
+        let (_sync, (placing, placed)) = (is_shared.then(|| (node.inner.defer_syncs)()), latch());
         for part in parts {
             let id = part.id;
             let is_accepted = match part.call {
                 Some(kind) => self.call(&node, frame, kind, part),
-                None => self.append(&node, frame, part),
+                None => self.append(&node, frame, part, is_shared.then(|| Arc::clone(&placing))),
             };
             if !is_accepted {
                 self.unsent.add((frame, ResponsePart { id, body: None }));
             }
         }
+        drop((node, placing));
+        let _placed_or_stuck = timeout(GATHER_MAX, placed).await;
         Ok(())
     }
 
@@ -173,15 +182,18 @@ impl ServedLink {
         true
     }
 
-    fn append(&mut self, node: &RaftNode, frame: u64, part: RequestPart) -> bool {
+    fn append(&mut self, node: &RaftNode, frame: u64, part: RequestPart, placing: Option<Latch>) -> bool {
         if self
             .substreams
             .get(&part.group)
             .is_none_or(|substream| substream.id < part.id)
         {
-            let (requests, mut queued) = mpsc::channel(IN_FLIGHT_MAX);
-            let queued = stream::poll_fn(move |context| queued.poll_recv(context));
-            let Ok(responses) = node.serve_appends(self.from, part.group, queued.boxed()) else {
+            let (requests, queued) = mpsc::channel(IN_FLIGHT_MAX);
+            let bodies = node
+                .group(part.group)
+                .map(|group| bodies(group.inner.raft.clone(), queued));
+            let Some(Ok(responses)) = bodies.map(|bodies| node.serve_appends(self.from, part.group, bodies))
+            else {
                 return false;
             };
             let substream = ServedSubstream {
@@ -203,7 +215,7 @@ impl ServedLink {
         let is_queued = substream
             .stream
             .as_ref()
-            .is_some_and(|(requests, _)| requests.try_send(part.body).is_ok());
+            .is_some_and(|(requests, _)| requests.try_send((part.body, placing)).is_ok());
         match is_queued {
             true => substream.frames.push_back(frame),
             false => substream.end(&mut self.unsent),
@@ -226,6 +238,22 @@ impl ServedLink {
             Poll::Pending
         }
     }
+}
+
+/// Returns a substream's requests. openraft takes the next one after it has sent the last to its core, which handles
+/// messages in order. A message that follows at that point finds the entries in the log.
+fn bodies(raft: GroupRaft, queued: mpsc::Receiver<Queued>) -> BoxStream<'static, Bytes> {
+    let bodies = stream::unfold(
+        (raft, queued, None::<Latch>),
+        async |(raft, mut queued, previous)| {
+            if let Some(placing) = previous {
+                raft.external_request(move |_| drop(placing)).await.ok()?;
+            }
+            let (body, placing) = queued.recv().await?;
+            Some((body, (raft, queued, placing)))
+        },
+    );
+    bodies.boxed()
 }
 
 impl ServedSubstream {

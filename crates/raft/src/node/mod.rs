@@ -19,12 +19,14 @@ use futures::future::join_all;
 
 use crate::group::GroupFailure;
 use crate::network::Links;
+use crate::rounds::{DeferSyncs, Rounds, Scheduler};
 use crate::state::StateObserver;
 use crate::tasks::TaskSet;
 use crate::{Blocking, GroupHandle, PeerTransport, RaftConfig, StartError, watch};
 use compaction::LogFiles;
 pub use pinned_snapshot::PinnedSnapshot;
 use start::Starter;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The components from which a node's groups are built.
 pub struct NodeParts<L, F> {
@@ -50,12 +52,32 @@ pub struct RaftNode {
     inner: Arc<Inner>,
 }
 
+/// How often a node's groups have shared work.
+pub struct Counts {
+    rounds: Rounds,
+    frames: Arc<AtomicU64>,
+}
+
+impl Counts {
+    /// The rounds that the node has started.
+    pub fn rounds(&self) -> u64 {
+        self.rounds.started()
+    }
+
+    /// The frames with log entries that it has sent to its peers.
+    pub fn frames_with_entries(&self) -> u64 {
+        self.frames.load(Ordering::Relaxed)
+    }
+}
+
 struct Inner {
     starter: Box<dyn Starter>,
     groups: RwLock<BTreeMap<GroupId, GroupHandle>>,
     failure: watch::Sender<Option<GroupFailure>>,
     files: LogFiles,
     links: Links,
+    rounds: Rounds,
+    defer_syncs: DeferSyncs,
     tasks: TaskSet,
 }
 
@@ -64,7 +86,14 @@ impl RaftNode {
     pub fn new<L: LogEngine, F: StateFactory>(parts: NodeParts<L, F>) -> Result<Self, StartError> {
         let (log, config) = (parts.log.clone(), parts.config.clone());
         let links = Links::new(Arc::clone(&parts.transport), config.append_timeout);
-        let starter = start::starter(parts, links.clone())?;
+        let (rounds, deferred) = (Rounds::default(), log.clone());
+        let defer_syncs: DeferSyncs = Arc::new(move || deferred.defer_syncs());
+        let starter = start::starter(parts, links.clone(), rounds.clone())?;
+        let scheduler = Scheduler {
+            rounds: rounds.clone(),
+            links: links.clone(),
+            defer_syncs: Arc::clone(&defer_syncs),
+        };
         let failure = watch::Sender::new(None);
         let inner = Inner {
             starter,
@@ -72,11 +101,14 @@ impl RaftNode {
             failure,
             files: LogFiles::of(log.clone()),
             links,
+            rounds,
+            defer_syncs,
             tasks: TaskSet::default(),
         };
         let node = Self {
             inner: Arc::new(inner),
         };
+        node.inner.tasks.spawn(scheduler.run());
         // The task holds a weak reference, so it exits if the node is dropped without a shutdown.
         node.inner
             .tasks
@@ -112,9 +144,12 @@ impl RaftNode {
         self.inner.links.enable();
     }
 
-    /// The number of frames with log entries that this node has sent to its peers.
-    pub fn frames_with_entries(&self) -> u64 {
-        self.inner.links.frames_with_entries()
+    /// Returns the node's counters, which do not keep its groups or its log alive.
+    pub fn counts(&self) -> Counts {
+        Counts {
+            rounds: self.inner.rounds.clone(),
+            frames: self.inner.links.frames_with_entries(),
+        }
     }
 
     /// The handle of `group`, if it runs here.

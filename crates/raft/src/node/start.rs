@@ -17,12 +17,13 @@ use crate::group::{
 };
 use crate::log_store::{LogMeter, LogStore};
 use crate::network::{Followers, Links, Network};
+use crate::rounds::Rounds;
 use crate::state::machine::GroupRaft;
 use crate::state::{GroupState, Slot, Snapshots, StateMachine};
 use crate::tasks::TaskSet;
 use crate::types::TypeConfig;
 use crate::usage::{UsageWaiter, usage_token};
-use crate::{Cadence, GroupHandle, Leadership, Panicked, StartError, watch};
+use crate::{GroupHandle, Leadership, Panicked, StartError, watch};
 
 type Failures = watch::Sender<Option<GroupFailure>>;
 
@@ -40,7 +41,7 @@ pub(super) trait Starter: Send + Sync + 'static {
 struct Parts<L, F> {
     parts: NodeParts<L, F>,
     openraft: Arc<openraft::Config>,
-    cadence: Cadence,
+    rounds: Rounds,
     links: Links,
 }
 
@@ -48,13 +49,13 @@ struct Parts<L, F> {
 pub(super) fn starter<L: LogEngine, F: StateFactory>(
     parts: NodeParts<L, F>,
     links: Links,
+    rounds: Rounds,
 ) -> Result<Box<dyn Starter>, StartError> {
     let openraft = parts.config.for_openraft()?;
-    let cadence = Cadence::new(parts.config.round_interval);
     Ok(Box::new(Parts {
         parts,
         openraft,
-        cadence,
+        rounds,
         links,
     }))
 }
@@ -137,7 +138,6 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
             pins: meter.pins(),
             followers: Followers::new(leadership, self.links.demands()),
             links: self.links.clone(),
-            cadence: self.cadence,
         }
     }
 
@@ -165,12 +165,13 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
     ) -> GroupHandle {
         let config = &self.parts.config;
         // A round that outlasts the election timeout has lost its leader.
-        let (barrier, rounds) = Barrier::new(raft.clone(), &network, config.election_timeout_min);
+        let (barrier, confirmer) =
+            Barrier::new(raft.clone(), &network, &self.rounds, config.election_timeout_min);
         let (leadership, leader_contact) = (leadership_tx.subscribe(), LeaderContact::default());
         let tasks = TaskSet::default();
-        tasks.spawn(rounds.run());
+        tasks.spawn(confirmer.run());
         tasks.spawn(campaign_at_startup(
-            (group, self.parts.id),
+            self.parts.id,
             raft.clone(),
             leader_contact.clone(),
             config.clone(),
@@ -212,7 +213,7 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
             usage_waiter,
             leader_contact,
             followers: network.followers,
-            cadence: self.cadence.of_proposals(group),
+            rounds: self.rounds.clone(),
             election_timeout_max: config.election_timeout_max,
         };
         GroupHandle {

@@ -448,7 +448,7 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
             lease_left_ms: state.lease_left_ms,
             share_kept: state.holds_share,
             lacks_last_export: state.lacks_last_export,
-            has_round_interval: state.has_round_interval,
+            has_round_interval: state.prefers_one_leader,
             without_quorum: state.without_quorum.iter().map(|group| group.0).collect(),
             vault_class: state.vault.as_str().to_owned(),
             issuer_sha256: trust.map_or_else(Bytes::new, |trust| Bytes::copy_from_slice(&trust.issuer)),

@@ -14,7 +14,7 @@ use eunoe_node::residency::policy::seconds_left;
 use eunoe_node::rights::cases::deadline::overdue_cases;
 use eunoe_node::telemetry::attribute::Attribute;
 use eunoe_node::telemetry::metrics::{self, Definition, Observed, observe};
-use eunoe_raft::GroupStatus;
+use eunoe_raft::{GroupStatus, RaftNode};
 use eunoe_store::{LogStats, RocksStates, SegmentLog};
 use eunoe_types::{Fault, GroupId, NodeId};
 use tokio::time::Instant;
@@ -140,6 +140,17 @@ fn observe_residency(shared: &Arc<NodeContext>) {
 fn observe_seal(shared: &Arc<NodeContext>) {
     of_node(shared, &metrics::UNSEALED, |shared, observed| {
         observed.set(f64::from(u8::from(shared.keyring.unsealed().is_ok())), &[]);
+    });
+}
+
+/// Registers the counters of rounds and frames.
+pub(super) fn observe_rounds(raft: &RaftNode) {
+    let (rounds, frames) = (raft.counts(), raft.counts());
+    observe(&metrics::ROUNDS, move |observed| {
+        observed.set(rounds.rounds() as f64, &[])
+    });
+    observe(&metrics::FRAMES, move |observed| {
+        observed.set(frames.frames_with_entries() as f64, &[])
     });
 }
 

@@ -74,6 +74,7 @@ pub async fn run(config: Config) -> Result<(), NodeError> {
     let core = Node::new(parts(config, disk, &network))?;
     let telemetry = Telemetry::start(&core.shared.config, &network.material, &network.directory)?;
     gauges::observe_all(&core.shared, &log, states);
+    gauges::observe_rounds(core.raft());
     let _watchdog = watch_disk(log.clone())?;
     let ended = serve(&core, &network, &log).await;
     telemetry.shutdown().await;
@@ -93,7 +94,6 @@ fn parts(config: Config, disk: Disk, network: &NetworkStack) -> NodeComponents<S
         proposals_in_flight_max: limits.proposals_in_flight,
         snapshot_log_bytes: limits.snapshot_log_bytes,
         log_tail_bytes: (limits.snapshot_log_bytes / 4).max(1 << 20),
-        round_interval: Duration::from_millis(limits.round_interval_ms.into()),
         // A head and an erasure marker for each conversation.
         cached_rows: 2 * limits.cached_conversations / config.data_groups as usize,
         ..RaftConfig::default()

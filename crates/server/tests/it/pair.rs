@@ -284,7 +284,7 @@ pub(crate) fn state() -> PeerState {
         holds_share: Some(false),
         vault_unresponsive: true,
         lacks_last_export: true,
-        has_round_interval: true,
+        prefers_one_leader: true,
         without_quorum: vec![GroupId(3)],
         vault: VaultClass::Hsm,
         trust: Some(Trust {

@@ -93,8 +93,6 @@ struct World {
     attachment_rng: Option<SmallRng>,
     /// The state of day jumps, if enabled.
     days: Option<faults::day_jumps::DayJumps>,
-    /// The nodes' `limits.round_interval_ms`.
-    round_interval_ms: u32,
     /// The state of the rights workload, if enabled.
     rights: Option<workload::rights::Rights>,
     /// The state of the desk workload, if enabled.
@@ -122,10 +120,8 @@ impl World {
         let bootstrap_nodes: Vec<NodeId> = (1..=BOOTSTRAP_NODES).map(NodeId).collect();
         for id in &bootstrap_nodes {
             let disk = self.disk_of(*id);
-            self.nodes.push(Node::new(
-                settings::node(*id, &bootstrap_nodes, self.round_interval_ms),
-                disk,
-            ));
+            self.nodes
+                .push(Node::new(settings::node(*id, &bootstrap_nodes), disk));
         }
         let clients = Process {
             replies: Arc::default(),
@@ -144,10 +140,8 @@ impl World {
         let bootstrap_nodes: Vec<NodeId> = (1..=BOOTSTRAP_NODES).map(NodeId).collect();
         let id = NodeId(self.nodes.len() as u64 + 1);
         let disk = self.disk_of(id);
-        self.nodes.push(Node::new(
-            settings::node(id, &bootstrap_nodes, self.round_interval_ms),
-            disk,
-        ));
+        self.nodes
+            .push(Node::new(settings::node(id, &bootstrap_nodes), disk));
         self.start(self.nodes.len() - 1);
         id
     }

@@ -116,7 +116,7 @@ impl Node {
                 trust: Box::new(|| None),
             },
             config,
-            raft: settings::raft(&self.config.limits),
+            raft: settings::raft(),
             log: self.disk.log.clone(),
             states: Arc::clone(&self.disk.states),
             machines: (Arc::clone(&machines.control), Arc::clone(&machines.data)),

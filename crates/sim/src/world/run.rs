@@ -129,7 +129,6 @@ impl World {
         let [attachment_rng, days, rights] =
             [has(), has(), has()].map(|(has, random)| (has && options.wide).then_some(random));
         let has_desk = options.wide && optional_rng.random_ratio(1, 4);
-        let has_cadence = options.wide && optional_rng.random_ratio(1, 4);
         let machines = Machines {
             control: Arc::new(ControlMachine),
             data: match options.bug {
@@ -150,7 +149,6 @@ impl World {
             clocks,
             nodes: Vec::new(),
             machines,
-            round_interval_ms: if has_cadence { 8 } else { 0 },
             clients: settings::runtime(),
             plan: Plan::default(),
             coverage,

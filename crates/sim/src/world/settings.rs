@@ -33,9 +33,8 @@ pub(super) fn runtime() -> Runtime {
 }
 
 /// Short timeouts and small logs, so that a short run exercises a lot.
-pub(super) fn raft(limits: &Limits) -> RaftConfig {
+pub(super) fn raft() -> RaftConfig {
     RaftConfig {
-        round_interval: Duration::from_millis(limits.round_interval_ms.into()),
         snapshot_log_bytes: 48 << 10,
         log_tail_bytes: 8 << 10,
         snapshot_timeout: Duration::from_secs(5),
@@ -46,7 +45,7 @@ pub(super) fn raft(limits: &Limits) -> RaftConfig {
 }
 
 /// The configuration of a node in a cluster bootstrapped by `bootstrap_nodes`. Any other node joins it.
-pub(super) fn node(id: NodeId, bootstrap_nodes: &[NodeId], round_interval_ms: u32) -> Config {
+pub(super) fn node(id: NodeId, bootstrap_nodes: &[NodeId]) -> Config {
     let unused = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
     let mut members: Vec<Member> = bootstrap_nodes.iter().map(|id| member(*id)).collect();
     let join = !bootstrap_nodes.contains(&id);
@@ -81,10 +80,7 @@ pub(super) fn node(id: NodeId, bootstrap_nodes: &[NodeId], round_interval_ms: u3
         log: LogConfig {
             level: LevelFilter::OFF,
         },
-        limits: Limits {
-            round_interval_ms,
-            ..Limits::default()
-        },
+        limits: Limits { ..Limits::default() },
         erasure: Erasure {
             epoch_period_s: EPOCH_PERIOD_S,
             lease_s: LEASE_S,

@@ -6,7 +6,7 @@ use std::thread;
 
 use eunoe_sim::world::coverage::{Coverage, Event};
 use eunoe_sim::world::faults::interrupted_changes::{Interruption, interrupted_change};
-use eunoe_sim::world::faults::scenarios::{half_removed, mixed_round_intervals};
+use eunoe_sim::world::faults::scenarios::half_removed;
 use eunoe_sim::world::{InjectedBug, Options, run};
 
 /// Regression seeds, each with the bug that it found. What a seed does depends on the current code, so
@@ -194,11 +194,6 @@ fn the_removal_of_a_node_that_is_down_waits_for_its_attestation() {
 #[test]
 fn a_node_that_returns_during_its_removal_as_lost_is_added_and_promoted_again() {
     assert_eq!(interrupted_change(1, Interruption::LostAndBack), Ok(()));
-}
-
-#[test]
-fn leaders_stay_while_only_some_nodes_have_a_round_interval() {
-    assert_eq!(mixed_round_intervals(1), Ok(()));
 }
 
 fn assert_detected(what: &str, options: Options) {

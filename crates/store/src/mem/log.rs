@@ -8,7 +8,7 @@ use bytes::Bytes;
 use eunoe_types::{Fault, GroupId};
 
 use crate::span::Span;
-use crate::{Completion, GroupLog, LogEngine, LogRecord};
+use crate::{Completion, Deferral, GroupLog, LogEngine, LogRecord};
 
 #[derive(Clone, Debug, Default)]
 struct Group {
@@ -300,6 +300,11 @@ impl LogEngine for MemLog {
 
     fn append(&self, group: GroupId, records: Vec<LogRecord>, done: Completion) {
         self.call(group, Change::Append(records), Some(done));
+    }
+
+    /// Its syncs cost nothing, so none is deferred.
+    fn defer_syncs(&self) -> Deferral {
+        Box::new(())
     }
 
     fn truncate_after(&self, group: GroupId, index: Option<u64>, done: Completion) {

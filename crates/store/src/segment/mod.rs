@@ -37,7 +37,7 @@ use bytes::Bytes;
 use eunoe_types::{Fault, GroupId};
 
 use crate::disk::{self, DirLock};
-use crate::{Completion, GroupLog, LogEngine, LogRecord};
+use crate::{Completion, Deferral, GroupLog, LogEngine, LogRecord};
 use housekeeper::{Housekeeper, Job};
 use pending_log::PendingLog;
 use shared::{Bounds, Change, Group, OpenSegment, SharedLog, State};
@@ -302,6 +302,10 @@ impl LogEngine for SegmentLog {
                 Err(reason) => Change::Refused(reason),
             }
         });
+    }
+
+    fn defer_syncs(&self) -> Deferral {
+        self.handle.shared.defer()
     }
 
     fn truncate_after(&self, group: GroupId, index: Option<u64>, done: Completion) {

@@ -13,7 +13,7 @@ use super::durable_log::DurableLog;
 use super::frame::{BATCH_HEAD_BYTES, FRAME_HEAD_BYTES};
 use super::pending_log::PendingLog;
 use super::stats::LogStats;
-use crate::{Completion, LogRecord};
+use crate::{Completion, Deferral, LogRecord};
 
 /// The effect of a call.
 pub(crate) enum Change {
@@ -111,6 +111,10 @@ pub(crate) struct State {
     pub(crate) committed: BTreeMap<GroupId, (u64, Bytes)>,
     pub(crate) stats: LogStats,
     pub(crate) oldest_since: Option<Instant>,
+    /// The number of deferrals that exist.
+    pub(crate) deferrals: usize,
+    /// Whether the writer may take the queue.
+    pub(crate) is_due: bool,
     pub(crate) closing: bool,
     /// The error that stopped the log.
     pub(crate) failed: Option<Arc<io::Error>>,
@@ -121,6 +125,17 @@ pub(crate) struct SharedLog {
     work: Condvar,
     not_full: Condvar,
     pub(crate) bounds: Bounds,
+}
+
+struct Deferred(Arc<SharedLog>);
+
+impl Drop for Deferred {
+    fn drop(&mut self) {
+        let mut state = self.0.lock();
+        state.deferrals -= 1;
+        // Even if others remain. Overlapping deferrals could otherwise delay a write indefinitely.
+        self.0.start_batch(state);
+    }
 }
 
 impl SharedLog {
@@ -166,16 +181,31 @@ impl SharedLog {
         };
         state.queue_bytes += call.bytes();
         state.oldest_since.get_or_insert(call.since);
+        let may_wait = state.deferrals > 0 && matches!(call.change, Change::Append(_));
         state.queue.push_back(call);
-        drop(state);
-        self.work.notify_one();
+        if !may_wait || self.is_full(&state) {
+            self.start_batch(state);
+        }
+    }
+
+    pub(crate) fn defer(self: &Arc<Self>) -> Deferral {
+        self.lock().deferrals += 1;
+        Box::new(Deferred(Arc::clone(self)))
+    }
+
+    fn start_batch(&self, mut state: MutexGuard<'_, State>) {
+        if !state.is_due && !state.queue.is_empty() {
+            state.is_due = true;
+            drop(state);
+            self.work.notify_one();
+        }
     }
 
     /// Waits for the next batch, which contains as many queued calls as fit. Returns `None` when the log is
     /// closing and nothing is queued.
     pub(crate) fn next_batch(&self) -> Option<Batch> {
         let mut state = self.lock();
-        while state.queue.is_empty() && !state.closing {
+        while !state.is_due && !state.closing {
             state = self.work.wait(state).unwrap_or_else(PoisonError::into_inner);
         }
         let was_full = self.is_full(&state);
@@ -192,6 +222,7 @@ impl SharedLog {
             state.queue_bytes -= bytes;
             state.taken_call += 1;
         }
+        state.is_due = !state.queue.is_empty();
         batch.last_call = state.taken_call;
         state.take_committed(&mut batch);
         drop(state);

@@ -3,9 +3,10 @@
 
 use eunoe_client::types::ParticipantKind;
 use eunoe_client::{Feed, StreamOptions, TailEvent, TailStart, input};
-use eunoe_tests::cluster::Cluster;
+use eunoe_tests::cluster::{Cluster, Setup};
 use eunoe_tests::exposition;
-use eunoe_tests::wait::WAIT_TIMEOUT;
+use eunoe_tests::wait::{WAIT_TIMEOUT, until_true};
+use futures::future::join_all;
 
 use crate::erasure::{PURPOSE, TENANT, create_chat, visitor};
 use crate::rights::scenario::start_cluster;
@@ -47,6 +48,92 @@ async fn streamed_appends_share_syncs_on_every_node() {
             "node {node} made {syncs} syncs for {MESSAGES} messages"
         );
     }
+}
+
+const ROUNDS: &str = "eunoe_raft_rounds_total";
+const FRAMES: &str = "eunoe_raft_frames_total";
+const RECORDS: &str = "eunoe_log_records_total";
+
+/// Returns the rounds, frames and log records of the leader, and the most syncs of any node, for a load on all groups.
+async fn count_rounds(data_groups: usize) -> [f64; 4] {
+    let cluster = Cluster::start_with(Setup {
+        data_groups: Some(data_groups),
+        ..Setup::default()
+    })
+    .await;
+    let client = cluster.client_of(1, TENANT).await;
+    let names = Vec::from_iter((0..64).map(|number| format!("person-{number}")));
+    let ids = join_all(names.iter().map(|name| create_chat(&client, name))).await;
+    until_true("node 1 leads all groups over its links", async || {
+        let message = input::text_message(&ids[0], visitor(&names[0]), PURPOSE, "hello");
+        client.append(message).await.unwrap();
+        let groups = cluster.status_of(1).await.groups;
+        groups.iter().all(|group| group.leader == Some(1)) && count(&cluster, 1, FRAMES).await > 0.0
+    })
+    .await;
+    let counts = async || {
+        let named = [
+            (1, ROUNDS),
+            (1, FRAMES),
+            (1, RECORDS),
+            (1, SYNCS),
+            (2, SYNCS),
+            (3, SYNCS),
+        ];
+        join_all(named.map(|(node, name)| count(&cluster, node, name))).await
+    };
+    let before = counts().await;
+    for _ in 0..100 {
+        let messages = ids
+            .iter()
+            .zip(&names)
+            .map(|(id, name)| input::text_message(id, visitor(name), PURPOSE, "hello"));
+        assert!(
+            client
+                .append_many(messages.collect())
+                .await
+                .iter()
+                .all(Result::is_ok)
+        );
+    }
+    let counted = Vec::from_iter(
+        counts()
+            .await
+            .into_iter()
+            .zip(before)
+            .map(|(after, before)| after - before),
+    );
+    [
+        counted[0],
+        counted[1],
+        counted[2],
+        counted[3..].iter().copied().fold(0.0, f64::max),
+    ]
+}
+
+/// The nodes' timers propose outside rounds, and a group that gets no CPU for 10 ms misses its sync. A quarter is
+/// allowed for both.
+async fn assert_rounds_are_shared(data_groups: usize) {
+    let [rounds, frames, records, syncs] = Box::pin(count_rounds(data_groups)).await;
+    let counted = format!("{rounds} rounds, {frames} frames, {records} entries, {syncs} syncs");
+    assert!((100.0..=1.25 * rounds).contains(&syncs), "{counted}");
+    assert!((100.0..=1.25 * 2.0 * rounds).contains(&frames), "{counted}");
+    assert!(records >= rounds * data_groups as f64 / 3.0, "{counted}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_round_of_one_group_has_one_sync_and_one_frame_for_each_peer() {
+    assert_rounds_are_shared(1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_round_of_four_groups_has_one_sync_and_one_frame_for_each_peer() {
+    assert_rounds_are_shared(4).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_round_of_sixteen_groups_has_one_sync_and_one_frame_for_each_peer() {
+    assert_rounds_are_shared(16).await;
 }
 
 /// Subscriptions of each of two feeds.

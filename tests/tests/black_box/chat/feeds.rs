@@ -268,7 +268,7 @@ async fn a_feed_counts_as_one_tail() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn with_a_round_interval_one_node_leads_and_feeds_work() {
+async fn a_round_interval_is_accepted_and_feeds_work() {
     let setup = Setup {
         limits: "round_interval_ms = 12",
         ..Setup::default()

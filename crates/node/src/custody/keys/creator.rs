@@ -1,11 +1,10 @@
 //! Batches key creations into control group commands.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use eunoe_core::control::{self, Command, KeyOutcome, Rejection, Reply};
 use eunoe_custody::PreparedKey;
-use eunoe_raft::Linger;
+use eunoe_raft::{RoundReceiver, RoundSender, Turn};
 use eunoe_types::Kid;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::task::TaskTracker;
@@ -19,8 +18,6 @@ use crate::groups::{Groups, SubmitError};
 const QUEUE: usize = 4_096;
 /// Maximum keys per command, about 300 KiB.
 const COMMAND_KEYS: usize = 512;
-/// Interval between commands that keys share.
-const COMMAND_INTERVAL: Duration = Duration::from_millis(4);
 
 struct Pending {
     /// They are in one command, in this order.
@@ -30,13 +27,13 @@ struct Pending {
 
 /// Handle to the task that creates keys.
 pub(super) struct Creator {
-    queue: mpsc::Sender<Pending>,
+    queue: RoundSender<Pending>,
 }
 
 impl Creator {
     /// Starts the task. It ends when the creator is dropped.
     pub(super) fn start(groups: Arc<Groups>, tasks: &TaskTracker) -> Self {
-        let (queue, waiting) = mpsc::channel(QUEUE);
+        let (queue, waiting) = groups.control().proposal_queue(QUEUE);
         tasks.spawn(run(groups, waiting, tasks.clone()));
         Self { queue }
     }
@@ -68,27 +65,31 @@ impl Creator {
     }
 }
 
-async fn run(groups: Arc<Groups>, mut waiting: mpsc::Receiver<Pending>, tasks: TaskTracker) {
-    let mut ready: Vec<Pending> = Vec::new();
-    let mut linger = Linger::new(COMMAND_INTERVAL, groups.control().cadence());
-    while linger.collect(&mut waiting, &mut ready, COMMAND_KEYS).await {
-        while !ready.is_empty() {
-            let mut count = 0;
-            let fits = ready.iter().take_while(|pending| {
-                count += pending.keys.len();
-                count <= COMMAND_KEYS
-            });
-            let fits = fits.count().max(1);
-            let batch = Vec::from_iter(ready.drain(..fits));
-            let outcomes = propose(&groups, &batch).await;
-            // A follower applies the command shortly after the leader replies. The next command need not wait for
-            // that.
-            tasks.spawn(send_outcomes(Arc::clone(&groups), batch, outcomes));
+async fn run(groups: Arc<Groups>, mut waiting: RoundReceiver<Pending>, tasks: TaskTracker) {
+    let (mut ready, mut turn) = (Vec::<Pending>::new(), Turn::default());
+    while let Some(next) = waiting.collect(turn, &mut ready, COMMAND_KEYS).await {
+        turn = next;
+        if ready.is_empty() {
+            continue;
         }
+        let mut count = 0;
+        let fits = ready.iter().take_while(|pending| {
+            count += pending.keys.len();
+            count <= COMMAND_KEYS
+        });
+        let fits = fits.count().max(1);
+        let batch = Vec::from_iter(ready.drain(..fits));
+        let outcomes = propose(&groups, &mut turn, &batch).await;
+        // A follower applies the command shortly after the leader replies. The next command need not wait for that.
+        tasks.spawn(send_outcomes(Arc::clone(&groups), batch, outcomes));
     }
 }
 
-async fn propose(groups: &Groups, batch: &[Pending]) -> Result<Vec<KeyOutcome>, SubmitError> {
+async fn propose(
+    groups: &Groups,
+    turn: &mut Turn,
+    batch: &[Pending],
+) -> Result<Vec<KeyOutcome>, SubmitError> {
     let keys = Vec::from_iter(
         batch
             .iter()
@@ -97,7 +98,7 @@ async fn propose(groups: &Groups, batch: &[Pending]) -> Result<Vec<KeyOutcome>, 
     );
     let (count, time) = (keys.len(), env::now());
     let command = Command::CreateKeys { time, keys }.encode();
-    outcomes(&groups.propose_control(command.into()).await?, count)
+    outcomes(&groups.propose_control_in(turn, command.into()).await?, count)
 }
 
 /// Sends the callers the outcomes of one command. If it created any keys, first waits until this node has

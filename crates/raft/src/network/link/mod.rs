@@ -47,7 +47,19 @@ struct Common {
     transport: Arc<dyn PeerTransport>,
     /// How long a link may leave a frame unanswered, and the time between attempts to open it.
     timeout: Duration,
-    frames_with_entries: AtomicU64,
+    /// Whether a round is gathering its requests.
+    is_held: AtomicBool,
+    frames_with_entries: Arc<AtomicU64>,
+}
+
+/// Holds back the frames of all links until it is dropped.
+pub(crate) struct Hold<'a>(&'a Registry);
+
+impl Drop for Hold<'_> {
+    fn drop(&mut self) {
+        self.0.common.is_held.store(false, Ordering::SeqCst);
+        self.0.demands.notify_all();
+    }
 }
 
 /// The link to one peer, open or not.
@@ -93,11 +105,12 @@ pub(crate) enum Urgency {
 
 impl Links {
     pub(crate) fn new(transport: Arc<dyn PeerTransport>, timeout: Duration) -> Self {
-        let frames_with_entries = AtomicU64::new(0);
+        let frames_with_entries = Arc::default();
         Self(Arc::new(Registry {
             common: Arc::new(Common {
                 transport,
                 timeout,
+                is_held: AtomicBool::new(false),
                 frames_with_entries,
             }),
             demands: Demands::default(),
@@ -112,13 +125,19 @@ impl Links {
         self.0.is_enabled.store(true, Ordering::Relaxed);
     }
 
+    /// Only the node's rounds may call this, because holds must not overlap.
+    pub(crate) fn hold(&self) -> Hold<'_> {
+        self.0.common.is_held.store(true, Ordering::SeqCst);
+        Hold(&self.0)
+    }
+
     pub(crate) fn demands(&self) -> Demands {
         self.0.demands.clone()
     }
 
     /// The number of frames with log entries that were sent.
-    pub(crate) fn frames_with_entries(&self) -> u64 {
-        self.0.common.frames_with_entries.load(Ordering::Relaxed)
+    pub(crate) fn frames_with_entries(&self) -> Arc<AtomicU64> {
+        Arc::clone(&self.0.common.frames_with_entries)
     }
 
     /// Makes a call, in a frame if that is no slower. It is queued before this returns. The caller must apply

@@ -103,7 +103,8 @@ impl<'a> Sender<'a> {
             if dead_at.is_some_and(|at| at <= now) {
                 return Err(TransportError::Timeout);
             }
-            let due_at = self.due_at(now);
+            let is_held = self.is_held();
+            let due_at = if is_held { None } else { self.due_at(now) };
             let wake_at = due_at.filter(|at| *at > now).into_iter().chain(dead_at).min();
             // A timer that fires too early costs less than moving it for every frame.
             if let Some(at) = wake_at.filter(|at| *at < timer.deadline() || timer.deadline() <= now) {
@@ -114,13 +115,19 @@ impl<'a> Sender<'a> {
                 frame = responses.next() => self.receive(&frame.unwrap_or(Err(TransportError::Broken))?)?,
                 Some(job) = jobs.recv() => self.add(job),
                 () = link.demand.changed.notified() => {}
-                () = poll_fn(|context| self.pull(context)) => {}
+                () = poll_fn(|context| self.pull(context)), if !is_held => {}
                 permit = frames.reserve(), if due_at.is_some_and(|at| at <= now) => {
-                    self.send(permit.map_err(|_| TransportError::Broken)?);
+                    if !self.is_held() {
+                        self.send(permit.map_err(|_| TransportError::Broken)?);
+                    }
                 }
                 () = &mut timer, if wake_at.is_some() => {}
             }
         }
+    }
+
+    fn is_held(&self) -> bool {
+        self.common.is_held.load(Ordering::SeqCst)
     }
 
     fn add(&mut self, job: Job) {

@@ -262,7 +262,9 @@ impl<S: States> Cluster<S> {
             match (leaders.len(), leaders.first()) {
                 (1, Some(Some(leader))) if ids.contains(&leader.0) => {
                     found = leader.0;
+                    // It accepts no proposal until a majority has responded to it.
                     self.group(found).leadership().is_leader
+                        && self.group(found).time_since_quorum().is_some()
                 }
                 _ => false,
             }

@@ -8,7 +8,6 @@ use rand::RngExt as _;
 
 use super::nemesis::MS;
 use crate::history::{Erase, Request, Target};
-use crate::world::disk::Crash;
 use crate::world::net::{Blocked, Micros};
 use crate::world::run::{BOOTSTRAP_MAX, Options, on_own_thread};
 use crate::world::workload::clients::Workload;
@@ -31,42 +30,7 @@ pub fn half_removed(seed: u64) -> Result<(), String> {
     on_own_thread(seed, move || World::new(seed, options).half_removed())
 }
 
-/// Checks that the leaders stay where they are while only one node has a round interval.
-///
-/// # Errors
-///
-/// If a group keeps changing its leader.
-pub fn mixed_round_intervals(seed: u64) -> Result<(), String> {
-    let options = Options {
-        wide: false,
-        ..Options::default()
-    };
-    on_own_thread(seed, move || World::new(seed, options).mixed_round_intervals())
-}
-
 impl World {
-    fn mixed_round_intervals(mut self) -> Result<(), String> {
-        self.round_interval_ms = 0;
-        self.bootstrap();
-        self.await_step("the realm is bootstrapped", BOOTSTRAP_MAX, World::all_serve)?;
-        // Node 2 now prefers node 1 as the leader of group 1, and node 1 prefers node 2.
-        self.crash(1, Crash::Killed);
-        self.nodes[1].config.limits.round_interval_ms = 8;
-        self.start(1);
-        let (settled, later) = (self.terms_after(STEP_MAX), self.terms_after(STEP_MAX));
-        match settled == later {
-            true => Ok(()),
-            false => Err(format!("the terms rose from {settled:?} to {later:?}")),
-        }
-    }
-
-    /// Lets `time` pass, and returns the term of each group.
-    fn terms_after(&mut self, time: Micros) -> Vec<u64> {
-        self.run_until(time, |_| false);
-        let groups = self.nodes[0].core().expect("the node runs").raft().groups();
-        groups.iter().map(|group| group.leadership().term).collect()
-    }
-
     fn half_removed(mut self) -> Result<(), String> {
         let leaving = NodeId(BOOTSTRAP_NODES + 1);
         self.bootstrap();

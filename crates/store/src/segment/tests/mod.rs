@@ -1,6 +1,7 @@
 //! Tests of the segment log on real files.
 
 mod conformance;
+mod deferrals;
 mod faults;
 mod golden;
 mod space;
