@@ -4,7 +4,7 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use eunoe_core::{Effect, control};
 use eunoe_custody::Reconciled;
-use eunoe_raft::{StateObserver, watch};
+use eunoe_raft::{Moment, StateObserver, watch};
 use eunoe_types::GroupId;
 
 use crate::context::NodeContext;
@@ -109,8 +109,23 @@ impl StateObserver for Custodian {
         }
         if !group.is_control() {
             shared.traffic.count(effects.len());
+            let logged = shared
+                .group(group)
+                .map_or_else(Moment::now, |group| group.last_logged());
+            shared.hub.applied(effects, logged);
         }
-        shared.hub.applied(group, effects);
+    }
+
+    fn awaits_proposals(&self, group: GroupId) -> bool {
+        let leads = |shared: &NodeContext| {
+            shared
+                .group(group)
+                .is_some_and(|group| group.remote_leader().is_none())
+        };
+        !group.is_control()
+            && self
+                .node()
+                .is_some_and(|shared| shared.hub.has_listeners() && leads(&shared))
     }
 
     fn replacing(&self, group: GroupId) {
@@ -132,7 +147,7 @@ impl StateObserver for Custodian {
             self.reconcile(&shared);
         }
         shared.record_snapshot_install();
-        shared.hub.replaced(group);
+        shared.hub.replaced();
         tracing::info!(%group, "the snapshot is installed");
     }
 }

@@ -18,6 +18,7 @@ mod error;
 pub mod fuzzing;
 mod group;
 mod log_store;
+mod moment;
 mod network;
 mod node;
 mod peer;
@@ -41,6 +42,7 @@ pub use error::{MembershipError, ProposeError, ReadError, ServeError, StartError
 pub use group::{
     CompactionError, GroupFailure, GroupHandle, GroupStatus, Leadership, Members, Removal, Replication,
 };
+pub use moment::Moment;
 pub use network::{APPLY_INTERVAL, READER_SPAN};
 pub use node::{Counts, NodeParts, PinnedSnapshot, RaftNode};
 pub use peer::Node;

@@ -12,6 +12,8 @@ pub enum Sabotage {
     StaleRead,
     /// A stale read of the control group, which determines which keys may still be used.
     SkipControlBarrier,
+    /// A live message is delivered after a control barrier that started before the message was submitted.
+    PreviousBarrier,
     /// A key lease is granted or retained without a quorum check.
     LeaseWithoutRound,
     /// A fence's effects run only when its entry is applied, and never for a fence that is already in the

@@ -20,7 +20,7 @@ use crate::network::{Links, Network, Urgency};
 use crate::rounds::{Latch, Rounds, Work};
 use crate::state::machine::GroupRaft;
 use crate::types::{LogId, Vote, position};
-use crate::{CallKind, Channel, ReadError, RoundReceiver, RoundSender, Target, Turn, watch};
+use crate::{CallKind, Channel, Moment, ReadError, RoundReceiver, RoundSender, Target, Turn, watch};
 
 /// Maximum number of waiting readers per group.
 const READERS_MAX: usize = 16_384;
@@ -45,8 +45,26 @@ struct Waiter {
     answer: oneshot::Sender<Result<LogId, RoundError>>,
 }
 
+/// When the latest rounds started.
+#[derive(Clone, Default)]
+struct Progress {
+    running: Option<Moment>,
+    /// The last one that returned a position, and that position.
+    confirmed: Option<(Moment, LogId)>,
+}
+
+impl Progress {
+    fn position_after(&self, moment: Moment) -> Option<LogId> {
+        let is_later = |started| started > moment || sabotage::is(Sabotage::PreviousBarrier);
+        self.confirmed
+            .filter(|(started, _)| is_later(*started))
+            .map(|(_, id)| id)
+    }
+}
+
 /// The handle through which readers join a group's rounds.
 pub(crate) struct Barrier {
+    progress: watch::Receiver<Progress>,
     tx: RoundSender<Waiter>,
     transferred: watch::Sender<Option<Vote>>,
 }
@@ -54,6 +72,7 @@ pub(crate) struct Barrier {
 /// Obtains a group's read positions.
 pub(crate) struct Confirmer {
     rx: RoundReceiver<Waiter>,
+    progress: watch::Sender<Progress>,
     group: GroupId,
     raft: GroupRaft,
     links: Links,
@@ -73,8 +92,10 @@ impl Barrier {
         let (tx, rx) = rounds.queue(Work::Barrier(network.group), READERS_MAX);
         let (group, links) = (network.group, network.links.clone());
         let transferred = watch::Sender::default();
+        let (reported, progress) = watch::channel(Progress::default());
         let confirmer = Confirmer {
             rx,
+            progress: reported,
             group,
             raft,
             quorum_check: ReadQuorumCheck::new(
@@ -87,7 +108,14 @@ impl Barrier {
             timeout,
             transferred: transferred.subscribe(),
         };
-        (Self { tx, transferred }, confirmer)
+        (
+            Self {
+                progress,
+                tx,
+                transferred,
+            },
+            confirmer,
+        )
     }
 
     /// Stops this node's rounds as the leader with this vote. It accepts no more proposals, and each round
@@ -99,6 +127,13 @@ impl Barrier {
     /// Watches the vote whose leadership this node transferred last.
     pub(crate) fn watch_transfers(&self) -> watch::Receiver<Option<Vote>> {
         self.transferred.subscribe()
+    }
+
+    /// Returns the position from a round that started after `moment`, unless none has.
+    async fn position_after(&self, moment: Moment) -> Option<LogId> {
+        let mut progress = self.progress.clone();
+        let is_decided = |it: &Progress| it.position_after(moment).is_some() || it.running <= Some(moment);
+        progress.wait_for(is_decided).await.ok()?.position_after(moment)
     }
 
     /// Returns the position from a round that starts after this call.
@@ -126,28 +161,40 @@ impl Confirmer {
             };
             let Some(next) = next else { return };
             turn = next;
-            self.serve(&mut waiters, turn.placing()).await;
+            let started = Moment::now();
+            self.progress
+                .send_modify(|progress| progress.running = Some(started));
+            let position = self.serve(&mut waiters, turn.placing()).await;
+            self.progress.send_modify(|progress| {
+                progress.running = None;
+                progress.confirmed = position.ok().map(|id| (started, id)).or(progress.confirmed);
+            });
+            answer(waiters.drain(..), position);
         }
     }
 
-    /// Runs one round for all of `waiters`, and drops `placing` once its calls are queued.
-    async fn serve(&mut self, waiters: &mut Vec<Waiter>, placing: Option<Latch>) {
+    /// Runs one round, and drops `placing` once its calls are queued. It has no waiters if it only accompanies
+    /// proposals.
+    async fn serve(
+        &mut self,
+        waiters: &mut Vec<Waiter>,
+        placing: Option<Latch>,
+    ) -> Result<LogId, RoundError> {
         if self.raft.server_metrics().borrow_watched().state.is_leader() {
-            let position = self.confirm_locally(placing).await;
-            answer(waiters.drain(..), position);
-            return;
+            return self.confirm_locally(placing).await;
         }
-        let (local_only, forwardable) = waiters.drain(..).partition::<Vec<_>, _>(|w| w.local_only);
-        answer(local_only, Err(RoundError::NoLeader));
-        if !forwardable.is_empty() {
-            let metrics = self.raft.server_metrics().borrow_watched().clone();
-            let leader = metrics.current_leader;
-            let node = leader.and_then(|id| metrics.membership_config.get_node(&id).cloned());
-            answer(
-                forwardable,
-                self.ask_leader(crate::types::leader(leader, node), placing).await,
-            );
+        let has_waiters = !waiters.is_empty();
+        answer(
+            waiters.extract_if(.., |waiter| waiter.local_only),
+            Err(RoundError::NoLeader),
+        );
+        if has_waiters && waiters.is_empty() {
+            return Err(RoundError::NoLeader);
         }
+        let metrics = self.raft.server_metrics().borrow_watched().clone();
+        let leader = metrics.current_leader;
+        let node = leader.and_then(|id| metrics.membership_config.get_node(&id).cloned());
+        self.ask_leader(crate::types::leader(leader, node), placing).await
     }
 
     /// Confirms with a majority that this node is the leader now. A leader lease is never used, because a
@@ -228,6 +275,26 @@ impl GroupHandle {
     /// If there is no leader, it waits for one until `timeout`.
     pub async fn read_barrier(&self, timeout: Duration) -> Result<LogPosition, ReadError> {
         self.barrier(false, timeout).await
+    }
+
+    /// Like [`Self::read_barrier`], for everything that was committed at `moment`. It needs no round of its own if
+    /// one has started since then.
+    pub async fn read_barrier_after(&self, moment: Moment, timeout: Duration) -> Result<(), ReadError> {
+        let passed = async {
+            match self.inner.barrier.position_after(moment).await {
+                Some(id) => self.wait_applied(id.index, timeout).await,
+                None => Box::pin(self.read_barrier(timeout)).await,
+            }
+        };
+        tokio::time::timeout(timeout, passed)
+            .await
+            .unwrap_or(Err(ReadError::Timeout))
+            .map(drop)
+    }
+
+    /// Returns a moment after the proposal of every entry in this node's log.
+    pub fn last_logged(&self) -> Moment {
+        self.inner.meter.appended_at()
     }
 
     /// Like [`Self::read_barrier`], but also proves that this node was the leader after the call started.

@@ -9,6 +9,7 @@ use eunoe_store::{Completion, LogRecord};
 use tokio::time::Instant;
 
 use super::LogPins;
+use crate::Moment;
 
 /// Bytes between two marks, and thus the most that is kept beyond the requested tail.
 const MARK_BYTES: u64 = 64 * 1024;
@@ -30,6 +31,7 @@ struct Inner {
     marks: VecDeque<(u64, u64)>,
     /// Submission times of the writes in flight. They complete in order.
     writes: VecDeque<Instant>,
+    appended_at: Moment,
 }
 
 impl LogMeter {
@@ -92,8 +94,14 @@ impl LogMeter {
             .map_or(Duration::ZERO, Instant::elapsed)
     }
 
+    /// When the newest entry arrived.
+    pub(crate) fn appended_at(&self) -> Moment {
+        self.lock().appended_at
+    }
+
     pub(super) fn appended(&self, records: &[LogRecord]) {
         let mut inner = self.lock();
+        inner.appended_at = Moment::now();
         for record in records {
             inner.appended += record.data.len() as u64;
             let marked = inner.marks.back().map_or(0, |(_, at)| *at);

@@ -88,11 +88,13 @@ impl RaftNode {
         let links = Links::new(Arc::clone(&parts.transport), config.append_timeout);
         let (rounds, deferred) = (Rounds::default(), log.clone());
         let defer_syncs: DeferSyncs = Arc::new(move || deferred.defer_syncs());
+        let observer = Arc::clone(&parts.observer);
         let starter = start::starter(parts, links.clone(), rounds.clone())?;
         let scheduler = Scheduler {
             rounds: rounds.clone(),
             links: links.clone(),
             defer_syncs: Arc::clone(&defer_syncs),
+            observer,
         };
         let failure = watch::Sender::new(None);
         let inner = Inner {

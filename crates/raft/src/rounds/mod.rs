@@ -102,6 +102,13 @@ impl Agenda {
         !self.due.is_empty() && (self.has_backlog || self.callers >= callers)
     }
 
+    fn call_control_barrier(&mut self) {
+        let is_control = |seat: &Seat| matches!(seat, Seat::Idle(ticket) if ticket.work == Work::Barrier(GroupId::CONTROL));
+        if let Some(seat) = self.seats.iter().position(is_control) {
+            self.call_seat(seat);
+        }
+    }
+
     /// Makes a queue's receiver due, if it is idle.
     fn call_seat(&mut self, seat: usize) {
         match std::mem::replace(&mut self.seats[seat], Seat::Busy) {

@@ -8,6 +8,7 @@ use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use super::spacing::{INTERVAL_MAX, Spacing, Wait};
 use super::{Latch, Rounds, Seat, Ticket, Turn, Work, latch};
+use crate::StateObserver;
 use crate::network::Links;
 
 /// How long a sync or a frame waits for a group that is stuck.
@@ -21,6 +22,7 @@ pub(crate) struct Scheduler {
     pub(crate) rounds: Rounds,
     pub(crate) links: Links,
     pub(crate) defer_syncs: DeferSyncs,
+    pub(crate) observer: Arc<dyn StateObserver>,
 }
 
 impl Scheduler {
@@ -61,10 +63,17 @@ impl Scheduler {
             (agenda.started, agenda.has_backlog) = (agenda.started + 1, false);
             (proposals, is_shared, std::mem::take(&mut agenda.callers))
         };
+        let is_awaited = |ticket: &Ticket| matches!(ticket.work, Work::Proposal(group) if self.observer.awaits_proposals(group));
+        let has_readers = proposals.iter().any(is_awaited);
+        let is_shared = is_shared || has_readers;
         let _frames = is_shared.then(|| self.links.hold());
         let sync = (proposals.len() > 1).then(|| (self.defer_syncs)());
         gather(proposals, &running, is_shared).await;
         drop(sync);
+        // After the entries are in the log, so that it counts for their delivery.
+        if has_readers {
+            self.rounds.agenda().call_control_barrier();
+        }
         let is_barrier = |ticket: &mut Ticket| matches!(ticket.work, Work::Barrier(_));
         let barriers = Vec::from_iter(self.rounds.agenda().due.extract_if(.., is_barrier));
         gather(barriers, &running, is_shared).await;

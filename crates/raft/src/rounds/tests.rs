@@ -15,6 +15,7 @@ fn scheduler() -> Scheduler {
     Scheduler {
         rounds: Rounds::default(),
         links: Links::new(Arc::new(MockTransport::default()), MS),
+        observer: Arc::new(|_: GroupId, _: &[eunoe_core::Effect]| {}),
         defer_syncs: Arc::new(|| Box::new(())),
     }
 }

@@ -18,6 +18,12 @@ pub trait StateObserver: Send + Sync + 'static {
 
     /// The state was replaced by a snapshot. No effects are reported for its contents.
     fn replaced(&self, group: GroupId);
+
+    /// Whether readers on this node wait for what it is about to propose to `group`. The round then also passes a
+    /// barrier of the control group.
+    fn awaits_proposals(&self, _group: GroupId) -> bool {
+        false
+    }
 }
 
 /// A closure observes only effects. Use it when no derived state could be invalidated by a snapshot.

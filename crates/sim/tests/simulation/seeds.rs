@@ -7,6 +7,7 @@ use std::thread;
 use eunoe_sim::world::coverage::{Coverage, Event};
 use eunoe_sim::world::faults::interrupted_changes::{Interruption, interrupted_change};
 use eunoe_sim::world::faults::scenarios::half_removed;
+use eunoe_sim::world::faults::unfenced_tail::unfenced_tail;
 use eunoe_sim::world::{InjectedBug, Options, run};
 
 /// Regression seeds, each with the bug that it found. What a seed does depends on the current code, so
@@ -205,6 +206,13 @@ fn assert_detected(what: &str, options: Options) {
 }
 
 #[test]
+fn a_tail_gets_no_message_that_was_sent_after_a_fence_which_its_node_missed() {
+    for seed in 1..=4 {
+        assert_eq!(unfenced_tail(seed, narrow()), Ok(Vec::new()), "seed {seed}");
+    }
+}
+
+#[test]
 fn a_disk_that_does_not_sync_is_found() {
     assert_bug_detected(InjectedBug::SkippedSync);
 }
@@ -301,6 +309,16 @@ mod sabotage {
     #[test]
     fn a_skipped_control_barrier_is_found() {
         assert_sabotage_detected(Sabotage::SkipControlBarrier);
+    }
+
+    #[test]
+    fn a_delivery_after_the_previous_barrier_is_found() {
+        let options = Options {
+            sabotage: Some(Sabotage::PreviousBarrier),
+            ..narrow()
+        };
+        let found = unfenced_tail(1, options).unwrap();
+        assert!(found.iter().any(|it| it.contains("fenced since")), "{found:?}");
     }
 
     #[test]

@@ -140,10 +140,10 @@ async fn a_round_of_sixteen_groups_has_one_sync_and_one_frame_for_each_peer() {
 const SUBSCRIPTIONS: u32 = 32;
 const LIVE_MESSAGES: u32 = 100;
 
-async fn lookups(cluster: &Cluster) -> f64 {
+async fn total(cluster: &Cluster, name: &str) -> f64 {
     let mut sum = 0.0;
     for node in cluster.nodes() {
-        sum += count(cluster, node, "eunoe_state_lookups_total").await;
+        sum += count(cluster, node, name).await;
     }
     sum
 }
@@ -158,9 +158,8 @@ async fn receive(feed: &mut Feed, seq: u64) {
     }
 }
 
-/// The appends and the nodes' timers look up rows too, but far fewer than one for each delivery of a feed.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_live_delivery_looks_up_no_row() {
+/// Returns how much a counter of all nodes grows while messages are delivered one at a time.
+async fn count_live_chat(name: &str) -> f64 {
     let cluster = start_cluster().await;
     let tenant = Tenant::with_policy(&cluster, "live").await;
     tenant.consent("anna").await;
@@ -190,9 +189,22 @@ async fn a_live_delivery_looks_up_no_row() {
     };
     // The feeds move to the leader meanwhile.
     chat(20).await;
-    let before = lookups(&cluster).await;
+    let before = total(&cluster, name).await;
     chat(LIVE_MESSAGES as usize).await;
-    let counted = lookups(&cluster).await - before;
+    total(&cluster, name).await - before
+}
+
+/// The nodes' timers start rounds too. A barrier for each delivery would make two or three for each message.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_live_delivery_has_no_barrier_of_its_own() {
+    let rounds = Box::pin(count_live_chat(ROUNDS)).await / f64::from(LIVE_MESSAGES);
+    assert!((1.0..1.75).contains(&rounds), "{rounds} rounds for each message");
+}
+
+/// The appends and the nodes' timers look up rows too, but far fewer than one for each delivery of a feed.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_live_delivery_looks_up_no_row() {
+    let counted = Box::pin(count_live_chat("eunoe_state_lookups_total")).await;
     let allowed = f64::from(LIVE_MESSAGES)..f64::from(LIVE_MESSAGES * SUBSCRIPTIONS);
     assert!(allowed.contains(&counted), "{counted} lookups");
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use eunoe_core::StateView;
 use eunoe_core::data::{self, ConversationState, MessageRow, ParticipantRow, RevisionState};
+use eunoe_raft::Moment;
 use eunoe_types::{ConversationId, Fault, Seq, TimeMs};
 
 use super::guard::Watched;
@@ -50,6 +51,8 @@ pub(super) struct Newest {
 pub(super) enum Unsent {
     /// New messages, and whether the conversation has more to report after them.
     Messages(EncryptedPage, bool),
+    /// A message from apply, and a moment after it was submitted.
+    Live(EncryptedPage, Moment),
     /// Changed messages with their revision numbers, and the last revision that was scanned.
     Revisions(EncryptedPage, Vec<u64>, u64),
     Typing(ParticipantRow, bool),
@@ -60,20 +63,33 @@ impl Unsent {
     /// Returns an upper bound on the size of its events. Plaintext is never longer than its envelopes.
     pub(super) fn bytes(&self) -> usize {
         match self {
-            Self::Messages(page, _) | Self::Revisions(page, ..) => {
+            Self::Messages(page, _) | Self::Live(page, _) | Self::Revisions(page, ..) => {
                 page.messages.iter().map(|(_, row)| size(row)).sum()
             }
             Self::Typing(..) | Self::Closed(_) => FRAME_BYTES,
         }
     }
 
-    pub(super) fn needs_barrier(&self) -> bool {
+    /// Returns the control barrier that must pass before it is decrypted (docs/design/erasure.md, rule R2).
+    pub(super) fn barrier(&self) -> NeededBarrier {
         match self {
-            Self::Messages(page, _) | Self::Revisions(page, ..) => !page.messages.is_empty(),
-            Self::Typing(..) => true,
-            Self::Closed(_) => false,
+            Self::Messages(page, _) | Self::Revisions(page, ..) if page.messages.is_empty() => {
+                NeededBarrier::None
+            }
+            Self::Messages(..) | Self::Revisions(..) | Self::Typing(..) => NeededBarrier::New,
+            Self::Live(_, logged) => NeededBarrier::After(*logged),
+            Self::Closed(_) => NeededBarrier::None,
         }
     }
+}
+
+/// A greater one also serves for a lesser.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum NeededBarrier {
+    None,
+    /// One that started after this moment.
+    After(Moment),
+    New,
 }
 
 impl Cursor {
@@ -101,7 +117,7 @@ impl Cursor {
                     }),
                     true,
                 );
-                return Ok(Some(Unsent::Messages(page, false)));
+                return Ok(Some(Unsent::Live(page, live.logged)));
             }
         }
         self.read(subscriber)
@@ -179,8 +195,9 @@ impl Cursor {
     ) -> ApiResult<()> {
         let (tenant, caller) = (&subscriber.tenant, &subscriber.caller);
         self.has_unsent = false;
+        let has_more = matches!(unsent, Unsent::Messages(_, true));
         match unsent {
-            Unsent::Messages(page, has_more) => {
+            Unsent::Messages(page, _) | Unsent::Live(page, _) => {
                 for message in self.watched().decrypt(page, tenant, caller).await? {
                     self.last = message.seq;
                     emit(TailEvent::Message(Box::new(message)), self.position(subscriber)?);

@@ -11,7 +11,7 @@ use futures::stream::{self, BoxStream, Stream, StreamExt as _};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 
-use super::cursor::{Cursor, FRAME_BYTES, Unsent};
+use super::cursor::{Cursor, FRAME_BYTES, NeededBarrier, Unsent};
 use super::inbox::Due;
 use super::outbox::{Outbox, outbox};
 use super::subscription::{Opened, Subscriber, Subscription, TailEvent, TailRequest, TailStart, Verdict};
@@ -298,8 +298,11 @@ impl Feed {
     async fn round(&mut self) -> ApiResult<usize> {
         let (unsent, bytes) = self.read_due();
         // After the reads and before any decryption, so that all current fences apply.
-        if unsent.iter().any(|(_, rows)| rows.needs_barrier()) {
-            self.subscriber.chat.context.keys.barrier().await?;
+        let keys = &self.subscriber.chat.context.keys;
+        match unsent.iter().map(|(_, rows)| rows.barrier()).max() {
+            Some(NeededBarrier::New) => drop(keys.barrier().await?),
+            Some(NeededBarrier::After(logged)) => keys.barrier_after(logged).await?,
+            Some(NeededBarrier::None) | None => {}
         }
         for (id, rows) in unsent {
             let Some(cursor) = self.cursors.get_mut(&id) else {

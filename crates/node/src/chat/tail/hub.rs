@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use eunoe_core::Effect;
-use eunoe_raft::{StateObserver, watch};
+use eunoe_raft::{Moment, watch};
 use eunoe_types::{ConversationId, GroupId, Kid};
 
 use super::guard::Checked;
@@ -86,7 +86,7 @@ impl Hub {
         }
     }
 
-    pub(super) fn has_listeners(&self) -> bool {
+    pub(crate) fn has_listeners(&self) -> bool {
         !self.lock().signals.is_empty()
     }
 
@@ -154,17 +154,20 @@ impl Hub {
         let listeners = self.lock();
         listeners.signals.values().for_each(|(_, it)| it.suspect());
     }
-}
 
-impl StateObserver for Hub {
-    fn applied(&self, _group: GroupId, effects: &[Effect]) {
+    /// Passes on the effects of entries that were proposed before `logged`.
+    pub(crate) fn applied(&self, effects: &[Effect], logged: Moment) {
         let listeners = self.lock();
         for effect in effects {
             match effect {
                 Effect::ConversationChanged(id) => listeners.of(*id).for_each(Signal::wake),
                 Effect::MessageAppended(id, appended) => {
                     let (mut message, seq) = (None, appended.seq);
-                    let decode = || appended.decode().map(|row| Arc::new(LiveMessage { seq, row }));
+                    let decode = || {
+                        appended
+                            .decode()
+                            .map(|row| Arc::new(LiveMessage { seq, row, logged }))
+                    };
                     for signal in listeners.of(*id) {
                         match message.get_or_insert_with(decode) {
                             Ok(message) => signal.offer(message),
@@ -178,9 +181,8 @@ impl StateObserver for Hub {
         }
     }
 
-    fn replacing(&self, _group: GroupId) {}
-
-    fn replaced(&self, _group: GroupId) {
+    /// Makes all subscriptions read, because a snapshot has replaced a group's state.
+    pub(crate) fn replaced(&self) {
         let listeners = self.lock();
         listeners.signals.values().for_each(|(_, it)| it.wake());
     }
@@ -200,9 +202,9 @@ mod tests {
     fn listener_gets_only_its_conversation_and_is_removed_on_drop() {
         let (hub, inbox) = (Arc::new(Hub::default()), Arc::new(Inbox::default()));
         let listener = hub.listen(ONE, ACME, inbox.signal(7));
-        hub.applied(GroupId(1), &[Effect::ConversationChanged(TWO)]);
+        hub.applied(&[Effect::ConversationChanged(TWO)], Moment::now());
         assert_eq!(inbox.take(8), []);
-        hub.applied(GroupId(1), &[Effect::ConversationChanged(ONE)]);
+        hub.applied(&[Effect::ConversationChanged(ONE)], Moment::now());
         assert_eq!(inbox.take(8), [(7, Due::Read)]);
         let notice = TypingNotice {
             participant: 3,

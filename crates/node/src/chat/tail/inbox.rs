@@ -194,7 +194,11 @@ mod tests {
             attachments: Vec::new(),
             revision_state: RevisionState::Original,
         };
-        Arc::new(LiveMessage { seq: Seq(1), row })
+        Arc::new(LiveMessage {
+            seq: Seq(1),
+            row,
+            logged: eunoe_raft::Moment::default(),
+        })
     }
 
     #[test]

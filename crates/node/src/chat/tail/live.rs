@@ -1,6 +1,7 @@
 //! What a subscription needs to deliver a message from apply, without a read of the state.
 
 use eunoe_core::data::{KeySetRow, MessageRow, ParticipantRow};
+use eunoe_raft::Moment;
 use eunoe_types::Seq;
 
 use crate::chat::decrypt::EncryptedPage;
@@ -14,6 +15,8 @@ pub(super) struct LiveMessage {
     /// The stored sequence number.
     pub(super) seq: Seq,
     pub(super) row: MessageRow,
+    /// A moment after it was submitted.
+    pub(super) logged: Moment,
 }
 
 /// The rows that a conversation's last delivered messages refer to. They are encrypted or hold key ids, and change

@@ -24,6 +24,8 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::env::{self, SystemEntropy};
 use crate::groups::Groups;
 use creator::Creator;
+use eunoe_raft::Moment;
+use eunoe_types::sabotage::{self, Sabotage};
 use fences::Fences;
 
 pub use fences::FENCE_SPREAD;
@@ -91,6 +93,18 @@ impl Keys {
         // Boxed: an append may need a barrier at many points but rarely does, and its future would otherwise
         // reserve space for each.
         Ok(Box::pin(self.while_held(self.fences.barrier())).await??)
+    }
+
+    /// The barrier for a live message that was submitted before `logged`. It has usually passed with the message's
+    /// own round.
+    pub(crate) async fn barrier_after(&self, logged: Moment) -> ApiResult<()> {
+        let barrier = self.groups.control().read_barrier_after(logged, BARRIER_TIMEOUT);
+        self.while_held(barrier).await??;
+        // The message may have waited for a slow reader since then.
+        match sabotage::is(Sabotage::PreviousBarrier) {
+            true => Ok(()),
+            false => self.sync_acknowledged_fences().await,
+        }
     }
 
     /// Waits until this node knows every fence acknowledged before the call. Under load it already does.

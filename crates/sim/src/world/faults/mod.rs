@@ -9,3 +9,4 @@ mod late_cancellation;
 pub(crate) mod nemesis;
 pub mod scenarios;
 mod uncallable;
+pub mod unfenced_tail;
