@@ -53,13 +53,17 @@ async fn main() -> Result<(), Failure> {
     // The workloads take turns, so that the idle servers of one take no CPU from another.
     let live = Box::pin(live::run(&plan, &mut record)).await?;
     Box::pin(live::with_own_connections(&plan, &mut record)).await?;
+    let groups = Box::pin(live::group_costs(&plan, &mut record)).await?;
     let ratios = Box::pin(ratios::run(&plan, &mut record)).await?;
     let (mut report, mut eunoe) = (Report::default(), None);
     if plan.includes(Part::Calls) {
         let eunoe = eunoe.insert(Eunoe::start(plan.data_groups).await?);
         report = Box::pin(compare_calls(eunoe, &plan, &mut record)).await?;
     }
-    record.add("targets", targets::print(&plan, live.as_ref(), &report, &ratios))?;
+    record.add(
+        "targets",
+        targets::print(&plan, (live.as_ref(), groups), &report, &ratios),
+    )?;
     let Some(mut eunoe) = eunoe else { return Ok(()) };
     let killed = eunoe.survives_kill().await?;
     record.add("killed", killed.figures())?;

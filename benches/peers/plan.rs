@@ -24,6 +24,7 @@ pub(crate) const ROUND_SECONDS: usize = 20;
 pub(crate) enum Part {
     Live,
     Connections,
+    Groups,
     Calls,
     Import,
     Growth,
@@ -31,9 +32,10 @@ pub(crate) enum Part {
     Fences,
 }
 
-const PARTS: [(&str, Part); 7] = [
+const PARTS: [(&str, Part); 8] = [
     ("live", Part::Live),
     ("connections", Part::Connections),
+    ("groups", Part::Groups),
     ("calls", Part::Calls),
     ("import", Part::Import),
     ("growth", Part::Growth),

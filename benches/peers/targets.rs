@@ -4,7 +4,7 @@ use eunoe_benches::live_chat::ramp::Ramp;
 use serde_json::{Value, json};
 
 use crate::eunoe::OURS;
-use crate::live::{Comparison, LIGHT_RATES};
+use crate::live::{Comparison, GroupCosts, LIGHT_RATES};
 use crate::plan::Plan;
 use crate::ratios::{Measured, Ratios};
 use crate::report::{Figures, Report};
@@ -85,10 +85,16 @@ impl Row {
 
 /// Prints the table of targets and returns it as JSON.
 #[expect(clippy::print_stdout, reason = "printing the table is the program's purpose")]
-pub(crate) fn print(plan: &Plan, live: Option<&Comparison>, report: &Report, ratios: &Ratios) -> Value {
+pub(crate) fn print(
+    plan: &Plan,
+    (live, groups): (Option<&Comparison>, Option<GroupCosts>),
+    report: &Report,
+    ratios: &Ratios,
+) -> Value {
     let ratio =
         |work, bound, measured: &Option<Measured>| Row::single(work, AtMost(bound), "", measured.clone());
     let mut rows = Vec::from(live_chat(plan, live));
+    rows.push(group_costs(groups));
     rows.extend(calls(report));
     rows.extend([
         ratio(
@@ -160,6 +166,19 @@ fn live_chat(plan: &Plan, live: Option<&Comparison>) -> [Row; 2] {
         checks,
         shortfalls: shortfalls.clone(),
     })
+}
+
+fn group_costs(costs: Option<GroupCosts>) -> Row {
+    let checks = [(0, 4, 1.2), (1, 16, 1.7)].map(|(at, groups, bound)| Check {
+        unit: format!("× with {groups}"),
+        bound: AtMost(bound),
+        value: costs.as_ref().map(|costs| costs.ratios[at]),
+    });
+    Row {
+        work: "live chat at 3,000/s, server CPU a message with more data groups ÷ with 1",
+        checks: checks.into(),
+        shortfalls: costs.map_or(Vec::new(), |costs| costs.shortfalls),
+    }
 }
 
 fn memory(plan: &Plan, live: Option<&Comparison>) -> Row {

@@ -12,6 +12,7 @@ use eunoe_benches::record::Record;
 use rustix::process::{Resource, getrlimit, setrlimit};
 use serde_json::json;
 
+use super::competition::Competition;
 use super::eunoe::Population;
 use super::postgres::Postgres;
 use super::subscribers::Subscribers;
@@ -69,6 +70,7 @@ pub(crate) async fn run(plan: &Plan, record: &mut Record) -> Result<Option<Compa
         })
         .await;
     }
+    Box::pin(with_competition(plan, record, (&mut cluster, &population), &peer)).await?;
     let systems = [&eunoe, &postgres, &batched];
     table::print(
         &format!("live chat, {} conversations", plan.conversations),
@@ -88,6 +90,39 @@ pub(crate) async fn run(plan: &Plan, record: &mut Record) -> Result<Option<Compa
         postgres,
         batched,
     }))
+}
+
+/// Runs one more round of Eunoe and PostgreSQL while another load slows all cores.
+#[expect(clippy::print_stdout, reason = "printing the ratio is the program's purpose")]
+async fn with_competition(
+    plan: &Plan,
+    record: &mut Record,
+    (cluster, population): (&mut Cluster, &Population),
+    peer: &Postgres,
+) -> Result<(), Failure> {
+    let [mut eunoe, mut postgres] = ["Eunoe", "PostgreSQL"].map(Measured::new);
+    cluster.start_again().await;
+    match population.subscribe(cluster, Subscribers::Feeds).await {
+        Ok(chat) => {
+            let _competition = Competition::start();
+            turn(&mut eunoe, plan, async |rate, length| {
+                chat.run(rate, length).await
+            })
+            .await;
+        }
+        Err(error) => eunoe.ramp.obstacle = Some(error.to_string()),
+    }
+    cluster.stop().await;
+    let _competition = Competition::start();
+    turn(&mut postgres, plan, async |rate, length| {
+        peer.single.run(rate, length).await
+    })
+    .await;
+    table::print("live chat with a busy thread on each core", &[&eunoe, &postgres]);
+    if let Some((ours, theirs)) = eunoe.ramp.score().zip(postgres.ramp.score()) {
+        println!("\nEunoe's score ÷ PostgreSQL's: {:.2}", ours.rate / theirs.rate);
+    }
+    Ok(record.add("competition", json!([eunoe.figures(), postgres.figures()]))?)
 }
 
 /// Runs the live chat with a connection for each subscriber, as browsers have. PostgreSQL takes no part, because

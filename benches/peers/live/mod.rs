@@ -1,7 +1,9 @@
 //! The live chat on Eunoe and on PostgreSQL.
 
 mod comparison;
+mod competition;
 mod eunoe;
+mod groups;
 mod postgres;
 mod postgres_batches;
 pub(crate) mod quick;
@@ -11,5 +13,6 @@ mod tls;
 
 pub(crate) use comparison::{Comparison, LIGHT_RATES, run, with_own_connections};
 pub(crate) use eunoe::Population;
+pub(crate) use groups::{GroupCosts, group_costs};
 pub(crate) use subscribers::Subscribers;
 pub(crate) use table::cell;
