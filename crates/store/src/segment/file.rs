@@ -16,9 +16,10 @@ use super::frame::{self, FRAME_HEAD_BYTES, Kind, Location};
 use crate::disk;
 
 static ZEROS: [u8; 256 * 1024] = [0; 256 * 1024];
-/// Zeros are synced in steps of this size, because a whole segment of them would delay the log's syncs. The
-/// steps are large because the writer waits for all of them if it needs the segment early.
-const ZEROS_SYNCED_BYTES: usize = 4 << 20;
+/// Zeros are synced in steps of this size, because a whole segment of them would delay the log's syncs.
+const ZEROS_SYNCED_BYTES: u64 = 512 << 10;
+/// The size of a step once the writer may have to wait for all of them.
+const HURRIED_BYTES: u64 = 4 << 20;
 
 /// Returns the path of a segment.
 pub(crate) fn path(dir: &Path, segment: u64) -> PathBuf {
@@ -76,8 +77,14 @@ pub(crate) struct PreparedSegment {
     pub(crate) bytes: u64,
 }
 
-/// Creates a file of `bytes` zeros for `segment`.
-pub(crate) fn prepare(dir: &Path, segment: u64, bytes: u64) -> io::Result<PreparedSegment> {
+/// Creates a file of `bytes` zeros for `segment`. `pause` is called between steps, and returns false if there is no
+/// time for one.
+pub(crate) fn prepare(
+    dir: &Path,
+    segment: u64,
+    bytes: u64,
+    pause: impl Fn() -> bool,
+) -> io::Result<PreparedSegment> {
     let path = draft_path(dir, segment);
     let filled = || -> io::Result<File> {
         let mut options = OpenOptions::new();
@@ -87,9 +94,18 @@ pub(crate) fn prepare(dir: &Path, segment: u64, bytes: u64) -> io::Result<Prepar
             .create(true)
             .truncate(true)
             .open(&path)?;
-        for from in (0..bytes).step_by(ZEROS_SYNCED_BYTES) {
-            zero(&file, from, bytes.min(from + ZEROS_SYNCED_BYTES as u64))?;
+        let mut from = 0;
+        while from < bytes {
+            let to = bytes.min(
+                from + if from == 0 || pause() {
+                    ZEROS_SYNCED_BYTES
+                } else {
+                    HURRIED_BYTES
+                },
+            );
+            zero(&file, from, to)?;
             file.sync_data()?;
+            from = to;
         }
         file.sync_all()?;
         Ok(file)

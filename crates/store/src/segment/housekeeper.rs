@@ -8,6 +8,7 @@ use std::sync::mpsc::{Receiver, SyncSender};
 use super::file::{self, PreparedSegment};
 use super::shared::SharedLog;
 use crate::disk;
+use std::time::Duration;
 
 /// A request from the writer.
 pub(crate) enum Job {
@@ -16,6 +17,10 @@ pub(crate) enum Job {
     /// Remove the segments before this one, the oldest first.
     RemoveBefore(u64),
 }
+
+/// The pause between the steps of preparing a segment. All replicas fill their segments at about the same time, so
+/// without it their syncs would all be slow together.
+const STEP_PAUSE: Duration = Duration::from_millis(25);
 
 pub(crate) struct Housekeeper {
     pub(crate) dir: PathBuf,
@@ -31,7 +36,9 @@ impl Housekeeper {
         while let Ok(job) = self.jobs.recv() {
             match job {
                 Job::Prepare(segment) => {
-                    let file = file::prepare(&self.dir, segment, self.segment_bytes);
+                    let file = file::prepare(&self.dir, segment, self.segment_bytes, || {
+                        self.shared.pause_preparation(STEP_PAUSE)
+                    });
                     if self.prepared.send(file).is_err() {
                         return;
                     }

@@ -198,7 +198,7 @@ fn create_first_segment(dir: &Path, segment_bytes: u64) -> Result<(), Fault> {
     let mut first_bytes = Vec::new();
     writer::first_bytes(1, 1, &State::default(), &mut first_bytes);
     let activated =
-        file::prepare(dir, 1, segment_bytes).and_then(|mut file| file.activate(dir, &first_bytes));
+        file::prepare(dir, 1, segment_bytes, || false).and_then(|mut file| file.activate(dir, &first_bytes));
     activated.map_err(disk::fault("create the first segment in", dir))
 }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::io;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use eunoe_types::GroupId;
@@ -115,6 +115,8 @@ pub(crate) struct State {
     pub(crate) deferrals: usize,
     /// Whether the writer may take the queue.
     pub(crate) is_due: bool,
+    /// Whether the writer will soon need the segment that is being prepared.
+    pub(crate) needs_segment: bool,
     pub(crate) closing: bool,
     /// The error that stopped the log.
     pub(crate) failed: Option<Arc<io::Error>>,
@@ -124,6 +126,7 @@ pub(crate) struct SharedLog {
     state: Mutex<State>,
     work: Condvar,
     not_full: Condvar,
+    hurry: Condvar,
     pub(crate) bounds: Bounds,
 }
 
@@ -144,6 +147,7 @@ impl SharedLog {
             state: Mutex::new(state),
             work: Condvar::new(),
             not_full: Condvar::new(),
+            hurry: Condvar::new(),
             bounds,
         }
     }
@@ -237,6 +241,21 @@ impl SharedLog {
     pub(crate) fn close(&self) {
         self.lock().closing = true;
         self.work.notify_all();
+        self.hurry.notify_all();
+    }
+
+    /// Waits for `pause`, unless the next segment is needed or the log closes. Returns whether there is still time.
+    pub(crate) fn pause_preparation(&self, pause: Duration) -> bool {
+        let has_time = |state: &mut State| !state.needs_segment && !state.closing;
+        let waited = self.hurry.wait_timeout_while(self.lock(), pause, has_time);
+        waited.unwrap_or_else(PoisonError::into_inner).1.timed_out()
+    }
+
+    /// Sets whether the next segment is prepared without pauses.
+    pub(crate) fn need_segment(&self, is_needed: bool) {
+        if !std::mem::replace(&mut self.lock().needs_segment, is_needed) && is_needed {
+            self.hurry.notify_all();
+        }
     }
 }
 

@@ -130,6 +130,7 @@ impl Writer {
 
     /// Asks the housekeeper to prepare the next segment file.
     fn prepare_next(&self) -> io::Result<()> {
+        self.shared.need_segment(false);
         self.jobs
             .send(Job::Prepare(self.segment + 1))
             .map_err(|_| io::Error::other("the housekeeper thread exited"))
@@ -137,6 +138,7 @@ impl Writer {
 
     /// Waits for the prepared file, or for the error from preparing it.
     fn take_prepared(&self) -> io::Result<PreparedSegment> {
+        self.shared.need_segment(true);
         self.prepared
             .recv()
             .map_err(|_| io::Error::other("the housekeeper thread exited"))?
@@ -188,6 +190,9 @@ impl Writer {
     /// needs.
     fn complete(&mut self, batch: Batch, locations: &[Location]) {
         self.offset += self.buffer.len() as u64;
+        if self.offset > self.open.bytes / 4 {
+            self.shared.need_segment(true);
+        }
         let mut state = self.shared.lock();
         if let Err(damage) = publish(&mut state, &batch, locations) {
             drop(state);

@@ -139,3 +139,17 @@ fn the_group_that_pins_the_oldest_segment_is_reported() {
     purge(&log, A, 900);
     assert_eq!(log.pinning_group(), None);
 }
+
+/// The pause is an hour, so the test ends only if it is cut short.
+#[test]
+fn preparation_stops_pausing_once_the_segment_is_needed() {
+    let storage = TestStorage::new(1 << 20);
+    let log = storage.open();
+    let shared = &log.handle.shared;
+    assert!(shared.pause_preparation(std::time::Duration::ZERO));
+    thread::scope(|scope| {
+        let pause = scope.spawn(|| shared.pause_preparation(std::time::Duration::from_secs(3_600)));
+        append(&log, A, 0..=0, 300 << 10);
+        assert!(!pause.join().unwrap());
+    });
+}
