@@ -91,9 +91,37 @@ pub(super) struct Tally {
     is_queued: bool,
 }
 
+/// The tallies, in many small tables. Growing a single one would stop all deliveries for up to 300 ms.
+struct Entries(Vec<HashMap<Key, Tally>>);
+
+impl Default for Entries {
+    fn default() -> Self {
+        Self(vec![HashMap::new(); 256])
+    }
+}
+
+impl Entries {
+    fn table_of(&mut self, key: &Key) -> &mut HashMap<Key, Tally> {
+        // Key ids are random.
+        &mut self.0[usize::from(key.owner.0[15])]
+    }
+
+    fn get_mut(&mut self, key: &Key) -> Option<&mut Tally> {
+        self.table_of(key).get_mut(key)
+    }
+
+    fn len(&self) -> usize {
+        self.0.iter().map(HashMap::len).sum()
+    }
+
+    fn retain(&mut self, mut keeps: impl FnMut(&Key, &mut Tally) -> bool) {
+        self.0.iter_mut().for_each(|table| table.retain(&mut keeps));
+    }
+}
+
 #[derive(Default)]
 struct State {
-    entries: HashMap<Key, Tally>,
+    entries: Entries,
     /// The entries that have changed since they were last taken, in a deterministic order.
     queue: Vec<Key>,
     /// The open entries, oldest first.
@@ -171,22 +199,26 @@ impl Ledger {
 
     fn count(&self, key: Key, now: TimeMs, stored_for: &[String], opens: bool) {
         let state = &mut *self.state();
-        let tally = state.entries.entry(key.clone()).or_insert_with(|| {
-            state.created = state.created.wrapping_add(1);
-            let mut suffix = [0; SUFFIX_BYTES];
-            suffix[..8].copy_from_slice(&self.boot.0[..8]);
-            suffix[8..].copy_from_slice(&state.created.to_be_bytes());
-            Tally {
-                suffix,
-                first: now,
-                last: now,
-                reads: 0,
-                stored_for: stored_for.into(),
-                stored: 0,
-                is_open: false,
-                is_queued: false,
-            }
-        });
+        let tally = state
+            .entries
+            .table_of(&key)
+            .entry(key.clone())
+            .or_insert_with(|| {
+                state.created = state.created.wrapping_add(1);
+                let mut suffix = [0; SUFFIX_BYTES];
+                suffix[..8].copy_from_slice(&self.boot.0[..8]);
+                suffix[8..].copy_from_slice(&state.created.to_be_bytes());
+                Tally {
+                    suffix,
+                    first: now,
+                    last: now,
+                    reads: 0,
+                    stored_for: stored_for.into(),
+                    stored: 0,
+                    is_open: false,
+                    is_queued: false,
+                }
+            });
         let is_covered = tally.is_open && now >= tally.first;
         (tally.first, tally.last) = (tally.first.min(now), tally.last.max(now));
         tally.reads += 1;
@@ -238,7 +270,10 @@ impl Ledger {
 
     /// Whether an entry has a record. One that was forgotten has.
     pub(super) fn is_stored(&self, key: &Key) -> bool {
-        self.state().entries.get(key).is_none_or(|tally| tally.stored > 0)
+        self.state()
+            .entries
+            .get_mut(key)
+            .is_none_or(|tally| tally.stored > 0)
     }
 
     /// Starts a flush, and returns the changed entries. [`finish`](Self::finish) must follow.
