@@ -296,6 +296,7 @@ impl Feed {
 
     /// Queues the events of the subscriptions that are due, and returns their size in bytes.
     async fn round(&mut self) -> ApiResult<usize> {
+        self.subscriber.chat.hub.await_screen().await;
         let (unsent, bytes) = self.read_due();
         // After the reads and before any decryption, so that all current fences apply.
         let keys = &self.subscriber.chat.context.keys;

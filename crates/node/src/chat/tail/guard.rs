@@ -130,7 +130,7 @@ impl Watched {
     pub(super) fn check_screened(&self, checked: &mut Checked, signal: &Signal) -> ApiResult<()> {
         let hub = &self.chat.hub;
         // The screen marks subscriptions before it advances, so read in the opposite order.
-        let screened = *hub.screened();
+        let screened = hub.screened();
         if signal.take_suspicion() {
             // Even without a new alert: the screen may have read a fence before its alert, and marks only once.
             return self.check_state(checked);

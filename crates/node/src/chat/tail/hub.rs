@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use eunoe_core::Effect;
 use eunoe_raft::{Moment, watch};
@@ -10,6 +11,9 @@ use eunoe_types::{ConversationId, GroupId, Kid};
 use super::guard::Checked;
 use super::inbox::Signal;
 use super::live::LiveMessage;
+
+/// The longest that a feed waits for the screen.
+const SCREEN_WAIT_MAX: Duration = Duration::from_millis(5);
 
 /// A typing notice. It carries a participant's number, never a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,7 +47,7 @@ pub struct Hub {
     /// Counts changes to the set of usable keys and to rules.
     alerts: watch::Sender<u64>,
     /// Every listener that a change up to here may concern has been marked as suspect.
-    screened: Mutex<Checked>,
+    screened: watch::Sender<Checked>,
 }
 
 /// One subscription's entry in the hub, removed on drop.
@@ -126,8 +130,22 @@ impl Hub {
         self.alerts.subscribe()
     }
 
-    pub(super) fn screened(&self) -> MutexGuard<'_, Checked> {
-        self.screened.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn screened(&self) -> Checked {
+        *self.screened.borrow()
+    }
+
+    pub(super) fn set_screened(&self, checked: Checked) {
+        self.screened.send_replace(checked);
+    }
+
+    /// Waits briefly for the screen to pass all alerts so far. Until it has, each subscription checks for itself.
+    pub(super) async fn await_screen(&self) {
+        let alerts = self.alerts();
+        if self.screened().alerts < alerts {
+            let mut screened = self.screened.subscribe();
+            let passed = screened.wait_for(|checked| checked.alerts >= alerts);
+            let _passed_or_slow = tokio::time::timeout(SCREEN_WAIT_MAX, passed).await;
+        }
     }
 
     /// Marks the subscriptions of these conversations as suspect.

@@ -62,6 +62,9 @@ pub(crate) fn run(chat: &Arc<ChatService>) -> impl Future<Output = Result<(), No
     let mut alerts = chat.hub.watch_keys();
     // Before the node serves a call, so that no subscription is older.
     let started = Screen::start(&chat.hub, &chat.context.groups, &chat.gate.cache);
+    if let Ok(screen) = &started {
+        chat.hub.set_screened(screen.checked);
+    }
     async move {
         let mut screen = started?;
         loop {
@@ -76,7 +79,7 @@ pub(crate) fn run(chat: &Arc<ChatService>) -> impl Future<Output = Result<(), No
                 Some(now) => screen = now?,
                 None => screen.pass(hub, groups, rules)?,
             }
-            *hub.screened() = screen.checked;
+            hub.set_screened(screen.checked);
         }
     }
 }
