@@ -22,8 +22,9 @@ use crate::{Blocking, watch};
 
 /// Maximum entries in a batch.
 const BATCH_ENTRIES_MAX: usize = 256;
-/// Maximum bytes of commands in a batch. The last command may exceed it.
-const BATCH_BYTES_MAX: usize = 1024 * 1024;
+/// Maximum bytes of commands in a batch. The last command may exceed it. They are about fifty short messages, so that
+/// a follower that applies late does not hold up a round.
+const BATCH_BYTES_MAX: usize = 16 * 1024;
 
 type Snapshot = openraft::alias::SnapshotOf<TypeConfig, SnapshotDir>;
 type Item = (Entry, Option<ApplyResponder<TypeConfig>>);
