@@ -4,6 +4,7 @@ use openraft::raft::{StreamAppendError, TransferLeaderRequest, VoteRequest};
 use openraft::vote::RaftLeaderId as _;
 
 use super::*;
+use crate::codec::{RequestPart, decode_responses, encode_requests};
 use crate::codec::{
     SnapshotHeader, decode_append_result, decode_vote_response, encode_append, encode_header,
     encode_transfer, encode_vote_request,
@@ -105,5 +106,49 @@ async fn a_heartbeat_is_answered_as_in_a_stream() {
     let answer = node.handle_call(PEER, GROUP, CallKind::Heartbeat, outdated).await;
     let answer = decode_append_result(&answer.unwrap());
     assert!(matches!(answer, Ok(Err(StreamAppendError::HigherVote(_)))));
+    node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn each_request_of_a_frame_is_checked_by_itself() {
+    let (node, _group, _dir) = single_node(OWN, GROUP).await;
+    let before = vote_and_last_log(&node).await;
+    let forged = append(Vote::new_committed(TERM, 3), None);
+    let requests = [
+        (GROUP, None, forged.clone()),
+        (GROUP, Some(CallKind::Heartbeat), forged.clone()),
+        (GroupId(2), None, forged.clone()),
+        (ALL_GROUPS, None, encode_requests(&[])),
+        (GROUP, Some(CallKind::ReadPosition), Bytes::new()),
+    ];
+    let parts = (0..).zip(requests).map(|(id, (group, call, body))| RequestPart {
+        id,
+        group,
+        call,
+        body,
+    });
+    let (frames, queued) = futures::channel::mpsc::unbounded();
+    frames
+        .unbounded_send(encode_requests(&Vec::from_iter(parts)))
+        .unwrap();
+    let (mut answers, mut served) = (
+        node.handle_append_stream(PEER, ALL_GROUPS, queued).unwrap(),
+        Vec::new(),
+    );
+    while served.len() < 5 {
+        let parts = decode_responses(&answers.next().await.unwrap().unwrap()).unwrap();
+        served.extend(parts.into_iter().map(|part| (part.id, part.body.is_some())));
+    }
+    served.sort_unstable();
+    assert_eq!(
+        served,
+        [(0, false), (1, false), (2, false), (3, false), (4, true)]
+    );
+    frames.unbounded_send(forged).unwrap();
+    assert!(matches!(
+        answers.next().await,
+        Some(Err(ServeError::Malformed(_)))
+    ));
+    assert_eq!(vote_and_last_log(&node).await, before);
     node.shutdown().await;
 }

@@ -3,6 +3,7 @@
 
 mod failures;
 mod leaders;
+mod links;
 mod log_bounds;
 mod members;
 mod restart;

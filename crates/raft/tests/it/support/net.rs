@@ -87,7 +87,7 @@ impl Net {
         delays.get(&to).copied().unwrap_or_default()
     }
 
-    /// Makes all nodes respond as those of a release without [`CallKind::IsVoter`].
+    /// Makes all nodes respond as those of a release without [`CallKind::IsVoter`] and without links.
     pub(crate) fn answer_as_earlier_release(&self) {
         self.is_earlier_release.store(true, Ordering::SeqCst);
     }
@@ -229,6 +229,9 @@ impl PeerTransport for Link {
         *net.streams.lock().unwrap().entry((from, to.0)).or_default() += 1;
         Box::pin(async move {
             let node = net.node(from, to)?;
+            if group == GroupId(u32::MAX) && net.is_earlier_release.load(Ordering::SeqCst) {
+                return Err(TransportError::Refused);
+            }
             // As with a real connection, the requests end when the response stream is dropped.
             let (open, closed) = tokio::sync::oneshot::channel::<()>();
             let requests = delayed(Arc::clone(&net), to.0, requests);
