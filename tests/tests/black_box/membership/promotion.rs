@@ -3,7 +3,6 @@
 use eunoe_tests::cluster::Cluster;
 use eunoe_tests::wait::{until, until_true};
 
-/// The group that prefers the fourth of four voters, so that balancing leaves it there.
 const GROUP: u32 = 3;
 const AWAY: u64 = 3;
 
@@ -20,6 +19,8 @@ async fn a_follower_that_was_stopped_during_a_promotion_accepts_the_promoted_lea
     cluster.terminate(AWAY).await;
     let new = cluster.add_node().await;
     let operator = cluster.operator_of(1).await;
+    // Otherwise the group would return to its preferred leader.
+    operator.cluster().drain_node(1).await.unwrap();
     until_true("the new node takes over the group", async || {
         operator.cluster().transfer_leader(GROUP, new).await.is_ok()
     })

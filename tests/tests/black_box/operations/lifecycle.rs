@@ -60,6 +60,9 @@ async fn terminated_node_transfers_leadership_and_exits_with_0() {
         cluster.terminate(node).await;
         let (mut child, process) = cluster.start_as_child(node).await;
         let led = until("a node leads a group", async || {
+            // Only the preferred leader gets one unasked.
+            let operator = cluster.operator_of(node).await;
+            operator.cluster().transfer_leader(1, node).await.ok()?;
             let led_groups = led_groups(&cluster, node).await;
             (!led_groups.is_empty()).then_some(led_groups)
         })
