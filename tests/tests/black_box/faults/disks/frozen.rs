@@ -9,7 +9,8 @@ use super::{FailingDiskFixture, NODE, exit_code};
 async fn node_with_a_hung_disk_exits_and_the_others_take_over() {
     let mut fixture = FailingDiskFixture::start("").await;
     until_true("node 3 leads a group", async || {
-        leads(&fixture.cluster, NODE).await
+        let operator = fixture.cluster.operator_of(1).await;
+        operator.cluster().transfer_leader(1, NODE).await.is_ok() && leads(&fixture.cluster, NODE).await
     })
     .await;
     fixture.advance().await;
