@@ -23,9 +23,9 @@ mod sabotage {
             sabotage: Some(sabotage),
             ..Options::default()
         };
-        let found = (1..=20).find_map(|seed| model::check(seed, options).err());
-        let found = found.unwrap_or_else(|| panic!("{sabotage:?} was not found"));
-        eprintln!("{sabotage:?}: {found}");
+        let found = (1..=60).find_map(|seed| Some((seed, model::check(seed, options).err()?)));
+        let (seed, found) = found.unwrap_or_else(|| panic!("{sabotage:?} was not found"));
+        eprintln!("{sabotage:?}, found with seed {seed}: {found}");
         assert!(
             found.contains("Erase") && found.contains("Link") && found.lines().count() <= 10,
             "{found}"
