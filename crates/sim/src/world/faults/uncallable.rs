@@ -8,7 +8,7 @@ use eunoe_raft::GroupHandle;
 use rand::RngExt as _;
 
 use super::nemesis::{Heal, MS};
-use crate::history::{Append, Outcome, Person, Profile, Target, Tenant};
+use crate::history::{Outcome, Profile, Target, Tenant};
 use crate::world::World;
 use crate::world::coverage::Event;
 use crate::world::disk::Crash;
@@ -144,14 +144,7 @@ pub(super) async fn use_every_chat(mut workload: Workload) {
     }
     let caller = workload.caller.clone();
     for chat in known_chats(&workload) {
-        let (request, text) = caller.ledger.state().new_request();
-        let append = Append {
-            chat: chat.create.chat,
-            author: Person(0),
-            about: Vec::new(),
-            request,
-            text,
-        };
+        let append = caller.ledger.state().new_append(&chat);
         while !matches!(
             caller.append(node, &chat, append.clone(), None).await,
             Outcome::Ok(_)

@@ -9,7 +9,7 @@ use rand::RngExt as _;
 use super::nemesis::MS;
 use super::scenarios::STEP_MAX;
 use super::uncallable::known_chats;
-use crate::history::{Append, Erase, Node, Outcome, Person, Profile, Request, TailStart, Target, Tenant};
+use crate::history::{Erase, Node, Outcome, Profile, Request, TailStart, Target, Tenant};
 use crate::oracle;
 use crate::world::net::Link;
 use crate::world::run::{BOOTSTRAP_MAX, Options, on_own_thread};
@@ -102,13 +102,6 @@ impl World {
 }
 
 async fn append(workload: &Workload, node: Node, chat: &KnownChat) -> Outcome {
-    let (request, text) = workload.caller.ledger.state().new_request();
-    let append = Append {
-        chat: chat.create.chat,
-        author: Person(0),
-        about: Vec::new(),
-        request,
-        text,
-    };
+    let append = workload.caller.ledger.state().new_append(chat);
     workload.caller.append(node, chat, append, None).await
 }

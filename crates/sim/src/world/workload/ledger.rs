@@ -11,8 +11,8 @@ use eunoe_types::{AttachmentId, ConversationId, ErasureId};
 use super::names;
 use crate::history::rights::Entry;
 use crate::history::{
-    Append, CallId, Chat, Client, Create, Erasure, ErasureNo, History, Node, Operation, Outcome, Request,
-    Row, Seq, Step, TailEnd, TailEvent, Target, Tenant, Text, Tick,
+    Append, CallId, Chat, Client, Create, Erasure, ErasureNo, History, Node, Operation, Outcome, Person,
+    Request, Row, Seq, Step, TailEnd, TailEvent, Target, Tenant, Text, Tick,
 };
 use crate::world::net::Net;
 
@@ -91,6 +91,18 @@ impl ClientState {
     pub(crate) fn new_request(&mut self) -> (Request, Text) {
         self.requests += 1;
         (Request(self.requests), Text(self.requests))
+    }
+
+    /// A new message from the first person, about no one else.
+    pub(crate) fn new_append(&mut self, chat: &KnownChat) -> Append {
+        let (request, text) = self.new_request();
+        Append {
+            chat: chat.create.chat,
+            author: Person(0),
+            about: Vec::new(),
+            request,
+            text,
+        }
     }
 
     /// The number for the server's erasure id, assigned on first use.

@@ -12,7 +12,7 @@ use super::clients::{ATTEMPTS_MAX, Workload};
 use super::ledger::KnownChat;
 use super::names;
 use super::request::Caller;
-use crate::history::{Append, Node, Outcome, Person, Profile};
+use crate::history::{Node, Outcome, Person, Profile};
 use crate::world::calls::boxed;
 use crate::world::coverage::Event;
 
@@ -98,14 +98,7 @@ impl Workload {
     }
 
     async fn append_until_acked(&mut self, chat: &KnownChat) -> Option<()> {
-        let (request, text) = self.caller.ledger.state().new_request();
-        let append = Append {
-            chat: chat.create.chat,
-            author: Person(0),
-            about: Vec::new(),
-            request,
-            text,
-        };
+        let append = self.caller.ledger.state().new_append(chat);
         for _ in 0..ATTEMPTS_MAX {
             let node = self.node();
             if let Outcome::Ok(_) = self.caller.append(node, chat, append.clone(), None).await {
