@@ -153,7 +153,7 @@ fn prepare(path: &Path) -> Result<(Config, tokio::runtime::Runtime), Box<dyn std
     let config = load(path)?;
     policy::check_config(&config)?;
     telemetry::init(&config.log)?;
-    if let Err(error) = process::use_small_pages() {
+    if let Err(error) = process::choose_page_size(config.limits.block_cache_bytes) {
         tracing::warn!(%error, "failed to disable huge pages; this node will use more memory");
     }
     if !config.development {

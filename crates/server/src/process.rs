@@ -19,10 +19,16 @@ pub fn protect_memory() -> io::Result<()> {
     Ok(())
 }
 
-/// Disables transparent huge pages for this process. The allocator requests huge pages, but a node uses only
-/// part of each, so they cost a quarter more memory and save no CPU time.
-pub fn use_small_pages() -> io::Result<()> {
-    Ok(disable_transparent_huge_pages(true)?)
+/// The default block cache of a node with 4 GiB.
+const HUGE_PAGES_CACHE_BYTES_MIN: usize = 512 << 20;
+
+/// Disables transparent huge pages for a node with small caches. The allocator requests them, and they cost up to
+/// a quarter more memory. With large caches they save as much CPU time, because most lookups otherwise miss the TLB.
+pub fn choose_page_size(block_cache_bytes: usize) -> io::Result<()> {
+    if block_cache_bytes < HUGE_PAGES_CACHE_BYTES_MIN {
+        disable_transparent_huge_pages(true)?;
+    }
+    Ok(())
 }
 
 /// Whether this process's memory may be swapped out: the machine has swap, and no enclosing cgroup disables
@@ -69,9 +75,15 @@ mod tests {
     }
 
     #[test]
-    fn transparent_huge_pages_are_disabled() {
-        use_small_pages().unwrap();
-        assert!(rustix::thread::transparent_huge_pages_are_disabled().unwrap());
+    fn huge_pages_are_disabled_only_for_small_caches() {
+        disable_transparent_huge_pages(false).unwrap();
+        for (cache_bytes, are_disabled) in [(512 << 20, false), (256 << 20, true)] {
+            choose_page_size(cache_bytes).unwrap();
+            assert_eq!(
+                rustix::thread::transparent_huge_pages_are_disabled(),
+                Ok(are_disabled)
+            );
+        }
     }
 
     #[test]
