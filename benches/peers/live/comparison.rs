@@ -156,7 +156,8 @@ pub(crate) async fn with_own_connections(plan: &Plan, record: &mut Record) -> Re
     Ok(record.add("own_connections", eunoe.figures())?)
 }
 
-/// Runs one round of a system. The probes and the light rates precede its first one.
+/// Runs one round of a system. The probes and the light rates precede its first one, and a warm-up
+/// the others.
 async fn turn(system: &mut Measured, plan: &Plan, run: impl AsyncFn(f64, Duration) -> Result<Step, Failure>) {
     eprintln!(
         "live chat on {}, round {}",
@@ -172,6 +173,8 @@ async fn turn(system: &mut Measured, plan: &Plan, run: impl AsyncFn(f64, Duratio
                 Err(error) => ramp.obstacle = Some(error.to_string()),
             }
         }
+    } else if let Err(error) = run(ramp.next_rate(), 2 * plan.length).await {
+        ramp.obstacle = Some(error.to_string());
     }
     ramp.round(async |rate| run(rate, plan.round_length).await).await;
 }

@@ -1,5 +1,5 @@
 //! Finds the highest rate that a system sustains: short probes estimate it, and long rounds decide it. No rate
-//! runs twice in a search.
+//! runs twice in a round.
 
 use super::load::Step;
 use crate::Failure;
@@ -27,10 +27,20 @@ pub struct Ramp {
 }
 
 impl Ramp {
-    /// Estimates the score, using `run` to measure a rate.
+    /// Estimates the score, using `run` to measure a rate. A rate that fails is repeated once, because after one
+    /// stall all rounds would otherwise start far too low.
     pub async fn probe(&mut self, run: impl AsyncFn(f64) -> Result<Step, Failure>) {
-        let found = search(0, STRIDE_MAX, &mut self.probes, run).await;
+        let twice = async |rate| match run(rate).await? {
+            step if step.passes() => Ok(step),
+            _ => run(rate).await,
+        };
+        let found = search(0, STRIDE_MAX, &mut self.probes, twice).await;
         self.conclude(found);
+    }
+
+    /// The rate at which the next round starts.
+    pub fn next_rate(&self) -> f64 {
+        rate_of(self.level)
     }
 
     /// Adds a round, which starts at the result of the previous search.
@@ -59,6 +69,10 @@ impl Ramp {
     }
 }
 
+fn rate_of(level: i32) -> f64 {
+    (FIRST_RATE * RATE_FACTOR.powi(level)).round()
+}
+
 fn best(steps: &[Step]) -> Option<&Step> {
     let passed = steps.iter().filter(|step| step.passes());
     passed.max_by(|one, other| one.rate.total_cmp(&other.rate))
@@ -74,7 +88,7 @@ async fn search(
 ) -> Result<i32, Failure> {
     let (mut passed, mut failed) = (None, None);
     loop {
-        let step = run((FIRST_RATE * RATE_FACTOR.powi(level)).round()).await?;
+        let step = run(rate_of(level)).await?;
         let (rate, p99_ms, passes) = (step.rate, step.p99_ms, step.passes());
         eprintln!("{rate} messages per second: p99 {p99_ms:.1} ms, passes: {passes}");
         steps.push(step);
@@ -122,7 +136,17 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn no_rate_gets_a_second_attempt() {
+    async fn one_stall_does_not_decide_the_estimate() {
+        let (mut ramp, has_stalled) = (Ramp::default(), std::cell::Cell::new(false));
+        ramp.probe(async |rate| {
+            with_capacity(if has_stalled.replace(true) { 3_000.0 } else { 1.0 })(rate).await
+        })
+        .await;
+        assert!((3_000.0 / RATE_FACTOR..3_000.0).contains(&ramp.next_rate()));
+    }
+
+    #[tokio::test]
+    async fn no_rate_is_recorded_twice() {
         let mut ramp = Ramp::default();
         ramp.probe(with_capacity(3_000.0)).await;
         ramp.round(with_capacity(2_000.0)).await;
