@@ -16,7 +16,8 @@ pub struct RocksOptions {
     pub memtables_bytes: usize,
     /// Size of a single memtable in bytes, per group.
     pub memtable_bytes: usize,
-    /// Bytes per second that flushes and compactions may write.
+    /// The most bytes per second that flushes and compactions may write. After a pause they start at a twentieth
+    /// of it, and reach it after 30 seconds of continuous work.
     pub background_bytes_per_second: i64,
     /// Threads for flushes and compactions.
     pub background_threads: i32,
@@ -145,7 +146,8 @@ impl RocksOptions {
         options.set_max_bytes_for_level_base(128 << 20);
         options.set_max_background_jobs(self.background_threads.max(2));
         options.set_bytes_per_sync(1 << 20);
-        options.set_ratelimiter(
+        // All replicas compact at the same time, so a compaction at full speed would delay every commit.
+        options.set_auto_tuned_ratelimiter(
             self.background_bytes_per_second.max(1 << 20),
             RATE_LIMITER_REFILL_US,
             RATE_LIMITER_FAIRNESS,
