@@ -173,7 +173,9 @@ async fn turn(system: &mut Measured, plan: &Plan, run: impl AsyncFn(f64, Duratio
                 Err(error) => ramp.obstacle = Some(error.to_string()),
             }
         }
-    } else if let Err(error) = run(ramp.next_rate(), 2 * plan.length).await {
+    } else if ramp.obstacle.is_none()
+        && let Err(error) = run(ramp.next_rate(), 2 * plan.length).await
+    {
         ramp.obstacle = Some(error.to_string());
     }
     ramp.round(async |rate| run(rate, plan.round_length).await).await;
