@@ -22,8 +22,8 @@ pub fn protect_memory() -> io::Result<()> {
 /// The default block cache of a node with 4 GiB.
 const HUGE_PAGES_CACHE_BYTES_MIN: usize = 512 << 20;
 
-/// Disables transparent huge pages for a node with small caches. The allocator requests them, and they cost up to
-/// a quarter more memory. With large caches they save as much CPU time, because most lookups otherwise miss the TLB.
+/// Disables transparent huge pages for a node with small caches. The allocator requests them, and they cost
+/// memory. With large caches they save CPU time, because most lookups otherwise miss the TLB.
 pub fn choose_page_size(block_cache_bytes: usize) -> io::Result<()> {
     if block_cache_bytes < HUGE_PAGES_CACHE_BYTES_MIN {
         disable_transparent_huge_pages(true)?;
