@@ -11,7 +11,7 @@ pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("eunoe-types", &[]),
     ("eunoe-merkle", &[]),
     ("eunoe-proto", &[]),
-    ("eunoe-http", &[]),
+    ("eunoe-http", &["eunoe-types"]),
     // An auditor builds this crate on its own. It uses `eunoe-types` only for the fuzzers' encodings.
     ("eunoe-evidence", &["eunoe-types", "eunoe-merkle"]),
     // Also compiled to WebAssembly for the console, so it needs no client.

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use eunoe_types::pem::{self, PemError};
 use eunoe_types::{Role, TenantId};
 use rcgen::{
     BasicConstraints, Certificate, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
@@ -63,8 +64,17 @@ impl Signer {
 
     /// Opens the authority whose certificate is the first in `cert`, or returns why it is unusable.
     pub fn from_pem(realm: &str, cert: &str, key: &str) -> Result<Self, &'static str> {
-        let key = KeyPair::from_pem(key).map_err(|_| "its key is not a private key in PEM")?;
-        let unusable = "its certificate is not usable";
+        let (not_a_key, unusable) = (
+            "its key is not a private key in PEM",
+            "its certificate is not usable",
+        );
+        let key = match pem::private_key(key.as_bytes()) {
+            Ok(key) => KeyPair::from_pem(&String::from_utf8_lossy(&key.pem)).map_err(|_| not_a_key)?,
+            Err(PemError::Encrypted) => return Err("its key is encrypted; remove the passphrase"),
+            Err(_) => return Err(not_a_key),
+        };
+        let cert = pem::certificates(cert.as_bytes()).map_err(|_| unusable)?.pem;
+        let cert = &*String::from_utf8_lossy(&cert);
         if pin(&public_key_in(cert).ok_or(unusable)?) != pin(&key) {
             return Err("its key is not the key of its certificate");
         }
@@ -222,8 +232,8 @@ pub fn public_key(path: &Path) -> Result<SubjectPublicKeyInfo, Failure> {
 }
 
 /// Returns the public key in a PEM text.
-pub fn public_key_in(pem: &str) -> Option<SubjectPublicKeyInfo> {
-    let der = CertificateDer::from_pem_slice(pem.as_bytes()).ok()?;
+pub fn public_key_in(text: &str) -> Option<SubjectPublicKeyInfo> {
+    let der = CertificateDer::from_pem_slice(&pem::certificates(text.as_bytes()).ok()?.pem).ok()?;
     let key = ParsedCertificate::try_from(&der).ok()?.subject_public_key_info();
     SubjectPublicKeyInfo::from_der(key.as_ref()).ok()
 }

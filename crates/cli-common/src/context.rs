@@ -1,8 +1,9 @@
 //! The context file, which lists a cluster's endpoints and either a certificate per role or a token. Paths
 //! are relative to the file.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use eunoe_client::{Client, ClientCertificate, Context, Pem, Token};
@@ -13,6 +14,7 @@ use crate::certificates::SERVER_NAME;
 use crate::failure::Failure;
 use crate::files;
 use crate::options::Global;
+use crate::output;
 
 /// The contents of a context file.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -205,7 +207,18 @@ pub async fn auditor_client(global: &Global) -> Result<Client, Failure> {
 }
 
 fn load(global: &Global, default_role: Role) -> Result<Context, Failure> {
-    ContextFile::read(&global.context)?.for_caller(global, default_role)
+    let context = ContextFile::read(&global.context)?.for_caller(global, default_role)?;
+    // A command may load several contexts that share files.
+    static WARNED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    for warning in context.warnings() {
+        if WARNED
+            .lock()
+            .is_ok_and(|mut warned| warned.insert(warning.clone()))
+        {
+            output::warn(global.output, &warning);
+        }
+    }
+    Ok(context)
 }
 
 #[cfg(test)]

@@ -3,24 +3,24 @@
 use std::path::Path;
 
 pub use eunoe_http::agent;
-use eunoe_types::text_file;
 use ureq::tls::Certificate;
 
 use crate::failure::Failure;
 use crate::files;
+use crate::output::{self, Output};
 
 /// Several times the size of a system's bundle.
 const AUTHORITIES_BYTES_MAX: u64 = 1 << 20;
 
-/// Reads the authorities to trust from a PEM file.
-pub fn file_roots(path: &Path) -> Result<Vec<Certificate<'static>>, Failure> {
-    let pem = text_file::normalize(&files::read_at_most(path, AUTHORITIES_BYTES_MAX)?);
-    let invalid = |problem: &str| Failure::usage(format!("{} {problem}", path.display()));
-    let roots = eunoe_http::parse_certificates(&pem).map_err(|_| invalid("is not valid PEM"))?;
-    match roots.is_empty() {
-        true => Err(invalid("contains no PEM certificate")),
-        false => Ok(roots),
+/// Reads the authorities to trust from a PEM file, and warns about its other contents.
+pub fn file_roots(path: &Path, format: Output) -> Result<Vec<Certificate<'static>>, Failure> {
+    let parsed = eunoe_http::parse_certificates(&files::read_at_most(path, AUTHORITIES_BYTES_MAX)?);
+    let (roots, contents) =
+        parsed.map_err(|problem| Failure::usage(format!("{} {problem}", path.display())))?;
+    for warning in contents.warnings(path.display()) {
+        output::warn(format, &warning);
     }
+    Ok(roots)
 }
 
 /// Returns the authorities that the system trusts.

@@ -1,6 +1,6 @@
 //! Identifies a client's or node's key by its SHA-256, from a certificate file or from hex digits.
 
-use eunoe_types::text_file;
+use eunoe_types::pem::{self, PemError};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use sha2::{Digest as _, Sha256};
@@ -18,24 +18,22 @@ pub fn of_certificate(file: &[u8]) -> Result<[u8; 32], &'static str> {
     if let Some(key) = leaf_key(file) {
         return key.ok_or(AUTHORITY);
     }
-    let normalized = text_file::normalize(file);
-    let text = String::from_utf8_lossy(&normalized);
-    // A certificate that was copied from YAML or from a message is indented.
-    let text = Vec::from_iter(text.lines().map(str::trim)).join("\n");
-    let (mut keys, mut has_authority) = (Vec::new(), false);
-    for der in CertificateDer::pem_slice_iter(text.as_bytes()) {
-        match der.ok().and_then(|der| leaf_key(&der)).ok_or(NO_CERTIFICATE)? {
-            Some(key) => keys.push(key),
-            None => has_authority = true,
+    let contents = pem::certificates(file).map_err(|_| {
+        let is_key = matches!(pem::private_key(file), Ok(_) | Err(PemError::Encrypted));
+        match is_key || PrivateKeyDer::try_from(file).is_ok() {
+            true => PRIVATE_KEY,
+            false => NO_CERTIFICATE,
         }
+    })?;
+    let mut keys = Vec::new();
+    for der in CertificateDer::pem_slice_iter(&contents.pem) {
+        keys.extend(der.ok().and_then(|der| leaf_key(&der)).ok_or(NO_CERTIFICATE)?);
     }
     keys.dedup();
     match keys[..] {
         [key] => Ok(key),
         [_, _, ..] => Err(SEVERAL),
-        [] if has_authority => Err(AUTHORITY),
-        [] if text.contains("PRIVATE KEY") || PrivateKeyDer::try_from(file).is_ok() => Err(PRIVATE_KEY),
-        [] => Err(NO_CERTIFICATE),
+        [] => Err(AUTHORITY),
     }
 }
 
@@ -85,7 +83,7 @@ mod tests {
     #[test]
     fn the_leaf_is_found_however_the_file_was_saved() {
         let (authority, key, leaf) = issue();
-        let files: [Vec<u8>; 9] = [
+        let files: [Vec<u8>; 10] = [
             leaf.clone().into(),
             format!("\u{feff}{}", leaf.replace('\n', "\r\n")).into(),
             leaf.encode_utf16().flat_map(u16::to_le_bytes).collect(),
@@ -94,6 +92,7 @@ mod tests {
             format!("{leaf}{authority}").into(),
             format!("{authority}{leaf}").into(),
             format!("{}{leaf}", key.serialize_pem()).into(),
+            format!("{}{leaf}", authority.trim_end()).into(),
             der(&leaf),
         ];
         for (number, file) in files.iter().enumerate() {

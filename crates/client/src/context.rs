@@ -6,6 +6,7 @@ use std::io::Read as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use eunoe_types::pem::{self, Contents, PemError};
 use eunoe_types::text_file;
 
 use crate::ClientError;
@@ -14,6 +15,11 @@ use crate::ClientError;
 const TOKEN_BYTES_MAX: usize = 12_288;
 /// Space for the largest token in UTF-16, with a byte order mark and a line ending.
 const TOKEN_FILE_BYTES_MAX: usize = 2 * (TOKEN_BYTES_MAX + 3);
+
+/// The names of the PEM files in messages.
+pub(crate) const AUTHORITIES: &str = "the CA certificate";
+pub(crate) const CHAIN: &str = "the client certificate";
+pub(crate) const KEY: &str = "the client key";
 
 /// PEM data, given as a path or as bytes.
 #[derive(Clone)]
@@ -25,16 +31,28 @@ pub enum Pem {
 }
 
 impl Pem {
-    /// Returns the PEM text. `what` describes it in the error message.
-    pub(crate) fn read(&self, what: &str) -> Result<Vec<u8>, ClientError> {
-        match self {
-            Pem::Bytes(bytes) => Ok(text_file::normalize(bytes)),
-            Pem::Path(path) => std::fs::read(path)
-                .map(|bytes| text_file::normalize(&bytes))
-                .map_err(|error| {
-                    ClientError::bad_context(format!("cannot read {}: {error}", self.name(what)))
-                }),
-        }
+    /// Returns the certificates. `what` describes them in the error message.
+    pub(crate) fn certificates(&self, what: &str) -> Result<Contents, ClientError> {
+        self.read(what, pem::certificates)
+    }
+
+    /// Returns the caller's private key.
+    pub(crate) fn key(&self) -> Result<Contents, ClientError> {
+        self.read(KEY, pem::private_key)
+    }
+
+    fn read(
+        &self,
+        what: &str,
+        parse: fn(&[u8]) -> Result<Contents, PemError>,
+    ) -> Result<Contents, ClientError> {
+        let parsed = match self {
+            Pem::Bytes(bytes) => parse(bytes),
+            Pem::Path(path) => parse(&std::fs::read(path).map_err(|error| {
+                ClientError::bad_context(format!("cannot read {}: {error}", self.name(what)))
+            })?),
+        };
+        parsed.map_err(|problem| ClientError::bad_context(format!("{} {problem}", self.name(what))))
     }
 
     /// Returns `what`, followed by the file path if there is one.
@@ -181,6 +199,23 @@ impl Context {
             timeouts: Timeouts::default(),
         }
     }
+
+    /// Returns a warning for each part of the PEM files that the client ignores, such as a second key or a
+    /// revocation list. Show them to the user. An unusable file fails [`crate::Client::connect`] instead.
+    pub fn warnings(&self) -> Vec<String> {
+        let mut files = vec![(self.ca.name(AUTHORITIES), self.ca.certificates(AUTHORITIES))];
+        if let Some(ClientCertificate { cert, key }) = &self.certificate {
+            files.extend([
+                (cert.name(CHAIN), cert.certificates(CHAIN)),
+                (key.name(KEY), key.key()),
+            ]);
+        }
+        let files = files.into_iter();
+        files
+            .flat_map(|(name, contents)| contents.unwrap_or_default().warnings(name))
+            .collect()
+    }
+
     /// Like [`Context::new`], but authenticates with a token instead of a certificate.
     pub fn with_token(
         endpoints: impl IntoIterator<Item = impl Into<String>>,
@@ -214,8 +249,16 @@ mod tests {
         for saved in [text.into_bytes(), utf16] {
             std::fs::write(&path, saved).unwrap();
             assert_eq!(Token::Path(path.clone()).read().unwrap(), line);
-            let pem = Pem::Path(path.clone()).read("the CA certificate").unwrap();
-            assert_eq!(pem, format!("{line}\n").into_bytes());
+        }
+        let pem = "-----BEGIN CERTIFICATE-----\nQUJD\n-----END CERTIFICATE-----\n";
+        let text = format!("\u{feff}{}", pem.replace('\n', "\r\n"));
+        let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for saved in [text.into_bytes(), utf16] {
+            std::fs::write(&path, saved).unwrap();
+            assert_eq!(
+                Pem::Path(path.clone()).certificates(CHAIN).unwrap().pem,
+                pem.as_bytes()
+            );
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use eunoe_types::pem::PemError;
 use rustls::ClientConfig;
 use rustls::RootCertStore;
 use rustls::crypto::aws_lc_rs;
@@ -10,7 +11,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 
 use crate::ClientError;
 use crate::certificate::ValidityError;
-use crate::context::{ClientCertificate, Pem};
+use crate::context::{AUTHORITIES, CHAIN, ClientCertificate, KEY, Pem};
 
 /// The PEM data as it was read, kept to detect changes.
 #[derive(PartialEq)]
@@ -24,13 +25,10 @@ impl Files {
     pub(crate) fn read(ca: &Pem, certificate: Option<&ClientCertificate>) -> Result<Self, ClientError> {
         let certificate = match certificate {
             None => None,
-            Some(own) => Some((
-                own.cert.read("the client certificate")?,
-                own.key.read("the client key")?,
-            )),
+            Some(own) => Some((own.cert.certificates(CHAIN)?.pem, own.key.key()?.pem)),
         };
         Ok(Self {
-            ca: ca.read("the CA certificate")?,
+            ca: ca.certificates(AUTHORITIES)?.pem,
             certificate,
         })
     }
@@ -45,10 +43,10 @@ impl Files {
     /// Builds the configuration that connections share.
     pub(crate) fn config(&self) -> Result<Arc<ClientConfig>, ClientError> {
         let mut roots = RootCertStore::empty();
-        for certificate in certificates(&self.ca, "the CA certificate")? {
+        for certificate in certificates(&self.ca, AUTHORITIES)? {
             roots
                 .add(certificate)
-                .map_err(|error| unusable("the CA certificate", &error))?;
+                .map_err(|error| unusable(AUTHORITIES, &error))?;
         }
         let builder = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
             .with_protocol_versions(&[&rustls::version::TLS13])
@@ -57,12 +55,11 @@ impl Files {
         let mut config = match &self.certificate {
             None => builder.with_no_client_auth(),
             Some((chain, key)) => {
-                let chain = certificates(chain, "the client certificate")?;
-                let key = PrivateKeyDer::from_pem_slice(key)
-                    .map_err(|_| ClientError::bad_context("the client key is not a PEM private key"))?;
+                let chain = certificates(chain, CHAIN)?;
+                let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| undecodable(KEY))?;
                 builder
                     .with_client_auth_cert(chain, key)
-                    .map_err(|error| unusable("the client certificate", &error))?
+                    .map_err(|error| unusable(CHAIN, &error))?
             }
         };
         config.alpn_protocols = vec![b"h2".to_vec()];
@@ -71,15 +68,12 @@ impl Files {
 }
 
 fn certificates(pem: &[u8], what: &str) -> Result<Vec<CertificateDer<'static>>, ClientError> {
-    let found: Vec<_> = CertificateDer::pem_slice_iter(pem)
-        .collect::<Result<_, _>>()
-        .map_err(|_| ClientError::bad_context(format!("{what} is not PEM")))?;
-    if found.is_empty() {
-        return Err(ClientError::bad_context(format!(
-            "{what} contains no certificate"
-        )));
-    }
-    Ok(found)
+    let found: Result<_, _> = CertificateDer::pem_slice_iter(pem).collect();
+    found.map_err(|_| undecodable(what))
+}
+
+fn undecodable(what: &str) -> ClientError {
+    ClientError::bad_context(format!("{what} {}", PemError::Undecodable))
 }
 
 fn unusable(what: &str, error: &rustls::Error) -> ClientError {

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+pub use eunoe_types::pem::PemError;
+use eunoe_types::pem::{self, Contents};
 use ureq::Agent;
 use ureq::config::ConfigBuilder;
 use ureq::tls::{Certificate, PemItem, RootCerts, TlsConfig, parse_pem};
@@ -25,13 +27,13 @@ pub fn agent(roots: Vec<Certificate<'static>>, timeout: Duration) -> ConfigBuild
         .proxy(None)
 }
 
-/// Returns the certificates in a PEM file, and skips its other items.
-pub fn parse_certificates(pem: &[u8]) -> Result<Vec<Certificate<'static>>, ureq::Error> {
-    let mut certificates = Vec::new();
-    for item in parse_pem(pem) {
-        if let PemItem::Certificate(certificate) = item? {
+/// Returns the certificates in a PEM file, and the file's contents, which state what else it has.
+pub fn parse_certificates(file: &[u8]) -> Result<(Vec<Certificate<'static>>, Contents), PemError> {
+    let (contents, mut certificates) = (pem::certificates(file)?, Vec::new());
+    for item in parse_pem(&contents.pem) {
+        if let PemItem::Certificate(certificate) = item.map_err(|_| PemError::Undecodable)? {
             certificates.push(certificate);
         }
     }
-    Ok(certificates)
+    Ok((certificates, contents))
 }

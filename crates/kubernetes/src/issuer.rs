@@ -166,8 +166,10 @@ fn contains(bundle: &str, chain: &str) -> bool {
         let (_, cert) = parse_x509_certificate(&der).ok()?;
         Some((cert.subject().as_raw().to_vec(), cert.public_key().raw.to_vec()))
     };
-    let bundle = CertificateDer::pem_slice_iter(bundle.as_bytes()).flatten();
-    let first = CertificateDer::from_pem_slice(chain.as_bytes())
+    let [bundle, chain] =
+        [bundle, chain].map(|text| eunoe_types::pem::certificates(text.as_bytes()).unwrap_or_default());
+    let bundle = CertificateDer::pem_slice_iter(&bundle.pem).flatten();
+    let first = CertificateDer::from_pem_slice(&chain.pem)
         .ok()
         .and_then(name_and_key);
     first.is_some_and(|first| bundle.filter_map(name_and_key).any(|each| each == first))

@@ -41,7 +41,12 @@ const CLUSTER_RETRY_MAX: Duration = Duration::from_secs(5);
 pub async fn run(global: &Global, arguments: RelayArgs) -> Result<(), Failure> {
     let mut stop_signals = StopSignals::new()?;
     let secret = Secret::read(&arguments.secret_file)?;
-    let webhook = Webhook::new(&arguments.url, secret, arguments.ca_file.as_deref())?;
+    let webhook = Webhook::new(
+        &arguments.url,
+        secret,
+        arguments.ca_file.as_deref(),
+        global.output,
+    )?;
     tokio::select! {
         relayed = Box::pin(relay(global, &arguments, webhook)) => relayed,
         () = stop_signals.next() => Ok(()),

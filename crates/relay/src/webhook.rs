@@ -7,6 +7,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::https;
+use eunoe_cli_common::output::Output;
 use ureq::http::Uri;
 use ureq::{Agent, Error, Proxy};
 use url::{Host, Url};
@@ -41,11 +42,16 @@ pub(crate) struct Webhook {
 
 impl Webhook {
     /// Checks the URL and loads the CA certificates. It sends nothing.
-    pub(crate) fn new(url: &str, secret: Secret, ca_file: Option<&Path>) -> Result<Self, Failure> {
+    pub(crate) fn new(
+        url: &str,
+        secret: Secret,
+        ca_file: Option<&Path>,
+        format: Output,
+    ) -> Result<Self, Failure> {
         let (uri, is_loopback) =
             parse_url(url).map_err(|problem| Failure::usage(format!("--url {problem}")))?;
         let roots = match ca_file {
-            Some(path) => https::file_roots(path)?,
+            Some(path) => https::file_roots(path, format)?,
             None if uri.scheme_str() == Some("https") => https::system_roots()?,
             None => Vec::new(),
         };
@@ -151,7 +157,9 @@ mod tests {
             stream.write_all(response.as_bytes()).unwrap();
             String::from_utf8(request).unwrap()
         });
-        let answer = Webhook::new(&url, secret(), None).unwrap().post("A1", "{}");
+        let answer = Webhook::new(&url, secret(), None, Output::Text)
+            .unwrap()
+            .post("A1", "{}");
         (answer, server.join().unwrap())
     }
 

@@ -12,7 +12,7 @@ use eunoe_server::oidc::Issuer;
 use eunoe_server::restore::{self, hand_over};
 use eunoe_server::revocation::RevokedFile;
 use eunoe_server::runtime::{self, fsck};
-use eunoe_server::tls::TlsMaterial;
+use eunoe_server::tls::{self, TlsMaterial};
 use eunoe_server::{process, telemetry};
 use eunoe_store::fsck::Condition;
 use mimalloc::MiMalloc;
@@ -137,7 +137,8 @@ fn check_config(path: &Path) -> Outcome {
     if let Some(backup) = &config.backup {
         backup.check_key_files()?;
     }
-    if let Some(warning) = config.vault.warning() {
+    let warnings = tls::ignored_in_files(&config).into_iter();
+    for warning in warnings.chain(config.vault.warning().map(String::from)) {
         eprintln!("eunoed: warning: {warning}");
     }
     Ok(SUCCESS)

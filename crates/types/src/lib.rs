@@ -13,6 +13,7 @@ mod ids;
 mod key_ref;
 pub mod limits;
 mod log_position;
+pub mod pem;
 pub mod reference;
 mod retention;
 mod role;

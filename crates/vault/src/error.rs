@@ -62,6 +62,9 @@ pub enum VaultError {
         /// The problem with it.
         problem: &'static str,
     },
+    /// The key server's CA file has no usable certificate.
+    #[error("the CA file {0}")]
+    BadAuthorities(eunoe_http::PemError),
     /// The key server's token file is missing, unreadable or empty, for example while it is being rewritten.
     #[error("cannot read a token from vault.token_file: {problem}")]
     NoToken {

@@ -243,3 +243,24 @@ async fn a_malformed_token_is_rejected_without_revealing_it() {
     let error = Client::connect(anonymous).await.err().unwrap();
     assert_eq!(error.reason, "BAD_CONTEXT");
 }
+
+#[tokio::test]
+async fn joined_files_are_read_whole_and_ignored_parts_are_reported() {
+    let cluster = Cluster::start(1).await;
+    let mut context = cluster.context();
+    let own = context.certificate.take().unwrap();
+    let joined =
+        |first: Pem, second: Pem| Pem::Bytes([bytes(first).trim_ascii_end(), &bytes(second)].concat());
+    let other = Authority::new().context(&[]);
+    context.ca = joined(other.ca, context.ca);
+    let both = joined(own.cert, own.key);
+    let key = joined(both.clone(), other.certificate.unwrap().key);
+    context.certificate = Some(ClientCertificate { cert: both, key });
+    let warnings = context.warnings();
+    assert!(
+        matches!(&warnings[..], [only] if only.ends_with("has a second private key")),
+        "{warnings:?}"
+    );
+    let client = Client::connect(context).await.unwrap();
+    client.append(message("c", "one")).await.unwrap();
+}

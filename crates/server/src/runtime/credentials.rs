@@ -3,27 +3,20 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use eunoe_node::config::{Config, VaultConfig};
+use eunoe_node::config::Config;
 use tokio::time::{Instant, sleep};
+
+use crate::tls;
 
 /// A file that is still missing after this time is more likely misconfigured than late.
 const WAIT_MAX: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Waits for a limited time until no such file is missing or empty. Loading a file reports what is still
-/// wrong with it.
+/// Waits for a limited time until no such file is missing or empty, and warns about ignored contents.
+/// Loading a file reports what is still wrong with it.
 pub(super) async fn wait(config: &Config) {
     let mut files = vec![&config.tls.ca, &config.tls.cert, &config.tls.key];
-    files.extend(
-        config
-            .audit
-            .witnesses
-            .iter()
-            .filter_map(|witness| witness.ca.as_ref()),
-    );
-    if let VaultConfig::Transit(options, _) = &config.vault {
-        files.extend(&options.ca_file);
-    }
+    files.extend(tls::other_authorities(config));
     let is_absent = |file: &PathBuf| !file.metadata().is_ok_and(|metadata| metadata.len() > 0);
     let deadline = Instant::now() + WAIT_MAX;
     for file in files {
@@ -33,5 +26,8 @@ pub(super) async fn wait(config: &Config) {
         while is_absent(file) && Instant::now() < deadline {
             sleep(POLL_INTERVAL).await;
         }
+    }
+    for warning in tls::ignored_in_files(config) {
+        tracing::warn!("{warning}");
     }
 }

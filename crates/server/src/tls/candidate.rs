@@ -59,6 +59,7 @@ fn chain(pem: &str) -> Result<Vec<CertificateDer<'static>>, IdentityError> {
     if pem.len() > CERTIFICATE_BYTES_MAX {
         return Err(IdentityError::Malformed);
     }
-    let chain = CertificateDer::pem_slice_iter(pem.as_bytes()).collect::<Result<_, _>>();
+    let contents = eunoe_types::pem::certificates(pem.as_bytes()).map_err(|_| IdentityError::Malformed)?;
+    let chain = CertificateDer::pem_slice_iter(&contents.pem).collect::<Result<_, _>>();
     chain.map_err(|_| IdentityError::Malformed)
 }

@@ -1,9 +1,6 @@
 //! The node's certificate, its key and the authority that it trusts, reloaded when the files change.
 
 use std::fmt;
-use std::fs::File;
-use std::io::Read as _;
-use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
 
@@ -14,36 +11,31 @@ use eunoe_node::identity::trust::Trust;
 use eunoe_types::{NodeId, Realm};
 use rustls::RootCertStore;
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
+use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::ClientCertVerifier;
 use rustls::sign::CertifiedKey;
 use sha2::{Digest as _, Sha256};
 use tokio::sync::watch;
 
+use super::pem_file::{self, PemFile, PemFileError};
 use super::verifier::verify_server;
 use super::{identity, trust};
 use crate::data_files;
 use crate::reload::ReloadOutcome;
 
-/// Maximum size of a PEM file.
-const FILE_BYTES_MAX: u64 = 1 << 20;
-
 /// Why the TLS material cannot be used. Errors name files but never quote their contents.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
     /// A file cannot be read, or is not PEM.
-    #[error("{path} is not a readable PEM file with a {what}")]
-    Pem {
-        /// The file.
-        path: PathBuf,
-        /// What it should contain.
-        what: &'static str,
-    },
+    #[error(transparent)]
+    Pem(#[from] PemFileError),
     /// rustls rejects the contents of the files.
-    #[error("the certificate or its key cannot be used")]
+    #[error("the certificate or its key cannot be used: {0}")]
     Unusable(#[from] rustls::Error),
+    /// The key does not belong to the certificate.
+    #[error("`tls.key` is not the key of the first certificate in `tls.cert`")]
+    KeyMismatch,
     /// The node's own certificate does not identify a node of the realm, or its validity period is too long.
     #[error("the node's own certificate: {0}")]
     Identity(#[from] IdentityError),
@@ -179,6 +171,9 @@ impl TlsMaterial {
         match parsed {
             Ok(loaded) => {
                 self.inner.current.send_replace(Arc::new(loaded));
+                for warning in pem_file::ignored_in_tls(&self.inner.config) {
+                    tracing::warn!("{warning}");
+                }
                 Ok(ReloadOutcome::Reloaded)
             }
             Err(_) if same => Ok(ReloadOutcome::StillInvalid),
@@ -257,25 +252,25 @@ impl fmt::Debug for TlsMaterial {
     }
 }
 
-/// The contents of the files. `None` for a file that is unreadable or too large.
+/// The contents of the files.
 struct Files {
-    ca: Option<Vec<u8>>,
-    cert: Option<Vec<u8>>,
-    key: Option<Vec<u8>>,
+    ca: PemFile,
+    cert: PemFile,
+    key: PemFile,
 }
 
 impl Files {
     fn read(config: &TlsConfig) -> Self {
         Self {
-            ca: read(&config.ca),
-            cert: read(&config.cert),
-            key: read(&config.key),
+            ca: PemFile::read(&config.ca),
+            cert: PemFile::read(&config.cert),
+            key: PemFile::read(&config.key),
         }
     }
 
     fn fingerprint(&self) -> [u8; 32] {
         let mut hash = Sha256::new();
-        for file in [&self.ca, &self.cert, &self.key] {
+        for file in [&self.ca.bytes, &self.cert.bytes, &self.key.bytes] {
             let length = file.as_ref().map_or(u64::MAX, |bytes| bytes.len() as u64);
             hash.update(length.to_be_bytes());
             hash.update(file.as_deref().unwrap_or_default());
@@ -290,29 +285,25 @@ impl Files {
         provider: &Arc<CryptoProvider>,
     ) -> Result<Loaded, TlsError> {
         let mut roots = RootCertStore::empty();
-        let authorities = certificates(self.ca.as_deref(), &config.ca)?;
+        let authorities = self.ca.certificates()?;
         for certificate in &authorities {
             roots.add(certificate.clone())?;
         }
-        let chain = certificates(self.cert.as_deref(), &config.cert)?;
+        let chain = self.cert.certificates()?;
         let own = identity::short_lived_peer(
             chain.first().map(AsRef::as_ref).unwrap_or_default(),
             realm,
             config.certificate_days_max,
         )?;
-        let key = self
-            .key
-            .as_deref()
-            .and_then(|pem| PrivateKeyDer::from_pem_slice(pem).ok());
-        let key = key.ok_or_else(|| TlsError::Pem {
-            path: config.key.clone(),
-            what: "private key",
-        })?;
+        let key = self.key.key()?;
         let clients =
             WebPkiClientVerifier::builder_with_provider(Arc::new(roots.clone()), Arc::clone(provider))
                 .build()
                 .map_err(|error| rustls::Error::General(error.to_string()))?;
-        let certified = Arc::new(CertifiedKey::from_der(chain, key, provider)?);
+        let certified = match CertifiedKey::from_der(chain, key, provider) {
+            Err(rustls::Error::InconsistentKeys(_)) => return Err(TlsError::KeyMismatch),
+            certified => Arc::new(certified?),
+        };
         let loaded = Loaded {
             own,
             roots,
@@ -349,22 +340,4 @@ fn earliest_expiry(chain: &[CertificateDer<'_>]) -> Result<SystemTime, IdentityE
     let expires = chain.iter().map(|certificate| identity::expiry(certificate));
     let expires = expires.collect::<Result<Vec<_>, _>>()?;
     expires.into_iter().min().ok_or(IdentityError::Malformed)
-}
-
-fn read(path: &Path) -> Option<Vec<u8>> {
-    let mut bytes = Vec::new();
-    let file = File::open(path).ok()?;
-    file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).ok()?;
-    (bytes.len() as u64 <= FILE_BYTES_MAX).then(|| eunoe_types::text_file::normalize(&bytes))
-}
-
-fn certificates(pem: Option<&[u8]>, path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    let found = pem.map(|pem| CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>());
-    match found {
-        Some(Ok(found)) if !found.is_empty() => Ok(found),
-        Some(_) | None => Err(TlsError::Pem {
-            path: path.to_owned(),
-            what: "certificate",
-        }),
-    }
 }

@@ -403,3 +403,43 @@ async fn the_issuer_is_found_among_the_trusted_authorities() {
         assert_eq!(trust.seconds_left(start), seconds_left);
     }
 }
+
+#[tokio::test]
+async fn joined_authorities_are_all_trusted_and_an_unusable_key_names_its_cause() {
+    let server = Server::start(HandshakeLimits::default()).await;
+    let (dir, new) = (server.dir.path(), Authority::new());
+    let joined = Node::ca(&server.authority).trim_end().to_owned() + &Node::ca(&new);
+    server.node.write(dir, &joined);
+    server.material.reload(|_| false).unwrap();
+    server
+        .ask(&new.client("tenant/acme/role/agent"), &[&TLS13])
+        .await
+        .unwrap();
+
+    let config = server.node.config(dir, 1);
+    let key = std::fs::read_to_string(&config.tls.key).unwrap();
+    let other = rcgen::KeyPair::generate().unwrap();
+    let problem = || TlsMaterial::load(&config).unwrap_err().to_string();
+    for (file, cause) in [
+        (
+            key.replace("PRIVATE", "ENCRYPTED PRIVATE").into_bytes(),
+            "is encrypted",
+        ),
+        (other.serialize_der(), "is binary"),
+        (
+            other.serialize_pem().into_bytes(),
+            "is not the key of the first certificate",
+        ),
+    ] {
+        std::fs::write(&config.tls.key, file).unwrap();
+        assert!(problem().contains(cause), "{}", problem());
+    }
+    std::fs::remove_file(&config.tls.key).unwrap();
+    assert!(problem().ends_with("does not exist"), "{}", problem());
+    std::fs::write(&config.tls.key, key + &other.serialize_pem()).unwrap();
+    let warnings = eunoe_server::tls::ignored_in_files(&config);
+    assert!(
+        matches!(&warnings[..], [only] if only.ends_with("a second private key")),
+        "{warnings:?}"
+    );
+}

@@ -227,19 +227,11 @@ fn failed(what: &'static str, error: ureq::Error) -> VaultError {
 }
 
 fn certificates(path: &Path) -> Result<Vec<Certificate<'static>>, VaultError> {
-    let bad = |problem| VaultError::BadFile {
-        file: "the CA file",
-        problem,
-    };
     let mut pem = Vec::new();
     File::open(path)
         .and_then(|file| file.take(CA_BYTES_MAX).read_to_end(&mut pem))
         .map_err(VaultError::io("reading the CA file"))?;
-    let pem = eunoe_types::text_file::normalize(&pem);
-    let certificates = eunoe_http::parse_certificates(&pem).map_err(|_| bad("is not valid PEM"))?;
-    if certificates.is_empty() {
-        return Err(bad("contains no certificate"));
-    }
+    let (certificates, _) = eunoe_http::parse_certificates(&pem).map_err(VaultError::BadAuthorities)?;
     Ok(certificates)
 }
 

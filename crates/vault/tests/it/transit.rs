@@ -242,7 +242,7 @@ fn server_certificate_must_be_issued_by_the_ca() {
         fs::write(server.path("ca"), content).expect("writes");
         options.ca_file = Some(server.path("ca"));
         let refused = try_create(&server.path("other"), &options);
-        assert!(matches!(refused, Err(VaultError::BadFile { .. })), "{content}");
+        assert!(matches!(refused, Err(VaultError::BadAuthorities(_))), "{content}");
     }
 }
 

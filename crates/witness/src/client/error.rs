@@ -23,10 +23,12 @@ pub enum ClientError {
         source: io::Error,
     },
     /// The CA file contains no PEM certificate.
-    #[error("{}: no PEM certificates found", path.display())]
+    #[error("{} {problem}", path.display())]
     NoCertificate {
         /// The file's path.
         path: PathBuf,
+        /// What it contains instead.
+        problem: eunoe_http::PemError,
     },
 }
 

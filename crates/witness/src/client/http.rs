@@ -77,17 +77,15 @@ fn certificates(path: &Path) -> Result<Vec<Certificate<'static>>, ClientError> {
         path: path.to_owned(),
         source,
     };
-    let no_certificate = || ClientError::NoCertificate {
+    let no_certificate = |problem| ClientError::NoCertificate {
         path: path.to_owned(),
+        problem,
     };
     let mut pem = Vec::new();
     let file = File::open(path).map_err(io)?;
     file.take(AUTHORITIES_BYTES_MAX)
         .read_to_end(&mut pem)
         .map_err(io)?;
-    let certificates = eunoe_http::parse_certificates(&pem).map_err(|_| no_certificate())?;
-    if certificates.is_empty() {
-        return Err(no_certificate());
-    }
+    let (certificates, _) = eunoe_http::parse_certificates(&pem).map_err(no_certificate)?;
     Ok(certificates)
 }
