@@ -27,6 +27,7 @@ use super::response::{deadline, respond};
 use super::status::to_status;
 use crate::oidc::{Issuer, TokenError};
 use crate::revocation::RevokedCallers;
+use crate::telemetry::log_refusal;
 use crate::tls::{Authenticated, ClientConnection, ClientIdentity, TenantScope};
 
 /// Returns the roles that may call a method, by its path. `None` if the method does not exist.
@@ -87,7 +88,10 @@ impl Gate {
         // Authenticate first, so that an unauthenticated caller cannot discover which methods exist.
         let connection = request.extensions().get::<Authenticated<ClientConnection>>();
         let connection = connection.map(|authenticated| &authenticated.identity);
-        let mut caller = self.caller(connection, request.headers()).map_err(refuse)?;
+        let mut caller = self.caller(connection, request.headers()).map_err(|error| {
+            log_refusal(error.reason, &error.message);
+            refuse(error)
+        })?;
         if let Err(error) = self.readers.admit(&caller.recipients) {
             // Otherwise a recipient would keep, for lack of an instrument, the data that it must erase.
             if caller.identity.role != Role::Recipient || !delivers_notices(request.uri().path()) {
@@ -138,7 +142,7 @@ impl Gate {
             return Ok(Caller::new(certified.clone(), None));
         };
         // An invalid token fails the call. There is never a fallback to the certificate.
-        let issuer = self.issuer.as_ref().ok_or(TokenError::Issuer)?;
+        let issuer = self.issuer.as_ref().ok_or(TokenError::NoIssuer)?;
         let mut from_token = issuer.verify(token)?;
         from_token.key = certified.and_then(|certified| certified.key);
         self.revoked.check(&from_token)?;
@@ -171,7 +175,7 @@ fn without_majority(impairment: &Impairment) -> ApiError {
 }
 
 fn unauthenticated() -> ApiError {
-    let message = "the caller is not authenticated";
+    let message = "the call has neither a client certificate nor an `authorization: Bearer` token";
     ApiError::new(ErrorCode::Unauthenticated, "NO_IDENTITY", message)
 }
 

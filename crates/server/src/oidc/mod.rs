@@ -4,30 +4,28 @@
 //! verify a token.
 
 mod claims;
+mod error;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
 mod keys;
 
-use std::fs::File;
-use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
-use std::time::{Duration, Instant, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use eunoe_core::placement::Country;
-use eunoe_node::api_error::ApiError;
 use eunoe_node::config::Oidc;
-use eunoe_types::{ErrorCode, Role, TenantId, TimeMs, limits};
-use jsonwebtoken::errors::{Error, ErrorKind};
+use eunoe_types::{Role, TenantId, text_file};
 use jsonwebtoken::{Validation, decode, decode_header};
 use serde_json::{Map, Value};
 use sha2::{Digest as _, Sha256};
 
-use crate::reload::ReloadOutcome;
+use crate::reload::{self, ReloadOutcome};
 use crate::tls::{ClientIdentity, TenantScope};
-use keys::{Key, KeySet};
+use keys::KeySet;
 
-pub use keys::KeySetError;
+pub use error::TokenError;
+pub use keys::{KeySetError, SkippedKey};
 
 const FILE_BYTES_MAX: u64 = 256 << 10;
 /// How long keys remain trusted after their file was last seen valid. A missing or torn file is a platform
@@ -50,60 +48,6 @@ impl IssuerError {
             path: config.jwks_file.clone(),
             error,
         }
-    }
-}
-
-/// Why a token is rejected. Errors never quote the token.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TokenError {
-    /// The token is not a signed JSON Web Token with a key id, or is too long.
-    Malformed,
-    /// The token has expired.
-    Expired,
-    /// The token is not valid yet.
-    NotYetValid,
-    /// The token is not signed by one of the issuer's keys with an algorithm of that key.
-    Signature,
-    /// The token comes from another issuer, or no issuer is configured.
-    Issuer,
-    /// The token is for another audience.
-    Audience,
-    /// A claim is missing or has an unknown value.
-    Claims,
-}
-
-impl TokenError {
-    /// The machine-readable error reason.
-    pub fn reason(self) -> &'static str {
-        match self {
-            TokenError::Malformed => "TOKEN_MALFORMED",
-            TokenError::Expired => "TOKEN_EXPIRED",
-            TokenError::NotYetValid => "TOKEN_NOT_YET_VALID",
-            TokenError::Signature => "TOKEN_SIGNATURE",
-            TokenError::Issuer => "TOKEN_ISSUER",
-            TokenError::Audience => "TOKEN_AUDIENCE",
-            TokenError::Claims => "TOKEN_CLAIMS",
-        }
-    }
-
-    fn message(self) -> &'static str {
-        match self {
-            TokenError::Malformed => "the authorization must be one bearer token: a signed JWT with a key id",
-            TokenError::Expired => "the token has expired",
-            TokenError::NotYetValid => "the token is not valid yet",
-            TokenError::Signature => "the token is not signed by a key of the issuer",
-            TokenError::Issuer => "the token is not from a trusted issuer",
-            TokenError::Audience => "the token was issued for another audience",
-            TokenError::Claims => {
-                "the token must have exp, iss, aud, a tenant, one known role, and the person's reference"
-            }
-        }
-    }
-}
-
-impl From<TokenError> for ApiError {
-    fn from(error: TokenError) -> Self {
-        ApiError::new(ErrorCode::Unauthenticated, error.reason(), error.message())
     }
 }
 
@@ -148,7 +92,7 @@ impl Issuer {
     pub fn load_or_reject_all(config: &Oidc) -> Self {
         Self::load(config).unwrap_or_else(|error| {
             tracing::error!(%error, "all tokens are rejected until the file is fixed");
-            let issuer = Self::of(config.clone(), KeySet::new(), None, Instant::now());
+            let issuer = Self::of(config.clone(), KeySet::default(), None, Instant::now());
             let last_file = &issuer.inner.last_file;
             last_file.lock().unwrap_or_else(PoisonError::into_inner).valid = false;
             issuer
@@ -157,11 +101,14 @@ impl Issuer {
 
     fn load_at(config: &Oidc, now: Instant) -> Result<Self, IssuerError> {
         let file = read(&config.jwks_file);
-        let keys = parse(file.as_deref()).map_err(|error| IssuerError::of(config, error))?;
-        if keys.is_empty() {
-            tracing::warn!("the issuer's key set is empty: all tokens are rejected");
-        }
-        Ok(Self::of(config.clone(), keys, digest(file.as_deref()), now))
+        let keys = parse(&file).map_err(|error| IssuerError::of(config, error))?;
+        log_warnings(config, &keys);
+        Ok(Self::of(config.clone(), keys, digest(&file), now))
+    }
+
+    /// Returns a warning for each key that verifies no token, and for an empty set.
+    pub fn warnings(&self) -> Vec<String> {
+        warnings(&self.inner.config, &self.keys(Instant::now()))
     }
 
     /// Creates an issuer whose key file was valid at `now`.
@@ -198,28 +145,26 @@ impl Issuer {
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
         let mut trusted = self.inner.trusted.write().unwrap_or_else(PoisonError::into_inner);
-        let digest = digest(file.as_deref());
+        let digest = digest(&file);
         if last_file.digest == digest && last_file.valid {
             trusted.last_valid = now;
             return Ok(ReloadOutcome::Unchanged);
         }
         if last_file.digest == digest {
-            if trusted.is_expired(now) && !trusted.keys.is_empty() {
+            if trusted.is_expired(now) && !trusted.keys.by_id.is_empty() {
                 trusted.keys = Arc::default();
                 return refused(KeySetError::Overdue);
             }
             return Ok(ReloadOutcome::StillInvalid);
         }
-        let parsed = parse(file.as_deref());
+        let parsed = parse(&file);
         *last_file = FileState {
             digest,
             valid: parsed.is_ok(),
         };
         match parsed {
             Ok(keys) => {
-                if keys.is_empty() {
-                    tracing::warn!("the issuer's key set is now empty: all tokens are rejected");
-                }
+                log_warnings(&self.inner.config, &keys);
                 let keys = Arc::new(keys);
                 *trusted = TrustedKeys {
                     keys,
@@ -228,7 +173,7 @@ impl Issuer {
                 Ok(ReloadOutcome::Reloaded)
             }
             Err(error) => {
-                if error == KeySetError::NoKey {
+                if matches!(error, KeySetError::NoKey(_)) {
                     trusted.keys = Arc::default();
                 }
                 refused(error)
@@ -244,7 +189,7 @@ impl Issuer {
     fn verify_at(&self, token: &str, now: Instant) -> Result<ClientIdentity, TokenError> {
         let config = &self.inner.config;
         if token.len() > config.token_bytes_max {
-            return Err(TokenError::Malformed);
+            return Err(TokenError::TooLong);
         }
         let header = decode_header(token).map_err(|_| TokenError::Malformed)?;
         // `crit` lists extensions that a verifier must understand or else reject the token. None is
@@ -252,17 +197,17 @@ impl Issuer {
         if header.crit.is_some() {
             return Err(TokenError::Malformed);
         }
-        let id = header.kid.ok_or(TokenError::Malformed)?;
-        let Key { algorithms, key } = self.keys(now).get(&id).cloned().ok_or(TokenError::Signature)?;
-        let mut validation = Validation::new(header.alg);
-        validation.algorithms = algorithms;
+        let (id, keys) = (header.kid.ok_or(TokenError::NoKeyId)?, self.keys(now));
+        let mut of_id = keys.by_id.get(&id).ok_or(TokenError::UnknownKey)?.iter();
+        let found = of_id.find(|(algorithm, _)| *algorithm == header.alg);
+        let (algorithm, key) = found.ok_or(TokenError::Algorithm)?;
+        let mut validation = Validation::new(*algorithm);
         validation.leeway = config.leeway_seconds;
         validation.validate_nbf = true;
         validation.set_required_spec_claims(&["exp", "iss", "aud"]);
         validation.set_issuer(&[&config.issuer]);
         validation.set_audience(&[&config.audience]);
-        let token = decode(token, &key, &validation).map_err(|error| token_error(&error))?;
-        self.identity(&token.claims)
+        self.identity(&decode(token, key, &validation)?.claims)
     }
 
     /// The currently trusted keys. Their age is checked here too, because a hung disk would stop `reload`
@@ -279,34 +224,29 @@ impl Issuer {
     fn identity(&self, claims: &Map<String, Value>) -> Result<ClientIdentity, TokenError> {
         let config = &self.inner.config;
         let claim = |name: &str| claims::find(claims, name);
-        let text = |name: &str| claim(name).and_then(Value::as_str).ok_or(TokenError::Claims);
         let role = claim(&config.role_claim).and_then(claims::role);
-        let role = role.ok_or(TokenError::Claims)?;
-        let tenant = match (text(&config.tenant_claim)?, role) {
+        let role = role.ok_or(TokenError::Role)?;
+        let tenant = claim(&config.tenant_claim).and_then(claims::text);
+        let tenant = match (tenant.ok_or(TokenError::Tenant)?.as_str(), role) {
             // Operators run the cluster for all tenants. No other role's token may cover all tenants.
             ("*", Role::Operator) => TenantScope::Any,
-            (name, _) => TenantScope::Name(TenantId::new(name).map_err(|_| TokenError::Claims)?),
+            (name, _) => TenantScope::Name(TenantId::new(name).map_err(|_| TokenError::Tenant)?),
         };
-        let subject = text(&config.subject_claim).ok().map(str::to_owned);
-        let fits = |subject: &String| (1..=limits::REFERENCE_BYTES_MAX).contains(&subject.len());
-        let needs_person = matches!(role, Role::Subject | Role::Agent);
-        if subject.as_ref().map_or(needs_person, |subject| !fits(subject)) {
-            return Err(TokenError::Claims);
-        }
+        let subject = claims::subject(claim(&config.subject_claim), role)?;
         let expires = claims.get("exp").and_then(Value::as_f64);
         let seconds = expires.ok_or(TokenError::Claims)? + config.leeway_seconds as f64;
         // An expiry beyond the clock's range is treated as no expiry.
         let until = Duration::try_from_secs_f64(seconds)
             .ok()
             .and_then(|after| UNIX_EPOCH.checked_add(after));
-        let issued = claims.get("iat").and_then(Value::as_f64);
+        let latest = SystemTime::now() + Duration::from_secs(config.leeway_seconds);
         let country = config.country_claim.as_ref();
         let country = match country.and_then(|name| claim(name)) {
             None => None,
             Some(code) => {
                 let code = code.as_str().map(str::to_ascii_lowercase);
                 let code = code.and_then(|code| Country::from_lower_case(&code));
-                Some(code.ok_or(TokenError::Claims)?)
+                Some(code.ok_or(TokenError::Country)?)
             }
         };
         Ok(ClientIdentity {
@@ -316,41 +256,43 @@ impl Issuer {
             subject,
             country,
             until,
-            issued: issued.map(|seconds| TimeMs((seconds * 1_000.0) as u64)),
+            issued: claims.get("iat").and_then(|claim| claims::issued(claim, latest)),
             key: None,
             is_transfer_blocked: false,
         })
     }
 }
 
-#[expect(clippy::wildcard_enum_match_arm, reason = "the library may add kinds")]
-fn token_error(error: &Error) -> TokenError {
-    match error.kind() {
-        ErrorKind::ExpiredSignature => TokenError::Expired,
-        ErrorKind::ImmatureSignature => TokenError::NotYetValid,
-        ErrorKind::InvalidIssuer => TokenError::Issuer,
-        ErrorKind::InvalidAudience => TokenError::Audience,
-        ErrorKind::MissingRequiredClaim(_) | ErrorKind::InvalidClaimFormat(_) => TokenError::Claims,
-        ErrorKind::Base64(_) | ErrorKind::Json(_) | ErrorKind::Utf8(_) | ErrorKind::InvalidToken => {
-            TokenError::Malformed
-        }
-        _ => TokenError::Signature,
+type KeyFile = Result<Vec<u8>, KeySetError>;
+
+fn read(path: &Path) -> KeyFile {
+    let bytes = reload::read(path, FILE_BYTES_MAX).map_err(KeySetError::Unreadable)?;
+    Ok(text_file::normalize(&bytes))
+}
+
+fn digest(file: &KeyFile) -> Option<[u8; 32]> {
+    file.as_ref().ok().map(|bytes| Sha256::digest(bytes).into())
+}
+
+fn parse(file: &KeyFile) -> Result<KeySet, KeySetError> {
+    keys::parse(file.as_ref().map_err(|error| *error)?)
+}
+
+fn warnings(config: &Oidc, keys: &KeySet) -> Vec<String> {
+    let path = config.jwks_file.display();
+    if keys.by_id.is_empty() {
+        return vec![format!(
+            "the issuer's key set in {path} is empty: all tokens are rejected"
+        )];
     }
+    let warning = |key| format!("part of {path} is ignored: {key}");
+    keys.skipped.iter().map(warning).collect()
 }
 
-fn read(path: &Path) -> Option<Vec<u8>> {
-    let mut bytes = Vec::new();
-    let file = File::open(path).ok()?;
-    file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).ok()?;
-    (bytes.len() as u64 <= FILE_BYTES_MAX).then(|| eunoe_types::text_file::normalize(&bytes))
-}
-
-fn digest(file: Option<&[u8]>) -> Option<[u8; 32]> {
-    file.map(|bytes| Sha256::digest(bytes).into())
-}
-
-fn parse(file: Option<&[u8]>) -> Result<KeySet, KeySetError> {
-    file.ok_or(KeySetError::Unreadable).and_then(keys::parse)
+fn log_warnings(config: &Oidc, keys: &KeySet) {
+    for warning in warnings(config, keys) {
+        tracing::warn!("{warning}");
+    }
 }
 
 #[cfg(test)]

@@ -1,7 +1,6 @@
-use std::time::SystemTime;
-
 use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use eunoe_types::TimeMs;
 use jsonwebtoken::{Algorithm, EncodingKey, Header, encode};
 use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_ED25519, PublicKeyData as _, SignatureAlgorithm};
 use serde_json::json;
@@ -106,13 +105,16 @@ impl TestIssuer {
 }
 
 #[test]
-fn only_a_number_in_iat_is_a_time_of_issue() {
-    let (fixture, mut claims) = (TestIssuer::new(), valid_claims());
+fn only_a_number_in_iat_that_is_not_in_the_future_is_a_time_of_issue() {
+    let (fixture, mut claims, soon) = (TestIssuer::new(), valid_claims(), now() + 29);
     for (iat, issued) in [
         (json!(1_700_000_000), Some(1_700_000_000_000)),
         (json!(1.5), Some(1_500)),
         (json!(-1), Some(0)),
         (json!("1700000000"), None),
+        (json!(soon), Some(soon * 1_000)),
+        (json!(now() + 3_600), None),
+        (json!(now() * 1_000), None),
         (Value::Null, None),
     ] {
         claims["iat"] = iat;
@@ -159,17 +161,17 @@ fn each_invalid_claim_is_rejected_with_its_own_error() {
         ("aud", json!("eunoe2"), TokenError::Audience),
         ("aud", json!(["a", "b"]), TokenError::Audience),
         ("aud", Value::Null, TokenError::Claims),
-        ("role", json!("root"), TokenError::Claims),
-        ("role", json!(["subject", "agent"]), TokenError::Claims),
-        ("role", Value::Null, TokenError::Claims),
-        ("tenant", json!("ACME"), TokenError::Claims),
-        ("tenant", json!("*"), TokenError::Claims),
-        ("tenant", Value::Null, TokenError::Claims),
-        ("sub", json!(""), TokenError::Claims),
-        ("sub", json!("x".repeat(129)), TokenError::Claims),
-        ("sub", Value::Null, TokenError::Claims),
-        ("where", json!("Europe"), TokenError::Claims),
-        ("where", json!(["de"]), TokenError::Claims),
+        ("role", json!("root"), TokenError::Role),
+        ("role", json!(["subject", "agent"]), TokenError::Role),
+        ("role", Value::Null, TokenError::Role),
+        ("tenant", json!("ACME"), TokenError::Tenant),
+        ("tenant", json!("*"), TokenError::Tenant),
+        ("tenant", Value::Null, TokenError::Tenant),
+        ("sub", json!(""), TokenError::Subject),
+        ("sub", json!("x".repeat(129)), TokenError::Subject),
+        ("sub", Value::Null, TokenError::Subject),
+        ("where", json!("Europe"), TokenError::Country),
+        ("where", json!(["de"]), TokenError::Country),
     ] {
         assert_eq!(
             fixture.refusal(claim, value.clone()),
@@ -215,22 +217,14 @@ fn only_the_issuers_keys_sign_and_only_with_their_algorithm() {
     let ec = EncodingKey::from_ec_der(&fixture.ec.serialize_der());
     // A verifier that accepted the public key as a MAC secret would let anyone sign tokens.
     let mac = EncodingKey::from_secret(fixture.ed.der_bytes());
-    for (what, token) in [
-        (
-            "foreign key",
-            signed(&foreign, Algorithm::EdDSA, Some("e"), &claims),
-        ),
-        (
-            "unknown id",
-            signed(&fixture.ed_key(), Algorithm::EdDSA, Some("x"), &claims),
-        ),
-        (
-            "another key's id",
-            signed(&ec, Algorithm::ES256, Some("e"), &claims),
-        ),
-        ("a MAC", signed(&mac, Algorithm::HS256, Some("e"), &claims)),
+    for (key, algorithm, id, expected) in [
+        (&foreign, Algorithm::EdDSA, "e", TokenError::Signature),
+        (&fixture.ed_key(), Algorithm::EdDSA, "x", TokenError::UnknownKey),
+        (&ec, Algorithm::ES256, "e", TokenError::Algorithm),
+        (&mac, Algorithm::HS256, "e", TokenError::Algorithm),
     ] {
-        assert_eq!(issuer.verify(&token).err(), Some(TokenError::Signature), "{what}");
+        let token = signed(key, algorithm, Some(id), &claims);
+        assert_eq!(issuer.verify(&token).err(), Some(expected), "{algorithm:?} {id}");
     }
     // The claims of one token with the signature of another.
     let (good, mut other) = (fixture.token(&claims), claims.clone());
@@ -255,6 +249,12 @@ fn input_that_is_not_a_token_is_malformed() {
     let critical = encode(&critical, &claims, &fixture.ed_key()).unwrap();
     let mut huge = claims.clone();
     huge["more"] = json!("x".repeat(2_048));
+    assert_eq!(
+        issuer.verify(&fixture.token(&huge)).err(),
+        Some(TokenError::TooLong)
+    );
+    let nameless = signed(&fixture.ed_key(), Algorithm::EdDSA, None, &claims);
+    assert_eq!(issuer.verify(&nameless).err(), Some(TokenError::NoKeyId));
     for token in [
         String::new(),
         "a.b.c".to_owned(),
@@ -262,8 +262,6 @@ fn input_that_is_not_a_token_is_malformed() {
         format!("{good}.{good}"),
         none,
         critical,
-        signed(&fixture.ed_key(), Algorithm::EdDSA, None, &claims),
-        fixture.token(&huge),
     ] {
         assert_eq!(
             issuer.verify(&token).err(),
@@ -291,7 +289,7 @@ fn keys_are_reloaded_and_a_broken_file_changes_nothing() {
     let new = pair(&PKCS_ED25519);
     fixture.publish(&[ed_jwk("n", &new)]);
     assert_eq!(issuer.reload().unwrap(), ReloadOutcome::Reloaded);
-    assert_eq!(issuer.verify(&token).err(), Some(TokenError::Signature));
+    assert_eq!(issuer.verify(&token).err(), Some(TokenError::UnknownKey));
     let new = EncodingKey::from_ed_der(&new.serialize_der());
     let token = signed(&new, Algorithm::EdDSA, Some("n"), &valid_claims());
     assert!(issuer.verify(&token).is_ok());
@@ -304,10 +302,10 @@ fn a_well_formed_set_without_the_key_revokes_it_immediately() {
     let token = fixture.token(&valid_claims());
     fixture.publish(&[]);
     assert_eq!(issuer.reload().unwrap(), ReloadOutcome::Reloaded);
-    assert_eq!(issuer.verify(&token).err(), Some(TokenError::Signature));
+    assert_eq!(issuer.verify(&token).err(), Some(TokenError::UnknownKey));
     assert_eq!(
         fixture.issuer().verify(&token).err(),
-        Some(TokenError::Signature),
+        Some(TokenError::UnknownKey),
         "a node also starts with an empty set"
     );
     fixture.publish(&[ed_jwk("e", &fixture.ed)]);
@@ -317,7 +315,7 @@ fn a_well_formed_set_without_the_key_revokes_it_immediately() {
     // list them.
     fixture.publish(&[json!({"kty": "new"})]);
     assert!(issuer.reload().is_err());
-    assert_eq!(issuer.verify(&token).err(), Some(TokenError::Signature));
+    assert_eq!(issuer.verify(&token).err(), Some(TokenError::UnknownKey));
 }
 
 #[test]
@@ -340,7 +338,7 @@ fn keys_stay_trusted_for_an_hour_if_the_file_is_missing_or_torn() {
         // Keys expire even if a hung disk prevents the file from being reloaded.
         assert_eq!(
             issuer.verify_at(&token, later(91)).err(),
-            Some(TokenError::Signature)
+            Some(TokenError::UnknownKey)
         );
         assert!(issuer.reload_at(later(91)).is_err(), "the expiry is reported");
         assert_eq!(issuer.reload_at(later(92)).unwrap(), ReloadOutcome::StillInvalid);
@@ -354,7 +352,7 @@ fn keys_stay_trusted_for_an_hour_if_the_file_is_missing_or_torn() {
 fn ambiguous_or_unusable_key_sets_are_rejected() {
     let key = pair(&PKCS_ED25519);
     let parse =
-        |keys: &[Value]| keys::parse(json!({"keys": keys}).to_string().as_bytes()).map(|set| set.len());
+        |keys: &[Value]| keys::parse(json!({"keys": keys}).to_string().as_bytes()).map(|set| set.by_id.len());
     let good = ed_jwk("a", &key);
     let (mut encrypts, mut nameless, mut other) = (good.clone(), good.clone(), good.clone());
     encrypts["use"] = json!("enc");
@@ -365,10 +363,29 @@ fn ambiguous_or_unusable_key_sets_are_rejected() {
         parse(&[good.clone(), secret.clone(), json!({"kty": "new"})]),
         Ok(1)
     );
-    assert_eq!(
-        parse(&[encrypts, nameless, other, secret]),
-        Err(KeySetError::NoKey)
-    );
+    let short = json!({"kty": "RSA", "kid": "r", "n": URL_SAFE_NO_PAD.encode([255; 128]), "e": "AQAB"});
+    for (key, problem) in [
+        (encrypts, "is not for signatures"),
+        (nameless, "has no `kid`"),
+        (other, "has an `alg`"),
+        (secret, "is none of"),
+        (short, "does not have between"),
+        (
+            json!({"kty": "RSA", "kid": "r", "x5c": ["AQAB"]}),
+            "has no valid `n`",
+        ),
+    ] {
+        let alone = parse(std::slice::from_ref(&key)).unwrap_err().to_string();
+        assert!(alone.contains(&format!("key number 1 {problem}")), "{alone}");
+        let fixture = TestIssuer::new();
+        fixture.publish(&[good.clone(), key]);
+        let warnings = fixture.issuer().warnings();
+        let expected = format!("key number 2 {problem}");
+        assert!(
+            matches!(&warnings[..], [only] if only.contains(&expected)),
+            "{warnings:?}"
+        );
+    }
     assert_eq!(parse(&[]), Ok(0));
     assert_eq!(parse(&[good.clone(), good]), Err(KeySetError::SameId));
     let many: Vec<_> = (0..65).map(|id| ed_jwk(&id.to_string(), &key)).collect();
@@ -390,7 +407,7 @@ fn keys_that_are_unusable_at_start_up_are_loaded_later() {
             Some(content) => std::fs::write(fixture.path(), content).unwrap(),
         }
         let issuer = Issuer::load_or_reject_all(&config);
-        assert_eq!(issuer.verify(&token).err(), Some(TokenError::Signature));
+        assert_eq!(issuer.verify(&token).err(), Some(TokenError::UnknownKey));
         assert!(matches!(
             issuer.reload(),
             Ok(ReloadOutcome::StillInvalid) | Err(_)
@@ -398,5 +415,59 @@ fn keys_that_are_unusable_at_start_up_are_loaded_later() {
         std::fs::write(fixture.path(), &keys).unwrap();
         assert_eq!(issuer.reload().unwrap(), ReloadOutcome::Reloaded);
         assert!(issuer.verify(&token).is_ok());
+    }
+}
+
+#[test]
+fn a_subject_of_any_form_is_read_or_refused_for_every_role() {
+    let (fixture, mut claims) = (TestIssuer::new(), valid_claims());
+    for role in ["platform", "operator", "agent"] {
+        for (subject, expected) in [
+            (json!(42), Some("42")),
+            (json!(u64::MAX), Some("18446744073709551615")),
+            (json!(42.0), None),
+            (json!(["42"]), None),
+            (json!({"id": "42"}), None),
+            (json!(true), None),
+        ] {
+            (claims["role"], claims["sub"]) = (json!(role), subject);
+            let read = fixture.issuer().verify(&fixture.token(&claims)).ok();
+            assert_eq!(
+                read.map(|caller| caller.subject),
+                expected.map(|text| Some(text.to_owned())),
+                "{claims}"
+            );
+        }
+    }
+}
+
+#[test]
+fn keys_are_read_as_issuers_publish_them() {
+    let (fixture, claims) = (TestIssuer::new(), valid_claims());
+    let (rsa, curve) = (
+        pair(&rcgen::PKCS_RSA_SHA256),
+        pair(&rcgen::PKCS_ECDSA_P384_SHA384),
+    );
+    // In DER, the modulus has a leading zero as in Java, and is followed by the exponent 65537.
+    let (modulus, point) = (&rsa.der_bytes()[8..265], curve.der_bytes());
+    assert_eq!(modulus[0], 0);
+    let signed_integer = |bytes: &[u8]| STANDARD.encode([&[0], bytes].concat());
+    fixture.publish(&[
+        json!({"kty": "RSA", "kid": "r", "n": STANDARD.encode(modulus), "e": "AAEAAQ=="}),
+        json!({"kty": "EC", "crv": "P-384", "kid": "c", "x": signed_integer(&point[1..49]), "y": signed_integer(&point[49..])}),
+    ]);
+    // PKCS#8 has a header of 26 bytes before the RSA key.
+    let rsa = EncodingKey::from_rsa_der(&rsa.serialized_der()[26..]);
+    let curve = EncodingKey::from_ec_der(curve.serialized_der());
+    let issuer = fixture.issuer();
+    assert_eq!(issuer.warnings(), Vec::<String>::new());
+    for (key, algorithm, id) in [
+        (&rsa, Algorithm::RS256, "r"),
+        (&rsa, Algorithm::RS512, "r"),
+        (&rsa, Algorithm::PS384, "r"),
+        (&curve, Algorithm::ES384, "c"),
+    ] {
+        let token = signed(key, algorithm, Some(id), &claims);
+        assert_eq!(issuer.verify(&token).err(), None, "{algorithm:?}");
     }
 }

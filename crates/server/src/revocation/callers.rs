@@ -61,8 +61,21 @@ fn refusal(revoked: &Revoked, keyring: Option<&Keyring>, caller: &ClientIdentity
             ..ApiError::unavailable("NODE_SEALED", message)
         });
     };
-    let message = "the token is revoked";
-    revoked
-        .has_token(&keys.token_subject(subject), caller.issued)
-        .then(|| ApiError::new(ErrorCode::Unauthenticated, "TOKEN_REVOKED", message))
+    if !revoked.has_token(&keys.token_subject(subject), caller.issued) {
+        return None;
+    }
+    if caller.issued.is_none() {
+        let message = "the subject's older tokens are revoked, and this one counts as old because its `iat` is \
+                       missing, not a number of seconds, or in the future";
+        return Some(ApiError::new(
+            ErrorCode::Unauthenticated,
+            "TOKEN_REVOKED",
+            message,
+        ));
+    }
+    Some(ApiError::new(
+        ErrorCode::Unauthenticated,
+        "TOKEN_REVOKED",
+        "the token is revoked",
+    ))
 }

@@ -11,6 +11,7 @@ mod otlp;
 mod process;
 mod prometheus;
 mod queue;
+mod refusals;
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -27,6 +28,7 @@ use crate::tls::{TlsError, TlsMaterial};
 pub use calls::{CallBody, CallService, Calls};
 pub use log::{LogError, init};
 pub(crate) use prometheus::text;
+pub(crate) use refusals::log_refusal;
 
 /// Time allowed for flushing pending telemetry to the collector at shutdown.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);

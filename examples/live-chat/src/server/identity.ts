@@ -47,6 +47,7 @@ export async function loadIssuer(keyFile: string, tenant: string): Promise<Issue
       .setIssuer("https://issuer.eunoe.invalid")
       .setAudience("eunoe")
       .setSubject(person.subject)
+      .setIssuedAt()
       .setExpirationTime("10m")
       .sign(key);
 }

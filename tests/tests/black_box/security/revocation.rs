@@ -163,7 +163,7 @@ async fn revoke_a_subject(cluster: &Cluster, chat: &str) -> (Caller, Caller) {
     let subject = format!("visitor/{VISITOR}");
     cluster.cli(&revoke(&["--token-subject", &subject])).await;
     assert_eq!(end_of(tail).await, "TOKEN_REVOKED");
-    // A token states its time of issue in whole seconds.
+    // The revocation also covers the leeway for the issuer's clock.
     let new = until("a new token is accepted", async || {
         let new = bearer(&token(cluster, VISITOR).await);
         let is_accepted = call(&new, &address(cluster, 1)).await.is_ok();

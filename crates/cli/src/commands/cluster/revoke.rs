@@ -31,6 +31,7 @@ pub(crate) struct RevokeArgs {
     #[arg(long, value_name = "SUBJECT", group = "credential")]
     token_subject: Option<String>,
     /// Refuse only the tokens that were issued before this date or time, or have no `iat`. The default is now
+    /// plus the nodes' leeway for the issuer's clock
     #[arg(long, value_name = "TIME", conflicts_with_all = ["certificate", "key_sha256"], value_parser = date_or_time)]
     issued_before: Option<Timestamp>,
     /// Longest lifetime of the issuer's tokens, after which the revocation ends. The default is 90

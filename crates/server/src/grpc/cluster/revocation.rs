@@ -72,7 +72,9 @@ impl Cluster {
         caller: ClientIdentity,
         request: proto::RevokeTokensRequest,
     ) -> ApiResult<proto::RevokeTokensResponse> {
-        let new = requested_tokens(&request, env::now())?;
+        let oidc = self.context.shared.config.oidc.as_ref();
+        let leeway_ms = oidc.map_or(0, |oidc| oidc.leeway_seconds * 1_000);
+        let new = requested_tokens(&request, env::now(), leeway_ms)?;
         let subject = input::subject("subject", request.subject)?;
         if caller.by_token && caller.subject.as_ref() == Some(&subject) && new.covers(caller.issued) {
             return Err(ApiError::precondition(
@@ -217,9 +219,15 @@ fn node_keys(view: &dyn StateView) -> Result<Vec<(SpkiHash, NodeId)>, Fault> {
     Ok(keys)
 }
 
-/// Validates the times in a request.
-fn requested_tokens(request: &proto::RevokeTokensRequest, now: TimeMs) -> ApiResult<RevokedTokens> {
-    let issued_before = wire::optional_time("issued_before_time", request.issued_before_time)?.unwrap_or(now);
+/// Validates the times in a request. A token that was issued before `now` may state a time up to `leeway_ms`
+/// after it.
+fn requested_tokens(
+    request: &proto::RevokeTokensRequest,
+    now: TimeMs,
+    leeway_ms: u64,
+) -> ApiResult<RevokedTokens> {
+    let issued_before = wire::optional_time("issued_before_time", request.issued_before_time)?;
+    let issued_before = issued_before.unwrap_or(TimeMs(now.0 + leeway_ms));
     if issued_before.0 > now.0 + AHEAD_MS_MAX {
         return Err(ApiError::invalid(
             "issued_before_time",
@@ -315,7 +323,7 @@ mod tests {
                 issued_before_time: day.map(|day| wire::timestamp(TimeMs(day * DAY_MS))),
                 lifetime_days,
             };
-            let revoked = requested_tokens(&request, now).ok()?;
+            let revoked = requested_tokens(&request, now, 0).ok()?;
             Some((revoked.issued_before.0 / DAY_MS, revoked.end.0 / DAY_MS))
         };
         assert_eq!(times(None, 0), Some((1_000, 1_090)));
@@ -324,5 +332,12 @@ mod tests {
         assert_eq!(times(Some(999), 1), None);
         assert_eq!(times(Some(1_001), 1), None);
         assert_eq!(times(None, 3_651), None);
+    }
+
+    #[test]
+    fn by_default_a_revocation_covers_an_issuer_whose_clock_is_ahead() {
+        let now = TimeMs(1_000 * DAY_MS);
+        let revoked = requested_tokens(&proto::RevokeTokensRequest::default(), now, 30_000).unwrap();
+        assert_eq!(revoked.issued_before, TimeMs(now.0 + 30_000));
     }
 }
