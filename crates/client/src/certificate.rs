@@ -1,5 +1,4 @@
-//! Diagnoses connection failures caused by the client's own certificate. In TLS 1.3 the client completes the
-//! handshake before the node has validated its certificate, so a rejection looks like a lost connection.
+//! Diagnoses connection failures caused by the client's own certificate.
 
 use prost_types::Timestamp;
 use rustls::client::verify_server_cert_signed_by_trust_anchor;
@@ -59,42 +58,72 @@ fn date(time: UnixTime) -> Timestamp {
     }
 }
 
-/// Returns whether a node rejected the client's certificate because of its validity period. TLS uses the same
-/// alert for "expired" and "not yet valid".
-pub(crate) fn is_refused(error: &(dyn std::error::Error + 'static)) -> bool {
-    // The HTTP/2 layer preserves an error's message but not its type.
-    let alert_text = rustls::Error::AlertReceived(AlertDescription::CertificateExpired).to_string();
-    std::iter::successors(Some(error), |cause| cause.source())
-        .any(|cause| cause.to_string().contains(&alert_text))
-}
-
 /// Adds a certificate diagnosis to a connection failure. `certificate` is the certificate's display name,
-/// `validity_error` is its problem according to the local clock, and `is_refused` is whether the node
-/// rejected it. Either clock may be wrong, so retries stop only if both agree.
+/// `validity_error` is its problem according to the local clock, and `refusal` is the node's alert. Either
+/// clock may be wrong, so an expiry is final only if both agree.
 pub(crate) fn explain(
     failure: ClientError,
     certificate: &str,
     validity_error: Option<ValidityError>,
-    is_refused: bool,
+    refusal: Option<AlertDescription>,
 ) -> ClientError {
-    match (validity_error, is_refused) {
-        (None, false) => failure,
-        (Some(validity_error), false) => {
-            failure.with_cause(validity_error.reason(), &validity_error.describe(certificate))
-        }
-        (Some(validity_error), true) => {
+    match (validity_error, refusal) {
+        (Some(validity_error), Some(AlertDescription::CertificateExpired)) => {
             ClientError::bad_certificate(validity_error.reason(), validity_error.describe(certificate))
         }
-        (None, true) => ClientError::disputed_certificate(format!(
-            "a node rejects {certificate} as not currently valid, but it is valid by this machine's clock: \
-             compare the clocks, and check the certificates in its chain"
-        )),
+        (_, Some(alert)) => refused(certificate, alert).unwrap_or(failure),
+        (Some(validity_error), None) => {
+            failure.with_cause(validity_error.reason(), &validity_error.describe(certificate))
+        }
+        (None, None) => failure,
     }
+}
+
+/// Returns the error for an alert that concerns the client's certificate.
+#[expect(clippy::wildcard_enum_match_arm, reason = "the library may add alerts")]
+fn refused(certificate: &str, alert: AlertDescription) -> Option<ClientError> {
+    let (reason, cause) = match alert {
+        AlertDescription::CertificateRequired => {
+            let message =
+                "the node requires a client certificate, because it has no `[identity.oidc]` for tokens";
+            return Some(ClientError::refused_certificate(
+                "CERTIFICATE_REQUIRED",
+                message.to_owned(),
+            ));
+        }
+        AlertDescription::CertificateRevoked => ("KEY_REVOKED", "its key is revoked"),
+        AlertDescription::CertificateExpired => (
+            "CERTIFICATE_EXPIRED",
+            "it is not currently valid, except by this machine's clock; compare the clocks, and check the \
+             certificates in its chain",
+        ),
+        AlertDescription::UnknownCA | AlertDescription::DecryptError => (
+            "CERTIFICATE_UNTRUSTED",
+            "it does not chain to an authority that the node trusts; if an intermediate issued it, append that \
+             to the file",
+        ),
+        AlertDescription::AccessDenied => (
+            "CERTIFICATE_IDENTITY",
+            "it must have exactly one URI, spiffe://REALM/tenant/TENANT/role/ROLE, with this cluster's realm",
+        ),
+        AlertDescription::UnsupportedCertificate => (
+            "CERTIFICATE_UNUSABLE",
+            "it lacks the extended key usage clientAuth",
+        ),
+        AlertDescription::BadCertificate | AlertDescription::CertificateUnknown => (
+            "CERTIFICATE_UNUSABLE",
+            "it is malformed, is an authority's, or has an unsupported extension",
+        ),
+        _ => return None,
+    };
+    Some(ClientError::refused_certificate(
+        reason,
+        format!("the node refused {certificate}: {cause}"),
+    ))
 }
 
 #[cfg(test)]
 mod tests {
-    use std::io;
     use std::time::Duration;
 
     use eunoe_types::{ErrorCode, Outcome, Retry};
@@ -129,23 +158,12 @@ mod tests {
     }
 
     #[test]
-    fn an_expiry_alert_is_detected_inside_other_errors() {
-        let is_detected = |alert| {
-            let message = rustls::Error::AlertReceived(alert).to_string();
-            let mut status = tonic::Status::unknown("the connection was lost");
-            status.set_source(std::sync::Arc::new(io::Error::other(message)));
-            is_refused(&status)
-        };
-        assert!(is_detected(AlertDescription::CertificateExpired));
-        assert!(!is_detected(AlertDescription::AccessDenied));
-    }
-
-    #[test]
     fn retries_stop_only_if_both_clocks_reject_the_certificate() {
         let expired = Some(ValidityError::Expired(at(0)));
-        let explained = |validity_error, is_refused| {
+        let explained = |validity_error, is_refused: bool| {
+            let refusal = is_refused.then_some(AlertDescription::CertificateExpired);
             let lost = ClientError::interrupted("the node disconnected");
-            explain(lost, "the client certificate own.pem", validity_error, is_refused)
+            explain(lost, "the client certificate own.pem", validity_error, refusal)
         };
         let both = explained(expired, true);
         assert_eq!(

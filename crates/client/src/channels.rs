@@ -6,18 +6,19 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
+use rustls::AlertDescription;
 use rustls::pki_types::ServerName;
 use tokio::net::TcpStream;
 use tokio::sync::{Mutex, watch};
 use tokio::time::Instant;
 use tokio_rustls::TlsConnector;
-use tokio_rustls::client::TlsStream;
 use tonic::metadata::MetadataMap;
 use tonic::service::interceptor::InterceptedService;
 use tonic::transport::{Channel, Endpoint, Uri};
 
 use crate::credentials::{Bearer, Credentials, FORCE_RELOAD, MAX_AGE_FOR_CALL};
 use crate::hints::{HintKey, Hints};
+use crate::verdict::{Observed, Verdict};
 use crate::{ClientError, Context};
 
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
@@ -64,6 +65,7 @@ struct Connected {
     number: u64,
     generation: u64,
     channel: Channel,
+    verdict: Verdict,
 }
 
 /// A connection checked out of the pool, with the data needed to report its failure.
@@ -71,6 +73,7 @@ struct Connected {
 pub(crate) struct PooledConnection {
     pub(crate) channel: Connection,
     pub(crate) node: usize,
+    pub(crate) verdict: Verdict,
     bearer: Bearer,
     number: u64,
 }
@@ -142,6 +145,7 @@ impl Channels {
                     return Ok(PooledConnection {
                         channel: InterceptedService::new(connected.channel, bearer.clone()),
                         node,
+                        verdict: connected.verdict,
                         bearer,
                         number: connected.number,
                     });
@@ -151,7 +155,7 @@ impl Channels {
             self.penalise(node);
         }
         let failure = failure.expect("there is at least one endpoint, and it failed");
-        Err(self.explain(failure, false).await)
+        Err(self.explain(failure, None).await)
     }
 
     /// See [`Hints::home`].
@@ -167,8 +171,12 @@ impl Channels {
     }
 
     /// See [`Credentials::explain`].
-    pub(crate) async fn explain(&self, failure: ClientError, is_refused: bool) -> ClientError {
-        self.credentials.explain(failure, is_refused).await
+    pub(crate) async fn explain(
+        &self,
+        failure: ClientError,
+        refusal: Option<AlertDescription>,
+    ) -> ClientError {
+        self.credentials.explain(failure, refusal).await
     }
 
     /// Updates the leader hint for `hint_key` from a response. The responding node is the leader unless it
@@ -337,8 +345,9 @@ impl Node {
         let credentials = &self.tls.credentials;
         credentials.refresh(FORCE_RELOAD).await;
         let generation = credentials.generation();
-        let dialer = self.tls.clone();
-        let connector = tower::service_fn(move |_: Uri| dialer.clone().dial());
+        let verdict = Verdict::default();
+        let (dialer, observer) = (self.tls.clone(), verdict.clone());
+        let connector = tower::service_fn(move |_: Uri| dialer.clone().dial(observer.clone()));
         let channel = self
             .endpoint
             .connect_with_connector(connector)
@@ -349,6 +358,7 @@ impl Node {
             number: self.connections.fetch_add(1, Ordering::Relaxed),
             generation,
             channel,
+            verdict,
         };
         self.connected.send_replace(Some(current.clone()));
         Ok(current)
@@ -375,12 +385,14 @@ struct Dialer {
 }
 
 impl Dialer {
-    async fn dial(self) -> std::io::Result<TokioIo<TlsStream<TcpStream>>> {
+    async fn dial(self, verdict: Verdict) -> std::io::Result<TokioIo<Observed>> {
         let tcp = TcpStream::connect(&self.address).await?;
         tcp.set_nodelay(true)?;
         // Fetch the configuration on every dial, because the channel reconnects by itself after an idle
         // connection is closed.
         let connector = TlsConnector::from(self.credentials.config());
-        Ok(TokioIo::new(connector.connect(self.name, tcp).await?))
+        Ok(TokioIo::new(
+            verdict.observe(connector.connect(self.name, tcp).await?),
+        ))
     }
 }

@@ -15,7 +15,7 @@ use crate::batch::Senders;
 use crate::channels::{Channels, Connection, PooledConnection};
 use crate::hints::HintKey;
 use crate::retry::{Attempts, CallState, Repeat};
-use crate::{Audit, ClientError, Cluster, Context, Erasures, Policies, Timeouts, certificate};
+use crate::{Audit, ClientError, Cluster, Context, Erasures, Policies, Timeouts};
 
 /// A page holds at most 4 MiB of encrypted content, plus names, timestamps and framing.
 pub(crate) const RESPONSE_BYTES_MAX: usize = 16 * 1024 * 1024;
@@ -298,13 +298,11 @@ impl Client {
     /// that opened it.
     pub(crate) async fn handle_status(&self, pooled: &PooledConnection, status: Status) -> ClientError {
         // A status returned by a node has no source. A transport error has one.
-        let is_refused = std::error::Error::source(&status).map(certificate::is_refused);
+        let is_from_transport = std::error::Error::source(&status).is_some();
         let mut error = ClientError::from(status);
-        if let Some(is_refused) = is_refused
-            && error.is_retryable()
-        {
+        if is_from_transport && error.is_retryable() {
             self.channels().discard_broken(pooled);
-            return self.channels().explain(error, is_refused).await;
+            return self.channels().explain(error, pooled.verdict.refusal()).await;
         }
         if error.retry == Retry::OtherNode {
             self.channels().penalise(pooled.node);

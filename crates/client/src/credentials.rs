@@ -4,15 +4,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use rustls::ClientConfig;
 use rustls::pki_types::UnixTime;
+use rustls::{AlertDescription, ClientConfig};
 use tokio::sync::{Mutex, watch};
 use tokio::time::Instant;
 use tonic::metadata::AsciiMetadataValue;
 use tonic::service::Interceptor;
 use tonic::{Request, Status};
 
-use crate::context::{ClientCertificate, Token};
+use crate::context::{CHAIN, ClientCertificate, Token};
 use crate::{ClientError, Context, Pem, certificate, tls};
 
 /// Maximum age of the loaded credentials when a call is made.
@@ -115,23 +115,20 @@ impl Credentials {
         });
     }
 
-    /// Adds a diagnosis of the caller's certificate to a connection failure. `is_refused` is whether a node
-    /// rejected the certificate because of its validity period.
-    pub(crate) async fn explain(&self, failure: ClientError, is_refused: bool) -> ClientError {
-        let Some(own) = &self.sources.certificate else {
-            return failure;
-        };
-        if is_refused {
-            // The certificate may have been renewed in the meantime.
+    /// Adds a diagnosis of the caller's certificate to a connection failure. `refusal` is the alert with which
+    /// the node refused the handshake.
+    pub(crate) async fn explain(
+        &self,
+        failure: ClientError,
+        refusal: Option<AlertDescription>,
+    ) -> ClientError {
+        if refusal.is_some() {
+            // The certificate may have been replaced in the meantime.
             self.refresh(FORCE_RELOAD).await;
         }
+        let name = self.sources.certificate.as_ref().map(|own| own.cert.name(CHAIN));
         let validity_error = self.current.borrow().files.validity_error(UnixTime::now());
-        certificate::explain(
-            failure,
-            &own.cert.name("the client certificate"),
-            validity_error,
-            is_refused,
-        )
+        certificate::explain(failure, &name.unwrap_or_default(), validity_error, refusal)
     }
 
     /// Returns the TLS configuration for the next handshake.

@@ -107,13 +107,18 @@ impl ClientError {
         Self::local(ErrorCode::Unauthenticated, reason, message)
     }
 
-    /// A node rejected the caller's certificate because of its validity period, but it is valid by the local
-    /// clock.
-    pub(crate) fn disputed_certificate(message: String) -> Self {
+    /// A node refused the handshake because of the caller's certificate, and read none of the request. Another
+    /// node may have other files or another clock.
+    pub(crate) fn refused_certificate(reason: &'static str, message: String) -> Self {
         Self {
             retry: Retry::OtherNode,
-            ..Self::bad_certificate("CERTIFICATE_EXPIRED", message)
+            ..Self::bad_certificate(reason, message)
         }
+    }
+
+    /// Whether a node refused the handshake.
+    pub(crate) fn is_refused_certificate(&self) -> bool {
+        self.code == ErrorCode::Unauthenticated && self.retry == Retry::OtherNode && !self.is_from_node
     }
 
     /// Whether [`Self::interrupted`] created this error.

@@ -55,6 +55,7 @@ mod rights;
 mod stream;
 mod tail;
 mod tls;
+mod verdict;
 
 pub use attachments::Download;
 pub use audit::Audit;

@@ -10,6 +10,8 @@ use crate::ClientError;
 
 const BACKOFF_MIN: Duration = Duration::from_millis(20);
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
+/// A refused certificate is tried on other nodes, but waiting does not help it.
+const REFUSED_RETRIES_MAX: u32 = 6;
 
 /// Whether a call is idempotent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,6 +28,7 @@ pub(crate) struct Attempts {
     until: Instant,
     /// The last failure for which a node gave a reason.
     last_rejection: Option<ClientError>,
+    refused_certificates: u32,
 }
 
 impl Attempts {
@@ -40,6 +43,7 @@ impl Attempts {
             backoff,
             until: Instant::now() + budget,
             last_rejection: None,
+            refused_certificates: 0,
         }
     }
 
@@ -50,11 +54,12 @@ impl Attempts {
 
     /// Returns the backoff after `error`, or `None` if a retry would be useless, unsafe or too late.
     pub(crate) fn backoff_after(&mut self, error: &ClientError, repeat: Repeat) -> Option<Duration> {
-        if error.has_node_reason() {
+        self.refused_certificates += u32::from(error.is_refused_certificate());
+        if error.has_node_reason() || error.is_refused_certificate() {
             self.last_rejection = Some(error.clone());
         }
         let unsafe_to_repeat = repeat == Repeat::OnlyWithoutEffect && error.outcome != Outcome::NoEffect;
-        if unsafe_to_repeat || !error.is_retryable() {
+        if unsafe_to_repeat || !error.is_retryable() || self.refused_certificates > REFUSED_RETRIES_MAX {
             return None;
         }
         let delay = self.backoff.next()?;
@@ -206,5 +211,13 @@ mod tests {
                 .backoff_after(&full, Repeat::Safe)
                 .is_none()
         );
+    }
+
+    #[test]
+    fn a_refused_certificate_is_retried_a_few_times_and_not_until_the_deadline() {
+        let mut attempts = Attempts::within(Duration::from_secs(3_600));
+        let refused = ClientError::refused_certificate("KEY_REVOKED", String::new());
+        let retries = std::iter::from_fn(|| attempts.backoff_after(&refused, Repeat::OnlyWithoutEffect));
+        assert_eq!(retries.take(100).count(), 6);
     }
 }

@@ -116,6 +116,8 @@ metrics! {
              more nodes than fit in a receipt");
         RELOADS_FAILED: Counter<u64> = ("eunoe_reload_failures_total", Kind::Counter, "1", ["files"], "Failed reloads of changed files (`certificates`, `issuer_keys`, `revoked_keys`); \
              increases every 5 seconds while the files are unusable");
+        HANDSHAKES_REFUSED: Counter<u64> = ("eunoe_handshakes_refused_total", Kind::Counter, "1", ["reason"], "TLS handshakes of clients and peers that this node refused (`expired`, \
+             `identity`, `incompatible`, `missing`, `revoked`, `untrusted`, `unusable`)");
         CONNECTIONS_CLOSED: Counter<u64> = ("eunoe_connections_over_limit_total", Kind::Counter, "1", [], "Connections closed because their source address reached \
              `limits.client_connections_per_address`; behind a proxy or NAT, \
              all clients share one address");

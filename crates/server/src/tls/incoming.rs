@@ -26,7 +26,8 @@ use tokio_util::task::AbortOnDropHandle;
 use super::addresses::{AddressLimiter, AddressPermit};
 use super::verifier::{Admit, AdmittedClients, OwnCertificate};
 use super::{
-    Authenticated, Binding, ClientConnection, TlsConnection, TlsError, TlsMaterial, identity, validity,
+    Authenticated, Binding, ClientConnection, TlsConnection, TlsError, TlsMaterial, identity, refusal,
+    validity,
 };
 
 /// Maximum number of connections that have completed the handshake and are waiting for the server.
@@ -82,6 +83,7 @@ pub struct Acceptor<I> {
     serves_browsers: bool,
     material: TlsMaterial,
     admit: Admit<I>,
+    revocations: Revocations,
     eviction: EvictionSignal<I>,
     limits: HandshakeLimits,
 }
@@ -134,7 +136,12 @@ impl Acceptor<ClientConnection> {
                 .then(|()| tokio::time::sleep(REVOCATION_GRACE))
                 .boxed()
         };
-        Self::new(material, limits, !tokens, (Arc::new(admit), Arc::new(eviction)))
+        Self::new(
+            (material, revocations),
+            limits,
+            !tokens,
+            (Arc::new(admit), Arc::new(eviction)),
+        )
     }
 }
 
@@ -147,6 +154,7 @@ impl Acceptor<PeerIdentity> {
         limits: HandshakeLimits,
     ) -> Result<Self, TlsError> {
         let (own, known) = (material.clone(), directory.clone());
+        let revocations = directory.revocations().clone();
         let eviction = move |peer: &PeerIdentity| {
             let refused = known.until_rejected(*peer, GroupId::CONTROL);
             let after_grace = refused.then(|()| tokio::time::sleep(EVICTION_GRACE));
@@ -157,7 +165,12 @@ impl Acceptor<PeerIdentity> {
             let peer = own.peer(certificate?).ok()?;
             (directory.was_removed(&peer) || directory.admits(&peer)).then_some(peer)
         };
-        Self::new(material, limits, true, (Arc::new(admit), Arc::new(eviction)))
+        Self::new(
+            (material, &revocations),
+            limits,
+            true,
+            (Arc::new(admit), Arc::new(eviction)),
+        )
     }
 }
 
@@ -171,17 +184,23 @@ impl<I: ConnectionIdentity> Acceptor<I> {
     }
 
     fn new(
-        material: &TlsMaterial,
+        (material, revocations): (&TlsMaterial, &Revocations),
         limits: HandshakeLimits,
         mandatory: bool,
         (admit, eviction): (Admit<I>, EvictionSignal<I>),
     ) -> Result<Self, TlsError> {
         Ok(Self {
-            config: Arc::new(server_config(material, &admit, mandatory, Vec::new())?),
+            config: Arc::new(server_config(
+                (material, revocations),
+                &admit,
+                mandatory,
+                Vec::new(),
+            )?),
             is_certificate_required: mandatory,
             serves_browsers: false,
             material: material.clone(),
             admit,
+            revocations: revocations.clone(),
             eviction,
             limits,
         })
@@ -194,7 +213,12 @@ impl<I: ConnectionIdentity> Acceptor<I> {
             return Ok(Arc::clone(&self.config));
         }
         let hints = self.material.current().roots.subjects();
-        let mut config = server_config(&self.material, &self.admit, self.is_certificate_required, hints)?;
+        let mut config = server_config(
+            (&self.material, &self.revocations),
+            &self.admit,
+            self.is_certificate_required,
+            hints,
+        )?;
         config.alpn_protocols.push(b"http/1.1".to_vec());
         Ok(Arc::new(config))
     }
@@ -209,7 +233,7 @@ impl<I: ConnectionIdentity> Acceptor<I> {
 }
 
 fn server_config<I: ConnectionIdentity>(
-    material: &TlsMaterial,
+    (material, revocations): (&TlsMaterial, &Revocations),
     admit: &Admit<I>,
     mandatory: bool,
     hints: Vec<DistinguishedName>,
@@ -217,6 +241,7 @@ fn server_config<I: ConnectionIdentity>(
     let verifier = AdmittedClients {
         material: material.clone(),
         admit: Arc::clone(admit),
+        revocations: revocations.clone(),
         mandatory,
         hints,
     };
@@ -304,7 +329,13 @@ impl<I: ConnectionIdentity> Acceptor<I> {
     ) -> io::Result<TlsConnection<I>> {
         tcp.set_nodelay(true)?;
         let config = self.current_config().map_err(io::Error::other)?;
-        let stream = TlsAcceptor::from(config).accept(tcp).await?;
+        let stream = match TlsAcceptor::from(config).accept(tcp).into_fallible().await {
+            Ok(stream) => stream,
+            Err((error, tcp)) => {
+                refusal::report(&error, tcp).await;
+                return Err(error);
+            }
+        };
         let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
         let chain: Vec<_> = chain
             .iter()

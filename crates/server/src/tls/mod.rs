@@ -23,6 +23,7 @@ pub mod identity;
 mod incoming;
 mod material;
 mod pem_file;
+mod refusal;
 mod trust;
 mod validity;
 mod verifier;

@@ -5,6 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use eunoe_node::identity::peer::PeerIdentity;
+use eunoe_node::identity::revocations::Revocations;
 use eunoe_types::NodeId;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{ResolvesClientCert, verify_server_cert_signed_by_trust_anchor};
@@ -15,8 +16,8 @@ use rustls::server::{ClientHello, ParsedCertificate, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 
-use super::TlsMaterial;
 use super::material::Loaded;
+use super::{TlsMaterial, identity};
 
 /// Extracts the identity from a certificate (`None` if none was presented), or rejects it.
 pub(super) type Admit<I> = Arc<dyn Fn(Option<&[u8]>) -> Option<I> + Send + Sync>;
@@ -50,6 +51,8 @@ impl ResolvesClientCert for OwnCertificate {
 pub(super) struct AdmittedClients<I> {
     pub(super) material: TlsMaterial,
     pub(super) admit: Admit<I>,
+    /// Distinguishes a revoked key from the other identities that are not admitted.
+    pub(super) revocations: Revocations,
     /// Whether a connection without a certificate is rejected. An invalid certificate always is.
     pub(super) mandatory: bool,
     /// The authorities to name in the certificate request, if any.
@@ -81,9 +84,13 @@ impl<I> ClientCertVerifier for AdmittedClients<I> {
         let verified = current
             .clients
             .verify_client_cert(end_entity, intermediates, now)?;
-        (self.admit)(Some(end_entity))
-            .map(|_| verified)
-            .ok_or_else(denied)
+        match (self.admit)(Some(end_entity)) {
+            Some(_) => Ok(verified),
+            None if identity::spki_sha256(end_entity).is_ok_and(|key| self.revocations.has_key(&key)) => {
+                Err(CertificateError::Revoked.into())
+            }
+            None => Err(denied()),
+        }
     }
 
     fn verify_tls12_signature(

@@ -7,4 +7,5 @@ mod canaries;
 pub(crate) mod forensics;
 mod identity;
 mod records;
+mod refused_certificates;
 pub(crate) mod revocation;
