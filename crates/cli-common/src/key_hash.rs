@@ -4,7 +4,7 @@ use eunoe_types::pem::{self, PemError};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use sha2::{Digest as _, Sha256};
-use x509_parser::prelude::{FromDer as _, X509Certificate};
+use x509_parser::prelude::{ASN1Time, FromDer as _, GeneralName, X509Certificate};
 
 const NO_CERTIFICATE: &str = "it is not a certificate in PEM or DER";
 const PRIVATE_KEY: &str = "it is a private key; give the certificate of that key";
@@ -12,11 +12,31 @@ const AUTHORITY: &str = "it is an authority's certificate, and only the key of a
                          revoked; to distrust an authority, remove it from `tls.ca`";
 const SEVERAL: &str = "it has the certificates of several clients or nodes; revoke them one at a time";
 
-/// Returns the hash of the key in a DER certificate, or in the one certificate of a PEM text that is not an
-/// authority's. The certificate need not be valid.
-pub fn of_certificate(file: &[u8]) -> Result<[u8; 32], &'static str> {
-    if let Some(key) = leaf_key(file) {
-        return key.ok_or(AUTHORITY);
+/// The certificate of a client or a node.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Leaf {
+    /// The SHA-256 of its public key.
+    pub key: [u8; 32],
+    /// Its SPIFFE id.
+    pub identity: Option<String>,
+    /// Whether its validity has ended.
+    pub has_expired: bool,
+}
+
+/// A key's hash as a user typed it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TypedHash {
+    /// The hash.
+    pub key: [u8; 32],
+    /// Whether it has colons, as OpenSSL prints a certificate's fingerprint.
+    pub has_colons: bool,
+}
+
+/// Returns a DER certificate, or the one certificate of a PEM text that is not an authority's. The certificate
+/// need not be valid.
+pub fn of_certificate(file: &[u8]) -> Result<Leaf, &'static str> {
+    if let Some(found) = leaf(file) {
+        return found.ok_or(AUTHORITY);
     }
     let contents = pem::certificates(file).map_err(|_| {
         let is_key = matches!(pem::private_key(file), Ok(_) | Err(PemError::Encrypted));
@@ -27,24 +47,36 @@ pub fn of_certificate(file: &[u8]) -> Result<[u8; 32], &'static str> {
     })?;
     let mut keys = Vec::new();
     for der in CertificateDer::pem_slice_iter(&contents.pem) {
-        keys.extend(der.ok().and_then(|der| leaf_key(&der)).ok_or(NO_CERTIFICATE)?);
+        keys.extend(der.ok().and_then(|der| leaf(&der)).ok_or(NO_CERTIFICATE)?);
     }
-    keys.dedup();
-    match keys[..] {
-        [key] => Ok(key),
-        [_, _, ..] => Err(SEVERAL),
-        [] => Err(AUTHORITY),
+    keys.dedup_by_key(|leaf| leaf.key);
+    match keys.pop() {
+        Some(leaf) if keys.is_empty() => Ok(leaf),
+        Some(_) => Err(SEVERAL),
+        None => Err(AUTHORITY),
     }
 }
 
 /// Returns `None` if `der` is not a certificate, and `Some(None)` if it is an authority's.
-fn leaf_key(der: &[u8]) -> Option<Option<[u8; 32]>> {
+fn leaf(der: &[u8]) -> Option<Option<Leaf>> {
     let (_, certificate) = X509Certificate::from_der(der).ok()?;
-    Some((!certificate.is_ca()).then(|| Sha256::digest(certificate.public_key().raw).into()))
+    let names = certificate.subject_alternative_name().ok().flatten();
+    let identity = names
+        .iter()
+        .flat_map(|names| &names.value.general_names)
+        .find_map(|name| {
+            let GeneralName::URI(uri) = name else { return None };
+            uri.starts_with("spiffe://").then(|| (*uri).to_owned())
+        });
+    Some((!certificate.is_ca()).then(|| Leaf {
+        key: Sha256::digest(certificate.public_key().raw).into(),
+        identity,
+        has_expired: certificate.validity().not_after < ASN1Time::now(),
+    }))
 }
 
 /// Parses 64 hex digits. The colons that OpenSSL prints and the final hyphen of `sha256sum` are ignored.
-pub fn of_hex(text: &str) -> Result<[u8; 32], String> {
+pub fn of_hex(text: &str) -> Result<TypedHash, String> {
     let text = text.trim();
     let digits = text
         .strip_suffix(" -")
@@ -54,9 +86,15 @@ pub fn of_hex(text: &str) -> Result<[u8; 32], String> {
     let digits: Option<Vec<u32>> = digits.map(|c| c.to_digit(16)).collect();
     let digits = digits.filter(|digits| digits.len() == 64);
     let digits = digits.ok_or_else(|| "expected the SHA-256 of a public key, as 64 hex digits".to_owned())?;
-    Ok(std::array::from_fn(|at| {
-        (digits[2 * at] * 16 + digits[2 * at + 1]) as u8
-    }))
+    let key = std::array::from_fn(|at| (digits[2 * at] * 16 + digits[2 * at + 1]) as u8);
+    if key == <[u8; 32]>::from(Sha256::digest([])) {
+        return Err(
+            "this is the hash of no input, so the command that computed it failed; use --certificate"
+                .to_owned(),
+        );
+    }
+    let has_colons = text.contains(':');
+    Ok(TypedHash { key, has_colons })
 }
 
 #[cfg(test)]
@@ -96,7 +134,13 @@ mod tests {
             der(&leaf),
         ];
         for (number, file) in files.iter().enumerate() {
-            assert_eq!(of_certificate(file), Ok(of_hex(&pin(&key)).unwrap()), "{number}");
+            let found = of_certificate(file).unwrap();
+            assert_eq!(found.key, of_hex(&pin(&key)).unwrap().key, "{number}");
+            assert_eq!(
+                found.identity.as_deref(),
+                Some("spiffe://realm/tenant/acme/role/dpo")
+            );
+            assert!(!found.has_expired);
         }
     }
 
@@ -119,7 +163,8 @@ mod tests {
 
     #[test]
     fn a_hash_has_exactly_64_digits() {
-        assert_eq!(of_hex(&["aB"; 32].join(":")), Ok([0xab; 32]));
+        let hash = of_hex(&["aB"; 32].join(":")).unwrap();
+        assert_eq!((hash.key, hash.has_colons), ([0xab; 32], true));
         for bad in [String::new(), "a".repeat(63), "a".repeat(65), "g".repeat(64)] {
             assert!(of_hex(&bad).is_err(), "{bad}");
         }
@@ -127,6 +172,11 @@ mod tests {
 
     #[test]
     fn the_output_of_sha256sum_is_a_hash() {
-        assert_eq!(of_hex(&format!("{}  -\n", "0a".repeat(32))), Ok([10; 32]));
+        assert_eq!(
+            of_hex(&format!("{}  -\n", "0a".repeat(32))).unwrap().key,
+            [10; 32]
+        );
+        let of_nothing = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855  -";
+        assert!(of_hex(of_nothing).unwrap_err().contains("no input"));
     }
 }

@@ -198,7 +198,8 @@ fn restore(args: &Restore) -> Outcome {
         );
     }
     eprintln!(
-        "the key trees are {}, saved {}: erasures requested after that are unknown and must be requested again",
+        "the key trees are {}, saved {}: erasures requested after that are unknown and must be requested again, \
+         and so must revocations of keys and tokens",
         restored.keys,
         time(restored.keys_saved_ms)
     );

@@ -19,6 +19,8 @@ pub struct Revoked {
     keys: BTreeSet<SpkiHash>,
     /// The keys in `tls.revoked`.
     file_keys: BTreeSet<SpkiHash>,
+    /// Why that file is currently unusable.
+    file_error: Option<String>,
     subjects: BTreeMap<[u8; 32], RevokedTokens>,
     /// The revocation in `subjects` that covers the newest tokens.
     widest: Option<RevokedTokens>,
@@ -33,6 +35,11 @@ impl Revoked {
     /// The keys that this node's file revokes.
     pub fn file_keys(&self) -> &BTreeSet<SpkiHash> {
         &self.file_keys
+    }
+
+    /// Why this node's file is currently unusable.
+    pub fn file_error(&self) -> Option<&str> {
+        self.file_error.as_deref()
     }
 
     /// Whether a token issued at this time is revoked for any subject.
@@ -86,6 +93,13 @@ impl Revocations {
             let changed = revoked.file_keys != keys;
             revoked.file_keys = keys;
             changed
+        })
+    }
+
+    /// Records why this node's file is unusable, or that it is usable. Returns whether that changed.
+    pub fn set_file_error(&self, error: Option<String>) -> bool {
+        self.0.send_if_modified(|revoked| {
+            std::mem::replace(&mut revoked.file_error, error) != revoked.file_error
         })
     }
 

@@ -1,10 +1,7 @@
 //! `tls.revoked`: keys that this node refuses regardless of the control group.
 
 use std::collections::BTreeSet;
-use std::fs::File;
-use std::io::Read as _;
 use std::path::PathBuf;
-use std::sync::{Mutex, PoisonError};
 
 use eunoe_node::config::TlsConfig;
 use eunoe_node::hex_bytes::parse_hex;
@@ -12,7 +9,7 @@ use eunoe_node::identity::peer::SpkiHash;
 use eunoe_node::identity::revocations::Revocations;
 use eunoe_types::text_file;
 
-use crate::reload::ReloadOutcome;
+use crate::reload::{self, ReloadOutcome, Unreadable};
 
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
@@ -20,8 +17,8 @@ const FILE_BYTES_MAX: u64 = 1 << 20;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RevokedFileError {
     /// The file is missing, unreadable or too large.
-    #[error("tls.revoked: {0} is not a readable file of at most 1 MiB")]
-    Unreadable(PathBuf),
+    #[error("tls.revoked: {0} {1}")]
+    Unreadable(PathBuf, Unreadable),
     /// The line with this number is malformed.
     #[error("tls.revoked: line {1} of {0} is neither a comment nor 64 hex digits")]
     Malformed(PathBuf, usize),
@@ -31,8 +28,6 @@ pub enum RevokedFileError {
 pub struct RevokedFile {
     path: PathBuf,
     revocations: Revocations,
-    /// The error of the last reload, so that it is reported only once.
-    last_error: Mutex<Option<RevokedFileError>>,
 }
 
 impl RevokedFile {
@@ -44,7 +39,6 @@ impl RevokedFile {
         let file = Self {
             path,
             revocations: revocations.clone(),
-            last_error: Mutex::default(),
         };
         revocations.set_file_keys(file.read()?);
         Ok(Some(file))
@@ -53,23 +47,20 @@ impl RevokedFile {
     /// Reloads the file. If it is unusable, the previous keys stay revoked. Blocks on disk I/O.
     pub fn reload(&self) -> Result<ReloadOutcome, RevokedFileError> {
         let read = self.read();
-        let mut last_error = self.last_error.lock().unwrap_or_else(PoisonError::into_inner);
-        let previous = std::mem::replace(&mut *last_error, read.as_ref().err().cloned());
+        let is_new = self
+            .revocations
+            .set_file_error(read.as_ref().err().map(ToString::to_string));
         match read.map(|keys| self.revocations.set_file_keys(keys)) {
             Ok(true) => Ok(ReloadOutcome::Reloaded),
             Ok(false) => Ok(ReloadOutcome::Unchanged),
-            Err(error) if previous.as_ref() == Some(&error) => Ok(ReloadOutcome::StillInvalid),
+            Err(_) if !is_new => Ok(ReloadOutcome::StillInvalid),
             Err(error) => Err(error),
         }
     }
 
     fn read(&self) -> Result<BTreeSet<SpkiHash>, RevokedFileError> {
-        let mut bytes = Vec::new();
-        let read =
-            File::open(&self.path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
-        if read.is_err() || bytes.len() as u64 > FILE_BYTES_MAX {
-            return Err(RevokedFileError::Unreadable(self.path.clone()));
-        }
+        let bytes = reload::read(&self.path, FILE_BYTES_MAX);
+        let bytes = bytes.map_err(|problem| RevokedFileError::Unreadable(self.path.clone(), problem))?;
         parse(&bytes).map_err(|line| RevokedFileError::Malformed(self.path.clone(), line))
     }
 }
@@ -116,7 +107,7 @@ mod tests {
             revoked: Some(path.clone()),
             certificate_days_max: 31,
         };
-        let missing = RevokedFileError::Unreadable(path.clone());
+        let missing = RevokedFileError::Unreadable(path.clone(), Unreadable::Missing);
         assert_eq!(
             RevokedFile::load(&config, &revocations).err(),
             Some(missing.clone())
@@ -128,6 +119,8 @@ mod tests {
         fs::write(&path, "01").unwrap();
         assert_eq!(file.reload(), Err(RevokedFileError::Malformed(path.clone(), 1)));
         assert_eq!(file.reload(), Ok(ReloadOutcome::StillInvalid));
+        let reported = || revocations.read(|revoked| revoked.file_error().map(str::to_owned));
+        assert!(reported().unwrap().contains("line 1"));
         fs::remove_file(&path).unwrap();
         assert_eq!(file.reload(), Err(missing));
         assert!(revocations.has_key(&[1; 32]));
@@ -135,5 +128,6 @@ mod tests {
         fs::write(&path, "02".repeat(32)).unwrap();
         assert_eq!(file.reload(), Ok(ReloadOutcome::Reloaded));
         assert!(revocations.has_key(&[2; 32]) && !revocations.has_key(&[1; 32]));
+        assert_eq!(reported(), None);
     }
 }

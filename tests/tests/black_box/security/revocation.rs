@@ -135,9 +135,11 @@ async fn revoke_a_client(cluster: &Cluster, chat: &str) -> Caller {
     let (tail, reissued) = (open_tail(&client, chat).await, with(certify(cluster, &key).await));
     call(&reissued, &address(cluster, 1)).await.unwrap();
 
-    let revoked = cluster
+    let mut revoked = cluster
         .cli(&revoke(&["--certificate", cert_file.to_str().unwrap()]))
         .await;
+    let identity = revoked[0].as_object_mut().unwrap().remove("identity").unwrap();
+    assert!(identity.as_str().unwrap().ends_with("/role/platform"));
     assert_eq!(revoked[0]["key_sha256"], hash(&key));
     assert_eq!(revoked[0]["unconfirmed_nodes"], json!([]));
     assert_eq!(end_of(tail).await, "KEY_REVOKED");
@@ -285,6 +287,16 @@ async fn revoke_in_a_file(cluster: &Cluster, node: u64) {
     })
     .await;
     call(&installed(cluster, "operator"), &address).await.unwrap();
+    fs::write(&file, "mistyped").unwrap();
+    until_true("the listing reports the file", async || {
+        let listed = cluster
+            .cli(&["cluster", "revocations", "--endpoint", &address.endpoint])
+            .await;
+        listed[0]["file_error"]
+            .as_str()
+            .is_some_and(|error| error.contains("line 1"))
+    })
+    .await;
     child.kill().await.unwrap();
 }
 

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::{ArgGroup, Args};
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::json::{insert_text, insert_time, object, time_text};
+use eunoe_cli_common::key_hash::{Leaf, TypedHash};
 use eunoe_cli_common::options::{Global, date_or_time};
 use eunoe_cli_common::output::{self, Output, list};
 use eunoe_cli_common::{files, key_hash, reference};
@@ -15,6 +16,17 @@ use eunoe_views::cluster::status::OUTDATED;
 use serde_json::{Map, Value, json};
 
 const CERTIFICATE_BYTES_MAX: u64 = 1 << 20;
+const FINGERPRINT: &str = "OpenSSL prints a certificate's fingerprint with colons. A fingerprint names no key, so \
+                           that certificate still works; revoke it with --certificate";
+const UNKNOWN_KEY: &str = "this is no node's key, and the cluster has no list of clients' keys. A wrong hash, such \
+                           as a certificate's fingerprint, refuses no client; use --certificate to be sure";
+const EVERY_TENANT: &str =
+    "--tenant does not limit a revocation: the subject's tokens are refused in every tenant";
+const NOT_EXPORTED: &str = "the revocation is not in the backups yet, so a restore would lose it. That takes seconds, \
+                            unless the cluster is sealed or cannot back up; check with `eunoe cluster revocations`";
+const OTHER_REALM: &str = "the certificate is not of this cluster's realm, so this cluster never accepted it; check \
+                           the file and the context";
+const EXPIRED: &str = "the certificate has expired; if it was renewed with another key, that key still works";
 
 /// `eunoe cluster revoke`
 #[derive(Args)]
@@ -26,7 +38,7 @@ pub(crate) struct RevokeArgs {
     certificate: Option<PathBuf>,
     /// SHA-256 of the public key to refuse permanently. This is not the certificate's fingerprint
     #[arg(long, value_name = "HEX", group = "credential", value_parser = key_hash::of_hex)]
-    key_sha256: Option<[u8; 32]>,
+    key_sha256: Option<TypedHash>,
     /// Refuse the tokens of this subject, in every tenant and role
     #[arg(long, value_name = "SUBJECT", group = "credential")]
     token_subject: Option<String>,
@@ -40,14 +52,15 @@ pub(crate) struct RevokeArgs {
     token_lifetime_days: Option<u32>,
 }
 
-fn key_in(path: &Path) -> Result<[u8; 32], Failure> {
+fn leaf_in(path: &Path) -> Result<Leaf, Failure> {
     let key = key_hash::of_certificate(&files::read_at_most(path, CERTIFICATE_BYTES_MAX)?);
     key.map_err(|problem| Failure::usage(format!("cannot revoke {}: {problem}", path.display())))
 }
 
 pub(super) async fn run(global: &Global, cluster: &Cluster<'_>, args: RevokeArgs) -> Result<(), Failure> {
-    let key = args.certificate.as_deref().map(key_in).transpose()?;
-    let (revocation, unconfirmed) = match key.or(args.key_sha256) {
+    let leaf = args.certificate.as_deref().map(leaf_in).transpose()?;
+    let key = leaf.as_ref().map(|leaf| leaf.key);
+    let (revocation, unconfirmed) = match key.or(args.key_sha256.map(|hash| hash.key)) {
         Some(key) => {
             let response = cluster.revoke_key(key).await?;
             (response.revocation, response.unconfirmed_nodes)
@@ -67,9 +80,28 @@ pub(super) async fn run(global: &Global, cluster: &Cluster<'_>, args: RevokeArgs
     let revocation = revocation.unwrap_or_default();
     let mut json = revocation_json(&revocation);
     json.insert("unconfirmed_nodes".to_owned(), json!(unconfirmed));
+    let identity = leaf.as_ref().and_then(|leaf| leaf.identity.as_deref());
+    insert_text(&mut json, "identity", identity.unwrap_or_default());
     output::result(global.output, &Value::Object(json), || {
-        format!("revoked: {}", describe(&revocation))
+        let holder = match identity {
+            Some(identity) => format!(" ({})", output::printable(identity)),
+            None if revocation.key_sha256.is_empty() => ", in every tenant and role".to_owned(),
+            None => String::new(),
+        };
+        format!("revoked: {}{holder}", describe(&revocation))
     })?;
+    let doubt = match (&leaf, args.key_sha256) {
+        _ if revocation.node_id.is_some() => None,
+        // The revocation has taken effect, so a failure to get the realm does not fail the command.
+        (Some(leaf), _) => doubt_about(leaf, cluster.status().await.ok().map(|status| status.realm)),
+        (None, Some(hash)) if hash.has_colons => Some(FINGERPRINT),
+        (None, Some(_)) => Some(UNKNOWN_KEY),
+        (None, None) => global.tenant.as_ref().map(|_| EVERY_TENANT),
+    };
+    let awaits_export = cluster.revocations().await.is_ok_and(|all| all.awaits_export);
+    for warning in doubt.into_iter().chain(awaits_export.then_some(NOT_EXPORTED)) {
+        output::warn(global.output, warning);
+    }
     if !unconfirmed.is_empty() {
         let warning = format!(
             "these nodes did not confirm, and accept the credential until they catch up: {}. Run the command \
@@ -87,14 +119,35 @@ pub(super) async fn run(global: &Global, cluster: &Cluster<'_>, args: RevokeArgs
     Ok(())
 }
 
+/// Returns why revoking a certificate's key may not have the intended effect.
+fn doubt_about(leaf: &Leaf, realm: Option<String>) -> Option<&'static str> {
+    let prefix = realm.map_or_else(String::new, |realm| format!("spiffe://{realm}/"));
+    match leaf
+        .identity
+        .as_ref()
+        .is_some_and(|identity| identity.starts_with(&prefix))
+    {
+        true => leaf.has_expired.then_some(EXPIRED),
+        false => Some(OTHER_REALM),
+    }
+}
+
 pub(super) async fn list_all(global: &Global, cluster: &Cluster<'_>) -> Result<(), Failure> {
     let all = cluster.revocations().await?;
     let json = json!({
         "revocations": Vec::from_iter(all.revocations.iter().map(revocation_json)),
         "awaits_export": all.awaits_export,
         "file_keys_sha256": all.file_keys_sha256,
+        "file_error": Some(&all.file_error).filter(|error| !error.is_empty()),
         "outdated": all.outdated,
     });
+    if !all.file_error.is_empty() {
+        let error = &all.file_error;
+        output::warn(
+            global.output,
+            &format!("{error}; the node still uses the keys that it read before"),
+        );
+    }
     if all.outdated {
         output::warn(global.output, OUTDATED);
     }
@@ -205,7 +258,7 @@ mod tests {
             revocations: vec![key, tokens],
             awaits_export: true,
             file_keys_sha256: vec!["ef".to_owned()],
-            outdated: false,
+            ..ListRevocationsResponse::default()
         };
         let expected = [
             "REVOKED                   CREDENTIAL",
@@ -217,5 +270,22 @@ mod tests {
         ];
         assert_eq!(table(&all), expected.join("\n"));
         assert_eq!(table(&ListRevocationsResponse::default()), "nothing is revoked");
+    }
+
+    #[test]
+    fn a_certificate_of_another_realm_or_an_expired_one_gets_a_warning() {
+        for (identity, has_expired, expected) in [
+            (Some("spiffe://ab/tenant/a/role/dpo"), false, None),
+            (Some("spiffe://ab/tenant/a/role/dpo"), true, Some(EXPIRED)),
+            (Some("spiffe://abc/tenant/a/role/dpo"), false, Some(OTHER_REALM)),
+            (None, false, Some(OTHER_REALM)),
+        ] {
+            let leaf = Leaf {
+                key: [0; 32],
+                identity: identity.map(str::to_owned),
+                has_expired,
+            };
+            assert_eq!(doubt_about(&leaf, Some("ab".to_owned())), expected);
+        }
     }
 }

@@ -115,6 +115,7 @@ impl Cluster {
             revocations,
             awaits_export,
             outdated,
+            file_error: enforced.read(|revoked| revoked.file_error().unwrap_or_default().to_owned()),
             file_keys_sha256: enforced.read(|revoked| revoked.file_keys().iter().map(hex::encode).collect()),
         })
     }
