@@ -57,6 +57,14 @@ def test_a_bad_context_file_names_the_cause(tmp_path, text, cause):
         eunoe.Client(eunoe.Context.load(tmp_path / "context.toml"))
 
 
+def test_the_http_url_is_ignored(tmp_path):
+    file, text = tmp_path / "context.toml", 'endpoints = ["a:1"]\nca = "ca.pem"\ntoken_file = "t"'
+    file.write_text(text)
+    without = eunoe.Context.load(file)
+    file.write_text(f'http_url = "https://localhost:2"\n{text}')
+    assert eunoe.Context.load(file) == without
+
+
 def test_secrets_stay_out_of_errors_and_reprs(context, client):
     key = context.key.read_text()
     for settings, secret in [({"key": key}, key.split("\n")[1]), ({"token": "secret\ntoken"}, "secret")]:

@@ -89,7 +89,7 @@ class Context:
             table = tomllib.loads(_text_file.read(file, "the context"))
         except tomllib.TOMLDecodeError as error:
             raise bad_context(f"{file}: {error}") from None
-        if unknown := table.keys() - {"endpoints", "ca", "server_name", "token_file", "roles", "nodes"}:
+        if unknown := table.keys() - {"endpoints", "ca", "server_name", "token_file", "roles", "nodes", "http_url"}:
             raise bad_context(f"{file}: unknown key {min(unknown)!r}")
 
         def get(within: dict[str, Any], name: str, kind: type[_Value]) -> _Value:
