@@ -301,7 +301,7 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     ("clap_complete", &["eunoe-cli"]),
     ("indicatif", &[COMMAND_LINE]),
     ("rcgen", &[COMMAND_LINE]),
-    ("flate2", &["eunoe-import"]),
+    ("flate2", &["eunoe-import", "eunoe-server"]),
     ("kube", &["eunoe-kubernetes"]),
     ("k8s-openapi", &["eunoe-kubernetes"]),
     ("libfuzzer-sys", &[FUZZ]),

@@ -8,6 +8,7 @@ mod data_files;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 pub mod grpc;
+pub mod json;
 pub mod oidc;
 pub mod peer;
 pub mod process;

@@ -16,6 +16,7 @@ use tower::layer::util::{Identity, Stack};
 use tower::{Layer, Service};
 
 use crate::grpc::Gate;
+use crate::json::Json;
 use crate::peer::{CONNECTION_WINDOW_BYTES, KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT, STREAM_WINDOW_BYTES};
 use crate::telemetry::Calls;
 use crate::tls::{Acceptor, ConnectionIdentity};
@@ -44,10 +45,16 @@ const CLIENT_KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);
 #[error("the gRPC server failed")]
 pub struct ServerFailed(#[from] tonic::transport::Error);
 
-/// A server builder for the client listener, with the gate and with call metrics and tracing. Add services,
+/// The layers of the client listener.
+pub type ClientLayers = Stack<Gate, Stack<Calls, Stack<Json, Identity>>>;
+
+/// A server builder for the client listener, with JSON, the gate, and call metrics and tracing. Add services,
 /// then [`serve`] the router.
-pub fn client_server(streams_per_connection: u32, gate: Gate) -> Server<Stack<Gate, Stack<Calls, Identity>>> {
+pub fn client_server(streams_per_connection: u32, gate: Gate) -> Server<ClientLayers> {
     client_limits(Server::builder(), streams_per_connection)
+        .layer(Json {
+            passes_grpc_web: false,
+        })
         .layer(Calls)
         .layer(gate)
 }
@@ -55,6 +62,7 @@ pub fn client_server(streams_per_connection: u32, gate: Gate) -> Server<Stack<Ga
 /// Applies the resource limits for a client connection.
 pub(crate) fn client_limits(server: Server, streams_per_connection: u32) -> Server {
     server
+        .accept_http1(true)
         .max_concurrent_streams(streams_per_connection)
         .initial_stream_window_size(CLIENT_STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CLIENT_CONNECTION_WINDOW_BYTES)

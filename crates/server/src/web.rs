@@ -1,4 +1,4 @@
-//! gRPC-Web for browsers on the client listener. Requests and responses are translated, so the gate and the
+//! The client listener for browsers, which also takes gRPC-Web. That is translated, so the gate and the
 //! services see ordinary calls. The browser itself blocks pages from origins that are not configured (CORS).
 
 use std::time::Duration;
@@ -11,25 +11,29 @@ use tower::layer::util::{Identity, Stack};
 use tower_http::cors::{AllowOrigin, CorsLayer};
 
 use crate::grpc::Gate;
+use crate::json::Json;
 use crate::serve::client_limits;
 use crate::telemetry::Calls;
 
 /// How long a browser may cache a preflight response.
 const PREFLIGHT_MAX_AGE: Duration = Duration::from_secs(3_600);
 /// Request headers that pages may send in addition to the CORS-safelisted ones.
-const ALLOWED_HEADERS: [HeaderName; 8] = [
+const ALLOWED_HEADERS: [HeaderName; 10] = [
     header::AUTHORIZATION,
     header::CONTENT_TYPE,
     HeaderName::from_static("x-grpc-web"),
     HeaderName::from_static("x-user-agent"),
     HeaderName::from_static("grpc-timeout"),
+    HeaderName::from_static("connect-protocol-version"),
+    HeaderName::from_static("connect-timeout-ms"),
     HeaderName::from_static("traceparent"),
     // Nodes ignore these two, but tracing libraries add them.
     HeaderName::from_static("tracestate"),
     HeaderName::from_static("baggage"),
 ];
 /// Response headers that pages may read.
-const EXPOSED_HEADERS: [HeaderName; 4] = [
+const EXPOSED_HEADERS: [HeaderName; 5] = [
+    header::RETRY_AFTER,
     HeaderName::from_static("grpc-status"),
     HeaderName::from_static("grpc-message"),
     HeaderName::from_static("grpc-status-details-bin"),
@@ -37,7 +41,8 @@ const EXPOSED_HEADERS: [HeaderName; 4] = [
 ];
 
 /// The layers of a listener that browsers may call.
-pub(crate) type Layers = Stack<Gate, Stack<Calls, Stack<GrpcWebLayer, Stack<CorsLayer, Identity>>>>;
+pub(crate) type Layers =
+    Stack<Gate, Stack<Calls, Stack<GrpcWebLayer, Stack<Json, Stack<CorsLayer, Identity>>>>>;
 
 /// Like [`client_server`](crate::serve::client_server), but also serves pages from the configured origins.
 pub(crate) fn web_server(config: &WebConfig, streams_per_connection: u32, gate: Gate) -> Server<Layers> {
@@ -47,10 +52,11 @@ pub(crate) fn web_server(config: &WebConfig, streams_per_connection: u32, gate: 
         .allow_headers(ALLOWED_HEADERS)
         .expose_headers(EXPOSED_HEADERS)
         .max_age(PREFLIGHT_MAX_AGE);
-    // Browsers may use HTTP/1.1. A connection that presents no valid token in time is closed there too.
-    let server = client_limits(Server::builder(), streams_per_connection).accept_http1(true);
-    server
+    client_limits(Server::builder(), streams_per_connection)
         .layer(cors)
+        .layer(Json {
+            passes_grpc_web: true,
+        })
         .layer(GrpcWebLayer::new())
         .layer(Calls)
         .layer(gate)

@@ -7,8 +7,7 @@ use super::{Config, ConfigError, require};
 
 const ORIGINS_MAX: usize = 64;
 
-/// The origins that may call over gRPC-Web. There are none by default, and the listener then serves only
-/// HTTP/2.
+/// The origins that may call from a browser. There are none by default.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct WebConfig {
     /// The allowed origins, as browsers send them: `https://chat.example`, with a port if it is not the
@@ -20,7 +19,7 @@ pub struct WebConfig {
 #[serde(deny_unknown_fields)]
 pub(super) struct WebFile {
     /// The origins of the pages that may call, such as `https://chat.example`, at most 64. Requires
-    /// `identity.oidc`. If it is empty, the client listener accepts only HTTP/2.
+    /// `identity.oidc`. If it is empty, the client listener accepts no gRPC-Web.
     #[serde(default)]
     origins: Vec<String>,
 }

@@ -35,5 +35,7 @@ pub use erasure::Erasures;
 pub use gate::{Gate, Gated, Roles};
 pub use methods::roles;
 pub use policy::Policies;
+pub(crate) use response::past_deadline;
 pub use rights::Rights;
+pub(crate) use status::LEADER;
 pub use status::to_status;

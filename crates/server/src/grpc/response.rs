@@ -66,7 +66,7 @@ pub(super) async fn respond<E>(
     }
 }
 
-fn past_deadline() -> ApiError {
+pub(crate) fn past_deadline() -> ApiError {
     ApiError {
         retry: Retry::SameRequestId,
         outcome: Outcome::Unknown,

@@ -13,7 +13,7 @@ use tonic_types::StatusExt as _;
 
 const DOMAIN: &str = "eunoe";
 /// The response header with the leader's client address, set if another node leads.
-const LEADER: &str = "eunoe-leader";
+pub(crate) const LEADER: &str = "eunoe-leader";
 
 /// What a handler returns: a message, or a message with a leader hint if another node leads.
 pub(super) trait Reply<T> {

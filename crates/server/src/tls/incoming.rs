@@ -90,18 +90,25 @@ pub struct Acceptor<I> {
 
 /// An identity that a handshake can establish.
 pub trait ConnectionIdentity: Send + 'static {
+    /// The versions of HTTP that its listener offers, by their ALPN names.
+    const PROTOCOLS: &'static [&'static str];
+
     /// A token that must be cancelled soon, or the connection is closed. `None` if the identity is already
     /// authenticated.
     fn pending_token(&self) -> Option<CancellationToken>;
 }
 
 impl ConnectionIdentity for PeerIdentity {
+    const PROTOCOLS: &'static [&'static str] = &["h2"];
+
     fn pending_token(&self) -> Option<CancellationToken> {
         None
     }
 }
 
 impl ConnectionIdentity for ClientConnection {
+    const PROTOCOLS: &'static [&'static str] = &["h2", "http/1.1"];
+
     fn pending_token(&self) -> Option<CancellationToken> {
         self.certified.is_none().then(|| self.token_verified.clone())
     }
@@ -175,10 +182,10 @@ impl Acceptor<PeerIdentity> {
 }
 
 impl<I: ConnectionIdentity> Acceptor<I> {
-    /// Also serves browsers: allows HTTP/1.1, and names the authorities when it requests a certificate.
+    /// Also serves browsers: names the authorities when it requests a certificate.
     /// Otherwise a browser may ask its user to choose among unrelated certificates.
     #[must_use]
-    pub fn with_http1(mut self) -> Self {
+    pub fn for_browsers(mut self) -> Self {
         self.serves_browsers = true;
         self
     }
@@ -213,13 +220,12 @@ impl<I: ConnectionIdentity> Acceptor<I> {
             return Ok(Arc::clone(&self.config));
         }
         let hints = self.material.current().roots.subjects();
-        let mut config = server_config(
+        let config = server_config(
             (&self.material, &self.revocations),
             &self.admit,
             self.is_certificate_required,
             hints,
         )?;
-        config.alpn_protocols.push(b"http/1.1".to_vec());
         Ok(Arc::new(config))
     }
 
@@ -249,7 +255,7 @@ fn server_config<I: ConnectionIdentity>(
         .with_protocol_versions(&[&rustls::version::TLS13])?
         .with_client_cert_verifier(Arc::new(verifier))
         .with_cert_resolver(Arc::new(OwnCertificate(material.clone())));
-    config.alpn_protocols = vec![b"h2".to_vec()];
+    config.alpn_protocols = I::PROTOCOLS.iter().map(|name| name.as_bytes().to_vec()).collect();
     // Disable resumption: a resumed session would not present its certificate, which may have expired or been
     // rejected since.
     config.session_storage = Arc::new(NoServerSessionStorage {});

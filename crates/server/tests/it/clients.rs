@@ -97,8 +97,13 @@ impl Server {
     }
 }
 
+fn grpc_request(path: &str) -> Request<Body> {
+    let request = Request::get(path).header("content-type", "application/grpc");
+    request.body(Body::empty()).unwrap()
+}
+
 async fn ask(channel: Channel) -> Result<String, String> {
-    let request = Request::get("/whoami").body(Body::empty()).unwrap();
+    let request = grpc_request("/whoami");
     let response = channel
         .oneshot(request)
         .await
@@ -224,11 +229,7 @@ async fn shutdown_aborts_endless_requests() {
     let server = Server::start(HandshakeLimits::default()).await;
     let agent = server.authority.client("tenant/acme/role/agent");
     let channel = server.authority.channel(server.address, &agent, &[&TLS13]);
-    let ask = |path: &str| {
-        channel
-            .clone()
-            .oneshot(Request::get(path).body(Body::empty()).unwrap())
-    };
+    let ask = |path: &str| channel.clone().oneshot(grpc_request(path));
     ask("/whoami").await.unwrap();
     let endless = tokio::spawn(ask("/never"));
     // Both requests share a connection, so the endless one is in flight before the server is stopped.
@@ -244,10 +245,7 @@ async fn a_new_authority_applies_immediately_and_closes_old_connections() {
     let (old, new) = (&server.authority, Authority::new());
     let agent = old.client("tenant/acme/role/agent");
     let open = old.channel(server.address, &agent, &[&TLS13]);
-    let get = |path: &str| {
-        open.clone()
-            .oneshot(Request::get(path).body(Body::empty()).unwrap())
-    };
+    let get = |path: &str| open.clone().oneshot(grpc_request(path));
     get("/whoami").await.unwrap();
     // With both authorities trusted, nothing is closed and clients of the new one can connect. The node
     // presents its old certificate.

@@ -127,7 +127,7 @@ impl Page<'_> {
 fn assert_page_is_allowed(preflight: &HeaderMap) {
     assert_eq!(preflight["access-control-allow-origin"], PAGE);
     let allowed = preflight["access-control-allow-headers"].to_str().unwrap();
-    for header in ["traceparent", "tracestate", "baggage"] {
+    for header in ["traceparent", "tracestate", "baggage", "connect-protocol-version"] {
         assert!(allowed.contains(header), "{allowed}");
     }
 }
@@ -204,17 +204,16 @@ async fn allowed_origin_writes_and_reads_over_http_1_and_others_cannot() {
             .await
             .contains_key("access-control-allow-origin")
     );
-    // Browser access is off by default: such a node does not even accept HTTP/1.1.
+    // Browser access is off by default: such a node allows no origin, and takes no gRPC-Web.
     let closed = page_of(CLOSED);
-    let request = Request::post(CHAT).body(Body::empty()).unwrap();
-    let refused = Caller::default()
-        .connect_http1(&closed.node)
-        .request(request)
-        .await;
-    assert!(
-        refused.is_err(),
-        "a node serves browsers without being configured to"
-    );
+    for request in [Request::options(CHAT), Request::post(CHAT)] {
+        let request = request
+            .header("origin", PAGE)
+            .header("content-type", "application/grpc-web");
+        let refused = closed.send(request.body(Body::empty()).unwrap()).await;
+        assert!(refused.status().is_client_error());
+        assert!(!refused.headers().contains_key("access-control-allow-origin"));
+    }
 }
 
 /// Asserts that each node other than the leader of the conversation's group names that leader, in its

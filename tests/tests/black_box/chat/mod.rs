@@ -7,6 +7,7 @@ mod counts;
 mod feeds;
 mod idempotency;
 mod import;
+mod json;
 mod lists;
 mod revisions;
 mod tail_and_typing;

@@ -9,6 +9,7 @@ mod erasure;
 mod hostile;
 mod identity;
 pub(super) mod issuer;
+pub(crate) mod json;
 mod non_voters;
 mod policy;
 mod reads;

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use eunoe_tests::wait::WAIT_TIMEOUT;
-use futures::{StreamExt as _, stream};
+use futures::stream::BoxStream;
+use futures::{StreamExt as _, TryStreamExt as _, stream};
 use prost::Message as _;
 use prost_reflect::{DynamicMessage, MessageDescriptor, MethodDescriptor, Value};
 use tokio::time::timeout;
@@ -14,6 +15,7 @@ use super::person::{Canary, Person};
 use super::requests::{self, Form};
 use crate::security::bad_calls::caller::{Address, Caller, Http};
 use crate::security::bad_calls::issuer::Issuer;
+use crate::security::bad_calls::json;
 
 /// How long a stream that has responded is watched for more. Tails never end.
 const QUIET: Duration = Duration::from_millis(500);
@@ -79,17 +81,34 @@ fn canaries_in(person: &Person<'_>, bytes: &[u8]) -> BTreeSet<Canary> {
         .collect()
 }
 
+/// How calls are encoded.
+#[derive(Clone, Copy)]
+pub(super) enum Protocol {
+    Grpc,
+    Json,
+}
+
+/// A response message in protobuf, or an error with everything that it contains.
+type Frames = BoxStream<'static, Result<Bytes, (String, Bytes)>>;
+
 /// The node under test, and its methods.
 pub(super) struct Node {
     connection: Http,
+    protocol: Protocol,
     issuer: Issuer,
     methods: Vec<MethodDescriptor>,
 }
 
 impl Node {
-    pub(super) fn new(address: &Address, issuer: Issuer, methods: Vec<MethodDescriptor>) -> Self {
+    pub(super) fn new(
+        address: &Address,
+        protocol: Protocol,
+        issuer: Issuer,
+        methods: Vec<MethodDescriptor>,
+    ) -> Self {
         Self {
             connection: Caller::default().connect(address),
+            protocol,
             issuer,
             methods,
         }
@@ -102,6 +121,44 @@ impl Node {
     pub(super) fn method(&self, name: &str) -> &MethodDescriptor {
         let found = self.methods.iter().find(|method| method.name() == name);
         found.unwrap_or_else(|| panic!("no method {name}"))
+    }
+
+    async fn open(&self, caller: &Caller, method: &MethodDescriptor, messages: &[DynamicMessage]) -> Frames {
+        let path = format!("/{}/{}", method.parent_service().full_name(), method.name());
+        let encoded = messages.iter().map(|message| match self.protocol {
+            Protocol::Grpc => Bytes::from(message.encode_to_vec()),
+            Protocol::Json => Bytes::from(serde_json::to_vec(message).unwrap()),
+        });
+        // A feed ends with its requests.
+        let is_feed = method.is_client_streaming() && method.is_server_streaming();
+        let requests = stream::iter(Vec::from_iter(encoded)).chain(stream::pending().take(is_feed.into()));
+        match self.protocol {
+            Protocol::Grpc => {
+                let opened = caller.open(self.connection.clone(), &path, requests).await;
+                let frames = opened.map_or_else(
+                    |status| stream::iter([Err(status)]).boxed(),
+                    |frames| frames.boxed(),
+                );
+                let frames = frames.map_err(|status| {
+                    let whole = [status.message().as_bytes(), status.details()].concat();
+                    (status.message().to_owned(), whole.into())
+                });
+                frames.boxed()
+            }
+            Protocol::Json => {
+                let response = json::send(&self.connection, caller.post(&path), requests).await;
+                let output = method.output();
+                let frames = response.into_body().map_ok(move |json| {
+                    DynamicMessage::deserialize(output.clone(), json)
+                        .unwrap()
+                        .encode_to_vec()
+                        .into()
+                });
+                frames
+                    .map_err(|error| (error["message"].to_string(), error.to_string().into()))
+                    .boxed()
+            }
+        }
     }
 
     /// Calls a method about a person, through all its pages. With `awaits_content`, a platform's stream is read
@@ -122,7 +179,6 @@ impl Node {
             authorization: Some(format!("Bearer {token}")),
             ..Caller::default()
         };
-        let path = format!("/{}/{}", method.parent_service().full_name(), method.name());
         let mut messages = requests::build(person, method, form);
         let mut response = Response {
             output: method.output(),
@@ -133,17 +189,7 @@ impl Node {
         loop {
             let encoded: Vec<Bytes> = messages.iter().map(|it| it.encode_to_vec().into()).collect();
             let given = canaries_in(person, &encoded.concat());
-            // A feed ends with its requests.
-            let rest = stream::pending().take(usize::from(
-                method.is_client_streaming() && method.is_server_streaming(),
-            ));
-            let opened = caller
-                .open(self.connection.clone(), &path, stream::iter(encoded).chain(rest))
-                .await;
-            let mut frames = opened.map_or_else(
-                |status| stream::iter([Err(status)]).boxed(),
-                |frames| frames.boxed(),
-            );
+            let mut frames = self.open(&caller, method, &messages).await;
             let mut limit = WAIT_TIMEOUT;
             while let Ok(Some(frame)) = timeout(limit, frames.next()).await {
                 let bytes = match frame {
@@ -151,9 +197,9 @@ impl Node {
                         response.frames.push(frame.clone());
                         frame
                     }
-                    Err(status) => {
-                        response.error = Some(status.message().to_owned());
-                        [status.message().as_bytes(), status.details()].concat().into()
+                    Err((message, whole)) => {
+                        response.error = Some(message);
+                        whole
                     }
                 };
                 response.canaries.extend(&canaries_in(person, &bytes) - &given);

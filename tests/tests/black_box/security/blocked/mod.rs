@@ -12,11 +12,13 @@ use std::fs;
 
 use eunoe_tests::cluster::{Cluster, Setup};
 use futures::future::join_all;
+use prost::Message as _;
+use prost_reflect::prost_types::FileDescriptorSet;
 use prost_reflect::{DescriptorPool, MethodDescriptor};
 
 use super::bad_calls::caller::Address;
 use super::bad_calls::issuer::Issuer;
-use calls::{Node, Response};
+use calls::{Node, Protocol, Response};
 use person::{Canary, Person};
 use requests::Form;
 use states::State;
@@ -74,6 +76,15 @@ const SERVING: [&str; 23] = [
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_rpc_serves_blocked_data() {
+    call_in_every_state(Protocol::Grpc).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_rpc_serves_blocked_data_as_json() {
+    call_in_every_state(Protocol::Json).await;
+}
+
+async fn call_in_every_state(protocol: Protocol) {
     let keys = tempfile::tempdir().unwrap();
     let (issuer, table) = Issuer::publish(&keys.path().join("jwks.json"));
     let cluster = Cluster::start_with(Setup {
@@ -89,12 +100,18 @@ async fn no_rpc_serves_blocked_data() {
         endpoint: cluster.context("platform", "any", Some(1)).endpoints[0].clone(),
         ca: fs::read(cluster.dir().join("tls/ca.pem")).unwrap(),
     };
-    let pool = DescriptorPool::decode(eunoe_proto::DESCRIPTORS).unwrap();
+    let mut pool = DescriptorPool::decode(eunoe_proto::DESCRIPTORS).unwrap();
+    // A status within a JSON response has these details.
+    let library = FileDescriptorSet::decode(tonic_types::pb::FILE_DESCRIPTOR_SET)
+        .unwrap()
+        .file;
+    pool.add_file_descriptor_protos(library.into_iter().filter(|file| file.name() != "status.proto"))
+        .unwrap();
     let services = pool
         .services()
         .filter(|it| !WITHOUT_PERSONAL_DATA.contains(&it.package_name()));
     let methods = services.flat_map(|service| service.methods().collect::<Vec<_>>());
-    let node = Node::new(&address, issuer, methods.collect());
+    let node = Node::new(&address, protocol, issuer, methods.collect());
     for name in NAMING
         .into_iter()
         .chain(SERVING)

@@ -1,0 +1,33 @@
+//! The descriptors of the methods that can be called with JSON.
+
+use std::sync::LazyLock;
+
+use prost::Message as _;
+use prost_reflect::{DescriptorPool, MethodDescriptor};
+use prost_types::FileDescriptorSet;
+
+pub(super) static POOL: LazyLock<DescriptorPool> = LazyLock::new(|| {
+    let mut pool = DescriptorPool::new();
+    // The error details are needed for a status within a response.
+    for set in [
+        eunoe_proto::DESCRIPTORS,
+        tonic_types::pb::FILE_DESCRIPTOR_SET,
+        tonic_health::pb::FILE_DESCRIPTOR_SET,
+    ] {
+        let files = FileDescriptorSet::decode(set)
+            .expect("the descriptors are compiled in")
+            .file;
+        // The protocol has this file too, under its full name.
+        let files = files.into_iter().filter(|file| file.name() != "status.proto");
+        pool.add_file_descriptor_protos(files)
+            .expect("the descriptors are compiled in");
+    }
+    pool
+});
+
+/// Returns the method with the path `/package.Service/Method`.
+pub(super) fn method(path: &str) -> Option<MethodDescriptor> {
+    let (service, name) = path.strip_prefix('/')?.split_once('/')?;
+    let service = POOL.get_service_by_name(service)?;
+    service.methods().find(|method| method.name() == name)
+}
