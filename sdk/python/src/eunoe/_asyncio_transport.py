@@ -13,8 +13,9 @@ from google.protobuf.message import Message
 
 from . import _status
 from ._channel_options import PROBE, options
-from ._credentials import Metadata, Tls
+from ._credentials import Metadata
 from ._method import Method, Response
+from ._tls import Tls
 from ._upload import Upload
 from .context import Context
 from .errors import EunoeError

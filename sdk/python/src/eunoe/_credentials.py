@@ -2,15 +2,14 @@
 
 import re
 import time
+import warnings
 from contextlib import suppress
-from dataclasses import dataclass
 from pathlib import Path
 
-import grpc
-
-from . import _text_file
+from . import _pem, _text_file
 from ._status import bad_context
-from .context import Context, Pem, Token
+from ._tls import Tls, check_key
+from .context import Context, Token
 from .errors import EunoeError
 
 RELOAD_SECONDS = 5
@@ -19,20 +18,11 @@ _TOKEN_BYTES_MAX = 12_288
 Metadata = tuple[tuple[str, str], ...]
 
 
-@dataclass(frozen=True, repr=False)
-class Tls:
-    ca: bytes
-    cert: bytes | None
-    key: bytes | None
-
-    def for_grpc(self) -> grpc.ChannelCredentials:
-        return grpc.ssl_channel_credentials(self.ca, self.key, self.cert)
-
-
 class Credentials:
     def __init__(self, context: Context) -> None:
         self._context = context
-        self.tls = self._read_tls()
+        self._warned: set[str] = set()
+        self.tls = self._read_tls(None)
         self._bearer = () if callable(context.token) else _bearer(context.token)
         self._read_at = time.monotonic()
 
@@ -42,7 +32,7 @@ class Credentials:
             return
         self._read_at = time.monotonic()
         with suppress(EunoeError):
-            self.tls = self._read_tls()
+            self.tls = self._read_tls(self.tls)
         if isinstance(self._context.token, Path):
             with suppress(EunoeError):
                 self._bearer = _bearer(self._context.token)
@@ -51,24 +41,21 @@ class Credentials:
         token = self._context.token
         return _bearer(token()) if callable(token) else self._bearer
 
-    def _read_tls(self) -> Tls:
-        cert, key = self._context.cert, self._context.key
-        return Tls(
-            _pem(self._context.ca, "CERTIFICATE", "the CA certificate"),
-            None if cert is None else _pem(cert, "CERTIFICATE", "the client certificate"),
-            None if key is None else _pem(key, "PRIVATE KEY", "the client key"),
-        )
-
-
-def _pem(source: Pem, label: str, what: str) -> bytes:
-    if isinstance(source, str) and ("-----" in source or "\n" in source):
-        # An error that named this "path" would quote a key.
-        raise bad_context(f"{what} is a str, which is read as a path: pass PEM data as bytes")
-    text = _text_file.read(Path(source) if isinstance(source, str) else source, what)
-    if not re.search(rf"^-----END (?:EC |RSA )?{label}-----", text, re.MULTILINE):
-        name = what if isinstance(source, bytes) else f"{what} {source}"
-        raise bad_context(f"{name} contains no unencrypted {label} in PEM format")
-    return text.encode()
+    def _read_tls(self, previous: Tls | None) -> Tls:
+        context = self._context
+        ca, ignored = _pem.read(context.ca, "CERTIFICATE", "the CA certificate")
+        cert = key = None
+        if context.cert is not None and context.key is not None:
+            cert, in_cert = _pem.read(context.cert, "CERTIFICATE", "the client certificate")
+            key, in_key = _pem.read(context.key, "PRIVATE KEY", "the client key")
+            ignored += in_cert + in_key
+        for warning in ignored:
+            if warning not in self._warned:
+                self._warned.add(warning)
+                warnings.warn(warning, stacklevel=1)
+        if (tls := Tls(ca, cert, key)) != previous:
+            check_key(tls, context)
+        return tls
 
 
 def _bearer(source: Token | None) -> Metadata:

@@ -7,8 +7,8 @@ from ._status import bad_context
 _BYTES_MAX = 1024 * 1024
 
 
-def read(source: Path | bytes, what: str) -> str:
-    """Returns the text of a file, or of its bytes. `what` names it in an error."""
+def read(source: Path | bytes, what: str, *, errors: str = "strict") -> str:
+    """Returns the text of a file, or of its bytes. `what` names it in an error. `errors` is that of `decode`."""
     if isinstance(source, Path):
         what = f"{what} {source}"
         try:
@@ -26,7 +26,7 @@ def read(source: Path | bytes, what: str) -> str:
     else:
         encoding = "utf-8"
     try:
-        text = source.decode(encoding)
+        text = source.decode(encoding, errors)
     except UnicodeDecodeError:
         raise bad_context(f"{what} is neither UTF-8 nor UTF-16") from None
     # Concatenated files, such as a certificate chain, have a mark at the start of each part.

@@ -9,9 +9,10 @@ import grpc
 
 from .. import _status
 from .._asyncio_transport import Channel
-from .._credentials import RELOAD_SECONDS, Credentials, Metadata, Tls
+from .._credentials import RELOAD_SECONDS, Credentials, Metadata
 from .._retry import Attempts
 from .._routing import Routing
+from .._tls import Tls
 from ..context import Context
 from ..errors import DeadlineExceededError, EunoeError, Outcome, UnauthenticatedError, UnavailableError
 
