@@ -1,12 +1,14 @@
 // The trusted authorities and the caller's certificate. Files are read again while the client is in use.
-import { X509Certificate } from "node:crypto";
+import { createPrivateKey, X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContext } from "node:tls";
 
 import { badContext, EunoeError } from "../error.js";
 import type { ClientCertificate, Pem } from "./context.js";
-import { codeOf, readText } from "./files.js";
+import { codeOf } from "./files.js";
+import { nameOf, readPem, type Wanted } from "./pem.js";
 
 const MAX_AGE_MS = 5_000;
+const [CA, CERT, KEY] = ["the CA certificate", "the client certificate", "the client key"];
 
 interface Loaded {
   text: string;
@@ -17,6 +19,7 @@ interface Loaded {
 export class Credentials {
   readonly #ca: Pem;
   readonly #certificate: ClientCertificate | undefined;
+  readonly #warned = new Set<string>();
   #loaded: Loaded | undefined;
   #current: Promise<SecureContext> | undefined;
   #readAt = 0;
@@ -51,30 +54,40 @@ export class Credentials {
   }
 
   async #load(): Promise<SecureContext> {
-    const ca = await read(this.#ca, "the CA certificate");
-    const cert = this.#certificate && (await read(this.#certificate.cert, "the client certificate"));
-    const key = this.#certificate && (await read(this.#certificate.key, "the client key"));
+    const files = this.#certificate;
+    const ca = await this.#read(this.#ca, "certificate", CA);
+    const cert = files && (await this.#read(files.cert, "certificate", CERT));
+    const key = files && (await this.#read(files.key, "private key", KEY));
     const text = [ca, cert, key].join();
     if (this.#loaded?.text === text) return this.#loaded.context;
-    // Node.js would ignore a CA that is not PEM, and would trust the public authorities if it is empty.
-    usable("the CA certificate", () => new X509Certificate(ca));
-    const own =
-      cert === undefined ? undefined : usable("the client certificate", () => new X509Certificate(cert));
-    const context = usable("the client key", () =>
+    // Node.js would ignore a CA that it cannot parse.
+    usable(nameOf(this.#ca, CA), () => new X509Certificate(ca));
+    const own = files && matching(files, cert ?? "", key ?? "");
+    const context = usable("the client certificate or its key", () =>
       createSecureContext({ ca, cert, key, minVersion: "TLSv1.3" }),
     );
     this.#loaded = { text, context, own };
     return context;
   }
+
+  async #read(source: Pem, wanted: Wanted, what: string): Promise<string> {
+    const { pem, warnings } = await readPem(source, wanted, what);
+    for (const warning of warnings.filter((it) => !this.#warned.has(it))) {
+      this.#warned.add(warning);
+      process.emitWarning(warning, "EunoeWarning");
+    }
+    return pem;
+  }
 }
 
-async function read(pem: Pem, what: string): Promise<string> {
-  const text = (typeof pem === "string" ? pem : await readText(pem.path, what)).trim();
-  if (!text.includes("-----BEGIN ")) {
-    const hint = typeof pem === "string" ? "; give a file as { path }" : `: ${pem.path}`;
-    throw badContext(`${what} is not PEM${hint}`);
+/** Returns the first certificate of `cert`, if `key` is its key. */
+function matching(files: ClientCertificate, cert: string, key: string): X509Certificate {
+  const [certName, keyName] = [nameOf(files.cert, CERT), nameOf(files.key, KEY)];
+  const own = usable(certName, () => new X509Certificate(cert));
+  if (!usable(keyName, () => own.checkPrivateKey(createPrivateKey(key)))) {
+    throw badContext(`${keyName} does not match ${certName}`);
   }
-  return `${text}\n`;
+  return own;
 }
 
 function usable<T>(what: string, parse: () => T): T {
