@@ -15,7 +15,7 @@ from . import _status
 from ._channel_options import PROBE, options
 from ._credentials import Metadata
 from ._method import Method, Response
-from ._tls import Tls
+from ._tls import Tls, read_alert
 from ._upload import Upload
 from .context import Context
 from .errors import EunoeError
@@ -42,6 +42,12 @@ def _cancel(call: Any) -> None:
     # The event loop may be closed before an abandoned stream is collected.
     with suppress(RuntimeError):
         call.cancel()
+
+
+async def alert_of(address: str, tls: Tls, context: Context, timeout: float) -> str | None:
+    with suppress(TimeoutError):
+        return await asyncio.wait_for(asyncio.to_thread(read_alert, address, tls, context, timeout), timeout)
+    return None
 
 
 class Stream(Generic[Response]):

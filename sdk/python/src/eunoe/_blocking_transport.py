@@ -17,7 +17,7 @@ from . import _status
 from ._channel_options import PROBE, options
 from ._credentials import Metadata
 from ._method import Method, Response
-from ._tls import Tls
+from ._tls import Tls, read_alert
 from ._upload import Upload
 from .context import Context
 
@@ -32,6 +32,17 @@ def _typed_errors() -> Iterator[None]:
     except (grpc.FutureCancelledError, ValueError):
         # gRPC raises ValueError for a channel that another thread has closed.
         raise _status.interrupted("the call was cancelled") from None
+
+
+def alert_of(address: str, tls: Tls, context: Context, timeout: float) -> str | None:
+    alerts: list[str | None] = [None]
+    # No timeout of a socket covers name resolution.
+    thread = threading.Thread(
+        target=lambda: alerts.append(read_alert(address, tls, context, timeout)), name="eunoe-alert", daemon=True
+    )
+    thread.start()
+    thread.join(timeout)
+    return alerts[-1]
 
 
 class _Watchdog:

@@ -3,10 +3,14 @@
 import random
 import time
 
+from ._tls import is_refusal
 from .errors import DeadlineExceededError, EunoeError, Outcome
 
 _BACKOFF_MIN = 0.02
 _BACKOFF_MAX = 1.0
+# Another node may accept a refused certificate, but waiting does not help it.
+_REFUSED_RETRIES_MAX = 6
+_REFUSED_SECONDS_MAX = 2.0
 
 
 class Attempts:
@@ -25,6 +29,7 @@ class Attempts:
         """Starts the budget again after progress."""
         self._until = time.monotonic() + self._seconds
         self._delay = _BACKOFF_MIN
+        self._refused_at: list[float] = []
 
     def time_left(self, limit: float) -> float:
         return max(0, min(limit, self._until - time.monotonic()))
@@ -35,13 +40,14 @@ class Attempts:
             self.outcome = error.outcome
         if not isinstance(error, DeadlineExceededError):
             self._previous = error
-            self._rejection = error if error.from_node else self._rejection
+            self._rejection = error if error.from_node or is_refusal(error) else self._rejection
         delay = self._delay * random.uniform(1, 2)
         self._delay = min(self._delay * 2, _BACKOFF_MAX)
         if error.retry_after is not None:
             delay = error.retry_after + min(delay, 2 * _BACKOFF_MIN)
         is_safe = idempotent or self.outcome is Outcome.NO_EFFECT
-        if error.retryable and is_safe and time.monotonic() + delay < self._until:
+        may_pass = self._retries_refusal() if is_refusal(error) else error.retryable
+        if may_pass and is_safe and time.monotonic() + delay < self._until:
             return delay
         # The last attempt often times out before a node can give a reason, or a connection can fail.
         if isinstance(error, DeadlineExceededError):
@@ -50,3 +56,8 @@ class Attempts:
         error.outcome, error.request_id = self.outcome, self._request_id
         error.retryable = error.retryable and is_safe
         raise error from None
+
+    def _retries_refusal(self) -> bool:
+        self._refused_at.append(time.monotonic())
+        is_recent = self._refused_at[-1] - self._refused_at[0] < _REFUSED_SECONDS_MAX
+        return is_recent and len(self._refused_at) <= _REFUSED_RETRIES_MAX

@@ -1,5 +1,6 @@
 """Converts gRPC statuses and transport failures to errors."""
 
+import re
 from typing import TypeVar
 
 import grpc
@@ -96,6 +97,12 @@ def connect_failed(address: str, detail: str) -> EunoeError:
     other = "the connection failed or was closed; check the address and the client certificate"
     cause = next((cause for word, cause in causes.items() if word in detail.lower()), other)
     return errors.UnavailableError("CONNECT_FAILED", f"cannot connect to {address}: {cause}", retryable=True)
+
+
+def may_hide_alert(detail: str) -> bool:
+    """Whether the transport's text leaves open that the node was reached and refused the client's certificate."""
+    others = "refused|remote host|timed out|timeout|resolv|verif|peer name|security connector"
+    return not re.search(others, detail, re.IGNORECASE)
 
 
 def connect_timed_out() -> EunoeError:

@@ -1,9 +1,14 @@
-"""The TLS credentials, and what gRPC does not report about them: a mismatched key."""
+"""The TLS credentials, and what gRPC does not report about them: a mismatched key, and a node's alert."""
 
+import base64
 import os
+import re
+import socket
 import ssl
+import time
 from contextlib import suppress
 from dataclasses import dataclass
+from datetime import UTC, datetime
 from pathlib import Path
 
 import grpc
@@ -11,8 +16,34 @@ import grpc
 from ._pem import name_of
 from ._status import bad_context
 from .context import Context, Pem
+from .errors import EunoeError, UnauthenticatedError
 
+# The HTTP/2 preface with empty settings. A node may wait for it before it sends anything.
+_PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0"
 _MISMATCHES = {"KEY_VALUES_MISMATCH", "KEY_TYPE_MISMATCH", "NO_CERTIFICATE_ASSIGNED"}
+_UNTRUSTED = (
+    "it does not chain to an authority that the node trusts; if an intermediate issued it, append that to the file"
+)
+_MALFORMED = "it is malformed, is an authority's, or has an unsupported extension"
+_ALERTS = {
+    "UNKNOWN_CA": ("CERTIFICATE_UNTRUSTED", _UNTRUSTED),
+    "DECRYPT_ERROR": ("CERTIFICATE_UNTRUSTED", _UNTRUSTED),
+    "ACCESS_DENIED": (
+        "CERTIFICATE_IDENTITY",
+        "it must have exactly one URI, spiffe://REALM/tenant/TENANT/role/ROLE, with this cluster's realm",
+    ),
+    "UNSUPPORTED_CERTIFICATE": ("CERTIFICATE_UNUSABLE", "it lacks the extended key usage clientAuth"),
+    "BAD_CERTIFICATE": ("CERTIFICATE_UNUSABLE", _MALFORMED),
+    "CERTIFICATE_UNKNOWN": ("CERTIFICATE_UNUSABLE", _MALFORMED),
+    "CERTIFICATE_EXPIRED": (
+        "CERTIFICATE_EXPIRED",
+        "it is not currently valid; compare the clocks, and check the certificates in its chain",
+    ),
+    "CERTIFICATE_REVOKED": ("KEY_REVOKED", "its key is revoked"),
+}
+_REASONS = {reason for reason, _ in _ALERTS.values()} | {"CERTIFICATE_NOT_YET_VALID", "CERTIFICATE_REQUIRED"}
+# Two adjacent times in DER, each a UTCTime or a GeneralizedTime.
+_VALIDITY = re.compile(rb"\x30[\x1e\x20\x22]" + rb"(?:\x17\x0d|\x18\x0f)(\d{12}|\d{14})Z" * 2)
 
 
 @dataclass(frozen=True, repr=False)
@@ -35,8 +66,66 @@ def check_key(tls: Tls, context: Context) -> None:
             raise bad_context(f"{key} does not match {_certificate_name(context)}") from None
 
 
+def read_alert(address: str, tls: Tls, context: Context, timeout: float) -> str | None:
+    """Connects to a node, and returns the name of the alert with which it refuses the handshake. It blocks."""
+    host, _, port = address.rpartition(":")
+    until = time.monotonic() + timeout
+    try:
+        settings = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        settings.minimum_version = ssl.TLSVersion.TLSv1_3
+        settings.set_alpn_protocols(["h2"])
+        settings.load_verify_locations(cadata=tls.ca.decode())
+        _present(settings, tls, context)
+        with (
+            socket.create_connection((host.strip("[]"), int(port)), timeout) as plain,
+            settings.wrap_socket(plain, server_hostname=context.server_name, do_handshake_on_connect=False) as secure,
+        ):
+            secure.settimeout(max(0, until - time.monotonic()))
+            secure.do_handshake()
+            # The alert may be readable although the node has closed the connection.
+            with suppress(ConnectionError, ssl.SSLEOFError):
+                secure.sendall(_PREFACE)
+            secure.settimeout(max(0, until - time.monotonic()))
+            secure.recv(1)
+    except (OSError, ValueError) as error:
+        return str(getattr(error, "reason", "")).partition("_ALERT_")[2] or None
+    return None
+
+
+def refusal(alert: str | None, tls: Tls, context: Context) -> EunoeError | None:
+    """Returns the error for an alert that concerns the client's certificate."""
+    if alert == "CERTIFICATE_REQUIRED":
+        message = "the node requires a client certificate, because it has no `[identity.oidc]` for tokens"
+        return UnauthenticatedError(alert, message)
+    if alert not in _ALERTS or tls.cert is None:
+        return None
+    reason, cause = (alert == "CERTIFICATE_EXPIRED" and _invalidity(tls.cert)) or _ALERTS[alert]
+    return UnauthenticatedError(reason, f"the node refused {_certificate_name(context)}: {cause}")
+
+
+def is_refusal(error: EunoeError) -> bool:
+    return not error.from_node and error.reason in _REASONS
+
+
 def _certificate_name(context: Context) -> str:
     return name_of(context.cert or b"", "the client certificate")
+
+
+def _invalidity(chain: bytes) -> tuple[str, str] | None:
+    """Returns the reason and the cause if, by this machine's clock, the first certificate is not valid."""
+    with suppress(ValueError):
+        if validity := _VALIDITY.search(base64.b64decode(chain.split(b"-----")[2])):
+            start, end = (_time(digits.decode()) for digits in validity.groups())
+            if datetime.now(UTC) < start:
+                return "CERTIFICATE_NOT_YET_VALID", f"it is not valid before {start:%Y-%m-%dT%H:%M:%SZ}"
+            if datetime.now(UTC) > end:
+                return "CERTIFICATE_EXPIRED", f"it expired on {end:%Y-%m-%dT%H:%M:%SZ}"
+    return None
+
+
+def _time(digits: str) -> datetime:
+    century = "" if len(digits) == 14 else "20" if digits < "50" else "19"
+    return datetime.strptime(century + digits, "%Y%m%d%H%M%S").replace(tzinfo=UTC)
 
 
 def _present(settings: ssl.SSLContext, tls: Tls, context: Context) -> None:

@@ -8,14 +8,17 @@ from dataclasses import dataclass
 import grpc
 
 from .. import _status
-from .._asyncio_transport import Channel
+from .._asyncio_transport import Channel, alert_of
 from .._credentials import RELOAD_SECONDS, Credentials, Metadata
 from .._retry import Attempts
 from .._routing import Routing
-from .._tls import Tls
+from .._tls import Tls, refusal
 from ..context import Context
 from ..errors import DeadlineExceededError, EunoeError, Outcome, UnauthenticatedError, UnavailableError
 
+_DIAGNOSIS_SECONDS = 2.0
+# The calls of a client share a diagnosis for this long.
+_DIAGNOSIS_AGE_SECONDS = 1.0
 _NOT_CONNECTED = {
     grpc.StatusCode.CANCELLED,
     grpc.StatusCode.DEADLINE_EXCEEDED,
@@ -31,6 +34,9 @@ class _Node:
     tls: Tls
     connected: bool = False
     next_renewal: float = 0
+    may_hide_alert: bool = False
+    alert: str | None = None
+    next_diagnosis: float = 0
 
 
 @dataclass(frozen=True, repr=False)
@@ -66,7 +72,23 @@ class Pool:
                 failure = error if isinstance(error, UnavailableError) else failure
                 # A node that makes callers wait is avoided for longer than one that refuses them.
                 self.routing.penalise(address, time.monotonic() - started)
-        raise failure
+        raise await self._diagnose(attempts) or failure
+
+    async def _diagnose(self, attempts: Attempts) -> EunoeError | None:
+        """Finds out whether a node refuses the certificate. gRPC reports only that the connection was closed."""
+        tls, until = self._credentials.tls, time.monotonic() + attempts.time_left(_DIAGNOSIS_SECONDS)
+        for address, node in list(self._nodes.items()):
+            if node.connected or not node.may_hide_alert:
+                continue
+            if node.next_diagnosis <= (now := time.monotonic()) < until:
+                node.next_diagnosis = until
+                node.alert = await alert_of(address, tls, self._context, until - now)
+                node.next_diagnosis = time.monotonic() + _DIAGNOSIS_AGE_SECONDS
+            if error := refusal(node.alert, tls, self._context):
+                # The certificate may have been renewed since the files were read.
+                self._credentials.refresh(age=0)
+                return error
+        return None
 
     async def _connect(self, address: str, timeout: float) -> Channel:
         tls = self._credentials.tls
@@ -83,11 +105,12 @@ class Pool:
                 await renewed.channel.close()
         if not node.connected:
             code, detail = await node.channel.probe(timeout)
+            node.may_hide_alert = code is not grpc.StatusCode.DEADLINE_EXCEEDED and _status.may_hide_alert(detail)
             if code is grpc.StatusCode.DEADLINE_EXCEEDED:
                 raise _status.connect_timed_out()
             if code in _NOT_CONNECTED:
                 raise _status.connect_failed(address, detail)
-            node.connected = True
+            node.connected, node.alert = True, None
         return node.channel
 
     def _open(self, address: str, tls: Tls) -> _Node:
