@@ -66,6 +66,13 @@ export class EunoeError extends Error {
   }
 }
 
+/** A node refused the caller's certificate in the handshake, so it read no request. */
+export class RefusedCertificate extends EunoeError {
+  constructor(reason: string, description: string) {
+    super({ code: "UNAUTHENTICATED", reason, description });
+  }
+}
+
 /** Returns a copy of `error` with some properties replaced. */
 export function amend(error: EunoeError, changes: Partial<ErrorFacts>): EunoeError {
   return new EunoeError({ ...(error as ErrorFacts), ...changes });

@@ -1,13 +1,25 @@
 // One call or stream with all its attempts: the choice of a node, the backoff, and when to give up.
 import type { Transport } from "@connectrpc/connect";
 
-import { amend, badContext, combine, connectFailed, EunoeError, type Outcome, timedOut } from "../error.js";
+import {
+  amend,
+  badContext,
+  combine,
+  connectFailed,
+  EunoeError,
+  type Outcome,
+  RefusedCertificate,
+  timedOut,
+} from "../error.js";
 import type { Link, Pool } from "./pool.js";
 import type { CallOptions } from "./settings.js";
 import { fromThrown } from "./status.js";
 
 const BACKOFF_MIN_MS = 20;
 const BACKOFF_MAX_MS = 1_000;
+/** Another node may accept a refused certificate, but waiting does not help it. */
+const REFUSED_RETRIES_MAX = 6;
+const REFUSED_MS_MAX = 2_000;
 
 /** How a call is routed and retried. */
 export interface Plan {
@@ -42,6 +54,7 @@ export class Call {
   #until: number | undefined;
   #backoffMs = BACKOFF_MIN_MS;
   #hasRenewed = false;
+  #refusedAt: number[] = [];
   #lastRejection: EunoeError | undefined;
 
   constructor(pool: Pool, options: CallOptions = {}, plan: Plan = {}) {
@@ -115,14 +128,14 @@ export class Call {
     this.#until = this.#lastRejection = undefined;
     this.#backoffMs = BACKOFF_MIN_MS;
     this.#hasRenewed = false;
+    this.#refusedAt = [];
   }
 
   /** Ends the failed attempt and waits for the backoff. Throws the call's error if there will be no retry. */
   async recover(thrown: unknown): Promise<void> {
     this.startBudget();
     const link = this.#link;
-    let error = fromThrown(thrown);
-    if (link && !error.fromNode) error = link.explain?.(error) ?? error;
+    const error = fromThrown(thrown);
     this.outcome = combine(this.outcome, error.outcome);
     if (this.#isCancelled()) throw this.#report(this.#cancelled());
     this.#attempt.abort();
@@ -132,9 +145,11 @@ export class Call {
     if (link && error.retryable && error.retryAfterMs === undefined && isNodeAtFault)
       this.#pool.penalise(link);
     if (link && error.code === "UNAUTHENTICATED" && (await this.#renewToken())) return;
-    if (error.fromNode && error.code !== "DEADLINE_EXCEEDED") this.#lastRejection = error;
+    const isRefusal = error instanceof RefusedCertificate;
+    if (isRefusal || (error.fromNode && error.code !== "DEADLINE_EXCEEDED")) this.#lastRejection = error;
+    const retries = isRefusal ? this.#retriesRefusal() : (this.#plan.retries?.(error) ?? error.retryable);
     const delayMs = this.#nextBackoffMs(error);
-    if (!(this.#plan.retries?.(error) ?? error.retryable) || delayMs >= this.#remainingMs()) {
+    if (!retries || delayMs >= this.#remainingMs()) {
       // The last attempt often times out before a node can give a reason.
       throw this.#report(error.code === "DEADLINE_EXCEEDED" ? (this.#lastRejection ?? error) : error);
     }
@@ -171,6 +186,12 @@ export class Call {
     return Math.max(0, this.#until - performance.now());
   }
 
+  #retriesRefusal(): boolean {
+    const now = performance.now();
+    const count = this.#refusedAt.push(now);
+    return count <= REFUSED_RETRIES_MAX && now - Math.min(...this.#refusedAt) < REFUSED_MS_MAX;
+  }
+
   #nextBackoffMs({ retryAfterMs }: EunoeError): number {
     const delayMs = this.#backoffMs * (1 + Math.random());
     this.#backoffMs = Math.min(2 * this.#backoffMs, BACKOFF_MAX_MS);
@@ -191,7 +212,7 @@ export class Call {
       try {
         return [link, await link.open()];
       } catch (error) {
-        failure = error;
+        if (!(failure instanceof RefusedCertificate)) failure = error;
         this.#pool.penalise(link, this.#pool.timeouts.connectMs);
       }
     }

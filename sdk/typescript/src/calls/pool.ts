@@ -1,7 +1,7 @@
 // The nodes of a cluster, and the order in which a call tries them.
 import type { Transport } from "@connectrpc/connect";
 
-import { badContext, type EunoeError } from "../error.js";
+import { badContext } from "../error.js";
 import type { Timeouts } from "./settings.js";
 import type { Tokens } from "./tokens.js";
 
@@ -17,8 +17,6 @@ export interface Link {
   readonly streamsRequests: boolean;
   /** Connects if necessary. A failure proves that nothing was sent. */
   open(): Promise<Transport>;
-  /** Replaces the failure of a connection with its cause, if that is known. */
-  explain?(failure: EunoeError): EunoeError;
   close?(): void;
 }
 

@@ -2,13 +2,40 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContext } from "node:tls";
 
-import { badContext, EunoeError } from "../error.js";
+import { badContext, type EunoeError, RefusedCertificate } from "../error.js";
 import type { ClientCertificate, Pem } from "./context.js";
 import { codeOf } from "./files.js";
 import { nameOf, readPem, type Wanted } from "./pem.js";
 
 const MAX_AGE_MS = 5_000;
 const [CA, CERT, KEY] = ["the CA certificate", "the client certificate", "the client key"];
+
+const UNTRUSTED = [
+  "CERTIFICATE_UNTRUSTED",
+  "it does not chain to an authority that the node trusts; " +
+    "if an intermediate issued it, append that to the file",
+] as const;
+const MALFORMED = [
+  "CERTIFICATE_UNUSABLE",
+  "it is malformed, is an authority's, or has an unsupported extension",
+] as const;
+/** The reason and the cause for each TLS alert that concerns the client's certificate. */
+const ALERTS: Partial<Record<string, readonly [string, string]>> = {
+  UNKNOWN_CA: UNTRUSTED,
+  DECRYPT_ERROR: UNTRUSTED,
+  ACCESS_DENIED: [
+    "CERTIFICATE_IDENTITY",
+    "it must have exactly one URI, spiffe://REALM/tenant/TENANT/role/ROLE, with this cluster's realm",
+  ],
+  UNSUPPORTED_CERTIFICATE: ["CERTIFICATE_UNUSABLE", "it lacks the extended key usage clientAuth"],
+  BAD_CERTIFICATE: MALFORMED,
+  CERTIFICATE_UNKNOWN: MALFORMED,
+  CERTIFICATE_EXPIRED: [
+    "CERTIFICATE_EXPIRED",
+    "it is not currently valid; compare the clocks, and check the certificates in its chain",
+  ],
+  CERTIFICATE_REVOKED: ["KEY_REVOKED", "its key is revoked"],
+};
 
 interface Loaded {
   text: string;
@@ -42,15 +69,28 @@ export class Credentials {
     return this.#current;
   }
 
-  /** Names the caller's certificate as the cause of a failed connection, if it has expired. */
-  explain(failure: EunoeError): EunoeError {
-    const validTo = this.#loaded?.own?.validTo;
-    if (failure.code !== "UNAVAILABLE" || validTo === undefined || Date.parse(validTo) > Date.now())
-      return failure;
+  /** Returns the error for a socket's failure, if that is an alert about the caller's certificate. */
+  refusal(failure: unknown): EunoeError | undefined {
+    const alert = codeOf(failure).split("_ALERT_")[1] ?? "";
+    if (alert === "CERTIFICATE_REQUIRED") {
+      const cause = "because it has no `[identity.oidc]` for tokens";
+      return new RefusedCertificate(alert, `the node requires a client certificate, ${cause}`);
+    }
+    const known = (alert === "CERTIFICATE_EXPIRED" ? this.#invalidity() : undefined) ?? ALERTS[alert];
+    if (known === undefined || this.#certificate === undefined) return undefined;
+    // The certificate may have been renewed since the files were read.
     this.#readAt = -Infinity;
-    const [code, reason] = ["UNAUTHENTICATED", "CERTIFICATE_EXPIRED"] as const;
-    const description = `the client certificate expired on ${validTo}`;
-    return new EunoeError({ code, reason, description, outcome: failure.outcome });
+    const [reason, cause] = known;
+    const name = nameOf(this.#certificate.cert, CERT);
+    return new RefusedCertificate(reason, `the node refused ${name}: ${cause}`);
+  }
+
+  /** Returns the reason and the cause if, by this machine's clock, the certificate is not valid. */
+  #invalidity(): [string, string] | undefined {
+    const { validFrom = "", validTo = "" } = this.#loaded?.own ?? {};
+    if (Date.parse(validTo) < Date.now()) return ["CERTIFICATE_EXPIRED", `it expired on ${validTo}`];
+    const isEarly = Date.parse(validFrom) > Date.now();
+    return isEarly ? ["CERTIFICATE_NOT_YET_VALID", `it is not valid before ${validFrom}`] : undefined;
   }
 
   async #load(): Promise<SecureContext> {

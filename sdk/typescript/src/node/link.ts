@@ -1,12 +1,12 @@
 // gRPC over one HTTP/2 connection to a node.
 import { isIP } from "node:net";
-import { checkServerIdentity, type SecureContext } from "node:tls";
+import { checkServerIdentity, connect, type SecureContext, type TLSSocket } from "node:tls";
 
 import type { Transport } from "@connectrpc/connect";
 import { createGrpcTransport, Http2SessionManager } from "@connectrpc/connect-node";
 
 import { type Link, parseEndpoint } from "../calls/pool.js";
-import { connectFailed, type EunoeError } from "../error.js";
+import { connectFailed } from "../error.js";
 import type { Credentials } from "./credentials.js";
 import { codeOf } from "./files.js";
 
@@ -14,9 +14,20 @@ import { codeOf } from "./files.js";
 const RESPONSE_BYTES_MAX = 48 * 1024 * 1024;
 const STREAM_WINDOW_BYTES = 4 * 1024 * 1024;
 const KEEPALIVE = { pingIntervalMs: 10_000, pingTimeoutMs: 5_000, idleConnectionTimeoutMs: 60_000 };
+/** A call without effect. */
+const PROBE = "/grpc.health.v1.Health/Check";
+const EMPTY_MESSAGE = new Uint8Array(5);
+
+/** What is known about one connection. */
+interface Handshake {
+  isAccepted: boolean;
+  failure?: Error;
+}
 
 interface Session {
   context: SecureContext;
+  /** That of the manager's latest connection. */
+  handshake: () => Handshake;
   manager: Http2SessionManager;
   transport: Transport;
 }
@@ -44,10 +55,6 @@ export class NodeLink implements Link {
     return this.#opening;
   }
 
-  explain(failure: EunoeError): EunoeError {
-    return this.#credentials.explain(failure);
-  }
-
   close(): void {
     this.#isClosed = true;
     this.#session?.manager.abort();
@@ -58,29 +65,73 @@ export class NodeLink implements Link {
     if (this.#isClosed) throw connectFailed("the client is closed");
     // After a renewal, calls in flight finish on the old connection, which closes once it is idle.
     if (this.#session?.context !== context) this.#session = this.#create(context);
-    const { manager, transport } = this.#session;
+    const { manager, transport, handshake } = this.#session;
     let timer;
     const late = new Promise<"late">((resolve) => (timer = setTimeout(resolve, this.#connectMs, "late")));
-    const state = await Promise.race([manager.connect(), late]);
+    const state = await Promise.race([establish(this.#session), late]);
     clearTimeout(timer);
-    if (state === "open" || state === "idle") return transport;
-    const cause = state === "late" ? "no answer in time" : codeOf(manager.error());
+    if (state === "accepted") return transport;
+    const failure = handshake().failure ?? manager.error();
+    const ended = failure === undefined ? "the connection was closed" : codeOf(failure);
+    const cause = state === "late" ? "no answer in time" : ended;
     manager.abort();
     this.#session = undefined;
-    throw connectFailed(`cannot connect to ${this.address}: ${cause}`);
+    throw this.#credentials.refusal(failure) ?? connectFailed(`cannot connect to ${this.address}: ${cause}`);
   }
 
   #create(context: SecureContext): Session {
-    const name = this.#serverName;
+    let latest: Handshake = { isAccepted: false };
     const manager = new Http2SessionManager(this.#url, KEEPALIVE, {
+      settings: { initialWindowSize: STREAM_WINDOW_BYTES },
+      createConnection: (url) => {
+        const handshake: Handshake = (latest = { isAccepted: false });
+        const socket = this.#dial(url, context);
+        // After an alert, the HTTP/2 session reports nothing until its socket is destroyed.
+        return socket.on("error", (error: Error) => {
+          handshake.failure ??= error;
+          setImmediate(() => socket.destroy());
+        });
+      },
+    });
+    const options = { baseUrl: this.#url, sessionManager: manager, readMaxBytes: RESPONSE_BYTES_MAX };
+    const transport = createGrpcTransport({ ...options, acceptCompression: [] });
+    return { context, manager, transport, handshake: () => latest };
+  }
+
+  #dial(url: URL, context: SecureContext): TLSSocket {
+    const name = this.#serverName;
+    return connect({
+      host: url.hostname.replace(/^\[|\]$/g, ""),
+      port: Number(url.port || "443"),
+      ALPNProtocols: ["h2"],
       secureContext: context,
       // Otherwise NODE_TLS_REJECT_UNAUTHORIZED could turn the check off.
       rejectUnauthorized: true,
       servername: isIP(name) === 0 ? name : "",
       checkServerIdentity: (_, certificate) => checkServerIdentity(name, certificate),
-      settings: { initialWindowSize: STREAM_WINDOW_BYTES },
     });
-    const options = { baseUrl: this.#url, sessionManager: manager, readMaxBytes: RESPONSE_BYTES_MAX };
-    return { context, manager, transport: createGrpcTransport({ ...options, acceptCompression: [] }) };
   }
+}
+
+/** Connects if necessary. In TLS 1.3, only a response proves that the node accepts the certificate. */
+async function establish({ manager, handshake }: Session): Promise<"accepted" | "failed"> {
+  if ((await manager.connect()) === "error") return "failed";
+  const current = handshake();
+  if (current.isAccepted) return "accepted";
+  const headers = { "content-type": "application/grpc", te: "trailers" };
+  const stream = await manager.request("POST", PROBE, headers, {}).catch(() => undefined);
+  if (stream === undefined) return "failed";
+  // A session emits its error after those of its streams. By then, an aborted manager no longer listens.
+  stream.session?.on("error", () => undefined);
+  current.isAccepted = await new Promise<boolean>((resolve) => {
+    const fail = (): void => {
+      resolve(false);
+    };
+    stream.on("error", fail).on("close", fail);
+    stream.on("response", () => {
+      resolve(true);
+    });
+    stream.resume().end(EMPTY_MESSAGE);
+  });
+  return current.isAccepted ? "accepted" : "failed";
 }
