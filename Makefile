@@ -53,7 +53,7 @@ upgrade: ## Upgrade a cluster under load, node by node, from another release (FR
 compat: ## Check that programs and data of the last release still work
 	@scripts/compat/check.sh
 
-reference: build ## Regenerate the reference for the CLI, the configuration and errors
+reference: build ## Regenerate the reference for the CLI, the configuration, errors and OpenAPI
 	@python3 -B scripts/docs/reference.py "$${CARGO_TARGET_DIR:-target}/debug"
 
 lint: ## Check formatting, clippy, the protocol, scripts, alerts and the chart

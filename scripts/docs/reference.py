@@ -1,9 +1,10 @@
-"""Generates the command-line, configuration and error references from the code.
+"""Generates the command-line, configuration and error references and the OpenAPI document from the code.
 
 Usage: reference.py BIN_DIRECTORY [--check]. BIN_DIRECTORY contains `eunoe` and `eunoed`.
 """
 
 import argparse
+import subprocess
 import sys
 from pathlib import Path
 
@@ -20,9 +21,10 @@ def publish(directory: Path, pages: dict[str, str], check: bool) -> list[str]:
     problems = []
     for name, text in pages.items():
         path = directory / name
+        text = NOTICE + text if path.suffix == ".md" else text
         if not check:
-            path.write_text(NOTICE + text, encoding="utf-8")
-        elif not path.is_file() or path.read_text(encoding="utf-8") != NOTICE + text:
+            path.write_text(text, encoding="utf-8")
+        elif not path.is_file() or path.read_text(encoding="utf-8") != text:
             problems.append(f"{path}: out of date; run scripts/docs/reference.py without --check")
     return problems
 
@@ -41,6 +43,7 @@ def main() -> int:
         "cli.md": cli_page.page(cli_page.help_from(arguments.bin_directory)),
         "configuration.md": configuration.render(),
         "errors.md": errors.render(),
+        "openapi.json": subprocess.check_output([arguments.bin_directory / "eunoed", "openapi"], encoding="utf-8"),
     }
     return report([*configuration.problems, *errors.problems, *publish(ROOT / "docs/reference", pages, arguments.check)])
 

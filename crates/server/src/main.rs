@@ -1,5 +1,6 @@
 //! `eunoed`: runs a node, checks its configuration or its files, or takes part in a restore.
 
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Parser, Subcommand};
@@ -8,6 +9,7 @@ use eunoe_node::config::Config;
 use eunoe_node::error;
 use eunoe_node::identity::revocations::Revocations;
 use eunoe_node::residency::policy;
+use eunoe_server::json::openapi;
 use eunoe_server::oidc::Issuer;
 use eunoe_server::restore::{self, hand_over};
 use eunoe_server::revocation::RevokedFile;
@@ -51,6 +53,8 @@ enum Command {
     /// Check every file of a stopped node, including its vault: checksums, hashes, formats and row contents.
     /// Changes nothing and prints no secrets.
     Fsck(File),
+    /// Print the OpenAPI document of the JSON API.
+    Openapi,
     /// Restore a realm into this node's empty data directory. Reads from the configured backup destination
     /// and uses the shares that old-cluster nodes offer with `release-share`. If it stops for any reason, run
     /// it again until it reports that it is complete. The node then starts as a single-node cluster.
@@ -99,6 +103,7 @@ fn main() {
         None => run(&cli.run.config),
         Some(Command::CheckConfig(file)) => check_config(&file.config),
         Some(Command::Fsck(file)) => check_files(&file.config),
+        Some(Command::Openapi) => print_openapi(),
         Some(Command::Restore(restore)) => self::restore(restore),
         Some(Command::ReleaseShare(args)) => release_share(args),
     };
@@ -143,6 +148,13 @@ fn check_config(path: &Path) -> Outcome {
         eprintln!("eunoed: warning: {warning}");
     }
     Ok(SUCCESS)
+}
+
+fn print_openapi() -> Outcome {
+    match writeln!(io::stdout().lock(), "{:#}", openapi::document()) {
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error.into()),
+        Ok(()) | Err(_) => Ok(SUCCESS),
+    }
 }
 
 const SWAP: &str = "swap is on, so decrypted messages and parts of the root key could be written to it: \

@@ -4,6 +4,7 @@
 mod descriptors;
 mod error;
 mod message;
+pub mod openapi;
 mod protocol;
 mod request;
 mod response;
