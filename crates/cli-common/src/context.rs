@@ -22,6 +22,9 @@ use crate::output;
 pub struct ContextFile {
     /// `host:port` of the nodes' client services.
     pub endpoints: Vec<String>,
+    /// The base address of one node for JSON over HTTP. Only scripts read it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub http_url: Option<String>,
     /// The CA certificates used to verify the nodes.
     pub ca: PathBuf,
     /// The name in the nodes' certificates.
@@ -72,6 +75,7 @@ impl ContextFile {
         };
         Self {
             endpoints: nodes.iter().map(|node| node.endpoint.clone()).collect(),
+            http_url: None,
             ca: ca.into(),
             server_name: SERVER_NAME.to_owned(),
             token_file: None,

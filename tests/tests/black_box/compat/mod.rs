@@ -11,6 +11,7 @@ mod staff;
 mod stuck;
 mod version_7;
 
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
@@ -101,10 +102,16 @@ impl Cli {
     }
 
     fn command(&self, line: &str) -> Command {
+        // Released programs refuse the key `http_url`, which this build's `eunoe dev` writes.
+        let context = fs::read_to_string(self.directory.join("context.toml")).unwrap();
+        let lines = Vec::from_iter(context.lines().filter(|line| !line.starts_with("http_url ")));
+        let mut copy = tempfile::NamedTempFile::new_in(&self.directory).unwrap();
+        copy.write_all(lines.join("\n").as_bytes()).unwrap();
+        copy.persist(self.directory.join("released.toml")).unwrap();
         let mut command = Command::new(&self.program);
         command
             .current_dir(&self.directory)
-            .args(["--context", "context.toml", "--output", "json"])
+            .args(["--context", "released.toml", "--output", "json"])
             .args(self.options.split(' '))
             .args(line.split(' '));
         command

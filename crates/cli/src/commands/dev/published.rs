@@ -73,6 +73,7 @@ fn context(cluster: &Cluster) -> ContextFile {
         .collect();
     ContextFile {
         token_file: None,
+        http_url: nodes.first().map(|node| format!("https://{}", node.endpoint)),
         endpoints: nodes.iter().map(|node| node.endpoint.clone()).collect(),
         ca: tls.join(ca_name()),
         server_name: "localhost".to_owned(),
@@ -122,6 +123,7 @@ mod tests {
         let text = std::fs::read_to_string(layout.context_file()).unwrap();
         let context: ContextFile = toml::from_str(&text).unwrap();
         assert_eq!(context.endpoints, [one.client.clone(), two.client.clone()]);
+        assert_eq!(context.http_url, Some(format!("https://{}", one.client)));
         for role in [
             "platform",
             "agent",
