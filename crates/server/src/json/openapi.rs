@@ -67,6 +67,17 @@ fn error_schema() -> Value {
     })
 }
 
+/// Some tools apply the schema of an event stream to its whole text, and others to each event.
+fn events(message: &Value) -> Value {
+    let data = json!({
+        "type": "string",
+        "contentMediaType": "application/json",
+        "contentSchema": {"anyOf": [message, reference(ERROR)]},
+    });
+    let event = json!({"type": "object", "properties": {"event": {"type": "string"}, "data": data}});
+    json!({"anyOf": [{"type": "string"}, event]})
+}
+
 /// The comment before the element of `file` with this path.
 fn comment(file: &FileDescriptor, path: &[i32]) -> String {
     let source = file.file_descriptor_proto().source_code_info.iter();
@@ -104,7 +115,7 @@ impl Schemas {
                      `error` with an `Error`.",
                     method.output().full_name()
                 ),
-                "content": {"text/event-stream": {"schema": {"type": "string"}}},
+                "content": {"text/event-stream": {"schema": events(&output)}},
             }),
         };
         let failure = json!({"description": "The call failed.", "content": {"application/json": {"schema": reference(ERROR)}}});

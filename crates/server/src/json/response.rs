@@ -2,6 +2,7 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::{BufMut as _, Bytes, BytesMut};
 use eunoe_node::api_error::ApiError;
@@ -21,6 +22,8 @@ use crate::grpc::{LEADER, past_deadline};
 
 /// The flag of the envelope that ends a Connect stream.
 const END_OF_STREAM: u8 = 2;
+/// How long the head of an event stream is held back.
+const FIRST_ITEM_WAIT: Duration = Duration::from_secs(1);
 
 pub(super) async fn translate(response: Response<Body>, call: Arc<Call>) -> Response<Body> {
     let (head, body) = response.into_parts();
@@ -34,11 +37,10 @@ pub(super) async fn translate(response: Response<Body>, call: Arc<Call>) -> Resp
         end: Status::from_header_map(&head.headers),
         call: Arc::clone(&call),
     };
-    let has_failed = messages.end.as_ref().is_some_and(|end| end.code() != Code::Ok);
     let mut response = match (call.has_envelopes && call.method.is_some(), call.codec) {
-        (true, Codec::Json) => typed("application/connect+json", streamed(messages, envelope)),
-        (true, Codec::Proto) => typed("application/connect+proto", streamed(messages, envelope)),
-        (false, _) if is_stream && !has_failed => typed("text/event-stream", streamed(messages, event)),
+        (true, Codec::Json) => typed("application/connect+json", streamed(None, messages, envelope)),
+        (true, Codec::Proto) => typed("application/connect+proto", streamed(None, messages, envelope)),
+        (false, _) if is_stream => events(messages).await,
         (false, codec) => match (messages.only().await, codec) {
             (Ok(message), Codec::Json) => typed("application/json", Body::new(Full::new(message))),
             (Ok(message), Codec::Proto) => typed("application/proto", Body::new(Full::new(message))),
@@ -87,11 +89,22 @@ fn envelope(item: &Item) -> Bytes {
     }
 }
 
-fn streamed(messages: Messages, encode: fn(&Item) -> Bytes) -> Body {
-    let frames = futures::stream::unfold(Some(messages), move |messages| async move {
-        let mut messages = messages?;
-        let item = messages.next().await;
-        let rest = matches!(item, Ok(Some(_))).then_some(messages);
+/// Waits briefly for the first item, so that a call that is refused gets its HTTP status.
+async fn events(mut messages: Messages) -> Response<Body> {
+    match tokio::time::timeout(FIRST_ITEM_WAIT, messages.next()).await.ok() {
+        Some(Err(failure)) => error::response(&failure),
+        first => typed("text/event-stream", streamed(first, messages, event)),
+    }
+}
+
+fn streamed(first: Option<Item>, messages: Messages, encode: fn(&Item) -> Bytes) -> Body {
+    let frames = futures::stream::unfold(Some((first, messages)), move |state| async move {
+        let (first, mut messages) = state?;
+        let item = match first {
+            Some(first) => first,
+            None => messages.next().await,
+        };
+        let rest = matches!(item, Ok(Some(_))).then_some((None, messages));
         Some((Ok::<_, Infallible>(Frame::data(encode(&item))), rest))
     });
     Body::new(StreamBody::new(frames.fuse()))

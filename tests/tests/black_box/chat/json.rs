@@ -100,7 +100,7 @@ async fn chat(api: &Api, name: &str) {
     );
 }
 
-async fn refusals(api: &Api, auditor: &Caller) {
+async fn refusals(api: &Api, dpo: &Caller) {
     let get = || api.head("GetConversation");
     let unknown = json!({"tenant": TENANT, "conversation": {"externalRef": "none"}, "purpose": PURPOSE});
     let text_of = |bytes: usize| json!({"tenant": "a".repeat(bytes)}).to_string();
@@ -112,6 +112,16 @@ async fn refusals(api: &Api, auditor: &Caller) {
     for (head, body, expected) in [
         (get(), unknown.to_string(), "404 NOT_FOUND"),
         (api.head("TailConversation"), unknown.to_string(), "404 NOT_FOUND"),
+        (
+            api.caller.post("/eunoe.rights.v1.SubjectService/ExportSubject"),
+            json!({"tenant": TENANT}).to_string(),
+            "400 INVALID_FIELD",
+        ),
+        (
+            dpo.post("/eunoe.accountability.v1.BreachService/GetBreachReport"),
+            json!({"tenant": TENANT}).to_string(),
+            "400 INVALID_FIELD",
+        ),
         (get(), json!({"tenant": "other"}).to_string(), "403 TENANT"),
         (
             get(),
@@ -134,7 +144,7 @@ async fn refusals(api: &Api, auditor: &Caller) {
             "404 NO_SUCH_METHOD",
         ),
         (
-            auditor.post(&format!("{CHAT}/GetConversation")),
+            dpo.post(&format!("{CHAT}/GetConversation")),
             "{".to_owned(),
             "403 ROLE",
         ),
@@ -157,10 +167,7 @@ async fn both_versions_of_http_take_json_behind_the_gate() {
         endpoint: cluster.context("platform", TENANT, Some(1)).endpoints[0].clone(),
         ca: fs::read(cluster.dir().join("tls/ca.pem")).unwrap(),
     };
-    let (platform, auditor) = (
-        bearer(&cluster, "platform").await,
-        bearer(&cluster, "auditor").await,
-    );
+    let (platform, dpo) = (bearer(&cluster, "platform").await, bearer(&cluster, "dpo").await);
     for (name, connection) in [
         ("one", platform.connect_http1(&node)),
         ("two", platform.connect(&node)),
@@ -168,6 +175,6 @@ async fn both_versions_of_http_take_json_behind_the_gate() {
         let caller = platform.clone();
         let api = Api { connection, caller };
         chat(&api, name).await;
-        refusals(&api, &auditor).await;
+        refusals(&api, &dpo).await;
     }
 }
