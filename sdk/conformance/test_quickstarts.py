@@ -1,6 +1,7 @@
-"""Runs the Python and Rust quickstarts as the documentation shows them."""
+"""Runs the Python and Rust quickstarts and the curl tutorial as the documentation shows them."""
 
 import os
+import re
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -38,3 +39,14 @@ def test_the_rust_quickstart_runs(cluster: Cluster) -> None:
     code = source[source.index("\nuse ") :]
     assert f"```rust{code}```" in (ROOT / "docs/guide/api.md").read_text()
     assert output(cluster, program("eunoe-quickstart"), *cluster.endpoints.values()) == "Guten Tag!\n"
+
+
+def test_the_curl_tutorial_prints_what_it_shows(cluster: Cluster) -> None:
+    page = (ROOT / "docs/guide/curl.md").read_text()
+    # The first block starts a cluster, as the fixture does.
+    _, *commands = re.findall(r"^```sh\n(.*?)^```", page, re.MULTILINE | re.DOTALL)
+    expected = re.findall(r"^```text\n(.*?)^```", page, re.MULTILINE | re.DOTALL)
+    (cluster.root / "data").symlink_to(ROOT / "data")
+    settings = ["-u", "EUNOE_CONTEXT", "NO_PROXY=*", f"PATH={program('eunoe').parent}:{os.environ['PATH']}"]
+    printed = output(cluster, "env", *settings, "bash", "-euo", "pipefail", "-c", "echo ---\n".join(commands))
+    assert [text.strip() for text in printed.split("---\n")] == [text.strip() for text in expected]
