@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Tests the SDKs against development clusters: the Python and TypeScript tests, the quickstarts, and the
-# conformance scenario. Usage: test.sh [python|typescript|quickstarts|conformance]...
+# Tests the SDKs against development clusters: the Python and TypeScript tests, the quickstarts, the
+# OpenAPI document and the conformance scenario. Usage: test.sh [python|typescript|quickstarts|openapi|conformance]...
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . scripts/env.sh
@@ -24,7 +24,7 @@ install_wheel() (
     "$scratch/venv/bin/pip" install --quiet --disable-pip-version-check "$scratch"/dist/*.whl
 )
 
-[ $# -gt 0 ] || set -- python typescript quickstarts conformance
+[ $# -gt 0 ] || set -- python typescript quickstarts openapi conformance
 for suite in "$@"; do
     case "$suite" in
     python) "$python" -m pytest --quiet sdk/python/tests ;;
@@ -33,13 +33,19 @@ for suite in "$@"; do
         install_wheel
         EUNOE_WHEEL_PYTHON="$scratch/venv/bin/python" "$python" -m pytest --quiet sdk/conformance/test_quickstarts.py
         ;;
+    openapi)
+        . scripts/tools/python-tool.sh
+        add_generator() { bin/pip install --quiet --disable-pip-version-check openapi-python-client==0.29.1; }
+        python_tool schemathesis 4.32.5 schemathesis add_generator
+        EUNOE_OPENAPI_TOOLS="$venv" "$python" -m pytest --quiet sdk/conformance/test_openapi.py
+        ;;
     conformance)
         . scripts/tools/node.sh
         npm run --silent build --workspace @eunoe/client
         "$python" sdk/conformance/run.py
         ;;
     *)
-        echo "unknown suite $suite: choose from python, typescript, quickstarts and conformance" >&2
+        echo "unknown suite $suite: choose from python, typescript, quickstarts, openapi and conformance" >&2
         exit 2
         ;;
     esac
