@@ -13,7 +13,10 @@ export * from "./common.js";
 
 /** The settings for {@link connect}. */
 export interface BrowserOptions {
-  /** The nodes, as `host:port` or https URLs. Their setting `[web] origins` must list the page's origin. */
+  /**
+   * The nodes or a proxy, as `host:port` or https URLs. Only `localhost` and `127.0.0.1` may use http. The nodes'
+   * setting `[web] origins` must list the page's origin.
+   */
   endpoints: readonly string[];
   /** The tenant (data controller) on whose behalf calls are made. */
   tenant: string;
@@ -27,7 +30,7 @@ export interface BrowserOptions {
 export function connect(options: BrowserOptions): Client {
   const send: typeof fetch = options.fetch ?? ((url, init) => fetch(url, init));
   const links = options.endpoints.map((endpoint): Link => {
-    const { url, address } = parseEndpoint(endpoint);
+    const { url, address } = parseEndpoint(endpoint, true);
     const transport = webTransport(url, send);
     return { address, streamsRequests: false, open: () => Promise.resolve(transport) };
   });

@@ -94,3 +94,11 @@ test("a source of bad tokens is asked twice, and its errors are not quoted", asy
   assert.deepEqual([broken.reason, broken.outcome], ["TOKEN_UNAVAILABLE", "no_effect"]);
   assert.doesNotMatch(broken.stack ?? "", /secret/);
 });
+
+test("plain HTTP is accepted only for this machine", () => {
+  const open = (endpoint: string) => sdk.connect({ endpoints: [endpoint], tenant, token: "t" }).close();
+  for (const host of ["localhost:7101", "127.0.0.1:7101", "localhost"]) open(`http://${host}`);
+  for (const host of ["chat.example", "localhost.example", "localhost@chat.example", "me@localhost"]) {
+    assert.throws(() => open(`http://${host}`), { reason: "BAD_CONTEXT" });
+  }
+});

@@ -8,6 +8,7 @@ import type { Tokens } from "./tokens.js";
 const PENALTY_MS = 1_000;
 /** Other nodes may be able to reach a leader when this client cannot. */
 const IGNORE_HINTS_MS = 10_000;
+const LOOPBACK = ["localhost", "127.0.0.1"];
 
 /** The way to one node. */
 export interface Link {
@@ -78,12 +79,14 @@ function shardOf(conversationId: string | undefined): string | undefined {
   return /^[0-9a-f]{2}/i.exec(conversationId ?? "")?.[0].toLowerCase();
 }
 
-/** Parses `host:port` or an https URL. */
-export function parseEndpoint(endpoint: string): { url: string; address: string } {
+/** Parses `host:port` or an https URL. `allowsLocalHttp` also admits an http URL of this machine. */
+export function parseEndpoint(endpoint: string, allowsLocalHttp = false): { url: string; address: string } {
   const text = endpoint.includes("://") ? endpoint : `https://${endpoint}`;
   const url = URL.canParse(text) ? new URL(text) : undefined;
-  if (url?.protocol !== "https:" || url.username + url.password + url.search + url.hash !== "") {
-    throw badContext("an endpoint must be host:port or an https URL without credentials or a query");
+  const isLocal = allowsLocalHttp && url?.protocol === "http:" && LOOPBACK.includes(url.hostname);
+  if (!(isLocal || url?.protocol === "https:") || url.username + url.password + url.search + url.hash !== "") {
+    const local = allowsLocalHttp ? "; http is only for localhost and 127.0.0.1" : "";
+    throw badContext(`an endpoint must be host:port or an https URL without credentials or a query${local}`);
   }
-  return { url: url.href, address: `${url.hostname}:${url.port || "443"}` };
+  return { url: url.href, address: `${url.hostname}:${url.port || (isLocal ? "80" : "443")}` };
 }
