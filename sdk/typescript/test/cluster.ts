@@ -13,8 +13,8 @@ import { EunoeError } from "../src/common.js";
 
 export const run = promisify(execFile);
 
-/** Starts a node that also serves browsers, and stops it after the file's tests. */
-export async function startCluster() {
+/** Starts a node that also serves browsers, and stops it after the file's tests. `adjust` may change its files. */
+export async function startCluster(adjust?: (dir: string) => Promise<void>) {
   const binaries = process.env.EUNOE_BINARIES;
   assert.ok(binaries, "EUNOE_BINARIES is unset; run scripts/sdk/typescript.sh");
   const dir = await mkdtemp(join(tmpdir(), "eunoe-typescript-"));
@@ -25,6 +25,7 @@ export async function startCluster() {
   await dev("--detach", "--nodes", "1").finally(() => dev("stop"));
   // `eunoe dev` would write the configuration again.
   await appendFile(config, '\n[web]\norigins = ["https://chat.example"]\n');
+  await adjust?.(dir);
   const node = spawn(join(binaries, "eunoed"), ["--config", config]);
   const exited = once(node, "exit");
   process.on("exit", () => node.kill("SIGKILL"));

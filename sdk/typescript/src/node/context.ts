@@ -44,7 +44,7 @@ export interface ContextOptions {
 
 /** Reads a context file, such as the one that `eunoe dev` writes. Its paths are relative to the file. */
 export async function readContext(options: ContextOptions = {}): Promise<Context> {
-  const path = options.path ?? process.env.EUNOE_CONTEXT ?? ".eunoe/context.toml";
+  const path = contextPath(options.path);
   const file = parseToml(await readText(path, "the context file"), path);
   const string = (value: unknown, key: string): string => {
     if (typeof value !== "string") throw badContext(`${path}: ${key} is missing or is not a string`);
@@ -66,6 +66,11 @@ export async function readContext(options: ContextOptions = {}): Promise<Context
     certificate: role && { cert: own("cert"), key: own("key") },
     token,
   };
+}
+
+/** Applies the defaults to the path of a context file. */
+export function contextPath(path: string | undefined): string {
+  return path ?? process.env.EUNOE_CONTEXT ?? ".eunoe/context.toml";
 }
 
 function member(table: unknown, key: string): unknown {
