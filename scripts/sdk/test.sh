@@ -27,7 +27,12 @@ install_wheel() (
 [ $# -gt 0 ] || set -- python typescript quickstarts openapi conformance
 for suite in "$@"; do
     case "$suite" in
-    python) "$python" -m pytest --quiet sdk/python/tests ;;
+    python)
+        . scripts/dist/tools.sh
+        PATH="$PATH:/usr/sbin"
+        need nginx:nginx
+        "$python" -m pytest --quiet sdk/python/tests
+        ;;
     typescript) scripts/sdk/typescript.sh ;;
     quickstarts)
         install_wheel

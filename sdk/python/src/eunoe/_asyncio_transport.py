@@ -28,7 +28,7 @@ def _typed_errors() -> Iterator[None]:
     try:
         yield
     except grpc.aio.AioRpcError as error:
-        raise _status.from_trailers(error.code(), dict(tuple(error.trailing_metadata() or ()))) from None
+        raise _status.from_trailers(error.code(), error.details(), dict(tuple(error.trailing_metadata() or ()))) from None
     except TimeoutError:
         raise _status.timed_out() from None
     except (asyncio.CancelledError, grpc.aio.UsageError):

@@ -28,7 +28,7 @@ def _typed_errors() -> Iterator[None]:
         yield
     except grpc.RpcError as error:
         call: Any = error
-        raise _status.from_trailers(call.code(), dict(call.trailing_metadata() or ())) from None
+        raise _status.from_trailers(call.code(), call.details(), dict(call.trailing_metadata() or ())) from None
     except (grpc.FutureCancelledError, ValueError):
         # gRPC raises ValueError for a channel that another thread has closed.
         raise _status.interrupted("the call was cancelled") from None

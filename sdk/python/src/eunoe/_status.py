@@ -26,8 +26,12 @@ _TRANSIENT = (errors.UnavailableError, errors.DeadlineExceededError)
 _LOST = (*_TRANSIENT, errors.InternalError, errors.DataLossError)
 
 
-def from_trailers(code: grpc.StatusCode, trailers: dict[str, str | bytes]) -> EunoeError:
+def from_trailers(code: grpc.StatusCode, text: str | None, trailers: dict[str, str | bytes]) -> EunoeError:
     details = trailers.get("grpc-status-details-bin")
+    # gRPC reports a proxy's HTTP status only in its own text, and with the code of a lost connection.
+    if details is None and re.search(r"http2 header with status: 413\b", text or ""):
+        problem = "a proxy refused the request with HTTP 413; raise its limit for the size of a body"
+        return errors.InvalidArgumentError("PROXY_BODY_LIMIT", problem)
     try:
         status = status_pb2.Status.FromString(details if isinstance(details, bytes) else b"")
         status.code = code.value[0]
