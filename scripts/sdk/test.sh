@@ -21,7 +21,7 @@ install_wheel() (
     "$python" -m build --outdir "$scratch/dist" sdk/python >"$scratch/build.log" 2>&1 ||
         { cat "$scratch/build.log" >&2; exit 1; }
     python3 -m venv "$scratch/venv"
-    "$scratch/venv/bin/pip" install --quiet --disable-pip-version-check "$scratch"/dist/*.whl
+    "$scratch/venv/bin/pip" install --quiet --disable-pip-version-check "$(echo "$scratch"/dist/*.whl)[tokens]"
 )
 
 [ $# -gt 0 ] || set -- python typescript quickstarts openapi conformance

@@ -10,6 +10,7 @@ from .content import agent, attachment, bot, by_ref, message, quote, text_of, vi
 from .context import Context, Timeouts
 from .errors import EunoeError, Outcome
 from .sync import Client
+from .tokens import TokenSigner
 
 __all__ = [
     "AsyncClient",
@@ -18,6 +19,7 @@ __all__ = [
     "EunoeError",
     "Outcome",
     "Timeouts",
+    "TokenSigner",
     "agent",
     "attachment",
     "bot",

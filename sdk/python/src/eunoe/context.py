@@ -84,7 +84,7 @@ class Context:
         `path` defaults to `$EUNOE_CONTEXT`, and then to `.eunoe/context.toml`. `role` selects a certificate and
         defaults to `platform`. With a token, no certificate is presented unless `role` is given.
         """
-        file = Path(path or os.environ.get("EUNOE_CONTEXT") or ".eunoe/context.toml").absolute()
+        file = context_file(path)
         try:
             table = tomllib.loads(_text_file.read(file, "the context"))
         except tomllib.TOMLDecodeError as error:
@@ -115,6 +115,10 @@ class Context:
             server_name=get({"server_name": "localhost", **table}, "server_name", str),
             timeouts=timeouts or Timeouts(),
         )
+
+
+def context_file(path: str | Path | None) -> Path:
+    return Path(path or os.environ.get("EUNOE_CONTEXT") or ".eunoe/context.toml").absolute()
 
 
 def _address(endpoint: object) -> str:
