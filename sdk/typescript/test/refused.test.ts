@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { appendFile, readFile, writeFile } from "node:fs/promises";
+import { createSecureServer } from "node:http2";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
@@ -121,4 +122,18 @@ test("an outage is retried for longer than a refusal, and is reported as an outa
   assert.deepEqual([error.code, error.reason, error.retryable], ["UNAVAILABLE", "CONNECT_FAILED", true]);
   node.isDown = false;
   await created;
+});
+
+test("an intermediate can be the only trusted authority", async (t) => {
+  const authority = { extensions: "basicConstraints=critical,CA:TRUE" };
+  for (const name of ["issuing", "sibling"]) await issue(name, authority);
+  await issue("front", { by: "issuing", extensions: "subjectAltName=DNS:localhost\nextendedKeyUsage=serverAuth" });
+  const [cert, key] = await Promise.all([readFile(file("front.pem")), readFile(file("front.key"))]);
+  const server = createSecureServer({ cert, key }, (_, response) => response.end()).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  t.after(() => server.close());
+  const endpoints = [`127.0.0.1:${(server.address() as AddressInfo).port}`];
+  const trusting = (name: string) => sdk.connect({ endpoints, ca: { path: file(name) }, token: "t", tenant: "acme" });
+  (await trusting("issuing.pem")).close();
+  assert.equal((await failure(trusting("sibling.pem"))).reason, "CONNECT_FAILED");
 });

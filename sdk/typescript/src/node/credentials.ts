@@ -104,7 +104,8 @@ export class Credentials {
     usable(nameOf(this.#ca, CA), () => new X509Certificate(ca));
     const own = files && matching(files, cert ?? "", key ?? "");
     const context = usable("the client certificate or its key", () =>
-      createSecureContext({ ca, cert, key, minVersion: "TLSv1.3" }),
+      // Like the nodes, trust an intermediate whose root is not listed.
+      createSecureContext({ ca, cert, key, minVersion: "TLSv1.3", allowPartialTrustChain: true }),
     );
     this.#loaded = { text, context, own };
     return context;
