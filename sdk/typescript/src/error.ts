@@ -88,6 +88,11 @@ export function badContext(description: string): EunoeError {
   return new EunoeError({ code: "INVALID_ARGUMENT", reason: "BAD_CONTEXT", description });
 }
 
+/** The SDK refused a request, and sent nothing. */
+export function malformed(description: string, field?: string): EunoeError {
+  return new EunoeError({ code: "INVALID_ARGUMENT", reason: "REQUEST_MALFORMED", description, field });
+}
+
 /** No request was sent, because the node could not be reached. */
 export function connectFailed(description: string): EunoeError {
   return new EunoeError({ code: "UNAVAILABLE", reason: "CONNECT_FAILED", description, retryable: true });

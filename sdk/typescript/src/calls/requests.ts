@@ -7,7 +7,8 @@ import {
   toBinary,
 } from "@bufbuild/protobuf";
 
-import { EunoeError } from "../error.js";
+import { malformed } from "../error.js";
+import { checkRequest } from "./keys.js";
 
 /**
  * Copies a request, so that the caller cannot change it between attempts. Sets its tenant, and generates its
@@ -18,6 +19,7 @@ export function prepare<Schema extends DescMessage>(
   request: MessageInitShape<Schema>,
   tenant: string,
 ): MessageShape<Schema> {
+  checkRequest(schema, request);
   let copy: MessageShape<Schema>;
   try {
     copy = fromBinary(schema, toBinary(schema, create(schema, request)));
@@ -25,8 +27,7 @@ export function prepare<Schema extends DescMessage>(
     // The encoder's text quotes the value.
     const field =
       cause instanceof Error ? /^cannot encode field ([\w.]+)/.exec(cause.message)?.[1] : undefined;
-    const description = `a field of ${schema.name} has the wrong type or is out of range`;
-    throw new EunoeError({ code: "INVALID_ARGUMENT", reason: "REQUEST_MALFORMED", description, field });
+    throw malformed(`a field of ${schema.name} has the wrong type or is out of range`, field);
   }
   if ("tenant" in copy) Object.assign(copy, { tenant });
   if (requestIdOf(copy) === "") Object.assign(copy, { requestId: newRequestId() });

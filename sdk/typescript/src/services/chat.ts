@@ -1,5 +1,6 @@
 import type { MessageInitShape as Init } from "@bufbuild/protobuf";
 
+import { checkAppendOptions } from "../calls/keys.js";
 import type { Pool } from "../calls/pool.js";
 import { prepare } from "../calls/requests.js";
 import { bind, type Service } from "../calls/service.js";
@@ -75,6 +76,7 @@ export function bindChat(pool: Pool): Chat {
     create: async (request, options) =>
       present((await rpcs.createConversation(request, options)).conversation),
     async append(init, options) {
+      checkAppendOptions(options);
       const message = prepare(pb.MessageInputSchema, init, pool.tenant);
       await requireNotes(pool, [message], options);
       const plan = { conversationId: message.conversationId, requestId: message.requestId };
@@ -82,6 +84,7 @@ export function bindChat(pool: Pool): Chat {
       return present(response.ack);
     },
     async appendMany(inits, options) {
+      checkAppendOptions(options);
       const messages = inits.map((init) => prepare(pb.MessageInputSchema, init, pool.tenant));
       await requireNotes(pool, messages, options);
       return appendBatch(pool, messages, options);
