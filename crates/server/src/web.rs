@@ -4,10 +4,12 @@
 use std::time::Duration;
 
 use eunoe_node::config::WebConfig;
-use tonic::codegen::http::{HeaderName, Method, header};
+use tonic::body::Body;
+use tonic::codegen::http::{HeaderName, HeaderValue, Method, Response, header};
 use tonic::transport::Server;
 use tonic_web::GrpcWebLayer;
 use tower::layer::util::{Identity, Stack};
+use tower::util::MapResponseLayer;
 use tower_http::cors::{AllowOrigin, CorsLayer};
 
 use crate::grpc::Gate;
@@ -41,13 +43,23 @@ const EXPOSED_HEADERS: [HeaderName; 5] = [
 ];
 
 /// The layers of a listener that browsers may call.
-pub(crate) type Layers =
-    Stack<Gate, Stack<Calls, Stack<GrpcWebLayer, Stack<Json, Stack<CorsLayer, Identity>>>>>;
+pub(crate) type Layers = Stack<Gate, Stack<Calls, Stack<GrpcWebLayer, OuterLayers>>>;
+type OuterLayers = Stack<MapResponseLayer<Unbuffered>, Stack<Json, Stack<CorsLayer, Identity>>>;
+type Unbuffered = fn(Response<Body>) -> Response<Body>;
+
+/// nginx holds back a response without this header, so that a tail would never open.
+fn unbuffered(mut response: Response<Body>) -> Response<Body> {
+    response
+        .headers_mut()
+        .insert("x-accel-buffering", HeaderValue::from_static("no"));
+    response
+}
 
 /// Like [`client_server`](crate::serve::client_server), but also serves pages from the configured origins.
 pub(crate) fn web_server(config: &WebConfig, streams_per_connection: u32, gate: Gate) -> Server<Layers> {
+    let config = config.clone();
     let cors = CorsLayer::new()
-        .allow_origin(AllowOrigin::list(config.origins.clone()))
+        .allow_origin(AllowOrigin::predicate(move |page, _| config.allows(page)))
         .allow_methods([Method::POST])
         .allow_headers(ALLOWED_HEADERS)
         .expose_headers(EXPOSED_HEADERS)
@@ -57,6 +69,7 @@ pub(crate) fn web_server(config: &WebConfig, streams_per_connection: u32, gate: 
         .layer(Json {
             passes_grpc_web: true,
         })
+        .layer(MapResponseLayer::new(unbuffered as Unbuffered))
         .layer(GrpcWebLayer::new())
         .layer(Calls)
         .layer(gate)

@@ -13,6 +13,8 @@ pub struct WebConfig {
     /// The allowed origins, as browsers send them: `https://chat.example`, with a port if it is not the
     /// scheme's default.
     pub origins: Vec<HeaderValue>,
+    /// Whether pages on this machine may call, also without TLS.
+    pub localhost: bool,
 }
 
 #[derive(Deserialize, Default)]
@@ -22,6 +24,10 @@ pub(super) struct WebFile {
     /// `identity.oidc`. If it is empty, the client listener accepts no gRPC-Web.
     #[serde(default)]
     origins: Vec<String>,
+    /// Also allows every page on `http://localhost` and `http://127.0.0.1`, and takes their calls without TLS on
+    /// the client port, from loopback addresses only. Requires `development` and `identity.oidc`.
+    #[serde(default)]
+    localhost: bool,
 }
 
 impl WebFile {
@@ -41,17 +47,42 @@ impl WebFile {
             })
         });
         let origins = origins.collect::<Result<_, _>>()?;
-        Ok(WebConfig { origins })
+        Ok(WebConfig {
+            origins,
+            localhost: self.localhost,
+        })
     }
 }
 
 impl WebConfig {
     /// Whether browsers are served at all.
     pub fn is_open(&self) -> bool {
-        !self.origins.is_empty()
+        !self.origins.is_empty() || self.localhost
+    }
+
+    /// Whether a page with this origin may call.
+    pub fn allows(&self, page: &HeaderValue) -> bool {
+        let is_local = || {
+            let uri = page
+                .to_str()
+                .ok()
+                .filter(|text| origin(text).is_some())?
+                .parse::<Uri>()
+                .ok()?;
+            Some(
+                uri.scheme_str() == Some("http")
+                    && matches!(uri.host()?, "localhost" | "127.0.0.1" | "[::1]"),
+            )
+        };
+        self.origins.contains(page) || (self.localhost && is_local() == Some(true))
     }
 
     pub(super) fn check(&self, config: &Config) -> Result<(), ConfigError> {
+        require(
+            !self.localhost || (config.development && config.oidc.is_some()),
+            "web.localhost",
+            "requires development = true and identity.oidc",
+        )?;
         require(
             !self.is_open() || config.oidc.is_some(),
             "web.origins",
@@ -73,4 +104,29 @@ fn origin(text: &str) -> Option<HeaderValue> {
     let is_plain = !authority.as_str().contains('@') && uri.port_u16() != Some(default_port);
     let canonical = format!("{scheme}://{}", authority.as_str().to_lowercase());
     (is_plain && canonical == text).then(|| HeaderValue::from_str(text).ok())?
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn localhost_allows_only_pages_on_this_machine() {
+        for (page, is_local) in [
+            ("http://localhost:5173", true),
+            ("http://127.0.0.1", true),
+            ("http://localhost.example", false),
+            ("http://localhost@example.eu", false),
+            ("null", false),
+        ] {
+            let allows = |localhost| {
+                WebConfig {
+                    localhost,
+                    ..WebConfig::default()
+                }
+                .allows(&HeaderValue::from_static(page))
+            };
+            assert_eq!((allows(true), allows(false)), (is_local, false), "{page}");
+        }
+    }
 }

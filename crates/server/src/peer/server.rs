@@ -416,6 +416,7 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
 
     async fn possess(&self, request: Request<PossessRequest>) -> Result<Response<PossessResponse>, Status> {
         let binding = authenticated(&request)?.binding.clone();
+        let binding = binding.ok_or_else(|| Status::unauthenticated("the connection has no TLS"))?;
         let PossessRequest { nonce, rows } = request.into_inner();
         let nonce = nonce[..].try_into();
         let nonce = nonce.map_err(|_| Status::invalid_argument("a nonce must be 32 bytes"))?;

@@ -277,7 +277,13 @@ async fn client_service(
     let (streams, web) = (limits.streams_per_connection, &shared.config.web);
     if web.is_open() {
         let router = web_server(web, streams, gate).add_routes(services);
-        let served = serve(listener, acceptor.for_browsers(), router, GRACE, stop);
+        let served = serve(
+            listener,
+            acceptor.for_browsers(web.localhost),
+            router,
+            GRACE,
+            stop,
+        );
         return Ok(async move { Ok(served.await?) }.boxed());
     }
     let router = client_server(streams, gate).add_routes(services);

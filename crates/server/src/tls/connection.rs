@@ -9,6 +9,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio_rustls::server::TlsStream;
+use tokio_util::either::Either;
 use tonic::transport::server::Connected;
 
 use super::Binding;
@@ -18,15 +19,18 @@ use super::Binding;
 pub struct Authenticated<I> {
     /// The authenticated identity.
     pub identity: I,
-    /// The secret shared only with the other end of this connection.
-    pub binding: Binding,
+    /// The secret shared only with the other end of this connection. `None` without TLS.
+    pub binding: Option<Binding>,
 }
+
+/// A connection that a listener accepted. It has no TLS only under `web.localhost`.
+pub(super) type Accepted = Either<TlsStream<TcpStream>, TcpStream>;
 
 /// An authenticated TLS connection.
 ///
 /// It fails once it is signalled to close. This bounds a graceful shutdown even with endless streams, and
 /// ends a connection whose certificate has become invalid.
-pub struct TlsConnection<I, S = TlsStream<TcpStream>> {
+pub struct TlsConnection<I, S = Accepted> {
     stream: S,
     authenticated: Authenticated<I>,
     close: BoxFuture<'static, ()>,

@@ -173,7 +173,10 @@ impl PeerConnector {
         let revoked = self.revocations.until_key(identity.spki_sha256);
         let invalid = validity::until_server_invalid(self.material, chain.collect()).boxed();
         let close = select(invalid, revoked).map(drop).boxed();
-        let authenticated = Authenticated { identity, binding };
+        let authenticated = Authenticated {
+            identity,
+            binding: Some(binding),
+        };
         Ok(TokioIo::new(TlsConnection::new(
             stream,
             authenticated,

@@ -20,6 +20,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_rustls::TlsAcceptor;
+use tokio_rustls::server::TlsStream;
+use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -30,6 +32,8 @@ use super::{
     validity,
 };
 
+/// The first byte that a TLS client sends.
+const TLS_HANDSHAKE: u8 = 0x16;
 /// Maximum number of connections that have completed the handshake and are waiting for the server.
 const READY_MAX: usize = 64;
 /// A connection without a certificate must present a valid token within this time, or it is closed and its
@@ -81,6 +85,7 @@ pub struct Acceptor<I> {
     config: Arc<ServerConfig>,
     is_certificate_required: bool,
     serves_browsers: bool,
+    takes_plain_loopback: bool,
     material: TlsMaterial,
     admit: Admit<I>,
     revocations: Revocations,
@@ -183,9 +188,11 @@ impl Acceptor<PeerIdentity> {
 
 impl<I: ConnectionIdentity> Acceptor<I> {
     /// Also serves browsers: names the authorities when it requests a certificate.
-    /// Otherwise a browser may ask its user to choose among unrelated certificates.
+    /// Otherwise a browser may ask its user to choose among unrelated certificates. With `plain_loopback`, a
+    /// connection from this machine may omit TLS, and then needs a token.
     #[must_use]
-    pub fn for_browsers(mut self) -> Self {
+    pub fn for_browsers(mut self, plain_loopback: bool) -> Self {
+        self.takes_plain_loopback = plain_loopback;
         self.serves_browsers = true;
         self
     }
@@ -205,6 +212,7 @@ impl<I: ConnectionIdentity> Acceptor<I> {
             )?),
             is_certificate_required: mandatory,
             serves_browsers: false,
+            takes_plain_loopback: false,
             material: material.clone(),
             admit,
             revocations: revocations.clone(),
@@ -327,6 +335,26 @@ async fn accept<I: ConnectionIdentity>(
 }
 
 impl<I: ConnectionIdentity> Acceptor<I> {
+    async fn is_plain(&self, tcp: &TcpStream) -> io::Result<bool> {
+        if !self.takes_plain_loopback || !tcp.peer_addr()?.ip().to_canonical().is_loopback() {
+            return Ok(false);
+        }
+        let mut first = [TLS_HANDSHAKE];
+        tcp.peek(&mut first).await?;
+        Ok(first != [TLS_HANDSHAKE])
+    }
+
+    async fn accept_tls(&self, tcp: TcpStream) -> io::Result<TlsStream<TcpStream>> {
+        let config = self.current_config().map_err(io::Error::other)?;
+        match TlsAcceptor::from(config).accept(tcp).into_fallible().await {
+            Ok(stream) => Ok(stream),
+            Err((error, tcp)) => {
+                refusal::report(&error, tcp).await;
+                Err(error)
+            }
+        }
+    }
+
     async fn handshake(
         &self,
         tcp: TcpStream,
@@ -334,23 +362,19 @@ impl<I: ConnectionIdentity> Acceptor<I> {
         (permit, address_permit): (OwnedSemaphorePermit, AddressPermit),
     ) -> io::Result<TlsConnection<I>> {
         tcp.set_nodelay(true)?;
-        let config = self.current_config().map_err(io::Error::other)?;
-        let stream = match TlsAcceptor::from(config).accept(tcp).into_fallible().await {
-            Ok(stream) => stream,
-            Err((error, tcp)) => {
-                refusal::report(&error, tcp).await;
-                return Err(error);
+        let (stream, chain, binding) = match self.is_plain(&tcp).await? {
+            true => (Either::Right(tcp), Vec::new(), None),
+            false => {
+                let stream = self.accept_tls(tcp).await?;
+                let session = stream.get_ref().1;
+                let chain = session.peer_certificates().unwrap_or_default().to_vec();
+                let binding = Binding::of(session).map_err(io::Error::other)?;
+                (Either::Left(stream), chain, Some(binding))
             }
         };
-        let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
-        let chain: Vec<_> = chain
-            .iter()
-            .map(|certificate| certificate.clone().into_owned())
-            .collect();
         // The verifier has already accepted the certificate. Checking again also catches changes since then.
         let identity = (self.admit)(chain.first().map(AsRef::as_ref));
         let identity = identity.ok_or(io::ErrorKind::PermissionDenied)?;
-        let binding = Binding::of(stream.get_ref().1).map_err(io::Error::other)?;
         let material = self.material.clone();
         let pending_token = identity.pending_token();
         let eviction = (self.eviction)(&identity);

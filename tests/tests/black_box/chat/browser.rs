@@ -22,6 +22,7 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::sign::CertifiedKey;
 use rustls::{ClientConfig, RootCertStore, SignatureScheme};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tonic::body::Body;
@@ -120,6 +121,7 @@ impl Page<'_> {
             response.trailers
         );
         assert_eq!(response.headers["access-control-allow-origin"], PAGE);
+        assert_eq!(response.headers["x-accel-buffering"], "no");
         (A::decode(response.message).unwrap(), response.headers)
     }
 }
@@ -284,4 +286,48 @@ async fn a_browser_is_asked_only_for_a_certificate_of_the_clusters_authority() {
         .await
         .unwrap();
     assert_eq!(*named.0.lock().unwrap(), [expected]);
+}
+
+/// Makes a call without TLS from a page on this machine, and returns the whole response.
+async fn call_without_tls(cluster: &Cluster, token: &str) -> String {
+    let endpoint = &cluster.context("platform", TENANT, Some(1)).endpoints[0];
+    let mut tcp = TcpStream::connect(endpoint).await.unwrap();
+    let request = format!(
+        "POST /grpc.health.v1.Health/Check HTTP/1.1\r\nhost: {endpoint}\r\norigin: http://localhost:5173\r\n\
+         authorization: Bearer {token}\r\ncontent-type: application/json\r\nconnection: close\r\n\r\n"
+    );
+    tcp.write_all(request.as_bytes()).await.unwrap();
+    let mut response = Vec::new();
+    let _may_be_reset = tcp.read_to_end(&mut response).await;
+    String::from_utf8_lossy(&response).into_owned()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_local_page_needs_no_tls_only_with_the_option() {
+    for arguments in [&["--browser"][..], &[]] {
+        let cluster = Cluster::start_with(Setup {
+            nodes: 1,
+            arguments,
+            ..Setup::default()
+        })
+        .await;
+        // The command finds the cluster by its context.
+        let printed = cluster
+            .cli(&["dev", "token", "--tenant", TENANT, "--role", "platform"])
+            .await;
+        let response = call_without_tls(&cluster, printed[0]["token"].as_str().unwrap()).await;
+        if arguments.is_empty() {
+            assert!(!response.contains("HTTP"), "{response}");
+            continue;
+        }
+        assert!(
+            response.contains("SERVING") && response.contains("allow-origin: http://localhost:5173"),
+            "{response}"
+        );
+        assert!(
+            call_without_tls(&cluster, "none")
+                .await
+                .starts_with("HTTP/1.1 401")
+        );
+    }
 }

@@ -36,9 +36,13 @@ impl Layout {
         Ok(Self { root })
     }
 
+    pub(super) fn has_cluster(dir: &Path) -> bool {
+        dir.is_dir() && dir.join("cluster.toml").is_file()
+    }
+
     /// Opens the directory of an existing cluster.
     pub(super) fn existing(dir: &Path) -> Result<(Self, Cluster), Failure> {
-        if !dir.join("cluster.toml").is_file() {
+        if !Self::has_cluster(dir) {
             let dir = dir.display();
             return Err(Failure::usage(format!(
                 "{dir} contains no cluster: create one with `eunoe dev --dir {dir}`"
@@ -114,6 +118,7 @@ pub(super) struct ClusterOptions {
     pub(super) epoch_period_s: Option<u32>,
     pub(super) lease_s: Option<u32>,
     pub(super) purge_deadline_s: Option<u32>,
+    pub(super) browser: bool,
 }
 
 /// Returns a node's default site.
@@ -159,6 +164,9 @@ pub(super) struct Cluster {
     pub(super) policy: String,
     #[serde(default)]
     pub(super) erasure: ErasureTiming,
+    /// Whether pages on this machine may call the nodes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) browser: bool,
     /// Nodes ordered by id. Ids are never reused.
     pub(super) nodes: Vec<Node>,
 }
@@ -264,23 +272,24 @@ impl Cluster {
                 .clone()
                 .unwrap_or_else(|| POLICY_DEFAULT.to_owned()),
             erasure: ErasureTiming::default(),
+            browser: false,
             nodes,
         };
         cluster.write(layout)?;
         Ok(cluster)
     }
 
-    /// Applies the timing options that were given. Nodes use them from their next start.
-    pub(super) fn set_timing(&mut self, layout: &Layout, options: &ClusterOptions) -> Result<(), Failure> {
+    /// Stores the options that an existing cluster may change.
+    pub(super) fn keep_options(&mut self, layout: &Layout, options: &ClusterOptions) -> Result<(), Failure> {
         let timing = ErasureTiming {
             epoch_period_s: options.epoch_period_s.unwrap_or(self.erasure.epoch_period_s),
             lease_s: options.lease_s.unwrap_or(self.erasure.lease_s),
             purge_deadline_s: options.purge_deadline_s.unwrap_or(self.erasure.purge_deadline_s),
         };
-        if timing == self.erasure {
+        if timing == self.erasure && (self.browser || !options.browser) {
             return Ok(());
         }
-        self.erasure = timing;
+        (self.erasure, self.browser) = (timing, self.browser || options.browser);
         self.write(layout)
     }
 
@@ -436,11 +445,11 @@ mod tests {
                 ..ClusterOptions::default()
             },
         );
-        cluster.set_timing(&layout, &period).unwrap();
-        cluster.set_timing(&layout, &lease).unwrap();
+        cluster.keep_options(&layout, &period).unwrap();
+        cluster.keep_options(&layout, &lease).unwrap();
         let (_, mut cluster) = Layout::existing(dir.path()).unwrap();
         assert_eq!(timing(&cluster), (3_600, 5));
-        cluster.set_timing(&layout, &ClusterOptions::default()).unwrap();
+        cluster.keep_options(&layout, &ClusterOptions::default()).unwrap();
         assert_eq!(timing(&cluster), (3_600, 5));
     }
 

@@ -18,14 +18,14 @@ mod start_node;
 mod stop;
 
 use std::net::Ipv4Addr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::options::{Global, seconds};
 
-use layout::ClusterOptions;
+use layout::{ClusterOptions, Layout};
 
 /// Default number of nodes in a new cluster.
 const NODES_DEFAULT: u64 = 3;
@@ -33,9 +33,10 @@ const NODES_DEFAULT: u64 = 3;
 /// `eunoe dev`
 #[derive(Args)]
 pub(crate) struct DevArgs {
-    /// Directory for certificates, configuration and data; kept between runs
-    #[arg(long, global = true, default_value = ".eunoe")]
-    dir: PathBuf,
+    /// Directory for certificates, configuration and data; kept between runs [default: .eunoe, or for a
+    /// subcommand the context's directory if it has a cluster]
+    #[arg(long, global = true)]
+    dir: Option<PathBuf>,
     /// Seconds to wait for the nodes to become ready
     #[arg(long, global = true, value_name = "SECONDS", default_value = "60", value_parser = seconds)]
     timeout: Duration,
@@ -66,6 +67,9 @@ pub(crate) struct DevArgs {
     /// 604800]; kept between runs
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..=2_592_000))]
     purge_deadline: Option<u32>,
+    /// Let any page on http://localhost call the nodes with a token, without TLS; kept between runs
+    #[arg(long)]
+    browser: bool,
     /// Return once the nodes are ready, and leave them running
     #[arg(long)]
     detach: bool,
@@ -113,6 +117,7 @@ pub(crate) async fn run(global: &Global, arguments: DevArgs) -> Result<(), Failu
         epoch_period,
         lease,
         purge_deadline,
+        browser,
         detach,
         command,
     } = arguments;
@@ -125,13 +130,19 @@ pub(crate) async fn run(global: &Global, arguments: DevArgs) -> Result<(), Failu
         epoch_period_s: epoch_period,
         lease_s: lease,
         purge_deadline_s: purge_deadline,
+        browser,
     };
     if command.is_some() && (options != ClusterOptions::default() || detach) {
         return Err(Failure::usage(
-            "--nodes, --data-groups, --site, --host, --policy, --epoch-period, --lease, --purge-deadline and \
-             --detach apply only to `eunoe dev` itself and cannot precede a subcommand",
+            "--nodes, --data-groups, --site, --host, --policy, --epoch-period, --lease, --purge-deadline, \
+             --browser and --detach apply only to `eunoe dev` itself and cannot precede a subcommand",
         ));
     }
+    let of_context = global
+        .context
+        .parent()
+        .filter(|dir| command.is_some() && Layout::has_cluster(dir));
+    let dir = dir.unwrap_or_else(|| of_context.unwrap_or(Path::new(".eunoe")).to_owned());
     match command {
         None => run::run(global.output, &dir, &options, detach, timeout).await,
         Some(DevCommand::Stop) => stop::run(global.output, &dir).await,

@@ -31,6 +31,12 @@ struct Config<'a> {
     members: Vec<Member<'a>>,
     log: Log,
     erasure: ErasureTiming,
+    web: Option<Web>,
+}
+
+#[derive(Serialize)]
+struct Web {
+    localhost: bool,
 }
 
 #[derive(Serialize)]
@@ -101,6 +107,7 @@ fn config<'a>(layout: &Layout, cluster: &'a Cluster, node: &'a Node) -> Config<'
         members: members.map(member).collect(),
         log: Log { level: "info" },
         erasure: cluster.erasure,
+        web: cluster.browser.then_some(Web { localhost: true }),
     }
 }
 
@@ -137,11 +144,8 @@ mod tests {
             realm: "0f".repeat(16),
             data_groups: 4,
             policy: "EU27".to_owned(),
-            erasure: ErasureTiming {
-                epoch_period_s: 60,
-                lease_s: 30,
-                purge_deadline_s: 604_800,
-            },
+            erasure: ErasureTiming::default(),
+            browser: false,
             nodes: vec![node(1, false, &[1]), node(2, true, &[1, 2])],
         };
         for node in &cluster.nodes {

@@ -47,7 +47,7 @@ async fn start_and_serve(
 ) -> Result<(), Failure> {
     let mut stop_signals = StopSignals::new()?;
     let mut cluster = Cluster::open_or_create(layout, options)?;
-    cluster.set_timing(layout, options)?;
+    cluster.keep_options(layout, options)?;
     let mut children = Children::default();
     tokio::select! {
         started = start(layout, &cluster, &mut children, timeout) => started?,
@@ -56,7 +56,7 @@ async fn start_and_serve(
     // Reload, because some nodes may have learned on start-up that they were removed.
     let (_, cluster) = Layout::existing(layout.root())?;
     let ready = published::write(layout, &cluster)?;
-    announce(output, layout, &ready, detach)?;
+    announce(output, (layout, &cluster), &ready, detach)?;
     if detach {
         return Ok(());
     }
@@ -109,7 +109,12 @@ async fn start(
     children.wait_until(layout, &nodes, Probe::Ready, timeout).await
 }
 
-fn announce(output: Output, layout: &Layout, ready: &Ready, detach: bool) -> Result<(), Failure> {
+fn announce(
+    output: Output,
+    (layout, cluster): (&Layout, &Cluster),
+    ready: &Ready,
+    detach: bool,
+) -> Result<(), Failure> {
     let json = to_value(ready).map_err(|error| Failure::io("print the started nodes", &error))?;
     output::result(output, &json, || {
         let dir = layout.root().display();
@@ -119,11 +124,16 @@ fn announce(output: Output, layout: &Layout, ready: &Ready, detach: bool) -> Res
             "Press Ctrl-C to stop them.".to_owned()
         };
         let pids: Vec<_> = ready.pids.iter().map(u32::to_string).collect();
+        let urls = Vec::from_iter(cluster.admitted().map(|node| format!("http://{}", node.client)));
+        let pages = cluster
+            .browser
+            .then(|| format!("\n\nPages on localhost can call {}", urls.join(", ")));
+        let pages = pages.unwrap_or_default();
         format!(
             "{count} nodes are running in {dir} (pids {pids}). {stop}\n\n  export \
              EUNOE_CONTEXT={context}\n  eunoe cluster status\n  eunoe conversation create --tenant demo \
              --ref hello --visitor visitor/1\n  eunoe append --tenant demo --ref hello --from visitor \
-             --text 'Guten Tag!'\n  eunoe read --tenant demo --ref hello",
+             --text 'Guten Tag!'\n  eunoe read --tenant demo --ref hello{pages}",
             count = ready.pids.len(),
             pids = pids.join(" "),
             context = layout.context_file().display(),
