@@ -134,7 +134,7 @@ impl CreatedChat {
         let (place, number) = (self.place, sent.number);
         match result {
             Ok(ack) => {
-                tally.message_acked(ack.replayed, sent.attachments);
+                tally.message_acked(ack.replayed, sent.attachments, ack.masked);
                 self.acknowledge(ack.replayed);
                 if sent.lacks_a_quote {
                     tally.warnings().add(place, "line", QUOTE_LOST);
@@ -145,7 +145,7 @@ impl CreatedChat {
             }
             // The quoted turn was stored by an earlier import and has expired since, so its id is unknown.
             Err(error) if error.reason == "REQUEST_ID_REUSED" && sent.lacks_a_quote => {
-                tally.message_acked(true, sent.attachments);
+                tally.message_acked(true, sent.attachments, 0);
                 self.acknowledge(true);
             }
             Err(error) if error.reason == ALREADY_EXPIRED => tally.expired(1),

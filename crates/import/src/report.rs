@@ -32,7 +32,7 @@ impl Preview {
                 tally.conversation_closed();
             }
             for turn in &chat.turns {
-                tally.message_acked(false, turn.attachments());
+                tally.message_acked(false, turn.attachments(), 0);
                 preview.private_notes += usize::from(turn.is_private);
                 preview.oldest = preview.oldest.into_iter().chain(turn.time).min();
                 preview.newest = preview.newest.max(turn.time);
@@ -94,6 +94,7 @@ pub(super) fn print(
         "conversations": counts.conversations,
         "messages": counts.messages,
         "attachments": counts.attachments,
+        "masked": counts.masked,
         "closed": counts.closed,
         "skipped": counts.skipped,
         "erased": counts.erased,
@@ -125,6 +126,9 @@ fn text(counts: &Counts, seconds: f64) -> String {
             "\nadded {} attachments and closed {} conversations",
             counts.attachments, counts.closed
         ));
+    }
+    if counts.masked > 0 {
+        text.push_str(&format!("\ncard numbers and IBANs masked: {}", counts.masked));
     }
     if counts.expired + counts.expired_conversations > 0 {
         text.push_str(&format!(

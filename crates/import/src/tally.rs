@@ -36,6 +36,8 @@ pub(super) struct Counts {
     pub(super) erased: u64,
     /// Attachments of the messages that this import added.
     pub(super) attachments: u64,
+    /// Card numbers and IBANs that the cluster masked in those messages.
+    pub(super) masked: u64,
     /// Conversations that this import closed.
     pub(super) closed: u64,
     /// Messages that were left out because they have expired.
@@ -123,13 +125,14 @@ impl Tally {
         self.warnings.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn message_acked(&self, replayed: bool, attachments: usize) {
+    pub(super) fn message_acked(&self, replayed: bool, attachments: usize, masked: u32) {
         let mut counts = self.lock();
         if replayed {
             counts.already_stored += 1;
         } else {
             counts.messages += 1;
             counts.attachments += attachments as u64;
+            counts.masked += u64::from(masked);
         }
     }
 

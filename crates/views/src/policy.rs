@@ -50,6 +50,7 @@ fn purpose_fields(purpose: &Purpose, basis: &str) -> Fields {
         ("automated_decisions", purpose.automated_decisions.into()),
         ("restriction_exception", purpose.restriction_exception.into()),
         ("retention_class", purpose.retention_class.clone().into()),
+        ("masking", purpose.masking.into()),
     ]
 }
 

@@ -19,6 +19,7 @@ use super::rejection::rejection_error;
 use super::{ChatService, Person, Position};
 use crate::api_error::{ApiError, ApiResult};
 use crate::failpoint::{self, Failpoint};
+use crate::gate::masking;
 use crate::gate::ownership::Writer;
 use crate::groups::{SubmitError, Submitted};
 use crate::telemetry::metrics;
@@ -39,6 +40,8 @@ pub struct MessageInput {
     pub time: Option<TimeMs>,
     /// Whether it is a private note.
     pub is_private: bool,
+    /// How many numbers the node has masked in the parts. 0 from a caller.
+    pub masked: u32,
 }
 
 /// Confirms that a message is durable and has its position.
@@ -62,6 +65,8 @@ pub struct Ack {
     pub withheld: bool,
     /// Whether it has been redacted since an earlier call appended it.
     pub redacted: bool,
+    /// How many card numbers and IBANs are masked in it.
+    pub masked: u32,
 }
 
 /// An encrypted message that is not in the Raft log yet.
@@ -120,10 +125,7 @@ impl ChatService {
             // rejects messages (docs/design/erasure.md, rule R6).
             self.cipher.newest_of_principal(cached.principal).await?;
         }
-        let rules = self.gate.rules(cached.tenant())?;
-        self.gate
-            .respell(tenant, &rules, "author.subject", &mut message.author.subject)?;
-        self.gate.respell_about(tenant, &rules, &mut message.parts)?;
+        self.apply_rules(tenant, message)?;
         let id = request_id(&keys, message.request_id.as_deref())?;
         let (time, annotation) = (
             self.content_date(&cached, message.time)?,
@@ -181,6 +183,16 @@ impl ChatService {
         })
     }
 
+    /// Spells a message's references as they are stored, and masks its text.
+    fn apply_rules(&self, tenant: &Tenant, message: &mut MessageInput) -> ApiResult<()> {
+        let rules = self.gate.rules(tenant.key().kid())?;
+        self.gate
+            .respell(tenant, &rules, "author.subject", &mut message.author.subject)?;
+        self.gate.respell_about(tenant, &rules, &mut message.parts)?;
+        message.masked = masking::mask_parts(&rules, &message.purpose, &mut message.parts);
+        Ok(())
+    }
+
     /// Returns how a message differs from an ordinary one, if every node supports that.
     async fn annotation(&self, message: &MessageInput) -> ApiResult<Annotation> {
         if message.is_private && message.author.kind == ParticipantKind::Visitor {
@@ -222,7 +234,7 @@ impl ChatService {
         let data::Reply::Appended(appended) = reply else {
             return Err(reply_error(&reply));
         };
-        Ok(Ok(self.ack(encrypted, &appended).await?))
+        Ok(Ok(self.ack(encrypted, &appended, message.masked).await?))
     }
 
     /// Submits an encrypted message, waiting for capacity.
@@ -235,7 +247,7 @@ impl ChatService {
             .await
     }
 
-    async fn ack(&self, encrypted: &EncryptedMessage, appended: &Appended) -> ApiResult<Ack> {
+    async fn ack(&self, encrypted: &EncryptedMessage, appended: &Appended, masked: u32) -> ApiResult<Ack> {
         let sets = encrypted.sections.iter().map(|section| &section.refs);
         metrics::count(&metrics::APPENDED, 1, &[]);
         metrics::count(&metrics::APPENDED_BYTES, encrypted.bytes(), &[]);
@@ -255,6 +267,7 @@ impl ChatService {
                 encrypted.sections.iter().map(|section| &section.refs),
             )?,
             redacted: false,
+            masked,
             id: encrypted.id,
             seq: appended.seq,
             time: appended.time,

@@ -8,13 +8,14 @@ use eunoe_crypto::Entropy;
 use eunoe_custody::Conversation;
 use eunoe_types::{ConversationId, Fault, MessageId};
 
-use super::content::PartInput;
+use super::content::{PartContent, PartInput};
 use super::decrypt::{EncryptedPage, MessageView, PartView};
 use super::rejection::rejection_error;
 use super::sight::Sight;
 use super::{Ack, ChatService, MaybeErased, MessageInput, Person};
 use crate::api_error::{ApiError, ApiResult};
 use crate::env::SystemEntropy;
+use crate::gate::masking;
 use crate::gate::participation::Viewer;
 use crate::gate::permitted::Permitted;
 use crate::rights::permit::Refusal;
@@ -114,6 +115,7 @@ impl ChatService {
             replayed: true,
             erased: first.erased && !withheld,
             withheld,
+            masked: first.masked(message.masked),
             redacted: matches!(first.view.revision_state, RevisionState::Redacted { .. }),
         }))
     }
@@ -152,17 +154,33 @@ impl OriginalResult {
         }
     }
 
+    /// Returns how many numbers are masked in the message, given those masked in its retry. It may have been stored
+    /// before its purpose had masking.
+    pub(crate) fn masked(&self, in_retry: u32) -> u32 {
+        let is_plain = |part: &PartView| matches!(&part.content, MaybeErased::Ok(PartContent::Text(text)) if masking::has_number(text));
+        if in_retry > 0 && self.view.parts.iter().any(is_plain) {
+            0
+        } else {
+            in_retry
+        }
+    }
+
     /// Returns whether the message's readable parts match `parts`.
     pub(crate) fn has_parts(&self, parts: &[PartInput]) -> bool {
         let stored = &self.view.parts;
         let is_same = |(at, stored): (usize, &PartView)| match &stored.content {
             MaybeErased::Ok(content) => parts
                 .get(at)
-                .is_some_and(|part| part.content.is_same(content) && part.about == stored.about),
+                .is_some_and(|part| is_same_content(&part.content, content) && part.about == stored.about),
             MaybeErased::Erased => true,
         };
         (self.erased || stored.len() == parts.len()) && stored.iter().enumerate().all(is_same)
     }
+}
+
+fn is_same_content(given: &PartContent, stored: &PartContent) -> bool {
+    given.is_same(stored)
+        || matches!((given, stored), (PartContent::Text(given), PartContent::Text(stored)) if masking::differ_by_masking(given, stored))
 }
 
 fn missing() -> Fault {

@@ -1,5 +1,6 @@
 //! The policy gate, which every call with personal data passes (docs/design/rights.md#the-policy-check).
 
+pub(crate) mod masking;
 pub(crate) mod ownership;
 pub(crate) mod participation;
 pub(crate) mod permitted;

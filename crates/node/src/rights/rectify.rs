@@ -40,6 +40,7 @@ impl RightsService {
         let tenant = self.context.start_call(tenant_id).await?;
         self.case_action(tenant, &input.case_id, None)?;
         let revision = Revision {
+            masked: 0,
             request_id: Some(input.request_id).filter(|id| !id.is_empty()),
             author: None,
             parts: input.parts,

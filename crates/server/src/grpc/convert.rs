@@ -134,6 +134,7 @@ pub(super) fn edited(edited: &EditAck) -> proto::EditMessageResponse {
         edit: edited.number,
         time: Some(timestamp(edited.time)),
         replayed: edited.replayed,
+        masked: edited.masked,
         state: if edited.erased || edited.withheld {
             unavailable(edited.withheld)
         } else {
@@ -214,6 +215,7 @@ pub(super) fn ack(ack: &Ack) -> proto::Ack {
         time: Some(timestamp(ack.time)),
         position: ack.position.encode(),
         replayed: ack.replayed,
+        masked: ack.masked,
         state: match (ack.redacted, ack.erased || ack.withheld) {
             (true, _) => proto::ContentState::Redacted,
             (false, true) => unavailable(ack.withheld),

@@ -109,6 +109,7 @@ pub(super) fn message(input: proto::MessageInput) -> ApiResult<MessageInput> {
         purpose: purpose("purpose", input.purpose)?,
         time: optional_time("time", input.time)?,
         is_private: input.private,
+        masked: 0,
     })
 }
 

@@ -11,6 +11,7 @@ mod export;
 mod gate;
 mod holds;
 mod linking;
+mod masking;
 mod policy;
 mod restore;
 mod restriction;

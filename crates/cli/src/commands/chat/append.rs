@@ -63,13 +63,27 @@ pub(crate) async fn run(global: &Global, arguments: AppendArgs) -> Result<(), Fa
         "replayed": ack.replayed,
         "state": content_state(ack.state()),
         "position": ack.position,
+        "masked": ack.masked,
     });
     output::result(global.output, &json, || {
         let replayed = if ack.replayed { "  (already appended)" } else { "" };
         let is_withheld = ack.state() == ContentState::Withheld;
         let withheld = if is_withheld { "  [WITHHELD]" } else { "" };
-        format!("{}  {}{replayed}{withheld}", ack.seq, ack.message_id)
+        format!(
+            "{}  {}{replayed}{withheld}{}",
+            ack.seq,
+            ack.message_id,
+            masked_note(ack.masked)
+        )
     })
+}
+
+/// What the line for a stored message adds if the cluster has masked numbers in it.
+pub(super) fn masked_note(count: u32) -> String {
+    match count {
+        0 => String::new(),
+        count => format!("  (card numbers and IBANs masked: {count})"),
+    }
 }
 
 /// Returns the conversation's id and the author, looking up whichever was not given.

@@ -54,10 +54,17 @@ pub(crate) async fn edit(global: &Global, arguments: EditArgs) -> Result<(), Fai
         .await?;
     let mut json = result_json(edited.seq, &edited.message_id, edited.replayed);
     json.insert("edit".to_owned(), edited.edit.into());
+    json.insert("masked".to_owned(), edited.masked.into());
     json.insert("state".to_owned(), content_state(edited.state()).into());
     insert_time(&mut json, "time_ms", edited.time.as_ref());
     output::result(global.output, &json.into(), || {
-        format!("{}  {}  edit {}", edited.seq, edited.message_id, edited.edit)
+        format!(
+            "{}  {}  edit {}{}",
+            edited.seq,
+            edited.message_id,
+            edited.edit,
+            super::append::masked_note(edited.masked)
+        )
     })
 }
 

@@ -95,6 +95,7 @@ fn facts(facts: &ProcessingFacts) -> Value {
             "automated_decisions": purpose.automated_decisions,
             "restriction_exception": purpose.restriction_exception,
             "retention_class": purpose.retention_class,
+            "masking": purpose.masking,
         }))
     });
     let recipients = facts.recipients.iter().map(|recipient| {

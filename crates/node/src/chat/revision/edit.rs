@@ -18,6 +18,7 @@ use crate::chat::idempotency::request_id;
 use crate::chat::read::page_of;
 use crate::chat::rejection::{no_such_message, rejection_error};
 use crate::chat::{Caller, ChatService, ConversationName, MessageRef, Person, Reader};
+use crate::gate::masking;
 use crate::gate::ownership::Writer;
 use crate::gate::permitted::Permitted;
 use crate::rights::holds::held;
@@ -46,6 +47,8 @@ pub(crate) struct Revision {
     pub(crate) author: Option<Person>,
     pub(crate) parts: Vec<PartInput>,
     pub(crate) drops_about: bool,
+    /// How many numbers are masked in the parts.
+    pub(crate) masked: u32,
 }
 
 /// Acknowledges that an edit is durable and in effect.
@@ -65,6 +68,8 @@ pub struct EditAck {
     pub erased: bool,
     /// Whether the content is stored but not served.
     pub withheld: bool,
+    /// How many card numbers and IBANs are masked in it.
+    pub masked: u32,
 }
 
 /// A message's state before an edit.
@@ -118,6 +123,7 @@ impl ChatService {
             author: Some(input.author.clone()),
             parts: input.parts.clone(),
             drops_about: input.drops_about,
+            masked: 0,
         };
         self.revise(tenant, caller, name, message, purpose, revision)
             .await
@@ -143,7 +149,7 @@ impl ChatService {
             let tenant = self.context.known_tenant(tenant_id).await?;
             let keys = self.cipher.keys_of_conversation(&cached.id).await?;
             let id = request_id(&keys, given.request_id.as_deref())?;
-            let input = self.complete_revision(&tenant, &cached.id, &target, given.clone())?;
+            let input = self.complete_revision(&tenant, &cached, &target, given.clone())?;
             if let Some(applied_edit) = self.applied_edit(&cached.id, &target, &id, &input)? {
                 return Ok(applied_edit);
             }
@@ -178,6 +184,7 @@ impl ChatService {
                 number: edited.number,
                 time: edited.time,
                 replayed: false,
+                masked: input.masked,
                 erased: self.cipher.is_erased_meanwhile(&sections).await?,
                 withheld: self.gate.is_withheld_meanwhile(
                     &cached,
@@ -189,15 +196,16 @@ impl ChatService {
         Err(rejection_error(&data::Rejection::EditConflict))
     }
 
-    /// Spells the references of a revision as they are stored, and adds the people whom the message is about.
+    /// Spells the references of a revision as they are stored, masks it, and adds the people whom the message is about.
     fn complete_revision(
         &self,
         tenant: &Tenant,
-        id: &ConversationId,
+        cached: &CachedConversation,
         target: &EditTarget,
         mut input: Revision,
     ) -> ApiResult<Revision> {
-        let rules = self.gate.rules(tenant.key().kid())?;
+        let (id, rules) = (&cached.id, self.gate.rules(tenant.key().kid())?);
+        input.masked = masking::mask_parts(&rules, cached.purpose_name(target.row.purpose), &mut input.parts);
         self.gate.respell_about(tenant, &rules, &mut input.parts)?;
         if let Some(author) = &mut input.author {
             self.gate
@@ -340,6 +348,7 @@ impl ChatService {
             replayed: true,
             erased: now.erased,
             withheld: false,
+            masked: now.masked(input.masked),
         }))
     }
 

@@ -35,6 +35,8 @@ fn is_wider(
         basis: _,
         // Compared with their descriptions and countries.
         recipients: _,
+        // It changes how the same categories are stored.
+        masking: _,
     } = new;
     let lists = [
         (&old.categories, categories),

@@ -1,7 +1,7 @@
 //! Stores and returns the versions of a tenant's policy, and its reference rule.
 
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
-use eunoe_core::{VERSION_10, control};
+use eunoe_core::{VERSION_10, VERSION_12, control};
 use eunoe_proto::policy::{
     Expiry, GetProcessingPolicyRequest, GetProcessingPolicyResponse, Notice, ProcessingPolicy, Purpose,
     PutProcessingPolicyRequest, PutProcessingPolicyResponse, PutReferenceRuleRequest,
@@ -119,6 +119,9 @@ impl RightsService {
         policy.expiry.take_if(|expiry| *expiry == Expiry::default());
         if !reason.is_empty() || policy.expiry.is_some() {
             self.context.records().require(VERSION_10).await?;
+        }
+        if policy.purposes.iter().any(|purpose| purpose.masking) {
+            self.context.records().require(VERSION_12).await?;
         }
         policy
             .recipients

@@ -364,6 +364,7 @@ impl Calls {
         let message = MessageInput {
             time: None,
             is_private: false,
+            masked: 0,
             conversation: view.id,
             request_id: None,
             author: visitor,

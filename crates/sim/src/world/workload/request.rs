@@ -176,6 +176,7 @@ impl Caller {
         let message = MessageInput {
             time: None,
             is_private: false,
+            masked: 0,
             conversation: chat.id,
             request_id: Some(names::request(append.request)),
             author: names::person(append.author),

@@ -24,6 +24,7 @@ const PURPOSE_KEYS: &[&str] = &[
     "automated_decisions",
     "restriction_exception",
     "retention_class",
+    "masking",
 ];
 const NOTICE_KEYS: &[&str] = &["name", "language", "purposes", "text"];
 const RECIPIENT_KEYS: &[&str] = &["name", "description", "country", "processor"];
@@ -95,6 +96,7 @@ fn purpose(table: &Table<'_, '_>) -> Result<Purpose, Problem> {
         automated_decisions: table.flag("automated_decisions")?,
         restriction_exception: table.flag("restriction_exception")?,
         retention_class: table.text("retention_class")?,
+        masking: table.flag("masking")?,
     })
 }
 

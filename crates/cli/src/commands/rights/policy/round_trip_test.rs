@@ -35,6 +35,7 @@ fn a_printed_policy_parses_to_the_same_policy() {
             automated_decisions: true,
             restriction_exception: true,
             retention_class: "long".to_owned(),
+            masking: true,
         }],
         notices: vec![Notice {
             name: "chat".to_owned(),

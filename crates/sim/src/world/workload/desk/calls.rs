@@ -118,6 +118,7 @@ impl Ticket {
                     purpose: PURPOSE.into(),
                     time,
                     is_private: who != Who::Visitor,
+                    masked: 0,
                 };
                 return Ok(Box::pin(services.chat.append(tenant, message))
                     .await?

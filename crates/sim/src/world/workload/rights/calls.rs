@@ -250,6 +250,7 @@ impl Case {
         let message = MessageInput {
             time: None,
             is_private: false,
+            masked: 0,
             conversation: self.id(),
             request_id: Some(names::request(Request(text.0))),
             author: names::person(self.person),

@@ -1,0 +1,292 @@
+//! Masks whole, valid card numbers and IBANs in text (docs/dpo/policy.md#masking). It is pure.
+
+use std::ops::{Range, RangeInclusive};
+
+use iban::Iban;
+use zeroize::Zeroizing;
+
+use crate::chat::{PartContent, PartInput};
+use crate::rights::permit::Rules;
+
+/// How many characters stay readable at the end of a number.
+const KEPT: usize = 4;
+const CARD_DIGITS: RangeInclusive<usize> = 13..=19;
+const IBAN_CHARACTERS: RangeInclusive<usize> = 15..=34;
+
+/// Masks the text parts of a message if its purpose has that option, and returns how many numbers it masked.
+pub(crate) fn mask_parts(rules: &Rules, purpose: &str, parts: &mut [PartInput]) -> u32 {
+    if !rules.purpose(purpose).is_some_and(|purpose| purpose.masking) {
+        return 0;
+    }
+    let mut count = 0;
+    for part in parts {
+        if let PartContent::Text(text) = &mut part.content {
+            count += mask(text);
+        }
+    }
+    count
+}
+
+/// Whether one text is the masked form of the other. A retry may be masked differently from its first attempt,
+/// if the policy has changed in between.
+pub(crate) fn differ_by_masking(one: &str, other: &str) -> bool {
+    let is_masked = |plain: &str, masked: &str| {
+        let mut copy = Zeroizing::new(plain.to_owned());
+        mask(&mut copy) > 0 && *copy == masked
+    };
+    one.len() == other.len() && (is_masked(one, other) || is_masked(other, one))
+}
+
+/// Whether a text has a number to mask.
+pub(crate) fn has_number(text: &str) -> bool {
+    !Words::of(text).numbers().is_empty()
+}
+
+/// Replaces the characters of each number with `*`, in place. Separators stay, so the length does too.
+fn mask(text: &mut String) -> u32 {
+    let numbers = Words::of(text).numbers();
+    for number in &numbers {
+        let characters = number
+            .clone()
+            .filter(|at| text.as_bytes()[*at].is_ascii_alphanumeric());
+        for at in Vec::from_iter(characters.rev().skip(KEPT)) {
+            text.replace_range(at..=at, "*");
+        }
+    }
+    u32::try_from(numbers.len()).unwrap_or(u32::MAX)
+}
+
+/// What joins two groups of a number.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Separator {
+    Space,
+    Dash,
+    Dot,
+}
+
+/// A text's runs of ASCII letters and digits.
+struct Words<'a> {
+    text: &'a str,
+    spans: Vec<Range<usize>>,
+}
+
+fn is_digits(word: &str) -> bool {
+    !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+impl<'a> Words<'a> {
+    fn of(text: &'a str) -> Self {
+        let (mut spans, mut at) = (Vec::new(), 0);
+        for run in text
+            .as_bytes()
+            .chunk_by(|a, b| a.is_ascii_alphanumeric() == b.is_ascii_alphanumeric())
+        {
+            spans.extend(run[0].is_ascii_alphanumeric().then_some(at..at + run.len()));
+            at += run.len();
+        }
+        Self { text, spans }
+    }
+
+    /// Empty beyond either end.
+    fn word(&self, at: usize) -> &'a str {
+        self.spans.get(at).map_or("", |span| &self.text[span.clone()])
+    }
+
+    /// The text between a word and the one before it. Empty beyond the last word.
+    fn gap(&self, at: usize) -> &'a str {
+        let start = self.spans.get(at.wrapping_sub(1)).map_or(0, |span| span.end);
+        self.spans
+            .get(at)
+            .map_or("", |span| &self.text[start..span.start])
+    }
+
+    fn separator(&self, at: usize) -> Option<Separator> {
+        match self.gap(at) {
+            " " | "  " | "\u{a0}" | "\u{2009}" | "\u{202f}" => Some(Separator::Space),
+            "-" | " - " | "\u{2010}" | "\u{2011}" | "\u{2013}" => Some(Separator::Dash),
+            "." => Some(Separator::Dot),
+            _ => None,
+        }
+    }
+
+    /// Whether a word and the one before it are parts of a date or a time, such as a card's expiry.
+    fn continues_date(&self, at: usize) -> bool {
+        matches!(self.gap(at), "/" | "." | ":" | "-")
+            && is_digits(self.word(at))
+            && is_digits(self.word(at.wrapping_sub(1)))
+    }
+
+    /// Returns the positions of all numbers in the text.
+    fn numbers(&self) -> Vec<Range<usize>> {
+        let (mut numbers, mut at) = (Vec::new(), 0);
+        while at < self.spans.len() {
+            let last = self.iban_from(at).or_else(|| self.card_from(at));
+            numbers.extend(last.map(|last| self.spans[at].start..self.spans[last].end));
+            at = last.unwrap_or(at) + 1;
+        }
+        numbers
+    }
+
+    /// Returns the last word of the IBAN that starts with this word. Its country fixes its length.
+    fn iban_from(&self, first: usize) -> Option<usize> {
+        let [a, b, rest @ ..] = self.word(first).as_bytes() else {
+            return None;
+        };
+        let after_country = rest.first().or(self.word(first + 1).as_bytes().first())?;
+        if !(a.is_ascii_alphabetic() && b.is_ascii_alphabetic() && after_country.is_ascii_digit()) {
+            return None;
+        }
+        let mut compact = Zeroizing::new(String::with_capacity(*IBAN_CHARACTERS.end()));
+        for at in (first..).take_while(|at| *at == first || self.separator(*at).is_some()) {
+            if compact.len() + self.word(at).len() > *IBAN_CHARACTERS.end() {
+                break;
+            }
+            compact.extend(self.word(at).chars().map(|c| c.to_ascii_uppercase()));
+            if IBAN_CHARACTERS.contains(&compact.len()) && compact.parse::<Iban>().is_ok() {
+                return Some(at);
+            }
+        }
+        None
+    }
+
+    /// Returns the last word of the card number that starts with this word.
+    fn card_from(&self, first: usize) -> Option<usize> {
+        // A telephone number in international form can pass the same checks.
+        if !is_digits(self.word(first)) || self.gap(first).ends_with('+') {
+            return None;
+        }
+        let (before, is_digit) = (self.word(first.wrapping_sub(1)), |c: char| c.is_ascii_digit());
+        let last = if CARD_DIGITS.contains(&self.word(first).len()) {
+            let is_joined = |at| matches!(self.gap(at), "-" | ".");
+            let is_part = (is_joined(first) && before.ends_with(is_digit))
+                || (is_joined(first + 1) && self.word(first + 1).starts_with(is_digit));
+            (!is_part).then_some(first)?
+        } else {
+            let separator = self
+                .separator(first + 1)
+                .filter(|_| (3..=6).contains(&self.word(first).len()))?;
+            let is_spaced = separator == Separator::Space;
+            let is_apart = is_spaced && (before.len() < 3 || self.continues_date(first.wrapping_sub(1)));
+            if self.separator(first) == Some(separator) && before.ends_with(is_digit) && !is_apart {
+                return None;
+            }
+            let belongs = |at: &usize| {
+                self.separator(*at) == Some(separator)
+                    && is_digits(self.word(*at))
+                    && !(is_spaced && self.continues_date(at + 1))
+            };
+            (first + 1..)
+                .take(*CARD_DIGITS.end())
+                .take_while(belongs)
+                .last()?
+        };
+        // Only the last group may be short. Otherwise a list of small numbers could match.
+        let is_grouped = (first..last).all(|at| self.word(at).len() >= 3);
+        let digits = (first..=last)
+            .flat_map(|at| self.word(at).bytes())
+            .take(CARD_DIGITS.end() + 1);
+        let digits = Zeroizing::new(Vec::from_iter(digits.map(|digit| digit - b'0')));
+        (is_grouped && has_issuer(&digits) && passes_luhn(&digits)).then_some(last)
+    }
+}
+
+/// Whether a card network issues numbers with this start and length.
+fn has_issuer(digits: &[u8]) -> bool {
+    let start = digits
+        .iter()
+        .take(4)
+        .fold(0, |start, digit| 10 * start + u32::from(*digit));
+    let lengths = match start {
+        // American Express.
+        3400..=3499 | 3700..=3799 => 15..=15,
+        // Diners Club.
+        3000..=3059 | 3095 | 3600..=3699 | 3800..=3999 => 14..=19,
+        // Mastercard and Troy.
+        2221..=2720 | 5100..=5599 | 9792 => 16..=16,
+        // Mir, JCB, UnionPay and RuPay.
+        2200..=2205 | 3528..=3589 | 8100..=8299 => 16..=19,
+        // Visa, Maestro, Discover, UnionPay and national schemes.
+        4000..=5099 | 5600..=6999 => CARD_DIGITS,
+        _ => return false,
+    };
+    lengths.contains(&digits.len())
+}
+
+fn passes_luhn(digits: &[u8]) -> bool {
+    let weighted = digits
+        .iter()
+        .rev()
+        .zip([1, 2].into_iter().cycle())
+        .map(|(digit, weight)| u32::from(digit * weight));
+    weighted.map(|product| product / 10 + product % 10).sum::<u32>() % 10 == 0
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn masked(text: &str) -> (String, u32) {
+        let mut text = text.to_owned();
+        let count = mask(&mut text);
+        (text, count)
+    }
+
+    #[test]
+    fn whole_valid_numbers_keep_only_their_end() {
+        for (text, expected, count) in [
+            ("4111111111111111", "************1111", 1),
+            ("Karte:4111-1111-1111-1111.", "Karte:****-****-****-1111.", 1),
+            (
+                "卡3782\u{a0}822463\u{a0}10005ü",
+                "卡****\u{a0}******\u{a0}*0005ü",
+                1,
+            ),
+            (
+                "5555 5555 5555 4444 12/28 123",
+                "**** **** **** 4444 12/28 123",
+                1,
+            ),
+            ("12/2028 5555 5555 5555 4444", "12/2028 **** **** **** 4444", 1),
+            ("no. 2 5555 5555 5555 4444 ok", "no. 2 **** **** **** 4444 ok", 1),
+            (
+                "4111111111111111 123,5555555555554444",
+                "************1111 123,************4444",
+                2,
+            ),
+            (
+                "IBAN DE89 3704 0044 0532 0130 00 bitte",
+                "IBAN **** **** **** **** **30 00 bitte",
+                1,
+            ),
+            ("at611904300234573201 500", "****************3201 500", 1),
+            ("GB82 WEST 1234 5698 7654 32", "**** **** **** **** **54 32", 1),
+        ] {
+            assert_eq!(masked(text), (expected.to_owned(), count));
+            assert_eq!(masked(expected), (expected.to_owned(), 0));
+            assert!(differ_by_masking(text, expected) && differ_by_masking(expected, text));
+        }
+        assert!(!differ_by_masking("4111111111111111", "4000000000061111"));
+    }
+
+    #[test]
+    fn invalid_numbers_and_parts_of_longer_ones_stay() {
+        for text in [
+            "4111 1111 1111 1112",
+            "41111111111111110000",
+            "4111 1111 1111 1111 2222",
+            "2222 4111 1111 1111 1111",
+            "77-4111111111111111",
+            "0.4111111111111111",
+            "ORDER4111111111111111",
+            "1111 1111 1111 1117",
+            "+4222222222222",
+            "411 1 1 1 1 1 1 1 1 1 1 1 1 1",
+            "DE88 3704 0044 0532 0130 00",
+            "DE893704004405320130001",
+            "DE00 4111 1111 1111 1111",
+            "",
+        ] {
+            assert_eq!(masked(text), (text.to_owned(), 0));
+        }
+    }
+}
