@@ -1,6 +1,6 @@
 import eunoe
 
-with eunoe.Client(eunoe.Context.load(".eunoe/context.toml", tenant="acme")) as client:
+with eunoe.Client(eunoe.Context.load(tenant="acme")) as client:
     visitor = eunoe.visitor("visitor/1")
     chat = client.create_conversation(visitor, external_ref="ticket-1", purposes=["support"])
     client.append(chat.id, visitor, "Guten Tag!", purpose="support")
