@@ -43,10 +43,13 @@ class Driven:
             return await value
 
         result = self._runner.run(resolve()) if hasattr(value, "__await__") else value
-        return Driven(self._runner, result) if hasattr(result, "__anext__") else result
+        is_async = hasattr(result, "__anext__") or isinstance(result, eunoe.aio.Conversation)
+        return Driven(self._runner, result) if is_async else result
 
     def __getattr__(self, name):
-        return lambda *arguments, **options: self._result(getattr(self._target, name)(*arguments, **options))
+        if not callable(member := getattr(self._target, name)):
+            return member
+        return lambda *arguments, **options: self._result(member(*arguments, **options))
 
     def __iter__(self):
         return self

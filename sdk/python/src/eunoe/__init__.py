@@ -4,7 +4,7 @@ Every call that has a request id keeps it across retries, so it takes effect at 
 appears in an error, or in the `repr` or `str` of a message.
 """
 
-from . import _opaque, errors, types
+from . import _opaque, errors, plain, types
 from .aio import Client as AsyncClient
 from .content import agent, attachment, bot, by_ref, message, quote, text_of, visitor
 from .context import Context, Timeouts
@@ -26,6 +26,7 @@ __all__ = [
     "by_ref",
     "errors",
     "message",
+    "plain",
     "quote",
     "text_of",
     "types",

@@ -1,9 +1,10 @@
 """Single attempts over `grpc.aio`. `_blocking_transport` has the same interface."""
 
 import asyncio
+import inspect
 import weakref
 from asyncio import sleep as sleep
-from collections.abc import Iterator
+from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager, suppress
 from typing import Any, Generic
 
@@ -20,6 +21,20 @@ from ._upload import Upload
 from .context import Context
 from .errors import EunoeError
 
+# The event loop holds only weak references to its tasks.
+_TASKS: set[asyncio.Task[None]] = set()
+
+
+def spawn(work: Callable[[], Coroutine[Any, Any, None]]) -> None:
+    task = asyncio.get_running_loop().create_task(work(), name="eunoe-handler")
+    _TASKS.add(task)
+    task.add_done_callback(_TASKS.discard)
+
+
+async def call_back(handler: Callable[[Any], object], value: object) -> None:
+    if inspect.isawaitable(result := handler(value)):
+        await result
+
 
 @contextmanager
 def _typed_errors() -> Iterator[None]:
@@ -28,7 +43,9 @@ def _typed_errors() -> Iterator[None]:
     try:
         yield
     except grpc.aio.AioRpcError as error:
-        raise _status.from_trailers(error.code(), error.details(), dict(tuple(error.trailing_metadata() or ()))) from None
+        raise _status.from_trailers(
+            error.code(), error.details(), dict(tuple(error.trailing_metadata() or ()))
+        ) from None
     except TimeoutError:
         raise _status.timed_out() from None
     except (asyncio.CancelledError, grpc.aio.UsageError):

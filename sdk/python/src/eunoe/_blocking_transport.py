@@ -4,7 +4,7 @@ import math
 import threading
 import time
 import weakref
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from time import sleep as sleep
 from typing import Any, Generic
@@ -20,6 +20,14 @@ from ._method import Method, Response
 from ._tls import Tls, read_alert
 from ._upload import Upload
 from .context import Context
+
+
+def spawn(work: Callable[[], None]) -> None:
+    threading.Thread(target=work, name="eunoe-handler", daemon=True).start()
+
+
+def call_back(handler: Callable[[Any], object], value: object) -> None:
+    handler(value)
 
 
 @contextmanager

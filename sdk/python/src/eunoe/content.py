@@ -83,6 +83,17 @@ def strings(values: Sequence[str], field: str) -> Sequence[str]:
     return values
 
 
+def consent_method(method: types.ConsentMethod | str) -> types.ConsentMethod | str:
+    """Accepts a short name too, such as `checkbox`."""
+    if not isinstance(method, str):
+        return method
+    prefix, known = "CONSENT_METHOD_", types.ConsentMethod.keys()[1:]
+    if (label := prefix + method.upper().removeprefix(prefix)) not in known:
+        names = ", ".join(name.removeprefix(prefix).lower() for name in known)
+        raise InvalidArgumentError("INVALID_ARGUMENT", f"expected one of {names}", field="method")
+    return label
+
+
 def _timestamp(time: datetime) -> Timestamp:
     if time.utcoffset() is None:
         raise InvalidArgumentError("INVALID_ARGUMENT", "the time needs a time zone", field="time")

@@ -2,13 +2,12 @@
 
 from typing import Self
 
-from ._chat import Chat
+from ._conversation import Conversations
 from ._desk import Desk
-from ._erasure import Erasures
 from ._rights import Rights
 
 
-class Client(Chat, Desk, Rights, Erasures):
+class Client(Conversations, Desk, Rights):
     """A client for one cluster, acting in one role. Share it between threads, or between the tasks of one loop."""
 
     async def close(self) -> None:

@@ -4,6 +4,7 @@ from collections.abc import AsyncIterator
 
 from .. import types
 from .._status import interrupted
+from ..content import consent_method
 from ._base import Base
 
 
@@ -22,13 +23,18 @@ class Rights(Base):
         *,
         purpose: str,
         notice: str,
-        method: types.ConsentMethod,
+        method: types.ConsentMethod | str,
         preselected: bool = False,
         evidence: str = "",
     ) -> types.PurposeDecision:
         """Records a consent. The person must have been shown the notice, and a preselected choice is rejected."""
         request = types.RecordConsentRequest(
-            subject=subject, purpose=purpose, notice=notice, method=method, preselected=preselected, evidence=evidence
+            subject=subject,
+            purpose=purpose,
+            notice=notice,
+            method=consent_method(method),
+            preselected=preselected,
+            evidence=evidence,
         )
         return (await self.services.consent.record_consent(request)).decision
 
