@@ -1,4 +1,5 @@
 import asyncio
+import json
 import queue
 from dataclasses import replace
 
@@ -10,6 +11,7 @@ from eunoe import errors, types
 
 POLICY = """
 controller = { name = "Shop", address = "1 Example Street", contact = "privacy@shop.example" }
+tokens = { purposes = ["support"] }
 notice = [{ name = "chat", language = "en", purposes = ["support"], text = "We store this chat." }]
 
 [[purpose]]
@@ -18,6 +20,7 @@ description = "Answering questions."
 basis = "consent"
 categories = ["messages"]
 subject_categories = ["visitors"]
+masking = true
 """
 START = {"purpose": "support", "notice": "chat", "consent": ["support"], "method": "checkbox"}
 
@@ -33,6 +36,31 @@ def person(cluster, context, tmp_path):
 
 def texts(messages):
     return [message["text"] for message in messages]
+
+
+def test_a_visitor_and_an_agent_chat_with_their_tokens(person, connect):
+    visitor = connect(person("subject", "visitor/1", agent="agent/1"))
+    chat = visitor.conversation(name="help", **START)
+    assert visitor.conversation(name="help", purpose="support").id == chat.id
+    ack = chat.send("Card 4111 1111 1111 1111")
+    assert (ack["seq"], ack["masked"]) == (1, 1)
+
+    desk = connect(person("agent", "agent/1")).conversation(id=chat.id, purpose="support")
+    desk.send("note", private=True)
+    followed = chat.follow()
+    assert "4111 1111" not in next(followed)["text"]
+    desk.send("answer")
+    answer = next(followed)
+    assert [answer[it] for it in ("seq", "text", "author", "kind", "state")] == [2, "answer", "agent/1", "agent", "ok"]
+    assert [message["private"] for message in desk.history()] == [False, True, False]
+    with pytest.raises(errors.PermissionDeniedError):
+        desk.erase()
+    desk.end()
+    assert list(followed) == []
+
+    values = [ack, chat.history(), chat.erase()]
+    assert json.loads(json.dumps(values)) == values
+    assert visitor.get_erasure(values[2]["id"], ticket=values[2]["ticket"]).state
 
 
 def test_the_platform_keeps_the_names_of_visitors_apart(person, context, connect):

@@ -11,13 +11,14 @@ from .._method import Method, Response
 from .._retry import Attempts
 from .._upload import Upload
 from ..context import Context
-from ..errors import EunoeError, FailedPreconditionError, InternalError, Outcome
+from ..errors import EunoeError, FailedPreconditionError, InternalError, Outcome, PermissionDeniedError
 from ._pool import Pool
 
 _LEADER = "eunoe-leader"
 # The first cluster version that stores private notes and the times of messages.
 _NOTES_VERSION = 7
 _GET_STATUS = Method("/eunoe.cluster.v1.ClusterService/GetStatus", types.GetStatusResponse)
+_LIST_INBOX = Method("/eunoe.desk.v1.DeskService/ListInbox", types.ListInboxResponse)
 _PUT_ATTACHMENT = Method("/eunoe.chat.v1.ChatService/PutAttachment", types.PutAttachmentResponse)
 
 
@@ -25,12 +26,14 @@ class Calls:
     def __init__(self, context: Context) -> None:
         self.tenant, self.timeouts = context.tenant, context.timeouts
         self.pool = Pool(context)
+        self._has_token = context.token is not None
         self._stores_notes = False
 
     async def unary(self, method: Method[Response], request: Message, attempts: Attempts | None = None) -> Response:
         request = _method.completed(request, self.tenant)
-        if any(message.private or message.HasField("time") for message in _method.messages_of(request)):
-            await self._require_notes()
+        for message in _method.messages_of(request):
+            if message.private or message.HasField("time"):
+                await self._require_notes(message.purpose)
         attempts = attempts or Attempts(self.timeouts.call, _method.request_id_of(request))
         shard, avoid = _method.shard_of(request), None
         while True:
@@ -78,18 +81,28 @@ class Calls:
                     attempts.renew()
                 await sleep(attempts.backoff(error))
 
-    async def _require_notes(self) -> None:
+    async def _require_notes(self, purpose: str) -> None:
         """Fails if the cluster is too old. It would ignore the fields, and show a private note to the visitor."""
         if self._stores_notes:
             return
         try:
-            status = await self.unary(_GET_STATUS, types.GetStatusRequest())
+            is_upgraded = await self._is_upgraded(purpose)
         except EunoeError as error:
             # The message was not sent, whatever happened to this read.
             error.outcome = Outcome.NO_EFFECT
             raise
-        if status.cluster_version < _NOTES_VERSION:
+        if not is_upgraded:
             problem = "the cluster cannot store times or private notes until it is fully upgraded"
             raise FailedPreconditionError("UPGRADE_UNDER_WAY", problem)
         # A cluster's version never decreases.
         self._stores_notes = True
+
+    async def _is_upgraded(self, purpose: str) -> bool:
+        try:
+            return (await self.unary(_GET_STATUS, types.GetStatusRequest())).cluster_version >= _NOTES_VERSION
+        except PermissionDeniedError:
+            if not self._has_token:
+                raise
+        # An agent may not read the status. Only a cluster that stores notes serves an inbox.
+        await self.unary(_LIST_INBOX, types.ListInboxRequest(filter=types.InboxFilter(purpose=purpose), page_size=1))
+        return True
