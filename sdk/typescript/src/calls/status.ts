@@ -48,6 +48,10 @@ export function fromThrown(thrown: unknown): EunoeError {
       ? timedOut()
       : interrupted("the connection to the node failed");
   }
+  if (error.rawMessage === "HTTP 413") {
+    const description = "a proxy refused the request as too large (HTTP 413); raise its limit on request bodies";
+    return new EunoeError({ code: "INVALID_ARGUMENT", reason: "PROXY_BODY_LIMIT", description });
+  }
   const details = error.details.filter((detail) => "type" in detail);
   return fromParts(error.code, error.rawMessage, details);
 }
