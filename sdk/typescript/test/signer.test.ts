@@ -48,7 +48,7 @@ test("a token has the claims that were asked for", () => {
   }
 });
 
-test("an unusable key is refused at once", () => {
+test("an unusable key is refused immediately", () => {
   const weak = [generateKeyPairSync("rsa", { modulusLength: 1024 }), generateKeyPairSync("ec", { namedCurve: "P-384" })];
   for (const key of ["secret", { path: join(cluster.dir, "none") }, ...weak.map((it) => pem(it.privateKey))]) {
     assert.throws(() => sdk.tokenSigner({ ...issuer, keyId: "k", key }), { reason: "BAD_CONTEXT" });

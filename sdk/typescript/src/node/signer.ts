@@ -34,7 +34,7 @@ export interface TokenClaims {
 /** Returns a JWT. */
 export type SignToken = (claims: TokenClaims) => string;
 
-/** Returns a function that signs tokens. Whoever holds the key can act in any role for any tenant. */
+/** Returns a function that signs tokens. The key's holder can act in any role for any tenant. */
 export function tokenSigner({ key: pem, keyId, issuer, audience, tenant }: SignerOptions): SignToken {
   for (const [name, value] of Object.entries({ keyId, issuer, audience, tenant })) requireText(name, value);
   const key = loadKey(pem);
