@@ -1,5 +1,8 @@
 import type { Pool } from "./calls/pool.js";
 import { bind, type Service } from "./calls/service.js";
+import type { CallOptions } from "./calls/settings.js";
+import { OpenConversation } from "./conversation/conversation.js";
+import { type ConversationOptions, findOrCreate } from "./conversation/open.js";
 import { BreachService } from "./generated/eunoe/accountability/v1/breach_pb.js";
 import { DocumentService } from "./generated/eunoe/accountability/v1/document_pb.js";
 import { LedgerService } from "./generated/eunoe/accountability/v1/ledger_pb.js";
@@ -36,12 +39,14 @@ export interface Client {
   readonly reports: Service<typeof ReportService>;
   readonly audit: Service<typeof AuditService>;
   readonly cluster: Service<typeof ClusterService>;
+  /** Opens or creates a conversation, and returns an object that sends and follows its messages. */
+  conversation(settings: ConversationOptions, options?: CallOptions): Promise<OpenConversation>;
   /** Cancels all calls and streams, and closes the connections. */
   close(): void;
 }
 
 export function createClient(pool: Pool): Client {
-  return {
+  const client: Client = {
     tenant: pool.tenant,
     chat: bindChat(pool),
     desk: bindDesk(pool),
@@ -58,8 +63,11 @@ export function createClient(pool: Pool): Client {
     reports: bind(pool, ReportService),
     audit: bind(pool, AuditService),
     cluster: bind(pool, ClusterService),
+    conversation: async (settings, options) =>
+      new OpenConversation(client, await findOrCreate(client, settings, options), settings),
     close() {
       pool.close();
     },
   };
+  return client;
 }

@@ -1,0 +1,106 @@
+// Messages and acks as plain values, which `JSON.stringify` accepts.
+import { type Timestamp, timestampDate } from "@bufbuild/protobuf/wkt";
+import { base64Encode } from "@bufbuild/protobuf/wire";
+
+import { present } from "../error.js";
+import * as pb from "../generated/eunoe/chat/v1/chat_pb.js";
+import { textOf } from "../input.js";
+
+/** The lower-case name of an enum's value. A value from a later release is `unspecified`. */
+export type Label<Enum> = Lowercase<keyof Enum & string> | "unspecified";
+
+export interface PlainParticipant {
+  /** Empty if it is erased. */
+  subject: string;
+  kind: Label<typeof pb.ParticipantKind>;
+}
+
+export type PlainPart =
+  | { type: "text"; text: string }
+  | { type: "data"; contentType: string; base64: string }
+  | { type: "quote"; messageId: string }
+  | { type: "attachment"; id: string; name: string; contentType: string; size: number }
+  | { type: "unreadable"; state: Label<typeof pb.ContentState> };
+
+/** A message. Its times are in ISO 8601, in UTC. */
+export interface PlainMessage {
+  id: string;
+  seq: number;
+  time: string;
+  author: PlainParticipant;
+  /** The readable text parts, one per line. */
+  text: string;
+  parts: PlainPart[];
+  state: Label<typeof pb.ContentState>;
+  private: boolean;
+  edits: number;
+  editTime?: string;
+  redaction?: { reason: Label<typeof pb.RedactionReason>; time: string };
+}
+
+/** Confirms that a message is stored. */
+export interface PlainAck {
+  /** The message's id. */
+  id: string;
+  seq: number;
+  time: string;
+  state: Label<typeof pb.ContentState>;
+  /** Whether an earlier call with the same request id had stored it. */
+  replayed: boolean;
+  /** How many card numbers and IBANs were masked. */
+  masked: number;
+}
+
+/** Converts a message from any call of the client. */
+export function plainMessage(message: pb.Message): PlainMessage {
+  const { id, edits, editTime, redaction } = message;
+  return {
+    id,
+    seq: Number(message.seq),
+    time: iso(message.time),
+    author: plainParticipant(message.author),
+    text: textOf(message),
+    parts: message.parts.map(plainPart),
+    state: label(pb.ContentState, message.state),
+    private: message.private,
+    edits,
+    ...(editTime && { editTime: iso(editTime) }),
+    ...(redaction && {
+      redaction: { reason: label(pb.RedactionReason, redaction.reason), time: iso(redaction.time) },
+    }),
+  };
+}
+
+export function plainAck(ack: pb.Ack): PlainAck {
+  const { messageId: id, seq, time, state, replayed, masked } = ack;
+  return { id, seq: Number(seq), time: iso(time), state: label(pb.ContentState, state), replayed, masked };
+}
+
+export function plainParticipant(participant: pb.Participant | undefined): PlainParticipant {
+  return { subject: participant?.subject ?? "", kind: label(pb.ParticipantKind, participant?.kind ?? 0) };
+}
+
+export function label<Enum extends Record<number, string>>(names: Enum, value: number): Label<Enum> {
+  return (names[value]?.toLowerCase() ?? "unspecified") as Label<Enum>;
+}
+
+function plainPart({ content, state }: pb.Part): PlainPart {
+  switch (content.case) {
+    case "text":
+      return { type: "text", text: content.value };
+    case "data":
+      return { type: "data", contentType: content.value.contentType, base64: base64Encode(content.value.value) };
+    case "quotedMessageId":
+      return { type: "quote", messageId: content.value };
+    case "attachment": {
+      const { id, name, contentType, size } = content.value;
+      return { type: "attachment", id, name, contentType, size: Number(size) };
+    }
+    case undefined:
+      return { type: "unreadable", state: label(pb.ContentState, state) };
+  }
+}
+
+function iso(time: Timestamp | undefined): string {
+  return timestampDate(present(time)).toISOString();
+}
