@@ -50,12 +50,18 @@ if [ "${1:-}" != build ]; then
     # The installation rehearsal.
     need iproute2 command -v ip
     need openssl command -v openssl
+    # The test of docs/operations/nginx.md, which runs its own instance.
+    need nginx test -x /usr/sbin/nginx
 fi
 
 if [ "${#missing[@]}" -gt 0 ]; then
     echo "installing ${missing[*]}"
     root=()
     [ "$(id -u)" -eq 0 ] || root=(sudo)
+    if [[ " ${missing[*]} " == *" nginx "* ]] && command -v systemctl >/dev/null; then
+        echo "masking nginx.service, which would listen on port 80; undo it with: systemctl unmask nginx"
+        "${root[@]}" systemctl mask --quiet nginx.service
+    fi
     "${root[@]}" apt-get update -qq
     "${root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}"
 fi
