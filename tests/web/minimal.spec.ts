@@ -24,7 +24,7 @@ test.afterAll(async () => {
   await stack.stop();
 });
 
-async function say(page: Page, text: string) {
+async function send(page: Page, text: string) {
   await page.getByLabel("Message").fill(text);
   await page.getByLabel("Message").press("Enter");
 }
@@ -56,7 +56,7 @@ test("a visitor keeps their chat, another has their own, and the README's agent 
   const pages = [await browser.newPage(), await browser.newPage()];
   for (const [n, page] of pages.entries()) {
     await page.goto(stack.url);
-    await say(page, `<b>${n}</b>`);
+    await send(page, `<b>${n}</b>`);
     await expect(page.getByRole("listitem")).toHaveText([`visitor: <b>${n}</b>`]);
     await page.reload();
   }
@@ -73,7 +73,7 @@ test("a visitor keeps their chat, another has their own, and the README's agent 
 for (const route of ["directly", "through nginx"]) {
   test(`a chat ${route} loses and repeats nothing while the leader, then each other node is killed`, async ({ page }) => {
     await page.goto(route === "directly" ? stack.url : await stack.nginx());
-    await say(page, "0");
+    await send(page, "0");
     const desk = await deskOf(page);
     const [seen, written, answers] = [[] as string[], ["0"], [] as string[]];
     const line = ({ author, text }: sdk.PlainMessage) => `${author.kind}: ${text}`;
@@ -87,7 +87,7 @@ for (const route of ["directly", "through nginx"]) {
         const text = `${node}.${n}`;
         written.push(text);
         answers.push(text);
-        await say(page, text);
+        await send(page, text);
         acks.push(desk.send(text));
         if (n === 2) await stack.kill(node);
       }
@@ -109,7 +109,7 @@ for (const route of ["directly", "through nginx"]) {
 
 test("nginx passes a large upload, and the SDK names the refusal at nginx's default limit", async ({ page }) => {
   for (const [limit, expected] of [["65m", "stored"], ["1m", "PROXY_BODY_LIMIT no_effect false"]]) {
-    await page.goto(await stack.nginx({ "65m": limit }));
+    await page.goto(await stack.nginx({ "client_max_body_size 65m": `client_max_body_size ${limit}` }));
     await expect(page.getByLabel("Message")).toBeVisible();
     let attempts = 0;
     page.on("request", (request) => (attempts += Number(request.url().endsWith("PutAttachment"))));

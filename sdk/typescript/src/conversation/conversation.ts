@@ -24,7 +24,7 @@ export interface Draft {
   requestId?: string | undefined;
 }
 
-/** An erasure that has begun. The client's `erasures` follow it, and return its receipt. */
+/** An erasure that has started. The client's `erasures` follow it, and return its receipt. */
 export interface PlainErasure {
   erasureId: string;
   /** Keep it: nothing else proves whom the receipt is about. */
@@ -110,7 +110,7 @@ export class OpenConversation {
     this.#errorHandlers.clear();
   }
 
-  /** Closes the conversation for everyone and for good, after the messages that wait to be sent. */
+  /** Closes the conversation permanently and for everyone, after the messages that wait to be sent. */
   async closeConversation(options?: CallOptions): Promise<void> {
     await this.#queue;
     await this.#client.chat.closeConversation(this.#target, options);
