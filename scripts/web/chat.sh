@@ -39,7 +39,8 @@ start() { # start NAME COMMAND...
 }
 
 echo "Starting three nodes" >&2
-"$eunoe" dev --dir "$dir" --site de/berlin/dev-1 --site fr/paris/dev-2 --site nl/amsterdam/dev-3 --detach >/dev/null
+"$eunoe" dev --dir "$dir" --browser --detach \
+    --site de/berlin/dev-1 --site fr/paris/dev-2 --site nl/amsterdam/dev-3 >/dev/null
 "$eunoe" policy apply examples/live-chat/policy.toml --tenant "$EUNOE_TENANT" --role dpo >/dev/null
 "$eunoe" audit policy -o "$dir/verification-policy" >/dev/null
 start example node examples/live-chat/dist/server.js

@@ -36,7 +36,7 @@ async function chatThroughFailure(stack: Stack, chatId: string, shop: Page, desk
     // The kill comes when this round's question has just left the browser.
     if (round === ROUNDS / 3) {
       await expect(bubbles(shop)).toHaveCount(2 * round);
-      void shop.waitForRequest("**/api/sendMessage").then(() => process.kill(leader.pid, "SIGKILL"));
+      void shop.waitForRequest("**/AppendMessage").then(() => process.kill(leader.pid, "SIGKILL"));
     }
     await Promise.all([submit(shop, questions[round]), submit(desk, answers[round])]);
   }

@@ -136,10 +136,12 @@ test("the widget reconnects, and stores a message once although its response was
   await audit(shop, "widget-offline");
   await shop.context().setOffline(false);
   await startChat(shop, "Emil");
-  await shop.route("**/api/sendMessage", (route) => route.fetch().then(() => route.abort()), { times: 1 });
+  // The SDK retries, so every response is lost until it gives up.
+  await shop.route("**/AppendMessage", (route) => route.fetch().then(() => route.abort()));
   await submit(shop, "Only once, please");
   await expect(shop.getByRole("alert")).toContainText("may not have been sent");
   await audit(shop, "widget-unsent");
+  await shop.unrouteAll({ behavior: "wait" });
   await button(shop, "Send again").click();
   await send(shop, "Thank you");
   await expect(bubbles(shop)).toHaveText(["Only once, please", "Thank you"]);
@@ -162,6 +164,50 @@ test("a redaction and the end of a chat reach both screens", async ({ stack, ope
   await audit(desk, "desk-closed");
   await button(shop, "Start a new chat").click();
   expect(await startChat(shop, "Fatima")).not.toBe(chatId);
+});
+
+test("an agent closes a chat, and the visitor starts a new one", async ({ stack, open }) => {
+  const [shop, desk] = [await open(stack.shopUrl), await open(stack.deskUrl("Alex"))];
+  const chatId = await meet(shop, desk, "Lena");
+  await send(shop, "That is all");
+  await button(desk, "Close chat").click();
+  await audit(desk, "desk-close");
+  await button(confirmation(desk), "Close chat").click();
+  await expect(desk.getByText("This chat is closed")).toBeVisible();
+  await expect(inboxEntry(desk, "Lena")).toContainText("Closed");
+  await button(shop, "Start a new chat").click();
+  expect(await startChat(shop, "Lena")).not.toBe(chatId);
+  await send(shop, "One more thing");
+  await expect(bubbles(shop)).toHaveText(["One more thing"]);
+  await expect(inboxEntry(desk, "Lena")).toContainText(["One more thing", "That is all"]);
+});
+
+test("the closed widget and the page's title count the unread replies", async ({ stack, open }) => {
+  const [shop, desk] = [await open(stack.shopUrl), await open(stack.deskUrl("Alex"))];
+  await meet(shop, desk, "Milan");
+  await send(desk, "Seen");
+  await expect(bubbles(shop)).toHaveText(["Seen"]);
+  await button(shop, "Close chat").click();
+  await addNote(desk, "Not a reply");
+  await send(desk, "First");
+  await send(desk, "Second");
+  await expect(shop.locator(".bubble")).toHaveCount(3);
+  await expect(shop).toHaveTitle("(2) Example Tea Shop");
+  await audit(shop, "shop-unread");
+  await button(shop, "Chat with us 2 unread").click();
+  await expect(shop).toHaveTitle("Example Tea Shop");
+  await button(shop, "Close chat").click();
+  await expect(button(shop, "Chat with us")).toBeVisible();
+});
+
+test("a card number is masked on both screens", async ({ stack, open }) => {
+  const [shop, desk] = [await open(stack.shopUrl), await open(stack.deskUrl("Alex"))];
+  await meet(shop, desk, "Nora");
+  await submit(shop, "My card is 4111 1111 1111 1111");
+  for (const page of [shop, desk]) {
+    await expect(bubbles(page)).toContainText(["My card is"]);
+    await expect(page.locator("body")).not.toContainText("4111 1111");
+  }
 });
 
 test("a restricted visitor's chat leaves the desk, and they can still download it", async ({

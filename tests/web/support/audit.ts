@@ -27,8 +27,8 @@ export async function audit(page: Page, name: string) {
   await page.setViewportSize(original);
 }
 
-/** Records a page's uncaught errors, script dialogs, blocked content and requests to other origins. */
-export function watchForFaults(page: Page, faults: string[]) {
+/** Records a page's uncaught errors, script dialogs, blocked content and requests to origins other than `nodes`. */
+export function watchForFaults(page: Page, faults: string[], nodes: string[] = []) {
   page.on("pageerror", (error) => faults.push(`uncaught: ${error.message}`));
   page.on("dialog", (dialog) => {
     faults.push(`script dialog: ${dialog.message()}`);
@@ -38,7 +38,7 @@ export function watchForFaults(page: Page, faults: string[]) {
     if (message.text().includes("Content Security Policy")) faults.push(message.text());
   });
   page.on("request", (request) => {
-    const isForeign = new URL(request.url()).origin !== new URL(page.url()).origin;
+    const isForeign = ![new URL(page.url()).origin, ...nodes].includes(new URL(request.url()).origin);
     if (isForeign && !request.isNavigationRequest())
       faults.push(`request to another origin: ${request.url()}`);
   });

@@ -33,13 +33,14 @@ export const test = base.extend<Fixtures, { stack: Stack }>({
     watchForFaults(page, faults);
     await use(page);
   },
-  open: async ({ browser, faults }, use) => {
+  open: async ({ browser, faults, stack }, use) => {
     const contexts: BrowserContext[] = [];
     await use(async (url) => {
       const context = await browser.newContext();
       contexts.push(context);
       const page = await context.newPage();
-      watchForFaults(page, faults);
+      const isExample = [stack.shopUrl, stack.deskUrl("Alex")].some((it) => new URL(it).origin === new URL(url).origin);
+      watchForFaults(page, faults, isExample ? await stack.nodeUrls() : []);
       await page.goto(url);
       return page;
     });

@@ -24,12 +24,10 @@ export async function openWidget(shop: Page) {
 export async function startChat(shop: Page, name: string) {
   await shop.getByLabel("Your name").fill(name);
   await shop.getByLabel("I agree").check();
-  const started = shop.waitForResponse("**/api/startChat");
+  const opened = shop.waitForRequest("**/GetConversation");
   await button(shop, "Start chat").click();
-  const result = (await (await started).json()) as { chatId: string };
-  expect(result).toHaveProperty("chatId");
   await expect(shop.getByRole("textbox", { name: "Message" })).toBeVisible();
-  return result.chatId;
+  return /[0-9a-f]{32}/.exec((await opened).postData()!)![0];
 }
 
 /** Opens the widget, starts a chat, and selects it on the desk. */

@@ -6,6 +6,7 @@ import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
 
+import { readContext } from "@eunoe/client";
 import { expect } from "@playwright/test";
 
 export const ROOT = join(import.meta.dirname, "../../..");
@@ -57,6 +58,11 @@ export class Stack {
 
   get directory() {
     return dirname(this.context);
+  }
+
+  /** The origins at which the example's pages call the nodes. */
+  async nodeUrls() {
+    return (await readContext({ path: this.context })).endpoints.map((address) => `http://${address}`);
   }
 
   /** Runs `eunoe` for the tenant, and returns the objects that it prints. Fails if the command does. */

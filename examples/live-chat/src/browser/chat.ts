@@ -2,7 +2,7 @@
 import { byId, ContentState, ConversationState, type Message, pages } from "@eunoe/client/browser";
 import { useEffect, useState } from "preact/hooks";
 
-import { PURPOSE as purpose } from "../settings.js";
+import { EVENT_TYPE, PURPOSE as purpose } from "../settings.js";
 import type { Session } from "./session.js";
 import { useLive } from "./tasks.js";
 
@@ -18,6 +18,10 @@ export interface Chat {
 }
 
 type Update = (change: (chat: Chat) => Chat) => void;
+
+export function isEvent({ parts }: Message): boolean {
+  return parts.some(({ content }) => content.case === "data" && content.value.contentType === EVENT_TYPE);
+}
 
 export function useChat(session: Session, chatId: string): Chat & { isOffline: boolean } {
   const [chat, update] = useState<Chat>({ state: "loading", messages: [] });

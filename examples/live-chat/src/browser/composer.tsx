@@ -45,7 +45,7 @@ export function Composer({ session, chatId, author, takesFocus }: Props): VNode 
   const send = (event: Event): void => {
     event.preventDefault();
     if (isTooLarge || (text.trim() === "" && file === undefined)) return;
-    outbox.add({ text, file, isNote });
+    outbox.add({ text: text.trim(), file, isNote });
     setText("");
     setFile(undefined);
     typedAt.current = 0;
@@ -123,7 +123,7 @@ function Delivery({ outbox: { waiting, problem, retry, discard } }: { outbox: Ou
   return (
     <div class="problem stack" role="alert">
       <p>This message may not have been sent: {problem}.</p>
-      <q class="clipped">{first.text.trim() || first.file?.name}</q>
+      <q class="clipped">{first.text || first.file?.name}</q>
       <div class="buttons">
         <button type="button" onClick={discard}>
           Discard

@@ -1,7 +1,7 @@
 // Small components that both pages use.
 import { type Message, timestampDate } from "@eunoe/client/browser";
 import type { ComponentChildren, VNode } from "preact";
-import { useId, useLayoutEffect, useRef } from "preact/hooks";
+import { useEffect, useId, useLayoutEffect, useRef } from "preact/hooks";
 
 import { useAction } from "./tasks.js";
 
@@ -36,6 +36,21 @@ export function Time({ value }: { value: Message["time"] }): VNode | null {
   const isToday = date.toDateString() === new Date().toDateString();
   const text = date.toLocaleString([], { dateStyle: isToday ? undefined : "medium", timeStyle: "short" });
   return <time dateTime={date.toISOString()}>{text}</time>;
+}
+
+export function Unread({ count }: { count: number }): VNode | null {
+  return count > 0 ? (
+    <span class="badge">
+      {count}
+      <span class="unseen"> unread</span>
+    </span>
+  ) : null;
+}
+
+export function useUnreadInTitle(count: number): void {
+  useEffect(() => {
+    document.title = document.title.replace(/^(\(\d+\) )?/, count > 0 ? `(${count}) ` : "");
+  }, [count]);
 }
 
 /** The heading of a view that replaces another. It takes the focus, so that a screen reader announces it. */

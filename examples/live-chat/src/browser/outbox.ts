@@ -1,8 +1,8 @@
 // Sends a person's messages in order. Each keeps its request id, so sending it again never stores it twice.
-import { base64Encode } from "@bufbuild/protobuf/wire";
-import { newRequestId } from "@eunoe/client/browser";
+import { attachment, newRequestId, text } from "@eunoe/client/browser";
 import { useRef, useState } from "preact/hooks";
 
+import { PURPOSE as purpose } from "../settings.js";
 import { causeOf, type Session } from "./session.js";
 
 export interface Draft {
@@ -10,6 +10,8 @@ export interface Draft {
   file: File | undefined;
   isNote: boolean;
 }
+
+type Queued = Draft & { requestId: string };
 
 export interface Outbox {
   waiting: Draft[];
@@ -21,7 +23,7 @@ export interface Outbox {
 }
 
 export function useOutbox(session: Session, chatId: string): Outbox {
-  const queue = useRef<(Draft & { requestId: string })[]>([]).current;
+  const queue = useRef<Queued[]>([]).current;
   const isSending = useRef(false);
   const [{ problem }, show] = useState<{ problem?: string }>({});
   const flush = async (): Promise<void> => {
@@ -30,7 +32,7 @@ export function useOutbox(session: Session, chatId: string): Outbox {
     isSending.current = true;
     try {
       for (let next = queue[0]; next !== undefined; next = queue[0]) {
-        await session.post("sendMessage", { ...next, chatId, file: next.file && (await encode(next.file)) });
+        await send(session, chatId, next);
         queue.shift();
         show({});
       }
@@ -54,7 +56,14 @@ export function useOutbox(session: Session, chatId: string): Outbox {
   };
 }
 
-async function encode(file: File): Promise<object> {
-  const content = base64Encode(new Uint8Array(await file.arrayBuffer()));
-  return { name: file.name, contentType: file.type || "application/octet-stream", content };
+/** Eunoe takes the author from the token. */
+async function send({ client }: Session, conversationId: string, draft: Queued): Promise<void> {
+  const { requestId, file } = draft;
+  const header = { conversationId, requestId, purpose };
+  const parts = draft.text === "" ? [] : [text(draft.text)];
+  if (file !== undefined) {
+    const id = await client.chat.upload(header, file);
+    parts.push(attachment({ id, name: file.name, contentType: file.type || "application/octet-stream" }));
+  }
+  await client.chat.append({ ...header, parts, private: draft.isNote });
 }

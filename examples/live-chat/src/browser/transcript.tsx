@@ -1,14 +1,13 @@
 // The messages of a conversation. Preact renders every string as text, never as HTML.
-import { type Attachment, byId, ContentState, type Message, textOf } from "@eunoe/client/browser";
+import { ContentState, type Message, textOf } from "@eunoe/client/browser";
 import type { VNode } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 
-import { EVENT_TYPE, PURPOSE as purpose } from "../settings.js";
-import type { Chat } from "./chat.js";
-import { Icon, Problem, Time } from "./elements.js";
-import { formatSize, save } from "./files.js";
+import { AttachedFile } from "./attachment.js";
+import { type Chat, isEvent } from "./chat.js";
+import { Time } from "./elements.js";
+import { LinkedText } from "./links.js";
 import type { Session } from "./session.js";
-import { useAction } from "./tasks.js";
 
 const MISSING: Partial<Record<ContentState, string>> = {
   [ContentState.ERASED]: "This message was erased.",
@@ -66,9 +65,7 @@ export function Transcript({ chat, empty, ...source }: Source & { chat: Chat; em
 function Entry({ message, ...source }: Source & { message: Message }): VNode {
   const contents = message.parts.map((part) => part.content);
   const text = textOf(message);
-  if (contents.some((it) => it.case === "data" && it.value.contentType === EVENT_TYPE)) {
-    return <p class="event">{text}</p>;
-  }
+  if (isEvent(message)) return <p class="event">{text}</p>;
   const author = message.author?.subject ?? "";
   const isOwn = author === source.session.subject;
   return (
@@ -78,32 +75,12 @@ function Entry({ message, ...source }: Source & { message: Message }): VNode {
         <Time value={message.time} />
       </p>
       <div class="bubble">
-        {text && <p dir="auto">{text}</p>}
+        {text && <LinkedText text={text} />}
         {contents.map(
-          (it) => it.case === "attachment" && <Download key={it.value.id} file={it.value} {...source} />,
+          (it) => it.case === "attachment" && <AttachedFile key={it.value.id} file={it.value} {...source} />,
         )}
         {MISSING[message.state] && <em>{MISSING[message.state]}</em>}
       </div>
     </div>
-  );
-}
-
-function Download({ session, chatId, file }: Source & { file: Attachment }): VNode {
-  const { isBusy, problem, run } = useAction();
-  const download = async (): Promise<void> => {
-    const chunks = [];
-    const request = { conversation: byId(chatId), attachmentId: file.id, purpose };
-    for await (const chunk of session.client.chat.download(request)) chunks.push(chunk);
-    save(file.name, chunks);
-  };
-  return (
-    <>
-      <button class="file" aria-disabled={isBusy} onClick={() => run(download)}>
-        <Icon name="clip" />
-        <span class="unseen">Download </span>
-        <bdi>{file.name}</bdi> <small>{formatSize(Number(file.size))}</small>
-      </button>
-      <Problem text={problem} />
-    </>
   );
 }

@@ -1,5 +1,5 @@
 // The chat that the agent has open.
-import { agent, byId, newRequestId } from "@eunoe/client/browser";
+import { agent, byId, newRequestId, text } from "@eunoe/client/browser";
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 
@@ -9,7 +9,7 @@ import { Confirmation, Icon, Problem, ViewHeading } from "../browser/elements.js
 import type { Session } from "../browser/session.js";
 import { OFFLINE, useLive } from "../browser/tasks.js";
 import { Transcript } from "../browser/transcript.js";
-import { AGENTS, agentName, PURPOSE as purpose } from "../settings.js";
+import { AGENTS, agentName, EVENT_TYPE, PURPOSE as purpose } from "../settings.js";
 
 interface Source {
   session: Session;
@@ -23,7 +23,7 @@ export function Conversation({
 }: Source & { name: string; onLeave: () => void }): VNode {
   const { session, chatId } = source;
   const chat = useChat(session, chatId);
-  const [isHandingOver, setHandingOver] = useState(false);
+  const [asked, ask] = useState<"handOver" | "close">();
   const seq = chat.messages.at(-1)?.seq;
   useLive(
     async (signal) => {
@@ -32,6 +32,9 @@ export function Conversation({
     [seq],
   );
   if (chat.state === "gone") return <Gone onLeave={onLeave} />;
+  const close = async (): Promise<void> => {
+    await session.client.chat.closeConversation({ conversation: byId(chatId), purpose });
+  };
   const nameOf = (subject: string): string => (subject.startsWith("visitor/") ? name : agentName(subject));
   return (
     <>
@@ -40,13 +43,19 @@ export function Conversation({
           <Icon name="back" />
         </button>
         <ViewHeading>{name}</ViewHeading>
-        {chat.state === "open" && <button onClick={() => setHandingOver(true)}>Hand over</button>}
+        {chat.state === "open" && <button onClick={() => ask("handOver")}>Hand over</button>}
+        {chat.state === "open" && <button onClick={() => ask("close")}>Close chat</button>}
       </div>
       <Transcript {...source} chat={chat} nameOf={nameOf} empty="No messages yet." />
       <Problem text={chat.isOffline && OFFLINE} />
       {chat.state === "open" && <Composer {...source} author={agent(session.subject)} />}
       {chat.state === "closed" && <p class="composer ended">This chat is closed.</p>}
-      {isHandingOver && <HandOver {...source} onDone={onLeave} onClose={() => setHandingOver(false)} />}
+      {asked === "handOver" && <HandOver {...source} onDone={onLeave} onClose={() => ask(undefined)} />}
+      {asked === "close" && (
+        <Confirmation title="Close this chat?" verb="Close chat" onConfirm={close} onClose={() => ask(undefined)}>
+          <p>It accepts no more messages. The visitor can start a new chat.</p>
+        </Confirmation>
+      )}
     </>
   );
 }
@@ -72,7 +81,21 @@ function HandOver({
     to: String(colleagues[0]?.subject),
     requestId: newRequestId(),
   }));
-  const handOver = (): Promise<void> => session.post("handOver", { chatId, ...choice }).then(onDone);
+  const handOver = async (): Promise<void> => {
+    const { client, subject } = session;
+    const event = { contentType: EVENT_TYPE, value: new TextEncoder().encode("transfer") };
+    const parts = [
+      { content: { case: "data" as const, value: event } },
+      text(`${agentName(subject)} handed the chat over to ${agentName(choice.to)}`),
+    ];
+    // The event is first, because the agent can write only until the assignment removes them.
+    await client.chat.append({ conversationId: chatId, requestId: choice.requestId, purpose, parts });
+    // A new chat has no assignee, and only an assignee is removed.
+    const chat = { conversation: byId(chatId), purpose };
+    await client.desk.assignConversation({ ...chat, assignee: subject });
+    await client.desk.assignConversation({ ...chat, assignee: choice.to, removePrevious: true });
+    onDone();
+  };
   return (
     <Confirmation title="Hand this chat over?" verb="Hand over" onConfirm={handOver} onClose={onClose}>
       <p>Your colleague gets the whole chat with its notes, and you can no longer read it.</p>

@@ -1,8 +1,8 @@
 // The agent's desk: the inbox or search results next to the open chat. A phone shows one at a time.
 import type { VNode } from "preact";
-import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
-import { Icon, Problem } from "../browser/elements.js";
+import { Icon, Problem, useUnreadInTitle } from "../browser/elements.js";
 import type { Session } from "../browser/session.js";
 import { OFFLINE } from "../browser/tasks.js";
 import { agentName } from "../settings.js";
@@ -17,9 +17,7 @@ export function Desk({ session }: { session: Session }): VNode {
   const inbox = useRef<HTMLElement>(null);
   useLayoutEffect(() => void (chatId ?? inbox.current?.focus()), [chatId]);
   const unread = [...(entries?.values() ?? [])].reduce((sum, entry) => sum + entry.unread, 0);
-  useEffect(() => {
-    document.title = `${unread > 0 ? `(${unread}) ` : ""}Support desk`;
-  }, [unread]);
+  useUnreadInTitle(unread);
 
   const selection = entries && { entries, chatId, onSelect: select };
   const entry = entries?.get(chatId ?? "");

@@ -1,9 +1,9 @@
 // The inbox's entries and the results of a search, which look alike.
-import { type InboxEntry, type Message, type SearchHit, textOf } from "@eunoe/client/browser";
+import { ConversationState, type InboxEntry, type Message, type SearchHit, textOf } from "@eunoe/client/browser";
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 
-import { Problem, Time } from "../browser/elements.js";
+import { Problem, Time, Unread } from "../browser/elements.js";
 import type { Session } from "../browser/session.js";
 import { OFFLINE, useLive } from "../browser/tasks.js";
 import { PURPOSE as purpose } from "../settings.js";
@@ -23,25 +23,22 @@ interface RowProps {
   text: string;
   isNote: boolean;
   unread?: number;
+  isClosed?: boolean;
   isCurrent?: boolean;
   onClick: () => void;
 }
 
-function Row({ name, time, text, isNote, unread = 0, isCurrent, onClick }: RowProps): VNode {
+function Row({ name, time, text, isNote, unread = 0, isClosed, isCurrent, onClick }: RowProps): VNode {
   return (
     <li>
       <button class="entry" aria-current={isCurrent} onClick={onClick}>
         <bdi class="clipped">{name}</bdi> <Time value={time} />{" "}
         <span class="clipped preview">
+          {isClosed && "Closed · "}
           {isNote && <strong>Note: </strong>}
           {text}
         </span>{" "}
-        {unread > 0 && (
-          <span class="badge">
-            {unread}
-            <span class="unseen"> unread</span>
-          </span>
-        )}
+        <Unread count={unread} />
       </button>
     </li>
   );
@@ -59,6 +56,7 @@ export function Entries({ entries, chatId, onSelect }: Selection): VNode {
           text={entry.preview || "New chat"}
           isNote={entry.previewPrivate}
           unread={entry.unread}
+          isClosed={entry.conversation?.state === ConversationState.CLOSED}
           isCurrent={id === chatId}
           onClick={() => onSelect(id)}
         />

@@ -1,23 +1,18 @@
-// Who is calling, and the tokens that name them to Eunoe. Replace this file with your own login.
+// Who is calling. Replace this file with your own login.
 import { createHash, randomBytes } from "node:crypto";
-import { readFile } from "node:fs/promises";
 
-import { agent, type Participant, ParticipantKind, visitor } from "@eunoe/client";
+import type { TokenClaims } from "@eunoe/client";
 import type { Request } from "express";
-import { importPKCS8, SignJWT } from "jose";
 
 import { AGENTS } from "../settings.js";
 import { Refusal } from "./refusal.js";
 
-/** Returns the person who sent a request, or refuses it. */
-export type Identify = (request: Request) => Participant;
-
-export type IssueToken = (person: Participant) => Promise<string>;
+export type Person = TokenClaims & { subject: string };
 
 /** Each start of the back end gives the agents new keys. */
 export const agentKeys = AGENTS.map((it) => ({ ...it, key: randomBytes(16).toString("hex") }));
 
-export function digest(text: string): string {
+function digest(text: string): string {
   return createHash("sha256").update(text).digest("hex");
 }
 
@@ -28,26 +23,14 @@ function keyOf(request: Request): string {
 }
 
 /** The browser chooses a random key. The reference is its hash, so knowing a reference gives no access. */
-export const identifyVisitor: Identify = (request) => visitor(`visitor/${digest(keyOf(request))}`);
+export function identifyVisitor(request: Request): Person {
+  return { role: "subject", subject: `visitor/${digest(keyOf(request))}`, agent: AGENTS[0].subject };
+}
 
-export const identifyAgent: Identify = (request) => {
+export function identifyAgent(request: Request): Person {
   // Comparing hashes keeps the time of the comparison from revealing the key.
   const given = digest(keyOf(request));
   const known = agentKeys.find(({ key }) => digest(key) === given);
   if (known === undefined) throw new Refusal(401, "UNKNOWN_KEY", "no agent has this key");
-  return agent(known.subject);
-};
-
-/** Signs tokens as the issuer that the nodes of `eunoe dev` trust. */
-export async function loadIssuer(keyFile: string, tenant: string): Promise<IssueToken> {
-  const key = await importPKCS8(await readFile(keyFile, "utf8"), "ES256");
-  return (person) =>
-    new SignJWT({ tenant, role: person.kind === ParticipantKind.AGENT ? "agent" : "subject" })
-      .setProtectedHeader({ alg: "ES256", kid: "dev-1" })
-      .setIssuer("https://issuer.eunoe.invalid")
-      .setAudience("eunoe")
-      .setSubject(person.subject)
-      .setIssuedAt()
-      .setExpirationTime("10m")
-      .sign(key);
+  return { role: "agent", subject: known.subject };
 }

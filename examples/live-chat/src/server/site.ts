@@ -1,12 +1,13 @@
-// One page and its API on a loopback port, with the limits and checks that every request passes.
+// One page and its tokens on a loopback port, with the limits and checks that every request passes.
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 
-import express, { type RequestHandler, type Router } from "express";
+import express, { type Request, type RequestHandler } from "express";
 import { rateLimit } from "express-rate-limit";
 import helmet from "helmet";
 
+import type { Grant } from "../settings.js";
 import { answerRefusal, Refusal } from "./refusal.js";
 
 const CONNECTIONS_MAX = 256;
@@ -25,8 +26,19 @@ const refuseOtherSites: RequestHandler = ({ headers: { host, origin }, socket },
 };
 
 /** Returns the site's URL. Port 0 selects a free port. */
-export async function serve(page: "shop" | "desk", port: number, routers: Router[]): Promise<string> {
-  const directives = { defaultSrc: "'self'", imgSrc: "data:", baseUri: "'none'", frameAncestors: "'none'" };
+export async function serve(
+  page: "shop" | "desk",
+  port: number,
+  nodes: string[],
+  grant: (request: Request) => Grant,
+): Promise<string> {
+  const directives = {
+    defaultSrc: "'self'",
+    connectSrc: ["'self'", ...nodes],
+    imgSrc: ["data:", "blob:"],
+    baseUri: "'none'",
+    frameAncestors: "'none'",
+  };
   const server = express()
     .use(
       helmet({ contentSecurityPolicy: { useDefaults: false, directives }, strictTransportSecurity: false }),
@@ -40,7 +52,8 @@ export async function serve(page: "shop" | "desk", port: number, routers: Router
           next(new Refusal(429, "RATE_LIMIT", "there are too many requests")),
       }),
     )
-    .use(express.static(join(import.meta.dirname, page)), ...routers)
+    .use(express.static(join(import.meta.dirname, page)))
+    .post("/api/session", (request, response) => void response.json(grant(request)))
     .use(() => {
       throw new Refusal(404, "UNKNOWN_ROUTE", "there is no such page");
     })

@@ -1,12 +1,12 @@
 // What Eunoe knows about the visitor, and the calls by which they exercise their rights with their own token.
 import { toJson } from "@bufbuild/protobuf";
-import { ConsentMethod, ErasureReason, EunoeError, newRequestId } from "@eunoe/client/browser";
+import { ConsentMethod, ErasureReason, EunoeError } from "@eunoe/client/browser";
 import { ExportSubjectResponseSchema, type GetNoticeResponse, PurposeState } from "@eunoe/client/browser";
 
 import { save } from "../browser/files.js";
 import { openSession, type Session } from "../browser/session.js";
-import { findOpenChat } from "../chats.js";
 import { NOTICE as notice, PURPOSE as purpose } from "../settings.js";
+import { findOpenChat } from "./chats.js";
 import { keepErasure, keepKey, loadErasure, loadKey, type OwnErasure } from "./storage.js";
 
 export interface Visitor {
@@ -43,14 +43,16 @@ export async function loadVisitor(): Promise<Visitor> {
 
 /** Records the consent to the version of the notice that is on the screen, and starts a chat. */
 export async function consentAndStart(visitor: Visitor, name: string): Promise<Visitor> {
-  const { client, subject, post } = visitor.session;
+  const { client, subject } = visitor.session;
   const version = visitor.notice.notice?.version;
   keepKey(visitor.key);
   await client.consents.recordNoticeShown({ subject, notice, version });
   const method = ConsentMethod.CHECKBOX;
   await client.consents.recordConsent({ subject, purpose, notice, noticeVersion: version, method });
-  const { chatId } = await post<{ chatId: string }>("startChat", { requestId: newRequestId(), name });
-  return { ...visitor, consent: "given", chatId };
+  // Another tab may have started one. The title is erased with the visitor, so it can hold their name.
+  const chat =
+    (await findOpenChat(client, subject)) ?? (await client.chat.create({ title: name.trim(), purposes: [purpose] }));
+  return { ...visitor, consent: "given", chatId: chat.id };
 }
 
 export async function downloadData({ session: { client, subject } }: Visitor): Promise<void> {

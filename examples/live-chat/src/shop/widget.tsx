@@ -3,9 +3,9 @@ import { visitor as asVisitor } from "@eunoe/client/browser";
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 
-import { useChat } from "../browser/chat.js";
+import { type Chat, isEvent, useChat } from "../browser/chat.js";
 import { Composer } from "../browser/composer.js";
-import { Icon, Problem } from "../browser/elements.js";
+import { Icon, Problem, Unread, useUnreadInTitle } from "../browser/elements.js";
 import type { Session } from "../browser/session.js";
 import { OFFLINE, useLive } from "../browser/tasks.js";
 import { Transcript } from "../browser/transcript.js";
@@ -16,12 +16,22 @@ import { forgetErasure, onOtherTab } from "./storage.js";
 import { loadVisitor, type Visitor } from "./visitor.js";
 import { Welcome } from "./welcome.js";
 
+/** Lets the conversation count the replies that arrive while the panel is closed. */
+interface Attention {
+  isOpen: boolean;
+  onUnread: (count: number) => void;
+}
+
 export function Widget(): VNode {
   const dialog = useRef<HTMLDialogElement>(null);
   // The widget makes no call before the visitor opens it.
   const [wasOpened, setOpened] = useState(false);
+  const [isOpen, setOpen] = useState(false);
+  const [unread, setUnread] = useState(0);
+  useUnreadInTitle(unread);
   const open = (): void => {
     setOpened(true);
+    setOpen(true);
     // On a phone the panel covers the page, so the focus must stay inside it.
     if (matchMedia("(max-width: 480px)").matches) dialog.current?.showModal();
     else dialog.current?.show();
@@ -34,16 +44,22 @@ export function Widget(): VNode {
     <>
       <button class="primary launcher" aria-haspopup="dialog" onClick={open}>
         <Icon name="chat" />
-        Chat with us
+        Chat with us <Unread count={unread} />
       </button>
-      <dialog ref={dialog} class="card widget" aria-label="Live chat" onKeyDown={closeOnEscape}>
-        {wasOpened && <Panel onClose={close} />}
+      <dialog
+        ref={dialog}
+        class="card widget"
+        aria-label="Live chat"
+        onKeyDown={closeOnEscape}
+        onClose={({ currentTarget }) => setOpen(currentTarget.open)}
+      >
+        {wasOpened && <Panel onClose={close} isOpen={isOpen} onUnread={setUnread} />}
       </dialog>
     </>
   );
 }
 
-function Panel({ onClose }: { onClose: () => void }): VNode {
+function Panel({ onClose, ...attention }: Attention & { onClose: () => void }): VNode {
   const [visitor, setVisitor] = useState<Visitor>();
   const [showsPrivacy, showPrivacy] = useState(false);
   const [loads, setLoads] = useState(0);
@@ -85,7 +101,7 @@ function Panel({ onClose }: { onClose: () => void }): VNode {
           {visitor.chatId === undefined ? (
             <Welcome visitor={visitor} onChange={setVisitor} />
           ) : (
-            <Conversation session={visitor.session} chatId={visitor.chatId} onRestart={reload} />
+            <Conversation session={visitor.session} chatId={visitor.chatId} onRestart={reload} {...attention} />
           )}
         </div>
       )}
@@ -95,13 +111,16 @@ function Panel({ onClose }: { onClose: () => void }): VNode {
 
 function Conversation({
   onRestart,
+  isOpen,
+  onUnread,
   ...source
-}: {
+}: Attention & {
   session: Session;
   chatId: string;
   onRestart: () => void;
 }): VNode {
   const chat = useChat(source.session, source.chatId);
+  useUnread(chat, source.session.subject, { isOpen, onUnread });
   const empty = chat.state === "open" ? "Hello! How can we help?" : "There are no messages to show.";
   return (
     <>
@@ -118,4 +137,18 @@ function Conversation({
       )}
     </>
   );
+}
+
+function useUnread({ state, messages }: Chat, subject: string, { isOpen, onUnread }: Attention): void {
+  const seen = useRef<bigint | undefined>(undefined);
+  if (state !== "loading" && (isOpen || seen.current === undefined)) {
+    seen.current = messages.at(-1)?.seq ?? seen.current ?? 0n;
+  }
+  const count = messages.filter(
+    (message) => message.seq > (seen.current ?? 0n) && message.author?.subject !== subject && !isEvent(message),
+  ).length;
+  useEffect(() => {
+    onUnread(count);
+    return () => onUnread(0);
+  }, [count]);
 }

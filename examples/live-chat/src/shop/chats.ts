@@ -6,7 +6,7 @@ import {
   EunoeError,
 } from "@eunoe/client/browser";
 
-import { PURPOSE as purpose } from "./settings.js";
+import { PURPOSE as purpose } from "../settings.js";
 
 /** Returns a visitor's current chat. A chat that a withdrawal erased is still listed, and may still be open. */
 export async function findOpenChat(client: Client, subject: string): Promise<Conversation | undefined> {
