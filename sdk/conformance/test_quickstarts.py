@@ -1,4 +1,4 @@
-"""Runs the Python and Rust quickstarts and the curl tutorial as the documentation shows them."""
+"""Runs the Python and Rust quickstarts and the tutorials as the documentation shows them."""
 
 import os
 import re
@@ -28,7 +28,7 @@ def test_the_python_quickstart_runs_from_the_installed_wheel(cluster: Cluster) -
     page = (ROOT / "docs/guide/python.md").read_text()
     assert f"```python\n{code}```" in page
     (cluster.root / "quickstart.py").write_text(code)
-    printed = output(cluster, os.environ["EUNOE_WHEEL_PYTHON"], "-I", "quickstart.py")
+    printed = shell(cluster, '"$EUNOE_WHEEL_PYTHON" -I quickstart.py')
     assert printed.startswith("1 Guten Tag!\n") and f"```\n{printed}```" in page
     cluster.run("audit", "policy", "-o", "policy")
     cluster.run("verify", "receipt", "receipt.json", "--policy", "policy")
@@ -41,12 +41,28 @@ def test_the_rust_quickstart_runs(cluster: Cluster) -> None:
     assert output(cluster, program("eunoe-quickstart"), *cluster.endpoints.values()) == "Guten Tag!\n"
 
 
-def test_the_curl_tutorial_prints_what_it_shows(cluster: Cluster) -> None:
-    page = (ROOT / "docs/guide/curl.md").read_text()
-    # The first block starts a cluster, as the fixture does.
-    _, *commands = re.findall(r"^```sh\n(.*?)^```", page, re.MULTILINE | re.DOTALL)
-    expected = re.findall(r"^```text\n(.*?)^```", page, re.MULTILINE | re.DOTALL)
-    (cluster.root / "data").symlink_to(ROOT / "data")
+def blocks(page: str, language: str) -> list[str]:
+    text = (ROOT / "docs/guide" / page).read_text()
+    return re.findall(rf"^```{language}\n(.*?)^```", text, re.MULTILINE | re.DOTALL)
+
+
+def shell(cluster: Cluster, script: str) -> str:
     settings = ["-u", "EUNOE_CONTEXT", "NO_PROXY=*", f"PATH={program('eunoe').parent}:{os.environ['PATH']}"]
-    printed = output(cluster, "env", *settings, "bash", "-euo", "pipefail", "-c", "echo ---\n".join(commands))
-    assert [text.strip() for text in printed.split("---\n")] == [text.strip() for text in expected]
+    return output(cluster, "env", *settings, "bash", "-euo", "pipefail", "-c", script)
+
+
+def test_the_curl_tutorial_prints_what_it_shows(cluster: Cluster) -> None:
+    # The first block starts a cluster, as the fixture does.
+    _, *commands = blocks("curl.md", "sh")
+    (cluster.root / "data").symlink_to(ROOT / "data")
+    printed = shell(cluster, "echo ---\n".join(commands))
+    assert [text.strip() for text in printed.split("---\n")] == [text.strip() for text in blocks("curl.md", "text")]
+
+
+def test_the_python_tutorial_prints_what_it_shows(cluster: Cluster) -> None:
+    page = "python-tutorial.md"
+    _, prepare, verify = blocks(page, "sh")
+    (cluster.root / "examples").symlink_to(ROOT / "examples")
+    (cluster.root / "tutorial.py").write_text('print("---")\n'.join(blocks(page, "python")))
+    printed = shell(cluster, f'{prepare}"$EUNOE_WHEEL_PYTHON" -I tutorial.py\necho ---\n{verify}')
+    assert printed.split("---\n") == blocks(page, "text")
