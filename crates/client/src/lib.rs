@@ -88,7 +88,7 @@ pub mod types {
         ConfirmRestoreRequest, ConfirmRestoreResponse, Controller, Expiry, GetProcessingPolicyRequest,
         GetProcessingPolicyResponse, LegalBasis, LostRectification, Notice, ProcessingPolicy, Purpose,
         PutProcessingPolicyRequest, PutProcessingPolicyResponse, PutReferenceRuleRequest,
-        PutReferenceRuleResponse, Recipient, ReferenceRule, Retention,
+        PutReferenceRuleResponse, Recipient, ReferenceRule, Retention, TokenWrites,
     };
     pub use eunoe_proto::rights::{
         AttachmentPiece, Attribute, AutomatedDecision, Case, CaseKind, CaseOutcome, Cleanup,

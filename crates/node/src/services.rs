@@ -71,6 +71,7 @@ impl Services {
             hub: Arc::clone(&shared.hub),
             tokens_have_control_index: AtomicBool::new(false),
             marks_positions: AtomicBool::new(false),
+            allowances: Default::default(),
             relays: Arc::new(Semaphore::new(RELAYS_MAX)),
         });
         let rights = connect!(RightsService[

@@ -4,6 +4,7 @@ use eunoe_cli_common::json::{insert_text, insert_time, object, short, spelling, 
 use eunoe_cli_common::output::{json_line, printable};
 use eunoe_client::types::{
     Controller, GetProcessingPolicyResponse, Notice, ProcessingPolicy, Purpose, Recipient, ReferenceRule,
+    TokenWrites,
 };
 use serde_json::{Map, Value};
 
@@ -85,6 +86,23 @@ fn expiry_fields(policy: &ProcessingPolicy) -> Fields {
         .into_iter()
         .filter(|(_, days)| *days > 0)
         .map(|(key, days)| (key, days.into()))
+        .collect()
+}
+
+/// Returns the purposes, and the limits that are set.
+fn token_fields(tokens: &TokenWrites) -> Fields {
+    let limits = [
+        ("writes_per_minute", tokens.writes_per_minute),
+        ("conversations_per_day", tokens.conversations_per_day),
+        ("megabytes_per_day", tokens.megabytes_per_day),
+    ];
+    let limits = limits
+        .into_iter()
+        .filter(|(_, limit)| *limit > 0)
+        .map(|(key, limit)| (key, limit.into()));
+    [("purposes", tokens.purposes.clone().into())]
+        .into_iter()
+        .chain(limits)
         .collect()
 }
 
@@ -171,6 +189,12 @@ pub fn stored_json(stored: &GetProcessingPolicyResponse) -> Map<String, Value> {
             .map(|_| ("expiry".to_owned(), object(expiry_fields(&policy)).into())),
     );
     insert_text(&mut json, "keep_consents_reason", &policy.keep_consents_reason);
+    json.extend(
+        policy
+            .tokens
+            .iter()
+            .map(|tokens| ("tokens".to_owned(), object(token_fields(tokens)).into())),
+    );
     insert_time(
         &mut json,
         "unconfirmed_since_ms",
@@ -216,6 +240,9 @@ pub fn stored_toml(stored: &GetProcessingPolicyResponse) -> String {
     }
     if policy.expiry.is_some() {
         push_table(&mut lines, "[expiry]", expiry_fields(&policy));
+    }
+    if let Some(tokens) = &policy.tokens {
+        push_table(&mut lines, "[tokens]", token_fields(tokens));
     }
     lines.join("\n")
 }

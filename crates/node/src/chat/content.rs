@@ -42,6 +42,16 @@ pub enum PartContent {
 }
 
 impl PartContent {
+    /// The bytes that count towards limits.
+    pub fn size(&self) -> usize {
+        match self {
+            Self::Text(text) => text.len(),
+            Self::Data { value, .. } => value.len(),
+            Self::Quote(_) => 16,
+            Self::Attachment { name, .. } => name.len(),
+        }
+    }
+
     /// Returns whether both have the same content. Attachment sizes are ignored, because a request may omit
     /// them.
     pub(crate) fn is_same(&self, other: &Self) -> bool {

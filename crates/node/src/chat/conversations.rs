@@ -195,15 +195,18 @@ impl ChatService {
         let view = async {
             self.context.barriers(&cached.id).await?;
             let keys = self.context.known_tenant(tenant).await?;
-            let read =
-                self.gate
-                    .read_if_permitted((&keys, &caller.reader()?), Arc::clone(cached), purpose)?;
+            let reader = caller.reader()?;
+            let read = self
+                .gate
+                .read_if_permitted((&keys, &reader), Arc::clone(cached), purpose)?;
+            // Even without content, the view has the assignee and counts the notes.
+            let viewer = self.gate.viewer(&keys, &reader, &cached.id)?;
             drop(keys);
             match read {
                 Some(read) => self.serve_view(tenant, caller, &read).await,
                 None => self.decrypt_view(
                     &Permitted::without_content(self.rows(&cached.id)?),
-                    Viewer::TENANT,
+                    viewer.unwrap_or(Viewer::SUBJECT),
                 ),
             }
         };

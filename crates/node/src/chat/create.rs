@@ -46,7 +46,7 @@ pub struct NewConversation {
     pub time: Option<TimeMs>,
 }
 
-fn by_request_id(request_id: &str) -> Vec<u8> {
+pub(super) fn by_request_id(request_id: &str) -> Vec<u8> {
     [&[1], request_id.as_bytes()].concat()
 }
 

@@ -8,6 +8,7 @@ use eunoe_types::{ConversationId, Seq};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
+use super::own_writes::allowance::Allowances;
 use super::tail::hub::Hub;
 use super::tokens::Position;
 use crate::accountability::ledger::AccessLedger;
@@ -37,6 +38,8 @@ pub struct ChatService {
     pub(crate) tokens_have_control_index: AtomicBool,
     /// Whether every node understands the mark in a visitor's position.
     pub(crate) marks_positions: AtomicBool,
+    /// What people with tokens may still write.
+    pub(crate) allowances: Allowances,
     /// Permits for typing notices in flight to other nodes.
     pub(crate) relays: Arc<Semaphore>,
 }

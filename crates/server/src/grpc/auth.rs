@@ -121,6 +121,7 @@ mod tests {
             until: None,
             issued: None,
             key: None,
+            agent: None,
             is_transfer_blocked: false,
         };
         let anna = Some("a".repeat(REFERENCE_BYTES_MAX));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_node::chat::{
-    Caller, ChatService, ConversationName, MessageRef, PageRequest, PageStart, TailRequest,
+    ChatService, ConversationName, MessageRef, NewConversation, PageRequest, PageStart, TailRequest,
 };
 use eunoe_node::health::Faults;
 use eunoe_proto::chat as proto;
@@ -20,7 +20,7 @@ use tonic::Streaming;
 use super::append::{self, AppendStream};
 use super::service::{ResponseStream, service};
 use super::status::{to_rpc_status, to_status};
-use super::{auth, convert, input, tails, transfers};
+use super::{auth, convert, input, own, tails, transfers};
 use crate::tls::ClientIdentity;
 
 /// The chat service of one node.
@@ -42,7 +42,7 @@ impl Chat {
         request: proto::CreateConversationRequest,
     ) -> ApiResult<proto::CreateConversationResponse> {
         let tenant = auth::tenant(&caller, &request.tenant)?;
-        self.create_for(&tenant, &auth::accessor(&caller), request).await
+        self.create_for(&tenant, &caller, request).await
     }
 
     async fn create_many(
@@ -50,7 +50,7 @@ impl Chat {
         caller: ClientIdentity,
         request: proto::CreateConversationsRequest,
     ) -> ApiResult<proto::CreateConversationsResponse> {
-        let (tenant, caller) = (auth::tenant(&caller, &request.tenant)?, auth::accessor(&caller));
+        let tenant = auth::tenant(&caller, &request.tenant)?;
         if !(1..=limits::BATCH_CONVERSATIONS_MAX).contains(&request.conversations.len()) {
             let rule = format!("must be 1 to {}", limits::BATCH_CONVERSATIONS_MAX);
             return Err(ApiError::invalid("conversations", rule));
@@ -75,19 +75,23 @@ impl Chat {
     async fn create_for(
         &self,
         tenant: &TenantId,
-        caller: &Caller,
+        caller: &ClientIdentity,
         request: proto::CreateConversationRequest,
     ) -> ApiResult<proto::CreateConversationResponse> {
-        auth::same_tenant(tenant, &request.tenant)?;
-        let new = input::new_conversation(request)?;
-        // The cluster version only increases, so an origin that can be stored now is stored by the call.
-        let origin_stored = !new.origin.is_empty() && self.service.stores_origins().await?;
-        let (view, created) = self.service.create_conversation(tenant, caller, new).await?;
-        Ok(proto::CreateConversationResponse {
-            conversation: Some(convert::conversation(view)),
-            created,
-            origin_stored,
-        })
+        let create = |new: NewConversation| async move {
+            // The cluster version only increases, so an origin that can be stored now is stored by the call.
+            let origin_stored = !new.origin.is_empty() && self.service.stores_origins().await?;
+            let (view, created) = self
+                .service
+                .create_conversation(tenant, &auth::accessor(caller), new)
+                .await?;
+            Ok(proto::CreateConversationResponse {
+                conversation: Some(convert::conversation(view)),
+                created,
+                origin_stored,
+            })
+        };
+        own::create((&self.service, caller, tenant), (request, None), create).await
     }
 
     async fn get(
@@ -136,9 +140,13 @@ impl Chat {
         request: proto::CloseConversationRequest,
     ) -> ApiResult<proto::CloseConversationResponse> {
         let tenant = auth::tenant(&caller, &request.tenant)?;
-        let name = input::conversation_name(request.conversation)?;
+        let writer = self.service.own_writer(&tenant, &auth::accessor(&caller)).await?;
+        let mut name = input::conversation_name(request.conversation)?;
         let purpose = input::purpose("purpose", request.purpose)?;
         let time = input::optional_time("close_time", request.close_time)?;
+        if let Some(writer) = writer {
+            name = self.service.admit_closing(&writer, &name, &purpose, time).await?;
+        }
         let view = self
             .service
             .close_conversation(&tenant, &auth::accessor(&caller), &name, &purpose, time)
@@ -155,11 +163,18 @@ impl Chat {
         request: proto::AppendMessageRequest,
     ) -> ApiResult<(proto::AppendMessageResponse, Option<String>)> {
         let tenant = auth::tenant(&caller, &request.tenant)?;
-        let message = request
+        let writer = self.service.own_writer(&tenant, &auth::accessor(&caller)).await?;
+        let mut message = request
             .message
             .ok_or_else(|| ApiError::invalid("message", "must be set"))?;
+        if writer.is_some() {
+            own::author(&caller, "message.author", message.author.get_or_insert_default())?;
+        }
         let message = input::message(message).map_err(|error| error.within("message"))?;
-        let stored = self.service.append(&tenant, message).await;
+        let stored = match writer {
+            Some(writer) => Box::pin(self.service.append_own(&writer, message)).await,
+            None => self.service.append(&tenant, message).await,
+        };
         let ack = stored.map_err(|error| error.within("message"))?;
         let response = proto::AppendMessageResponse {
             ack: Some(convert::ack(&ack)),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use eunoe_node::api_error::ApiResult;
-use eunoe_node::chat::{Caller, ConversationName, Reader};
+use eunoe_node::chat::{Caller, ChatService, ConversationName, Reader};
 use eunoe_node::desk::DeskService;
 use eunoe_node::desk::entry::InboxEntry;
 use eunoe_node::desk::search::Hit;
@@ -22,13 +22,18 @@ use crate::tls::ClientIdentity;
 /// The desk service of one node.
 pub struct Desk {
     service: Arc<DeskService>,
+    chat: Arc<ChatService>,
     faults: Faults,
 }
 
 impl Desk {
     /// Serves `service` over gRPC.
-    pub fn new(service: Arc<DeskService>, faults: Faults) -> Self {
-        Self { service, faults }
+    pub fn new(service: Arc<DeskService>, chat: Arc<ChatService>, faults: Faults) -> Self {
+        Self {
+            service,
+            chat,
+            faults,
+        }
     }
 
     async fn search(
@@ -132,7 +137,20 @@ impl Desk {
         identity: ClientIdentity,
         body: proto::AssignConversationRequest,
     ) -> ApiResult<proto::AssignConversationResponse> {
-        let target = Target::new(&identity, &body.tenant, body.conversation, body.purpose)?;
+        let writer = self
+            .chat
+            .own_writer(
+                &auth::tenant(&identity, &body.tenant)?,
+                &auth::accessor(&identity),
+            )
+            .await?;
+        let mut target = Target::new(&identity, &body.tenant, body.conversation, body.purpose)?;
+        if let Some(writer) = writer {
+            target.name = self
+                .chat
+                .admit_assignment(&writer, &target.name, &target.purpose)
+                .await?;
+        }
         let view = self
             .service
             .assign(
@@ -172,6 +190,7 @@ impl Desk {
     ) -> ApiResult<proto::MarkReadResponse> {
         let target = Target::new(&identity, &body.tenant, body.conversation, body.purpose)?;
         let subject = marker_of(&target.caller, &body.subject)?;
+        self.chat.count_write(&target.tenant, &target.caller).await?;
         let view = self
             .service
             .mark_read(target.parts(), &target.caller, &subject, Seq(body.seq))

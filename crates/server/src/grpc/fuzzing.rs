@@ -101,6 +101,7 @@ fn caller(role: Role) -> ClientIdentity {
         until: None,
         issued: None,
         key: None,
+        agent: None,
         is_transfer_blocked: false,
     }
 }

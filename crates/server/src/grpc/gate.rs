@@ -304,6 +304,7 @@ mod tests {
             until: None,
             issued: None,
             key: None,
+            agent: None,
             is_transfer_blocked: false,
         }
     }

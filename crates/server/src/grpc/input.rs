@@ -191,7 +191,7 @@ pub(super) fn parts(given: Vec<proto::Part>) -> ApiResult<Vec<PartInput>> {
         .enumerate()
         .map(|(at, part)| part_input(&format!("parts[{at}]"), part))
         .collect::<ApiResult<Vec<_>>>()?;
-    if parts.iter().map(part_bytes).sum::<usize>() > limits::MESSAGE_BYTES_MAX {
+    if parts.iter().map(|part| part.content.size()).sum::<usize>() > limits::MESSAGE_BYTES_MAX {
         return Err(ApiError::invalid(
             "parts",
             format!("must not exceed {} bytes in total", limits::MESSAGE_BYTES_MAX),
@@ -238,15 +238,6 @@ fn part_input(field: &str, part: proto::Part) -> ApiResult<PartInput> {
 
 fn media_type(field: &str, value: &str) -> ApiResult<()> {
     bounded(field, value, 1, limits::MEDIA_TYPE_BYTES_MAX)
-}
-
-fn part_bytes(part: &PartInput) -> usize {
-    match &part.content {
-        PartContent::Text(text) => text.len(),
-        PartContent::Data { value, .. } => value.len(),
-        PartContent::Quote(_) => 16,
-        PartContent::Attachment { name, .. } => name.len(),
-    }
 }
 
 /// A conversation to create.

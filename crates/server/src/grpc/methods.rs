@@ -9,6 +9,8 @@ const WRITERS: &[Role] = &[Role::Platform];
 /// Roles that read content: a platform for its purposes, and people in the conversations that they
 /// participate in.
 const READERS: &[Role] = &[Role::Platform, Role::Agent, Role::Subject];
+/// Roles that write: a platform, and people as themselves if the tenant's policy allows it.
+const AUTHORS: &[Role] = &[Role::Platform, Role::Agent, Role::Subject];
 /// Roles that have an inbox.
 const STAFF: &[Role] = &[Role::Platform, Role::Agent];
 /// Roles that may request and follow an erasure, or another limit on processing. The service decides which
@@ -50,19 +52,19 @@ const METHODS: &[(&str, &[Row])] = &[
     (
         "eunoe.chat.v1.ChatService",
         &[
-            ("CreateConversation", WRITERS),
+            ("CreateConversation", SELF_SERVICE),
             ("CreateConversations", WRITERS),
             ("GetConversation", READERS),
             ("ListConversations", READERS),
-            ("CloseConversation", WRITERS),
-            ("AppendMessage", WRITERS),
+            ("CloseConversation", AUTHORS),
+            ("AppendMessage", AUTHORS),
             ("AppendMessages", WRITERS),
             ("StreamAppend", WRITERS),
             ("GetMessage", READERS),
             ("ListMessages", READERS),
             ("EditMessage", WRITERS),
             ("RedactMessage", WRITERS),
-            ("PutAttachment", WRITERS),
+            ("PutAttachment", AUTHORS),
             ("GetAttachment", READERS),
             ("TailConversation", READERS),
             ("TailConversations", READERS),
@@ -78,7 +80,7 @@ const METHODS: &[(&str, &[Row])] = &[
             ("ReopenConversation", WRITERS),
             ("AddParticipant", WRITERS),
             ("RemoveParticipant", WRITERS),
-            ("AssignConversation", WRITERS),
+            ("AssignConversation", STAFF),
             ("UpdateConversation", WRITERS),
             ("MarkRead", READERS),
         ],
@@ -111,7 +113,7 @@ const METHODS: &[(&str, &[Row])] = &[
             ("GetNotice", NOTICE_READERS),
             ("RecordNoticeShown", SELF_SERVICE),
             ("RecordConsent", SELF_SERVICE),
-            ("StartConversation", WRITERS),
+            ("StartConversation", SELF_SERVICE),
             ("WithdrawConsent", ERASERS),
             ("ListConsents", ERASERS),
         ],
@@ -389,7 +391,8 @@ mod tests {
             for role in [Role::Dpo, Role::Auditor, Role::Operator] {
                 assert!(!roles.contains(&role), "{method}");
             }
-            let is_read = *roles == READERS && *method != "Typing";
+            let is_read = *roles == READERS
+                && !["Typing", "CloseConversation", "AppendMessage", "PutAttachment"].contains(method);
             let path = format!("/eunoe.chat.v1.ChatService/{method}");
             assert_eq!(reads_content(&path), is_read, "{method}");
         }

@@ -17,6 +17,7 @@ pub(crate) mod fuzzing;
 mod gate;
 mod input;
 mod methods;
+mod own;
 mod policy;
 mod response;
 mod rights;

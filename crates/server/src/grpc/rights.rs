@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use eunoe_node::api_error::{ApiError, ApiResult};
+use eunoe_node::chat::ChatService;
 use eunoe_node::health::Faults;
 use eunoe_node::rights::RightsService;
 use eunoe_node::rights::export::stream::ExportItem;
@@ -19,20 +20,25 @@ use futures::StreamExt as _;
 
 use super::service::{ResponseStream, service, tenant_for};
 use super::status::to_status;
-use super::{auth, convert, input};
+use super::{auth, convert, input, own};
 use crate::tls::ClientIdentity;
 
 /// The rights services of one node.
 #[derive(Clone)]
 pub struct Rights {
     service: Arc<RightsService>,
+    chat: Arc<ChatService>,
     faults: Faults,
 }
 
 impl Rights {
     /// Serves `service` over gRPC.
-    pub fn new(service: Arc<RightsService>, faults: Faults) -> Self {
-        Self { service, faults }
+    pub fn new(service: Arc<RightsService>, chat: Arc<ChatService>, faults: Faults) -> Self {
+        Self {
+            service,
+            chat,
+            faults,
+        }
     }
 
     async fn export(
@@ -57,23 +63,42 @@ impl Rights {
         caller: ClientIdentity,
         mut body: proto::StartConversationRequest,
     ) -> ApiResult<proto::StartConversationResponse> {
-        let (tenant, caller) = (auth::tenant(&caller, &body.tenant)?, auth::accessor(&caller));
+        let (tenant, accessor) = (auth::tenant(&caller, &body.tenant)?, auth::accessor(&caller));
         let new = body
             .conversation
             .take()
             .ok_or_else(|| ApiError::invalid("conversation", "must be set"))?;
-        let new = auth::same_tenant(&tenant, &new.tenant).and_then(|()| input::new_conversation(new));
-        let new = new.map_err(|error| error.within("conversation"))?;
-        let started = self
-            .service
-            .start_conversation(&tenant, &caller, new, &body)
-            .await?;
+        let start = |new| self.service.start_conversation(&tenant, &accessor, new, &body);
+        let started = own::create((&self.chat, &caller, &tenant), (new, Some("conversation")), start).await?;
         Ok(proto::StartConversationResponse {
             conversation: Some(convert::conversation(started.conversation)),
             created: started.created,
             shown: started.shown,
             decisions: started.decisions,
         })
+    }
+
+    async fn shown(
+        &self,
+        caller: ClientIdentity,
+        body: proto::RecordNoticeShownRequest,
+    ) -> ApiResult<proto::RecordNoticeShownResponse> {
+        let tenant = tenant_for(&caller, &body.tenant, Some(&body.subject))?;
+        self.chat.count_write(&tenant, &auth::accessor(&caller)).await?;
+        self.service.record_notice_shown(&tenant, body).await
+    }
+
+    async fn consent(
+        &self,
+        caller: ClientIdentity,
+        body: proto::RecordConsentRequest,
+    ) -> ApiResult<proto::RecordConsentResponse> {
+        let (tenant, caller) = (
+            tenant_for(&caller, &body.tenant, Some(&body.subject))?,
+            auth::accessor(&caller),
+        );
+        self.chat.count_write(&tenant, &caller).await?;
+        self.service.record_consent(&tenant, body, &caller).await
     }
 
     async fn rectify(
@@ -123,8 +148,8 @@ fn export_item(item: ExportItem) -> proto::ExportSubjectResponse {
 service! {
     ConsentService, for Rights {
         get_notice(GetNoticeRequest) -> GetNoticeResponse;
-        record_notice_shown(RecordNoticeShownRequest.subject) -> RecordNoticeShownResponse;
-        record_consent(RecordConsentRequest.subject, accessor) -> RecordConsentResponse;
+        record_notice_shown(RecordNoticeShownRequest) -> RecordNoticeShownResponse = shown(caller, body);
+        record_consent(RecordConsentRequest) -> RecordConsentResponse = consent(caller, body);
         start_conversation(StartConversationRequest) -> StartConversationResponse = start(caller, body);
         withdraw_consent(WithdrawConsentRequest.subject, accessor) -> WithdrawConsentResponse;
         list_consents(ListConsentsRequest.subject) -> ListConsentsResponse;

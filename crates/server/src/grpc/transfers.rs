@@ -10,7 +10,7 @@ use eunoe_types::{ErrorCode, Outcome, Retry, limits};
 use tonic::Streaming;
 
 use super::response::decode_error;
-use super::{auth, input};
+use super::{auth, input, own};
 use crate::tls::ClientIdentity;
 
 /// How long a caller may be idle. An upload holds a permit that other callers need.
@@ -34,7 +34,7 @@ async fn receive(
     mut requests: Streaming<PutAttachmentRequest>,
 ) -> ApiResult<PutAttachmentResponse> {
     use put_attachment_request::Content;
-    let Some(Content::Header(header)) = next(&mut requests).await? else {
+    let Some(Content::Header(mut header)) = next(&mut requests).await? else {
         return Err(ApiError::invalid("header", "must come first"));
     };
     let tenant = auth::tenant(caller, &header.tenant)?;
@@ -45,9 +45,15 @@ async fn receive(
         }
         error.within("header")
     };
-    let upload = chat
-        .upload(&tenant, input::upload(header).map_err(of_header)?)
-        .await;
+    let writer = chat.own_writer(&tenant, &auth::accessor(caller)).await?;
+    if writer.is_some() {
+        own::author(caller, "header.author", header.author.get_or_insert_default())?;
+    }
+    let input = input::upload(header).map_err(of_header)?;
+    let upload = match writer {
+        Some(writer) => Box::pin(chat.upload_own(&writer, input)).await,
+        None => chat.upload(&tenant, input).await,
+    };
     let mut upload = upload.map_err(of_header)?;
     while let Some(content) = next(&mut requests).await? {
         match content {

@@ -40,6 +40,11 @@ pub(super) fn subject(claim: Option<&Value>, role: Role) -> Result<Option<String
     }
 }
 
+/// Returns the reference of an agent, if the claim is present.
+pub(super) fn agent(claim: Option<&Value>) -> Result<Option<String>, TokenError> {
+    subject(claim, Role::Platform).map_err(|_| TokenError::Agent)
+}
+
 /// Returns the time of issue. One after `latest`, such as one in milliseconds, counts as missing: it would
 /// otherwise be newer than every revocation.
 pub(super) fn issued(claim: &Value, latest: SystemTime) -> Option<TimeMs> {

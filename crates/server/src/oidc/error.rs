@@ -37,6 +37,8 @@ pub enum TokenError {
     Tenant,
     /// The subject claim is invalid, or missing for a person's role.
     Subject,
+    /// The claim that names an agent is invalid.
+    Agent,
     /// The country claim is invalid.
     Country,
 }
@@ -111,6 +113,10 @@ impl From<TokenError> for ApiError {
             TokenError::Subject => (
                 "TOKEN_CLAIMS",
                 "the token's subject claim must be an integer or a text of 1 to 128 bytes",
+            ),
+            TokenError::Agent => (
+                "TOKEN_CLAIMS",
+                "the token's `eunoe_agent` must be a reference of 1 to 128 bytes",
             ),
             TokenError::Country => (
                 "TOKEN_CLAIMS",

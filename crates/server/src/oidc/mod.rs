@@ -27,6 +27,8 @@ use keys::KeySet;
 pub use error::TokenError;
 pub use keys::{KeySetError, SkippedKey};
 
+/// The claim with which a back end routes a visitor's new conversations to an agent.
+const AGENT_CLAIM: &str = "eunoe_agent";
 const FILE_BYTES_MAX: u64 = 256 << 10;
 /// How long keys remain trusted after their file was last seen valid. A missing or torn file is a platform
 /// fault, and operators need time to see the alarm and repair it before all callers are locked out. But if
@@ -257,6 +259,7 @@ impl Issuer {
             country,
             until,
             issued: claims.get("iat").and_then(|claim| claims::issued(claim, latest)),
+            agent: claims::agent(claims.get(AGENT_CLAIM))?,
             key: None,
             is_transfer_blocked: false,
         })

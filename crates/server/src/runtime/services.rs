@@ -238,10 +238,14 @@ async fn client_service(
         shared.faults.clone(),
     ))
     .max_decoding_message_size(REQUEST_BYTES_MAX);
-    let rights = Rights::new(node.rights, shared.faults.clone());
+    let rights = Rights::new(node.rights, Arc::clone(&node.chat), shared.faults.clone());
     let accountability = Accountability::new(node.accountability, Arc::clone(&audit), shared.faults.clone());
-    let desk = DeskServiceServer::new(Desk::new(node.desk, shared.faults.clone()))
-        .max_decoding_message_size(REQUEST_BYTES_MAX);
+    let desk = DeskServiceServer::new(Desk::new(
+        node.desk,
+        Arc::clone(&node.chat),
+        shared.faults.clone(),
+    ))
+    .max_decoding_message_size(REQUEST_BYTES_MAX);
     let chat = ChatServiceServer::new(Chat::new(node.chat, shared.faults.clone()))
         .max_decoding_message_size(REQUEST_BYTES_MAX)
         .max_encoding_message_size(2 * REQUEST_BYTES_MAX);

@@ -56,6 +56,8 @@ pub struct ClientIdentity {
     pub until: Option<SystemTime>,
     /// When its token was issued. `None` without a token, or if the token does not state it.
     pub issued: Option<TimeMs>,
+    /// The agent whom its token names for the conversations that it starts.
+    pub agent: Option<String>,
     /// The key that its connection presented, if any.
     pub key: Option<SpkiHash>,
     /// Whether the gate admitted it from a country without a transfer instrument, so that it may get no data.
@@ -244,6 +246,7 @@ fn client_path(path: &str) -> Result<ClientIdentity, IdentityError> {
         until: None,
         issued: None,
         key: None,
+        agent: None,
         is_transfer_blocked: false,
     })
 }
@@ -277,6 +280,7 @@ mod tests {
     #[test]
     fn one_person_in_two_roles_is_one_person() {
         let identity = |role, subject: Option<&str>| ClientIdentity {
+            agent: None,
             is_transfer_blocked: false,
             tenant: TenantScope::Any,
             country: None,
@@ -308,6 +312,7 @@ mod tests {
                 until: None,
                 issued: None,
                 key: None,
+                agent: None,
                 is_transfer_blocked: false,
             };
             assert_eq!(read_client(&uri), Ok(expected.clone()));

@@ -9,5 +9,6 @@ mod idempotency;
 mod import;
 mod json;
 mod lists;
+mod own_writes;
 mod revisions;
 mod tail_and_typing;

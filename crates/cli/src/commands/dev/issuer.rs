@@ -31,6 +31,9 @@ pub(super) struct TokenArgs {
     /// recipient, its name in the policy
     #[arg(long, value_name = "SUBJECT")]
     subject: Option<String>,
+    /// The agent who joins the conversations that the token starts
+    #[arg(long, value_name = "SUBJECT", requires = "subject")]
+    agent: Option<String>,
     /// Seconds until the token expires
     #[arg(long, value_name = "SECONDS", default_value = "600", value_parser = seconds)]
     ttl: Duration,
@@ -46,6 +49,8 @@ struct Claims<'a> {
     role: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     sub: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    eunoe_agent: Option<&'a str>,
 }
 
 /// Returns the path of the issuer's public key set.
@@ -116,6 +121,7 @@ fn token(layout: &Layout, global: &Global, arguments: &TokenArgs) -> Result<Stri
         tenant,
         role: role.name(),
         sub: subject,
+        eunoe_agent: arguments.agent.as_deref(),
     };
     let key = KeyPair::from_pem(&files::read(&private_key(layout))?).map_err(|error| token_error(&error))?;
     let mut header = Header::new(ALGORITHM);
@@ -146,6 +152,7 @@ mod tests {
     fn person(subject: Option<&str>) -> TokenArgs {
         TokenArgs {
             subject: subject.map(str::to_owned),
+            agent: None,
             ttl: Duration::from_secs(600),
         }
     }

@@ -66,8 +66,18 @@ pub struct Upload {
 
 impl ChatService {
     /// Starts an upload, or resumes it if the request is a retry.
-    pub async fn upload(self: &Arc<Self>, tenant: &TenantId, mut input: UploadInput) -> ApiResult<Upload> {
-        let permit = self.context.transfers.acquire(tenant, &Reader::Tenant)?;
+    pub async fn upload(self: &Arc<Self>, tenant: &TenantId, input: UploadInput) -> ApiResult<Upload> {
+        self.upload_as(tenant, &Reader::Tenant, input).await
+    }
+
+    /// Like [`upload`](Self::upload), within this caller's limit of concurrent transfers.
+    pub(crate) async fn upload_as(
+        self: &Arc<Self>,
+        tenant: &TenantId,
+        caller: &Reader,
+        mut input: UploadInput,
+    ) -> ApiResult<Upload> {
+        let permit = self.context.transfers.acquire(tenant, caller)?;
         let name = tenant;
         let tenant = self.context.known_tenant(name).await?;
         let cached = self

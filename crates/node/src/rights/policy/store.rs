@@ -120,7 +120,7 @@ impl RightsService {
         if !reason.is_empty() || policy.expiry.is_some() {
             self.context.records().require(VERSION_10).await?;
         }
-        if policy.purposes.iter().any(|purpose| purpose.masking) {
+        if policy.tokens.is_some() || policy.purposes.iter().any(|purpose| purpose.masking) {
             self.context.records().require(VERSION_12).await?;
         }
         policy

@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use eunoe_core::placement::Country;
-use eunoe_proto::policy::{Controller, Expiry, LegalBasis, Notice, ProcessingPolicy, Purpose, Recipient};
+use eunoe_proto::policy::{
+    Controller, Expiry, LegalBasis, Notice, ProcessingPolicy, Purpose, Recipient, TokenWrites,
+};
 use eunoe_types::{limits, reference};
 use prost::Message as _;
 
@@ -20,6 +22,9 @@ const LIST_MAX: usize = 32;
 const LINE_BYTES_MAX: usize = 1_024;
 /// Maximum bytes of a notice's text.
 const NOTICE_BYTES_MAX: usize = 32 * 1024;
+
+/// Maximum of each limit for people with tokens.
+const TOKEN_LIMIT_MAX: u32 = 100_000;
 
 /// Checks a policy on its own. The fields of errors are relative to it.
 pub(super) fn validate(policy: &ProcessingPolicy) -> ApiResult<()> {
@@ -42,6 +47,9 @@ pub(super) fn validate(policy: &ProcessingPolicy) -> ApiResult<()> {
         |it| &it.name,
         |it| notice(it, &purposes),
     )?;
+    if let Some(given) = &policy.tokens {
+        tokens(given, &purposes).map_err(|error| error.within("tokens"))?;
+    }
     let Expiry {
         idle_days,
         visitor_days,
@@ -199,6 +207,21 @@ fn notice(notice: &Notice, purposes: &BTreeSet<&str>) -> ApiResult<()> {
     count("purposes", notice.purposes.len(), 1, ITEMS_MAX)?;
     references("purposes", &notice.purposes, purposes)?;
     required("text", &notice.text, NOTICE_BYTES_MAX)
+}
+
+fn tokens(tokens: &TokenWrites, purposes: &BTreeSet<&str>) -> ApiResult<()> {
+    count("purposes", tokens.purposes.len(), 1, ITEMS_MAX)?;
+    references("purposes", &tokens.purposes, purposes)?;
+    for (field, limit) in [
+        ("writes_per_minute", tokens.writes_per_minute),
+        ("conversations_per_day", tokens.conversations_per_day),
+        ("megabytes_per_day", tokens.megabytes_per_day),
+    ] {
+        if limit > TOKEN_LIMIT_MAX {
+            return Err(ApiError::invalid(field, "must be at most 100,000"));
+        }
+    }
+    Ok(())
 }
 
 fn recipient(recipient: &Recipient) -> ApiResult<()> {

@@ -74,6 +74,16 @@ const SERVING: [&str; 23] = [
     "WatchInbox",
 ];
 
+/// The writes that must succeed unblocked with a person's own token.
+const OWN_WRITES: [(&str, &[&str]); 6] = [
+    ("AppendMessage", &["subject", "agent"]),
+    ("PutAttachment", &["subject", "agent"]),
+    ("CloseConversation", &["subject", "agent"]),
+    ("CreateConversation", &["subject"]),
+    ("StartConversation", &["subject"]),
+    ("AssignConversation", &["agent"]),
+];
+
 #[tokio::test(flavor = "multi_thread")]
 async fn no_rpc_serves_blocked_data() {
     call_in_every_state(Protocol::Grpc).await;
@@ -184,6 +194,18 @@ fn check_unblocked(
             .iter()
             .any(|canary| !is_exempt_name(method, role, *canary))
     });
+    let writers = OWN_WRITES.iter().filter(|(name, _)| *name == method.name());
+    for role in writers.flat_map(|(_, roles)| *roles) {
+        let errors = Vec::from_iter(
+            responses
+                .iter()
+                .filter(|(by, _)| by == role)
+                .map(|(_, it)| &it.error),
+        );
+        if errors.iter().all(|error| error.is_some()) {
+            failures.push(format!("{role} cannot write: {errors:?}"));
+        }
+    }
     if serves && !is_in_ledger {
         failures.push("the ledger lacks the read".to_owned());
     }
@@ -204,8 +226,13 @@ fn check_blocked(state: State, method: &MethodDescriptor, responses: &[(&str, Re
     let leaks =
         served.filter(|(role, canary)| state.blocks(*canary) && !is_exempt_name(method, role, *canary));
     let leaks: BTreeSet<_> = leaks.collect();
+    let is_refused = ["AppendMessage", "PutAttachment"].contains(&method.name()) && state != State::Visitor;
+    let writers = responses
+        .iter()
+        .filter(|(_, it)| is_refused && it.error.is_none());
     leaks
         .into_iter()
         .map(|(role, canary)| format!("{role} gets {canary:?}"))
+        .chain(writers.map(|(role, _)| format!("{role} stores content")))
         .collect()
 }

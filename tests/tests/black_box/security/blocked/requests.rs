@@ -46,7 +46,8 @@ pub(super) type Overrides<'a> = &'a [(&'a str, Fill)];
 pub(super) enum Form<'a> {
     /// Names the purpose and the conversation wherever a request can.
     Full,
-    /// Leaves out the filters and the assignee, so that the node chooses.
+    /// Leaves out the filters the assignee and the author, so that the node chooses. A new conversation has
+    /// a request id instead of a reference, as one from a person's token must.
     Sparse,
     With(Overrides<'a>),
 }
@@ -74,6 +75,12 @@ struct Request<'a> {
 }
 
 impl Request<'_> {
+    /// Returns the id that an earlier call about the person gave for a field.
+    fn known(&self, name: &str) -> Fill {
+        let found = self.person.ids.iter().find(|(field, _)| *field == name);
+        found.map_or(Fill::Unset, |(_, id)| Fill::text(id))
+    }
+
     /// Returns the value of a field. `parent` is the name of the field that contains it.
     fn fill(&self, parent: &str, field: &str) -> Fill {
         if let Form::With(overrides) = self.form
@@ -82,12 +89,14 @@ impl Request<'_> {
             return fill.clone();
         }
         let (person, day) = (self.person, Duration::from_secs(86_400));
-        let known = |name: &str| {
-            let found = person.ids.iter().find(|(field, _)| *field == name);
-            found.map_or(Fill::Unset, |(_, id)| Fill::text(id))
-        };
+        let known = |name| self.known(name);
         match (self.method, parent, field) {
-            (_, _, "filter" | "assignee") | ("SearchMessages", _, "conversation")
+            ("CreateConversation" | "StartConversation", _, "request_id") => {
+                Fill::Text(person.canary(Canary::Reference))
+            }
+            (_, _, "filter" | "assignee" | "author")
+            | ("SearchMessages", _, "conversation")
+            | ("CreateConversation" | "StartConversation", _, "external_ref")
                 if matches!(self.form, Form::Sparse) =>
             {
                 Fill::Unset

@@ -1,6 +1,8 @@
 //! The states in which a person's data must not be served, and to whom.
 
-use eunoe_proto::policy::{Controller, LegalBasis, Notice, ProcessingPolicy, Purpose, Recipient};
+use eunoe_proto::policy::{
+    Controller, LegalBasis, Notice, ProcessingPolicy, Purpose, Recipient, TokenWrites,
+};
 
 use super::calls::Credential;
 use super::person::{Canary, Person};
@@ -115,6 +117,10 @@ impl State {
             Self::PurposeRemoved => {
                 let mut policy = self.policy();
                 policy.purposes.retain(|purpose| purpose.name != "support");
+                policy
+                    .tokens
+                    .iter_mut()
+                    .for_each(|tokens| tokens.purposes.retain(|name| name != "support"));
                 ("PutProcessingPolicy", vec![("policy", Fill::message(&policy))])
             }
             Self::Erased => ("RequestErasure", vec![]),
@@ -168,6 +174,10 @@ impl State {
                 country: "DE".into(),
                 ..Recipient::default()
             }],
+            tokens: Some(TokenWrites {
+                purposes: vec!["support".into(), "claims".into()],
+                ..TokenWrites::default()
+            }),
             purposes,
             ..ProcessingPolicy::default()
         }

@@ -1,12 +1,20 @@
 //! Parses a policy file. The cluster validates what the values mean, and [`locate`] finds the line of a field
 //! that it rejects.
 
-use eunoe_client::types::{Controller, Expiry, LegalBasis, Notice, ProcessingPolicy, Purpose, Recipient};
+use eunoe_client::types::{
+    Controller, Expiry, LegalBasis, Notice, ProcessingPolicy, Purpose, Recipient, TokenWrites,
+};
 use toml::de::DeTable;
 
 use super::table::{Problem, Table, suggestion};
 
-const TABLES: &[&str] = &["controller", "purpose", "notice", "recipient", "expiry"];
+const TABLES: &[&str] = &["controller", "purpose", "notice", "recipient", "expiry", "tokens"];
+const TOKEN_KEYS: &[&str] = &[
+    "purposes",
+    "writes_per_minute",
+    "conversations_per_day",
+    "megabytes_per_day",
+];
 const EXPIRY_KEYS: &[&str] = &["idle_days", "visitor_days", "case_days"];
 const CONTROLLER_KEYS: &[&str] = &["name", "address", "contact", "dpo", "authority"];
 const PURPOSE_KEYS: &[&str] = &[
@@ -56,6 +64,11 @@ pub(crate) fn parse(text: &str) -> Result<ProcessingPolicy, Problem> {
             .as_ref()
             .map(expiry)
             .transpose()?,
+        tokens: top
+            .optional_table("tokens", TOKEN_KEYS)?
+            .as_ref()
+            .map(tokens)
+            .transpose()?,
         ..Default::default()
     })
 }
@@ -65,6 +78,21 @@ fn expiry(table: &Table<'_, '_>) -> Result<Expiry, Problem> {
         idle_days: table.number("idle_days")?,
         visitor_days: table.number("visitor_days")?,
         case_days: table.number("case_days")?,
+    })
+}
+
+fn tokens(table: &Table<'_, '_>) -> Result<TokenWrites, Problem> {
+    table.require(&["purposes"])?;
+    // In the protocol, 0 selects the default. A person who writes it means a ban or no limit.
+    let limit = |key| match table.number(key)? {
+        0 if table.require(&[key]).is_ok() => Err(table.invalid(key, "expected at least 1".to_owned())),
+        limit => Ok(limit),
+    };
+    Ok(TokenWrites {
+        purposes: table.texts("purposes")?,
+        writes_per_minute: limit("writes_per_minute")?,
+        conversations_per_day: limit("conversations_per_day")?,
+        megabytes_per_day: limit("megabytes_per_day")?,
     })
 }
 
@@ -160,7 +188,7 @@ pub(super) fn locate(text: &str, field: &str) -> Option<(usize, String)> {
             None => (segment, None),
         };
         // The file names its arrays of tables in the singular.
-        let key = match keys.is_empty() {
+        let key = match keys.is_empty() && name != "tokens" {
             true => name.trim_end_matches('s'),
             false => name,
         };
@@ -288,6 +316,11 @@ country = "IE"
                 "# A comment.",
                 "expiry = {idle_days = \"7\"}",
                 "1 expiry.idle_days: expected a whole number",
+            ),
+            (
+                "# A comment.",
+                "tokens = {purposes = [], writes_per_minute = 0}",
+                "1 tokens.writes_per_minute: expected at least 1",
             ),
             (FILE, "", "1 controller: is missing"),
         ] {

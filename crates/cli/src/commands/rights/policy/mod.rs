@@ -35,7 +35,7 @@ pub(crate) enum PolicyCommand {
     /// Replace the whole policy with a TOML file (role dpo). From the first policy on, the cluster rejects
     /// undeclared purposes
     Apply {
-        /// TOML file with the tables controller, purpose, notice, recipient and expiry
+        /// TOML file with the tables controller, purpose, notice, recipient, expiry and tokens
         file: PathBuf,
         /// Apply only if this is the latest version of the policy; 0 if there is no policy yet
         #[arg(long, value_name = "VERSION")]

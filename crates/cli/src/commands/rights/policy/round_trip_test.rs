@@ -3,7 +3,7 @@
 use eunoe_cli_common::output::printable_lines;
 use eunoe_client::types::{
     Controller, Expiry, GetProcessingPolicyResponse, LegalBasis, Notice, ProcessingPolicy, Purpose,
-    Recipient, ReferenceRule, Timestamp,
+    Recipient, ReferenceRule, Timestamp, TokenWrites,
 };
 use eunoe_views::policy::stored_toml;
 
@@ -54,6 +54,12 @@ fn a_printed_policy_parses_to_the_same_policy() {
             idle_days: 7,
             visitor_days: 0,
             case_days: 1_095,
+        }),
+        tokens: Some(TokenWrites {
+            purposes: vec!["claims".to_owned()],
+            writes_per_minute: 5,
+            conversations_per_day: 0,
+            megabytes_per_day: 7,
         }),
         ..Default::default()
     };

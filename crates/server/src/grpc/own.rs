@@ -1,0 +1,65 @@
+//! The requests of people who write with their own token: what they may leave out, and whom they may name.
+
+use eunoe_node::api_error::ApiResult;
+use eunoe_node::chat::{ChatService, NewConversation};
+use eunoe_proto::chat::{CreateConversationRequest, Participant, ParticipantKind, Profile};
+use eunoe_types::{Role, TenantId};
+
+use super::{auth, input};
+use crate::tls::ClientIdentity;
+
+/// Makes the caller the author unless the request names one, and refuses any other person.
+pub(super) fn author(caller: &ClientIdentity, field: &str, author: &mut Participant) -> ApiResult<()> {
+    if author.subject.is_empty() {
+        author.subject = caller.subject.clone().unwrap_or_default();
+    }
+    if author.kind == 0 {
+        author.set_kind(if caller.role == Role::Agent {
+            ParticipantKind::Agent
+        } else {
+            ParticipantKind::Visitor
+        });
+    }
+    auth::only_self(
+        &auth::reader(caller)?,
+        &format!("{field}.subject"),
+        &author.subject,
+    )
+}
+
+/// Validates a new conversation of any caller, and passes it to `create`. The fields of its errors are within
+/// `parent`, if there is one.
+pub(super) async fn create<T, F: Future<Output = ApiResult<T>>>(
+    (chat, caller, tenant): (&ChatService, &ClientIdentity, &TenantId),
+    (mut request, parent): (CreateConversationRequest, Option<&str>),
+    create: impl FnOnce(NewConversation) -> F,
+) -> ApiResult<T> {
+    let writer = chat.own_writer(tenant, &auth::accessor(caller)).await?;
+    let validate = || {
+        auth::same_tenant(tenant, &request.tenant)?;
+        if writer.is_some() {
+            complete(caller, &mut request)?;
+        }
+        input::new_conversation(request)
+    };
+    let new = validate().map_err(|error| {
+        parent
+            .into_iter()
+            .fold(error, |error, parent| error.within(parent))
+    })?;
+    match writer {
+        Some(writer) => Box::pin(chat.create_own(&writer, (new, caller.agent.clone()), create)).await,
+        None => create(new).await,
+    }
+}
+
+fn complete(caller: &ClientIdentity, request: &mut CreateConversationRequest) -> ApiResult<()> {
+    if request.profile == 0 {
+        request.set_profile(Profile::Support);
+    }
+    if request.participants.is_empty() {
+        request.participants.push(Participant::default());
+    }
+    let mut people = request.participants.iter_mut().enumerate();
+    people.try_for_each(|(at, person)| author(caller, &format!("participants[{at}]"), person))
+}
