@@ -31,7 +31,7 @@ for suite in "$@"; do
         . scripts/dist/tools.sh
         PATH="$PATH:/usr/sbin"
         need nginx:nginx
-        "$python" -m pytest --quiet sdk/python/tests
+        "$python" -m pytest --quiet sdk/python/tests sdk/conformance/test_masking.py
         ;;
     typescript) scripts/sdk/typescript.sh ;;
     quickstarts)

@@ -149,6 +149,17 @@ impl<'a> Words<'a> {
         None
     }
 
+    /// Whether a word is a later group of something that is written like an IBAN, valid or not.
+    fn follows_start_of_iban(&self, word: usize, separator: Separator) -> bool {
+        let earlier = (0..word).rev().take(IBAN_CHARACTERS.end() / 4);
+        let mut groups =
+            earlier.take_while(|at| self.separator(at + 1) == Some(separator) && self.word(*at).len() == 4);
+        groups.any(|at| {
+            let (country, check) = self.word(at).split_at(2);
+            country.bytes().all(|byte| byte.is_ascii_alphabetic()) && is_digits(check)
+        })
+    }
+
     /// Returns the last word of the card number that starts with this word.
     fn card_from(&self, first: usize) -> Option<usize> {
         // A telephone number in international form can pass the same checks.
@@ -168,6 +179,9 @@ impl<'a> Words<'a> {
             let is_spaced = separator == Separator::Space;
             let is_apart = is_spaced && (before.len() < 3 || self.continues_date(first.wrapping_sub(1)));
             if self.separator(first) == Some(separator) && before.ends_with(is_digit) && !is_apart {
+                return None;
+            }
+            if self.follows_start_of_iban(first, separator) {
                 return None;
             }
             let belongs = |at: &usize| {
@@ -284,6 +298,7 @@ mod tests {
             "DE88 3704 0044 0532 0130 00",
             "DE893704004405320130001",
             "DE00 4111 1111 1111 1111",
+            "IE75 BUFQ 6898 0699 4189 11",
             "",
         ] {
             assert_eq!(masked(text), (text.to_owned(), 0));
