@@ -126,7 +126,7 @@ test("a visitor's erasure covers all their conversations", async () => {
   const other = await platform.conversation({ purpose, id: chats[1].id });
   const reset = take(other, "reset", 1);
   await take(other, "message", 1);
-  assert.notEqual((await chats[0].eraseVisitor()).ticket, "");
+  assert.notEqual((await chats[0].erase()).ticket, "");
   assert.deepEqual(await reset, [{ cause: "erased" }]);
   assert.deepEqual((await other.history()).map(({ state, text }) => [state, text]), [["erased", ""]]);
 });

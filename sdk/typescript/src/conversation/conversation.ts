@@ -120,7 +120,7 @@ export class OpenConversation {
    * Erases the visitor at their request, with all their conversations in this tenant, not only this one. The
    * visitor is the `author` if that is one, and otherwise the conversation's only visitor.
    */
-  async eraseVisitor(settings: { urgent?: boolean } = {}, options?: CallOptions): Promise<PlainErasure> {
+  async erase(settings: { urgent?: boolean } = {}, options?: CallOptions): Promise<PlainErasure> {
     checkKeys({ name: "the erasure's options", keys: ["urgent"] }, settings);
     const [subject, ...others] = this.#visitors;
     if (!subject || others.length > 0) {
