@@ -32,6 +32,7 @@ pub const TEXTS: &[Reader] = &[
     ("traceparent", |bytes| {
         text(bytes).is_ok_and(eunoe_node::telemetry::trace::is_traceparent)
     }),
+    ("json", crate::json::fuzzing::is_append),
     ("timeout", crate::grpc::fuzzing::is_timeout),
     ("revoked keys", |bytes| {
         crate::revocation::file::parse(bytes).is_ok()

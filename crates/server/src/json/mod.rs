@@ -3,6 +3,8 @@
 
 mod descriptors;
 mod error;
+#[cfg(feature = "fuzzing")]
+pub(crate) mod fuzzing;
 mod message;
 pub mod openapi;
 mod protocol;
