@@ -200,14 +200,8 @@ async fn a_token_writes_only_as_its_own_person_and_within_its_limits() {
 
     // A person who takes no part, or no longer, cannot write or close.
     let target = json!({"conversation": {"id": id}, "purpose": "support"});
-    for more in [
-        json!({"assignee": "tom"}),
-        json!({"assignee": "sam", "removePrevious": true}),
-    ] {
-        tom.call("AssignConversation", with(target.clone(), more))
-            .await
-            .unwrap();
-    }
+    let hand_over = with(target.clone(), json!({"assignee": "sam", "removePrevious": true}));
+    tom.call("AssignConversation", hand_over).await.unwrap();
     for outsider in [&bert, &tom] {
         assert_eq!(
             outsider.send(&id, none()).await.unwrap_err(),

@@ -6,10 +6,13 @@ pub(crate) mod allowance;
 use std::sync::Arc;
 
 use eunoe_core::control::DEFAULT_CLASS;
-use eunoe_core::data::{self, ParticipantKind, Profile};
-use eunoe_types::{ConversationId, ErrorCode, Outcome, Role, TenantId, TimeMs, content_type};
+use eunoe_core::data::{
+    self, ConversationState, DeskAction, NewParticipant, Operation, ParticipantKind, Profile, Reply,
+};
+use eunoe_types::{ConversationId, ErrorCode, Outcome, Role, Seq, TenantId, TimeMs, content_type};
 
 use super::cache::conversation_not_found;
+use super::conversations::reply_error;
 use super::create::by_request_id;
 use super::{
     Ack, Caller, ChatService, ConversationName, MessageInput, NewConversation, PartContent, Person, Reader,
@@ -218,17 +221,63 @@ impl ChatService {
         let kind = ParticipantKind::Agent;
         new.participants
             .extend(agent.map(|subject| Person { subject, kind }));
+        let (name, has_agent) = (by_request_id(&new.request_id), new.participants.len() > 1);
+        // A page repeats the call whenever it loads.
+        let is_new = self.find_own(writer, &name).await?.is_none();
+        let created = writer
+            .charged(Kind::Conversations, is_new.into(), create(new))
+            .await?;
+        if has_agent {
+            self.assign_first_agent(writer, &name)
+                .await
+                .map_err(ApiError::after_the_effect)?;
+        }
+        Ok(created)
+    }
+
+    async fn find_own(&self, writer: &OwnWriter, name: &[u8]) -> ApiResult<Option<ConversationId>> {
         let (keys, tenant) = (
             &self.context.keys,
             self.context.known_tenant(&writer.tenant).await?,
         );
-        let known = keys.known_conversation(&tenant, &by_request_id(&new.request_id))?;
-        drop(tenant);
-        // A page repeats the call whenever it loads.
-        let is_new = known.is_none_or(|id| keys.is_fenced(&id.kid()));
-        writer
-            .charged(Kind::Conversations, is_new.into(), create(new))
-            .await
+        Ok(keys
+            .known_conversation(&tenant, name)?
+            .filter(|id| !keys.is_fenced(&id.kid())))
+    }
+
+    /// Makes the agent who joined a conversation at its creation the assignee, so that a hand-over removes them.
+    /// It does nothing once the conversation has changed.
+    async fn assign_first_agent(&self, writer: &OwnWriter, name: &[u8]) -> ApiResult<()> {
+        let Some(id) = self.find_own(writer, name).await? else {
+            return Ok(());
+        };
+        self.context.barriers(&id).await?;
+        let (rows, desk) = (self.rows(&id)?, self.sight(&id, Viewer::TENANT)?.desk);
+        let is_unchanged = rows.head.last_seq == Seq(0)
+            && rows.head.state == ConversationState::Open
+            && desk.assignee.is_none()
+            && desk.removed.is_empty();
+        let ([_, row], true) = (&rows.participants[..], is_unchanged) else {
+            return Ok(());
+        };
+        if row.kind != ParticipantKind::Agent || !self.context.groups.is_in_use(row.kid)? {
+            return Ok(());
+        }
+        let agent = Some(NewParticipant {
+            kid: row.kid,
+            kind: row.kind,
+            sealed: &row.sealed,
+        });
+        let action = DeskAction::Assign {
+            agent,
+            remove_previous: false,
+        };
+        let reply = self
+            .execute(&id, data::encode_operation(&Operation::Desk(id, action)))
+            .await?;
+        (reply == Reply::Done)
+            .then_some(())
+            .ok_or_else(|| reply_error(&reply))
     }
 
     /// Appends a person's own message. A visitor's ack has the sequence number that they see.
