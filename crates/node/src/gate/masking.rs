@@ -177,7 +177,8 @@ impl<'a> Words<'a> {
                 .separator(first + 1)
                 .filter(|_| (3..=6).contains(&self.word(first).len()))?;
             let is_spaced = separator == Separator::Space;
-            let is_apart = is_spaced && (before.len() < 3 || self.continues_date(first.wrapping_sub(1)));
+            let is_apart = is_spaced
+                && (before.len() != self.word(first).len() || self.continues_date(first.wrapping_sub(1)));
             if self.separator(first) == Some(separator) && before.ends_with(is_digit) && !is_apart {
                 return None;
             }
@@ -261,6 +262,11 @@ mod tests {
                 1,
             ),
             ("12/2028 5555 5555 5555 4444", "12/2028 **** **** **** 4444", 1),
+            (
+                "Order 12345 5555 5555 5555 4444",
+                "Order 12345 **** **** **** 4444",
+                1,
+            ),
             ("no. 2 5555 5555 5555 4444 ok", "no. 2 **** **** **** 4444 ok", 1),
             (
                 "4111111111111111 123,5555555555554444",
