@@ -215,13 +215,14 @@ fn documented() -> Vec<DocumentedMetric> {
 /// fenced, no invariant is violated, no reload fails, no vault is rolled back, no cosignature is missed, no
 /// receipt is incomplete, no address exceeds its connection limit, no legal basis of the placement expires,
 /// no breach is open, and there is no backup destination to export to.
-const ONLY_IF_IT_HAPPENS: [&str; 13] = [
+const ONLY_IF_IT_HAPPENS: [&str; 14] = [
     "eunoe_backup_data_age_seconds",
     "eunoe_breach_deadline_left_seconds",
     "eunoe_key_trees_exported",
     "eunoe_backup_has_last_export",
     "eunoe_invariant_violations_total",
     "eunoe_connections_over_limit_total",
+    "eunoe_handshakes_refused_total",
     "eunoe_placement_left_seconds",
     "eunoe_reload_failures_total",
     "eunoe_vault_rollbacks_total",
