@@ -64,10 +64,11 @@ impl Rights {
         mut body: proto::StartConversationRequest,
     ) -> ApiResult<proto::StartConversationResponse> {
         let (tenant, accessor) = (auth::tenant(&caller, &body.tenant)?, auth::accessor(&caller));
-        let new = body
-            .conversation
-            .take()
-            .ok_or_else(|| ApiError::invalid("conversation", "must be set"))?;
+        let Some(new) = body.conversation.take() else {
+            // A caller who may not write learns that first.
+            self.chat.own_writer(&tenant, &accessor).await?;
+            return Err(ApiError::invalid("conversation", "must be set"));
+        };
         let start = |new| self.service.start_conversation(&tenant, &accessor, new, &body);
         let started = own::create((&self.chat, &caller, &tenant), (new, Some("conversation")), start).await?;
         Ok(proto::StartConversationResponse {
