@@ -90,9 +90,7 @@ function HandOver({
     ];
     // The event is first, because the agent can write only until the assignment removes them.
     await client.chat.append({ conversationId: chatId, requestId: choice.requestId, purpose, parts });
-    // A new chat has no assignee, and only an assignee is removed.
     const chat = { conversation: byId(chatId), purpose };
-    await client.desk.assignConversation({ ...chat, assignee: subject });
     await client.desk.assignConversation({ ...chat, assignee: choice.to, removePrevious: true });
     onDone();
   };
