@@ -32,9 +32,12 @@ impl Secret {
         let written = if is_text { text.trim_ascii() } else { saved };
         let key = Zeroizing::new(match written.strip_prefix(b"whsec_") {
             Some(encoded) => {
+                // openssl and base64 wrap long lines.
+                let mut encoded = Zeroizing::new(encoded.to_vec());
+                encoded.retain(|byte| !byte.is_ascii_whitespace());
                 let decoded = STANDARD
-                    .decode(encoded)
-                    .or_else(|_| STANDARD_NO_PAD.decode(encoded));
+                    .decode(&*encoded)
+                    .or_else(|_| STANDARD_NO_PAD.decode(&*encoded));
                 decoded.map_err(|_| "the text after whsec_ is not base64")?
             }
             None => written.to_vec(),
@@ -79,6 +82,7 @@ mod tests {
         let raw = STANDARD.decode(KEY).unwrap();
         for saved in [
             format!("whsec_{KEY}").into_bytes(),
+            format!("whsec_{}\n{}\n", &KEY[..16], &KEY[16..]).into_bytes(),
             windows.into_bytes(),
             utf16,
             raw,
