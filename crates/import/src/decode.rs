@@ -1,6 +1,6 @@
 //! Turns the bytes of an import file into text: gzip, UTF-8, UTF-16, Windows-1252 and lone surrogates.
 
-use std::io::{self, Cursor, Read};
+use std::io::{self, Cursor, Read, Take};
 
 use encoding_rs::{UTF_16BE, UTF_16LE, WINDOWS_1252};
 use encoding_rs_io::DecodeReaderBytesBuilder;
@@ -10,6 +10,10 @@ use crate::chat::{Chat, role};
 use crate::place::{Malformed, malformed};
 
 const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
+/// How many times larger than the input the content of an archive may be. Chats reach about 20.
+pub(super) const RATIO_MAX: u64 = 200;
+/// Up to this size, the content of a gzip file may exceed [`RATIO_MAX`].
+const GZIP_FREE_BYTES: u64 = 1024 * 1024 * 1024;
 const UTF8_BOM: &[u8] = "\u{feff}".as_bytes();
 /// Length of `\uXXXX`.
 const ESCAPE_BYTES: usize = 6;
@@ -79,7 +83,10 @@ impl Decoded {
 pub(super) fn open(mut reader: Box<dyn Read>) -> io::Result<(Box<dyn Read>, Encoding)> {
     let mut head = read_head(&mut reader)?;
     if head.starts_with(GZIP_MAGIC) {
-        reader = Box::new(MultiGzDecoder::new(Cursor::new(head).chain(reader)));
+        reader = Box::new(Gzip::new(
+            Box::new(Cursor::new(head).chain(reader)),
+            GZIP_FREE_BYTES,
+        ));
         head = read_head(&mut reader)?;
     }
     if head == UTF8_BOM {
@@ -96,6 +103,41 @@ pub(super) fn open(mut reader: Box<dyn Read>) -> io::Result<(Box<dyn Read>, Enco
         .strip_bom(true)
         .build(Cursor::new(head).chain(reader));
     Ok((Box::new(converted), Encoding::Utf16))
+}
+
+/// Decompresses gzip, and fails if the content grows out of proportion.
+struct Gzip {
+    /// The limit of its input only counts the bytes.
+    decoder: MultiGzDecoder<Take<Box<dyn Read>>>,
+    content_bytes: u64,
+    free_bytes: u64,
+}
+
+impl Gzip {
+    fn new(reader: Box<dyn Read>, free_bytes: u64) -> Self {
+        Self {
+            decoder: MultiGzDecoder::new(reader.take(u64::MAX)),
+            content_bytes: 0,
+            free_bytes,
+        }
+    }
+}
+
+impl Read for Gzip {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = self.decoder.read(buffer)?;
+        self.content_bytes += count as u64;
+        let input_bytes = u64::MAX - self.decoder.get_ref().limit();
+        if self.content_bytes > self.free_bytes.max(input_bytes.saturating_mul(RATIO_MAX)) {
+            return Err(io::Error::other(too_compressed()));
+        }
+        Ok(count)
+    }
+}
+
+/// Returns the reason for refusing an archive that exceeds [`RATIO_MAX`].
+pub(super) fn too_compressed() -> String {
+    format!("it expands to more than {RATIO_MAX} times its size; if you trust it, unpack it first")
 }
 
 /// Reads the first three bytes, even if a pipe delivers them one at a time.
@@ -195,5 +237,25 @@ mod tests {
         );
         assert_eq!(record(b"K\xf6ln", Encoding::Unmarked).text, "Köln");
         assert_eq!(record(b"K\xf6ln", Encoding::Utf8).text, "K\u{fffd}ln");
+    }
+
+    #[test]
+    fn gzip_may_expand_only_in_proportion() {
+        let content_bytes = 4 << 20;
+        let mut packed = Vec::new();
+        let mut encoder =
+            flate2::read::GzEncoder::new(io::repeat(b'\n').take(content_bytes), Default::default());
+        encoder.read_to_end(&mut packed).unwrap();
+        let unpack = |free_bytes| {
+            io::copy(
+                &mut Gzip::new(Box::new(Cursor::new(packed.clone())), free_bytes),
+                &mut io::sink(),
+            )
+        };
+        assert_eq!(unpack(content_bytes).unwrap(), content_bytes);
+        assert_eq!(
+            unpack(content_bytes - 1).unwrap_err().to_string(),
+            too_compressed()
+        );
     }
 }

@@ -1,8 +1,5 @@
 //! Fuzzing entry points for import files.
 
-use std::io::{self, Cursor, Read};
-use std::path::Path;
-
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::output::Output;
 use eunoe_types::fuzzing::{Bytes, text};
@@ -19,11 +16,7 @@ use crate::times::{self, DateOrder};
 /// Reads the whole file like an import that skips malformed lines. `format` is a value of `--format`, or
 /// empty. Returns whether every line was valid.
 pub fn is_good(file: &Bytes, format: &str) -> bool {
-    let start = || -> io::Result<Box<dyn Read>> { Ok(Box::new(Cursor::new(file.clone()))) };
-    let passes = Passes {
-        path: Path::new("input"),
-        start: &start,
-    };
+    let passes = Passes::of_bytes(file.to_vec());
     let settings = Settings::new(ReadOptions {
         format: <Format as clap::ValueEnum>::from_str(format, false).ok(),
         ..ReadOptions::default()

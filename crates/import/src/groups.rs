@@ -13,6 +13,7 @@ use crate::fragment::Fragment;
 use crate::input::{self, Passes};
 use crate::origin::{self, FileDigest};
 use crate::place::{Malformed, Place};
+use crate::records::refuse_oversized;
 use crate::settings::{Format, Settings};
 use crate::times::{DateOrder, Hint};
 use crate::warnings::fingerprint;
@@ -56,7 +57,7 @@ struct Held {
 
 /// Passes each conversation to `visit` when its last fragment has been read.
 pub(super) fn read(
-    passes: &Passes<'_>,
+    passes: &Passes,
     (format, settings): (Format, &Settings),
     held_bytes_max: usize,
     visit: &mut Visitor<'_>,
@@ -107,10 +108,11 @@ pub(super) fn read(
 }
 
 impl Index {
-    fn of(passes: &Passes<'_>, format: Format, settings: &Settings) -> Result<Self, Failure> {
+    fn of(passes: &Passes, format: Format, settings: &Settings) -> Result<Self, Failure> {
         let mut fragments = formats::open(passes, format, settings)?;
         let (mut index, mut ordinal) = (Self::default(), 0);
         while let Some(fragment) = fragments.next(settings).map_err(|error| passes.failure(&error))? {
+            refuse_oversized(fragment.place, &fragment.chat, settings)?;
             ordinal += 1;
             index.add(&fragment, ordinal);
         }

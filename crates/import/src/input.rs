@@ -4,7 +4,8 @@
 use std::fs::{self, File, Metadata, OpenOptions};
 use std::io::{self, Read, Seek as _, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
 
 use chacha20::cipher::StreamCipher as _;
 use chacha20::{Key, KeyIvInit as _, XChaCha20, XNonce};
@@ -99,12 +100,27 @@ impl Input {
 }
 
 /// Starts passes over a file, and names it in errors.
-pub(super) struct Passes<'a> {
-    pub(super) path: &'a Path,
-    pub(super) start: &'a dyn Fn() -> io::Result<Box<dyn Read>>,
+#[derive(Clone)]
+pub(super) struct Passes {
+    path: PathBuf,
+    start: Rc<dyn Fn() -> io::Result<Box<dyn Read>>>,
 }
 
-impl Passes<'_> {
+impl Passes {
+    pub(super) fn new(path: PathBuf, start: impl Fn() -> io::Result<Box<dyn Read>> + 'static) -> Self {
+        let start = Rc::new(start);
+        Self { path, start }
+    }
+
+    /// Reads a file that is in memory.
+    #[cfg(any(test, feature = "fuzzing"))]
+    pub(super) fn of_bytes(bytes: impl Into<Vec<u8>>) -> Self {
+        let bytes = bytes.into();
+        Self::new("file".into(), move || {
+            Ok(Box::new(io::Cursor::new(bytes.clone())))
+        })
+    }
+
     /// Returns a reader at the start of the file.
     pub(super) fn open(&self) -> Result<Box<dyn Read>, Failure> {
         (self.start)().map_err(|error| self.failure(&error))
@@ -112,7 +128,7 @@ impl Passes<'_> {
 
     /// Returns the failure for a file that cannot be read any further.
     pub(super) fn failure(&self, error: &io::Error) -> Failure {
-        Failure::file("read", self.path, error)
+        Failure::file("read", &self.path, error)
     }
 }
 

@@ -56,7 +56,10 @@ pub async fn run(global: &Global, arguments: ImportArgs) -> Result<(), Failure> 
     let started = Instant::now();
     let context = (!arguments.dry_run).then(|| context::for_tenant(global));
     let context = context.transpose()?;
-    let settings = Settings::new(arguments.read);
+    let settings = Settings {
+        skips_bad: arguments.skip_bad,
+        ..Settings::new(arguments.read)
+    };
     let now = settings.calendar.now;
     let source = Source::open(&arguments.file, settings)?;
     let client = match context {

@@ -1,12 +1,15 @@
 //! Identifies each record by the digest of the whole file and the record's ordinal, so that the cluster can
 //! recognise an erased line without keeping anything that confirms a guessed name.
 
-use std::io::{self, Read};
+use std::io;
 
+use eunoe_cli_common::failure::Failure;
 use sha2::{Digest as _, Sha256};
 
 use crate::decode;
-use crate::records::Records;
+use crate::input::Passes;
+use crate::records::{Records, refuse_oversized};
+use crate::settings::Settings;
 
 /// The digest of a file's decoded records. It does not depend on compression, encoding or line endings.
 #[derive(Clone, Default)]
@@ -17,10 +20,12 @@ pub(super) struct FileDigest {
 
 impl FileDigest {
     /// Reads a whole file and returns its digest.
-    pub(super) fn of(raw: Box<dyn Read>) -> io::Result<[u8; 32]> {
-        let (reader, encoding) = decode::open(raw)?;
+    pub(super) fn of(passes: &Passes, settings: &Settings) -> Result<[u8; 32], Failure> {
+        let unreadable = |error: io::Error| passes.failure(&error);
+        let (reader, encoding) = decode::open(passes.open()?).map_err(unreadable)?;
         let (mut records, mut digest) = (Records::new(reader), Self::default());
-        while let Some((_, record)) = records.next()? {
+        while let Some((place, record)) = records.next().map_err(unreadable)? {
+            refuse_oversized(place, &record, settings)?;
             let decoded = record.map(|bytes| decode::record(&bytes, encoding));
             digest.add(decoded.as_ref().map_or("", |decoded| decoded.text.as_str()));
         }
@@ -56,7 +61,7 @@ pub(super) fn of(file: &[u8; 32], ordinal: u64) -> [u8; 32] {
 
 #[cfg(test)]
 mod tests {
-    use std::io::{Cursor, Write as _};
+    use std::io::Write as _;
 
     use flate2::Compression;
     use flate2::write::GzEncoder;
@@ -65,8 +70,7 @@ mod tests {
     use eunoe_cli_common::encoding::hex;
 
     fn digest(bytes: impl Into<Vec<u8>>) -> [u8; 32] {
-        let bytes: Vec<u8> = bytes.into();
-        FileDigest::of(Box::new(Cursor::new(bytes))).unwrap()
+        FileDigest::of(&Passes::of_bytes(bytes), &Settings::new(Default::default())).unwrap()
     }
 
     #[test]

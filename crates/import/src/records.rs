@@ -3,7 +3,10 @@
 
 use std::io::{self, BufRead as _, BufReader, Read};
 
+use eunoe_cli_common::failure::Failure;
+
 use crate::place::{Malformed, Place, malformed};
+use crate::settings::Settings;
 
 /// Maximum record length. A conversation is held in memory while it is sent.
 pub const RECORD_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -11,6 +14,23 @@ const BUFFER_BYTES: usize = 256 * 1024;
 
 /// A record's place, and its bytes or the reason why it is rejected.
 pub(super) type Record = (Place, Result<Vec<u8>, Malformed>);
+
+/// Returns the reason for rejecting a record that exceeds [`RECORD_BYTES_MAX`].
+pub(super) fn oversized() -> Malformed {
+    malformed("line", format!("is longer than {RECORD_BYTES_MAX} bytes"))
+}
+
+/// Ends a first pass at an oversized record, whose end may be far away, unless bad lines are skipped.
+pub(super) fn refuse_oversized<T>(
+    place: Place,
+    record: &Result<T, Malformed>,
+    settings: &Settings,
+) -> Result<(), Failure> {
+    match record {
+        Err(reason) if !settings.skips_bad && *reason == oversized() => Err(oversized().at(place)),
+        Ok(_) | Err(_) => Ok(()),
+    }
+}
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Layout {
@@ -32,6 +52,8 @@ pub(super) struct Records {
     previous: u8,
     /// Whether a carriage return has ended a record.
     has_cr_endings: bool,
+    /// The state of an oversized record whose rest has not been read.
+    unfinished: Option<Nesting>,
 }
 
 /// Tracks the strings and brackets of a record.
@@ -72,11 +94,15 @@ impl Records {
             index: 0,
             previous: 0,
             has_cr_endings: false,
+            unfinished: None,
         }
     }
 
     /// Returns the next record that is not blank.
     pub(super) fn next(&mut self) -> io::Result<Option<Record>> {
+        if let Some(nesting) = self.unfinished.take() {
+            self.discard(nesting)?;
+        }
         while let Some(byte) = self.peek()? {
             match (self.layout, byte) {
                 (_, byte) if byte.is_ascii_whitespace() => {}
@@ -109,7 +135,7 @@ impl Records {
         }
     }
 
-    /// Reads one record. The rest of an oversized record is discarded without buffering it.
+    /// Reads one record, or as much of it as the limit allows.
     fn read_record(&mut self) -> io::Result<Result<Vec<u8>, Malformed>> {
         let (mut bytes, mut nesting) = (Vec::new(), Nesting::default());
         while let Some(byte) = self.peek()? {
@@ -125,15 +151,13 @@ impl Records {
                 self.has_cr_endings |= byte == b'\r';
                 break;
             }
+            if bytes.len() == RECORD_BYTES_MAX {
+                self.unfinished = Some(nesting);
+                return Ok(Err(oversized()));
+            }
             nesting.add(byte);
             self.consume(byte);
-            if bytes.len() <= RECORD_BYTES_MAX {
-                bytes.push(byte);
-            }
-        }
-        if bytes.len() > RECORD_BYTES_MAX {
-            let problem = format!("is longer than {RECORD_BYTES_MAX} bytes");
-            return Ok(Err(malformed("line", problem)));
+            bytes.push(byte);
         }
         // Concatenated files have a byte order mark at the start of each part.
         let bom = "\u{feff}".as_bytes();
@@ -141,6 +165,25 @@ impl Records {
             bytes.drain(..bom.len());
         }
         Ok(Ok(bytes))
+    }
+
+    /// Skips the rest of a record.
+    fn discard(&mut self, mut nesting: Nesting) -> io::Result<()> {
+        if self.layout == Layout::Undecided {
+            self.layout = Layout::Lines;
+        }
+        while let Some(byte) = self.peek()?
+            && !self.ends_record(byte, &nesting)
+        {
+            nesting.add(byte);
+            self.consume(byte);
+            let ahead = self.reader.buffer();
+            if self.layout == Layout::Lines {
+                let length = ahead.iter().position(|byte| matches!(byte, b'\n' | b'\r'));
+                self.reader.consume(length.unwrap_or(ahead.len()));
+            }
+        }
+        Ok(())
     }
 
     fn ends_record(&self, byte: u8, nesting: &Nesting) -> bool {
@@ -183,5 +226,11 @@ mod tests {
         assert!(records.next().unwrap().unwrap().1.is_err());
         let (place, record) = records.next().unwrap().unwrap();
         assert_eq!((place.line, record), (2, Ok(b"{}".to_vec())));
+    }
+
+    #[test]
+    fn an_endless_record_is_refused_at_its_limit() {
+        let mut records = Records::new(Box::new(io::repeat(b'x')));
+        assert_eq!(records.next().unwrap().unwrap().1, Err(oversized()));
     }
 }

@@ -64,6 +64,8 @@ pub(super) struct Settings {
     pub(super) calendar: Calendar,
     /// The canonical directory that attachments must be in. A stream has none.
     pub(super) directory: Option<PathBuf>,
+    /// Whether `--skip-bad` is set.
+    pub(super) skips_bad: bool,
 }
 
 impl Settings {
@@ -76,6 +78,7 @@ impl Settings {
             },
             options,
             directory: None,
+            skips_bad: false,
         }
     }
 }

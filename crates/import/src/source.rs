@@ -76,14 +76,11 @@ impl Source {
             None => Input::spool(io::stdin(), &path, SPOOL_BYTES_MAX)?,
         };
         bar.set_length(input.size_bytes());
-        let pass = || -> io::Result<Box<dyn Read>> {
+        let bar = bar.clone();
+        let passes = Passes::new(path, move || {
             bar.reset();
             Ok(Box::new(bar.wrap_read(input.read()?)))
-        };
-        let passes = Passes {
-            path: &path,
-            start: &pass,
-        };
+        });
         let mut taken = 0;
         read(&passes, &settings, tally, &mut |next| {
             if taken == limit {
@@ -108,7 +105,7 @@ impl Source {
 
 /// Recognises the format of a file, and passes its conversations to `visit`.
 pub(super) fn read(
-    passes: &Passes<'_>,
+    passes: &Passes,
     settings: &Settings,
     tally: &Tally,
     visit: &mut Visitor<'_>,
@@ -138,7 +135,7 @@ pub(super) fn read(
         return groups::read(passes, (format, settings), HELD_BYTES_MAX, &mut checked);
     }
     let unreadable = |error: io::Error| passes.failure(&error);
-    let digest = FileDigest::of(passes.open()?).map_err(unreadable)?;
+    let digest = FileDigest::of(passes, settings)?;
     let mut chats = Chats::new(passes.open()?, digest).map_err(unreadable)?;
     while let Some(next) = chats.next(settings).map_err(unreadable)? {
         if !visit(next)? {
@@ -348,9 +345,9 @@ mod tests {
 
     #[test]
     fn a_second_pass_with_other_records_is_an_error() {
-        let digest = FileDigest::of(Box::new(io::Cursor::new(line("a")))).unwrap();
-        let mut chats = Chats::new(Box::new(io::Cursor::new(line("b"))), digest).unwrap();
         let settings = Settings::new(ReadOptions::default());
+        let digest = FileDigest::of(&Passes::of_bytes(line("a")), &settings).unwrap();
+        let mut chats = Chats::new(Box::new(io::Cursor::new(line("b"))), digest).unwrap();
         assert!(chats.next(&settings).unwrap().is_some());
         let error = chats.next(&settings).err().unwrap();
         assert_eq!(error.to_string(), "the file changed during the import");
@@ -363,5 +360,21 @@ mod tests {
         let archive = encoder.finish().unwrap();
         let (_, fed, _) = feed(&archive[..archive.len() - 6], false, 9);
         assert!(fed.unwrap_err().starts_with("cannot read "));
+    }
+
+    #[test]
+    fn an_oversized_record_ends_the_first_pass() {
+        for format in [Format::Native, Format::Zendesk] {
+            let endless = Passes::new("file".into(), || {
+                Ok(Box::new(b"\n{\"id\":\"".chain(io::repeat(b'x'))))
+            });
+            let settings = Settings::new(ReadOptions {
+                format: Some(format),
+                ..ReadOptions::default()
+            });
+            let tally = Tally::new(false, Output::Text, ProgressBar::hidden());
+            let failure = read(&endless, &settings, &tally, &mut |_| Ok(true)).unwrap_err();
+            assert_eq!(failure.to_string(), "line 2: line: is longer than 67108864 bytes");
+        }
     }
 }

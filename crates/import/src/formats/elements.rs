@@ -3,8 +3,8 @@
 
 use std::io::{self, BufReader, Bytes, Read};
 
-use crate::place::{Place, malformed};
-use crate::records::{Nesting, RECORD_BYTES_MAX, Record};
+use crate::place::{Malformed, Place, malformed};
+use crate::records::{Nesting, RECORD_BYTES_MAX, Record, oversized};
 
 /// How far into a response its list may start.
 const ENVELOPE_BYTES_MAX: usize = 64 * 1024;
@@ -20,6 +20,8 @@ pub(super) struct Elements {
     list_depth: Option<u64>,
     /// The depth around a response, while the rest of it is skipped.
     response_depth: Option<u64>,
+    /// The depth around an oversized object whose rest has not been read.
+    unfinished_depth: Option<u64>,
 }
 
 impl Elements {
@@ -31,11 +33,15 @@ impl Elements {
             index: 0,
             list_depth: None,
             response_depth: None,
+            unfinished_depth: None,
         }
     }
 
     /// Returns the next object.
     pub(super) fn next(&mut self) -> io::Result<Option<Record>> {
+        if let Some(around) = self.unfinished_depth.take() {
+            while self.nesting.depth > around && self.read()?.is_some() {}
+        }
         while let Some(byte) = self.read()? {
             let depth = self.nesting.depth;
             self.list_depth = self.list_depth.filter(|list| depth >= *list);
@@ -52,8 +58,7 @@ impl Elements {
                 index: (depth > u64::from(byte == b'{')).then_some(self.index),
             };
             if byte != b'{' {
-                while self.read()?.is_some_and(|byte| byte != b'\n') {}
-                return Ok(Some((place, Err(malformed("line", "is not a JSON object")))));
+                return Ok(Some((place, Err(self.skip_line()?))));
             }
             if let Some(record) = self.read_object(place)? {
                 self.index += 1;
@@ -87,15 +92,23 @@ impl Elements {
                 self.index = 0;
                 return Ok(None);
             }
-            if bytes.len() <= RECORD_BYTES_MAX {
-                bytes.push(byte);
+            if bytes.len() == RECORD_BYTES_MAX {
+                self.unfinished_depth = Some(around);
+                return Ok(Some((place, Err(oversized()))));
             }
-        }
-        if bytes.len() > RECORD_BYTES_MAX {
-            let problem = format!("is longer than {RECORD_BYTES_MAX} bytes");
-            return Ok(Some((place, Err(malformed("line", problem)))));
+            bytes.push(byte);
         }
         Ok(Some((place, Ok(bytes))))
+    }
+
+    /// Skips a line that is not an object, and returns the reason for rejecting it.
+    fn skip_line(&mut self) -> io::Result<Malformed> {
+        for _ in 0..RECORD_BYTES_MAX {
+            if self.read()?.is_none_or(|byte| byte == b'\n') {
+                return Ok(malformed("line", "is not a JSON object"));
+            }
+        }
+        Ok(oversized())
     }
 
     fn read(&mut self) -> io::Result<Option<u8>> {
@@ -154,5 +167,14 @@ mod tests {
     fn a_truncated_file_and_other_text_are_reported() {
         assert_eq!(split(r#"{"chats":[{},{"a""#), "{} bad");
         assert_eq!(split("HTTP 429\n{}"), "bad {}");
+    }
+
+    #[test]
+    fn an_oversized_object_is_refused_at_its_limit_and_can_be_skipped() {
+        let long = io::repeat(b'x').take(RECORD_BYTES_MAX as u64);
+        let mut elements = Elements::new(Box::new(b"[{\"a\":\"".chain(long).chain(&b"\"},{}]"[..])));
+        assert_eq!(elements.next().unwrap().unwrap().1, Err(oversized()));
+        assert!(elements.nesting.in_string);
+        assert_eq!(elements.next().unwrap().unwrap().1, Ok(b"{}".to_vec()));
     }
 }

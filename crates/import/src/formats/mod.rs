@@ -41,7 +41,7 @@ struct Opened {
 }
 
 impl Opened {
-    fn new(passes: &Passes<'_>) -> Result<Self, Failure> {
+    fn new(passes: &Passes) -> Result<Self, Failure> {
         let unreadable = |error: io::Error| passes.failure(&error);
         let (reader, encoding) = decode::open(passes.open()?).map_err(unreadable)?;
         let (mut reader, mut head) = (lines::normalized(reader), Vec::new());
@@ -59,7 +59,7 @@ impl Opened {
 }
 
 /// Recognises a file by its first record. Anything unknown counts as native, whose errors name the cause.
-pub(super) fn detect(passes: &Passes<'_>, settings: &Settings) -> Result<Format, Failure> {
+pub(super) fn detect(passes: &Passes, settings: &Settings) -> Result<Format, Failure> {
     let file = Opened::new(passes)?;
     if whatsapp::recognises(&file.head, file.encoding) {
         return Ok(Format::Whatsapp);
@@ -88,7 +88,7 @@ pub(super) fn parse_native(place: Place, text: &str, settings: &Settings) -> Res
 
 /// Starts a pass over a file in any format but the native one.
 pub(super) fn open(
-    passes: &Passes<'_>,
+    passes: &Passes,
     format: Format,
     settings: &Settings,
 ) -> Result<Box<dyn Fragments>, Failure> {

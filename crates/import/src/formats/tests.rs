@@ -1,7 +1,5 @@
 //! Reads small files of each format, and compares authors, times and order.
 
-use std::path::Path;
-
 use eunoe_client::types::{Profile, part};
 use jiff::Timestamp;
 
@@ -17,11 +15,7 @@ fn read_with(
     options: ReadOptions,
     held_bytes_max: usize,
 ) -> Result<(Vec<Chat>, Vec<String>), String> {
-    let start = || -> io::Result<Box<dyn Read>> { Ok(Box::new(Cursor::new(file.to_vec()))) };
-    let passes = Passes {
-        path: Path::new("file"),
-        start: &start,
-    };
+    let passes = Passes::of_bytes(file);
     let settings = Settings::new(options);
     let format = detect(&passes, &settings).unwrap();
     let (mut chats, mut rejected) = (Vec::<Chat>::new(), Vec::new());
