@@ -21,8 +21,10 @@ pub enum Failure {
     #[error("{0}")]
     Local(String),
     /// A line of an import file was rejected.
-    #[error("line {line}: {field}: {problem}")]
+    #[error("{}line {line}: {field}: {problem}", .file.map(|file| format!("{file}: ")).unwrap_or_default())]
     Line {
+        /// The file's name, if the import reads a directory or an archive.
+        file: Option<&'static str>,
         /// The line number, starting at 1.
         line: u64,
         /// The field, including the turn that contains it.
@@ -146,8 +148,18 @@ impl Failure {
         let error = match self {
             Self::Usage(message) => json!({"code": "USAGE", "message": message}),
             Self::Local(message) => json!({"code": "FAILED", "message": message}),
-            Self::Line { line, field, problem } => {
-                json!({"code": "MALFORMED_LINE", "line": line, "field": field, "message": problem})
+            Self::Line {
+                file,
+                line,
+                field,
+                problem,
+            } => {
+                let mut error =
+                    json!({"code": "MALFORMED_LINE", "line": line, "field": field, "message": problem});
+                if let Some(file) = file {
+                    error["file"] = json!(file);
+                }
+                error
             }
             Self::Key {
                 file,
@@ -240,6 +252,7 @@ mod tests {
     #[test]
     fn a_refused_line_is_named_with_its_field() {
         let failure = Failure::Line {
+            file: None,
             line: 7,
             field: "turns[3].from".to_owned(),
             problem: "is neither visitor nor agent".to_owned(),

@@ -319,7 +319,7 @@ mod tests {
             quotes: Vec::new(),
             plain: None,
         };
-        CreatedChat::new(Place { line: 1, index: None }, vec![turn; turns], head_seq, None)
+        CreatedChat::new(Place::line(1), vec![turn; turns], head_seq, None)
     }
 
     #[test]
@@ -339,7 +339,7 @@ mod tests {
         let mut turns = Vec::from(chat(3, 1, 0).messages);
         (turns[1].number, turns[2].number) = (2, 3);
         turns[1].quotes.push((0, 1));
-        let mut chat = CreatedChat::new(Place { line: 1, index: None }, turns, 0, None);
+        let mut chat = CreatedChat::new(Place::line(1), turns, 0, None);
         let mut call = Vec::new();
         assert_eq!(chat.fill(&mut call).len(), 1);
         chat.quoted_ids.insert(1, Some("0a".to_owned()));

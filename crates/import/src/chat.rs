@@ -18,6 +18,27 @@ pub(super) const DEFAULT_BOT: &str = "bot/desk";
 /// Milliseconds since the Unix epoch.
 pub(super) type Millis = i64;
 
+/// What a warning states about a field.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Problem {
+    pub(super) text: &'static str,
+    /// The format's own name for what the warning concerns, or nothing.
+    pub(super) kind: String,
+}
+
+impl Problem {
+    pub(super) fn of_kind(text: &'static str, kind: &str) -> Self {
+        let kind = if kind.is_empty() { "" } else { keys::name(kind) }.to_owned();
+        Self { text, kind }
+    }
+}
+
+impl From<&'static str> for Problem {
+    fn from(text: &'static str) -> Self {
+        Self::of_kind(text, "")
+    }
+}
+
 /// A conversation to import.
 pub(super) struct Chat {
     /// Where it starts in the file.
@@ -42,7 +63,7 @@ pub(super) struct Chat {
     /// The keys whose values are not stored.
     pub(super) unknown_keys: keys::Unknown,
     /// Each warning's place, field and problem.
-    pub(super) warnings: Vec<(Place, &'static str, &'static str)>,
+    pub(super) warnings: Vec<(Place, &'static str, Problem)>,
 }
 
 /// What a support desk has set. The people are among the conversation's participants.
@@ -120,8 +141,8 @@ impl Chat {
     }
 
     /// Records a warning, which must not quote a value.
-    pub(super) fn warn(&mut self, field: &'static str, problem: &'static str) {
-        self.warnings.push((self.place, field, problem));
+    pub(super) fn warn(&mut self, field: &'static str, problem: impl Into<Problem>) {
+        self.warnings.push((self.place, field, problem.into()));
     }
 
     /// Returns the person who owns the whole conversation. A peer conversation has none.
@@ -192,7 +213,7 @@ impl Chat {
                 Some(_) => None,
             };
             self.warnings
-                .extend(problem.map(|problem| (self.place, "time", problem)));
+                .extend(problem.map(|problem| (self.place, "time", problem.into())));
             latest = latest.max(*turn.time.get_or_insert(latest));
         }
         self.created_at = Some(start);
@@ -333,7 +354,7 @@ mod tests {
     use super::*;
 
     fn chat(turns: &[(&str, Option<Millis>)]) -> Chat {
-        let mut chat = Chat::new(Place { line: 1, index: None }, "t".to_owned());
+        let mut chat = Chat::new(Place::line(1), "t".to_owned());
         for (author, time) in turns {
             let mut turn = Turn::new(ParticipantKind::Visitor, (*author).to_owned());
             turn.time = *time;

@@ -98,7 +98,7 @@ mod tests {
     fn a_person_who_was_left_out_is_not_assigned_and_later_changes_are_kept() {
         let agent = |subject: &str| input::participant(ParticipantKind::Agent, subject);
         let take = |assignee: &str, stored: &Conversation| {
-            let mut chat = Chat::new(Place { line: 1, index: None }, "t".to_owned());
+            let mut chat = Chat::new(Place::line(1), "t".to_owned());
             chat.participants.push(agent("a"));
             chat.desk.assignee = Some(assignee.to_owned());
             chat.desk.labels.push("vip".to_owned());

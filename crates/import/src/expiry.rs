@@ -81,7 +81,7 @@ mod tests {
             (true, 2 * DAY_MILLIS - 1, 0, false),
             (true, 2 * DAY_MILLIS, 2, true),
         ] {
-            let mut chat = Chat::new(Place { line: 1, index: None }, "t".to_owned());
+            let mut chat = Chat::new(Place::line(1), "t".to_owned());
             chat.is_closed = is_closed;
             for time in [1, DAY_MILLIS] {
                 let mut turn = Turn::new(ParticipantKind::Agent, String::new());

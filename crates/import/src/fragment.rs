@@ -49,6 +49,16 @@ impl Fragment {
         }
     }
 
+    /// Adds the name of a file in a directory or an archive to the places.
+    pub(super) fn in_file(mut self, file: Option<&'static str>) -> Self {
+        self.place.file = file;
+        if let Ok(chat) = &mut self.chat {
+            chat.place.file = file;
+            chat.warnings.iter_mut().for_each(|(place, ..)| place.file = file);
+        }
+        self
+    }
+
     /// Creates a record that belongs to no known conversation.
     pub(super) fn rejected(place: Place, source: Decoded, reason: Malformed) -> Self {
         Self::new(place, source, Err(reason), |_| Ok(()))

@@ -6,6 +6,7 @@ use eunoe_types::fuzzing::{Bytes, text};
 use indicatif::ProgressBar;
 
 use crate::chat::Chat;
+use crate::formats::Selection;
 use crate::input::Passes;
 use crate::place::Place;
 use crate::settings::{Format, ReadOptions, Settings};
@@ -23,7 +24,10 @@ pub fn is_good(file: &Bytes, format: &str) -> bool {
     });
     let tally = Tally::new(true, Output::Text, ProgressBar::hidden());
     let mut good = true;
-    let read = source::read(&passes, &settings, &tally, &mut |next| {
+    let Ok(selection) = Selection::of_file(passes, &settings) else {
+        return false;
+    };
+    let read = source::read(&selection, &settings, &tally, &mut |next| {
         match next {
             Ok(chat) => check(&chat),
             Err(failure) => {
@@ -53,6 +57,6 @@ pub fn is_time(bytes: &Bytes) -> bool {
         date_order: Some(DateOrder::Dmy),
         ..ReadOptions::default()
     });
-    let mut chat = Chat::new(Place { line: 1, index: None }, String::new());
+    let mut chat = Chat::new(Place::line(1), String::new());
     text(bytes).is_ok_and(|text| settings.calendar.read(text, "time", &mut chat).is_ok())
 }

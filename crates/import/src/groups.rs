@@ -1,4 +1,4 @@
-//! Joins the fragments of each conversation, which may be anywhere in the file.
+//! Joins the fragments of each conversation, which may be anywhere in the files.
 //!
 //! A first pass notes where each conversation starts and ends. The next holds conversations in memory until
 //! their last fragment, and leaves those that exceed its budget to a further pass.
@@ -26,6 +26,12 @@ const FRAGMENT_OVERHEAD_BYTES: usize = 400;
 
 /// Receives a conversation or the reason why a record is rejected, and returns whether to go on.
 pub(super) type Visitor<'a> = dyn FnMut(Result<Chat, Failure>) -> Result<bool, Failure> + 'a;
+
+/// Reads the fragments of several files as if they were one.
+struct Reader<'a> {
+    files: &'a [Passes],
+    format: Format,
+}
 
 /// The fragments of one conversation.
 struct Extent {
@@ -57,65 +63,76 @@ struct Held {
 
 /// Passes each conversation to `visit` when its last fragment has been read.
 pub(super) fn read(
-    passes: &Passes,
+    files: &[Passes],
     (format, settings): (Format, &Settings),
     held_bytes_max: usize,
     visit: &mut Visitor<'_>,
 ) -> Result<(), Failure> {
-    let mut settings = settings.clone();
-    let mut index = Index::of(passes, format, &settings)?;
+    let (mut settings, reader) = (settings.clone(), Reader { files, format });
+    let mut index = Index::of(&reader, &settings)?;
     if settings.calendar.order.is_none() && !index.hints.is_empty() {
         settings.calendar.order = Some(index.date_order()?);
-        index = Index::of(passes, format, &settings)?;
+        index = Index::of(&reader, &settings)?;
     }
+    let changed = || Failure::io("read the input", &input::changed());
     let (digest, mut is_first_pass) = (index.digest.finish(), true);
     loop {
-        let mut fragments = formats::open(passes, format, &settings)?;
         let mut held = Held {
             bytes_max: held_bytes_max,
             ..Held::default()
         };
-        let mut ordinal = 0;
-        while let Some(fragment) = fragments
-            .next(&settings)
-            .map_err(|error| passes.failure(&error))?
-        {
-            ordinal += 1;
+        let is_complete = reader.pass(&settings, |ordinal, fragment| {
             let next = match fragment.chat {
                 Ok(chat) => {
                     let extent = index.extents.get_mut(&fingerprint(&chat.external_ref));
-                    let extent = extent.ok_or_else(|| passes.failure(&input::changed()))?;
+                    let extent = extent.ok_or_else(changed)?;
                     let origin = origin::of(&digest, extent.first);
                     let joined = held.add(chat, ordinal, extent);
                     joined.map(|joined| joined.and_then(|chat| completed(chat, format, origin)))
                 }
                 Err(reason) => is_first_pass.then(|| Err(reason.at(fragment.place))),
             };
-            if let Some(next) = next
-                && !visit(next)?
-            {
-                return Ok(());
-            }
+            next.map_or(Ok(true), &mut *visit)
+        })?;
+        if is_complete && !held.chats.is_empty() {
+            return Err(changed());
         }
-        if !held.chats.is_empty() {
-            return Err(passes.failure(&input::changed()));
-        }
-        if !held.has_deferred {
+        if !is_complete || !held.has_deferred {
             return Ok(());
         }
         is_first_pass = false;
     }
 }
 
-impl Index {
-    fn of(passes: &Passes, format: Format, settings: &Settings) -> Result<Self, Failure> {
-        let mut fragments = formats::open(passes, format, settings)?;
-        let (mut index, mut ordinal) = (Self::default(), 0);
-        while let Some(fragment) = fragments.next(settings).map_err(|error| passes.failure(&error))? {
-            refuse_oversized(fragment.place, &fragment.chat, settings)?;
-            ordinal += 1;
-            index.add(&fragment, ordinal);
+impl Reader<'_> {
+    /// Passes each fragment and its ordinal to `each` while that returns true. Returns whether it always did.
+    fn pass(
+        &self,
+        settings: &Settings,
+        mut each: impl FnMut(u64, Fragment) -> Result<bool, Failure>,
+    ) -> Result<bool, Failure> {
+        let mut ordinal = 0;
+        for file in self.files {
+            let mut fragments = formats::open(file, self.format, settings)?;
+            while let Some(fragment) = fragments.next(settings).map_err(|error| file.failure(&error))? {
+                ordinal += 1;
+                if !each(ordinal, fragment.in_file(file.name))? {
+                    return Ok(false);
+                }
+            }
         }
+        Ok(true)
+    }
+}
+
+impl Index {
+    fn of(reader: &Reader<'_>, settings: &Settings) -> Result<Self, Failure> {
+        let mut index = Self::default();
+        reader.pass(settings, |ordinal, fragment| {
+            refuse_oversized(fragment.place, &fragment.chat, settings)?;
+            index.add(&fragment, ordinal);
+            Ok(true)
+        })?;
         Ok(index)
     }
 

@@ -51,7 +51,7 @@ impl Unknown {
 }
 
 /// Returns the key if it looks like a field name. Any other key could be data, such as an email address.
-fn name(key: &str) -> &str {
+pub(super) fn name(key: &str) -> &str {
     let is_plain = key.starts_with(|c: char| !c.is_numeric())
         && key.chars().all(|c| c.is_alphanumeric() || "_-. $".contains(c));
     if is_plain && key.len() <= NAME_BYTES_MAX {

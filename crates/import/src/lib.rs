@@ -138,7 +138,7 @@ fn read_erased(global: &Global, paths: &[PathBuf]) -> Result<Erased, Failure> {
 #[derive(Args)]
 pub struct ImportArgs {
     /// JSON lines or a JSON array of {"id", "turns":[{"from","text","time"?}]}, CSV, or an export of
-    /// Chatwoot, Intercom, Zendesk Chat or WhatsApp; plain or gzip, or - for standard input
+    /// Chatwoot, Intercom, Zendesk Chat or WhatsApp; plain or gzip, a ZIP archive or a directory of such files, or - for standard input
     pub(crate) file: PathBuf,
     /// Skip and name lines that are malformed or that the cluster rejects, instead of stopping
     #[arg(long)]

@@ -25,7 +25,7 @@ impl FileDigest {
         let (reader, encoding) = decode::open(passes.open()?).map_err(unreadable)?;
         let (mut records, mut digest) = (Records::new(reader), Self::default());
         while let Some((place, record)) = records.next().map_err(unreadable)? {
-            refuse_oversized(place, &record, settings)?;
+            refuse_oversized(place.in_file(passes.name), &record, settings)?;
             let decoded = record.map(|bytes| decode::record(&bytes, encoding));
             digest.add(decoded.as_ref().map_or("", |decoded| decoded.text.as_str()));
         }

@@ -7,14 +7,36 @@ use eunoe_cli_common::failure::Failure;
 /// Where a conversation starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Place {
-    /// The line number, starting at 1.
+    /// The file's name in a directory or an archive.
+    pub(super) file: Option<&'static str>,
+    /// The line number, starting at 1, or 0 for a whole file.
     pub(super) line: u64,
     /// The index in a JSON array, starting at 0. A whole array may be on one line.
     pub(super) index: Option<u64>,
 }
 
+impl Place {
+    /// Returns the place of a line of the only file.
+    pub(super) fn line(line: u64) -> Self {
+        Self {
+            file: None,
+            line,
+            index: None,
+        }
+    }
+
+    pub(super) fn in_file(self, file: Option<&'static str>) -> Self {
+        Self { file, ..self }
+    }
+}
+
 impl fmt::Display for Place {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.file {
+            Some(file) if self.line == 0 => return f.write_str(file),
+            Some(file) => write!(f, "{file}: ")?,
+            None => {}
+        }
         match self.index {
             Some(index) => write!(f, "line {} [{index}]", self.line),
             None => write!(f, "line {}", self.line),
@@ -48,6 +70,7 @@ impl Malformed {
             None => self.field,
         };
         Failure::Line {
+            file: place.file,
             line: place.line,
             field,
             problem: self.problem,

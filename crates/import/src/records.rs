@@ -130,8 +130,8 @@ impl Records {
 
     fn place(&self) -> Place {
         Place {
-            line: self.line,
             index: (self.layout == Layout::Array).then_some(self.index),
+            ..Place::line(self.line)
         }
     }
 

@@ -62,7 +62,7 @@ pub(super) struct ReadOptions {
 pub(super) struct Settings {
     pub(super) options: ReadOptions,
     pub(super) calendar: Calendar,
-    /// The canonical directory that attachments must be in. A stream has none.
+    /// The canonical directory that the attachments of the current file must be in.
     pub(super) directory: Option<PathBuf>,
     /// Whether `--skip-bad` is set.
     pub(super) skips_bad: bool,

@@ -1,19 +1,19 @@
-//! Reads the conversations of an import file or of standard input. Each is validated before it is passed on.
+//! Reads the conversations of a file, a directory, an archive or standard input. Each is validated before it is passed on.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::fs::File;
-use std::io::{self, Read};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use eunoe_cli_common::failure::Failure;
 use indicatif::ProgressBar;
 use tokio::sync::mpsc::Sender;
 
-use crate::chat::{Chat, is_visitor};
+use crate::chat::{Chat, Problem, is_visitor};
 use crate::decode::{self, Decoded, Encoding};
 use crate::erased::Erased;
-use crate::formats;
+use crate::formats::{self, Selection};
 use crate::groups::{self, HELD_BYTES_MAX, Visitor};
 use crate::input::{self, Input, Passes, SPOOL_BYTES_MAX};
 use crate::origin::FileDigest;
@@ -59,30 +59,8 @@ impl Source {
         tally: &Tally,
         bar: &ProgressBar,
     ) -> Result<(), Failure> {
-        let Self {
-            path,
-            file,
-            mut settings,
-        } = self;
-        let unreadable = |error: io::Error| Failure::file("read", &path, &error);
-        let input = match file {
-            Some(file) if file.metadata().map_err(unreadable)?.is_file() => {
-                // Resolving the file first keeps /dev/stdin from making /dev the directory.
-                let resolved = path.canonicalize().ok();
-                settings.directory = resolved.and_then(|path| path.parent().map(Path::to_owned));
-                Input::in_place(file).map_err(unreadable)?
-            }
-            Some(file) => Input::spool(file, &path, SPOOL_BYTES_MAX)?,
-            None => Input::spool(io::stdin(), &path, SPOOL_BYTES_MAX)?,
-        };
-        bar.set_length(input.size_bytes());
-        let bar = bar.clone();
-        let passes = Passes::new(path, move || {
-            bar.reset();
-            Ok(Box::new(bar.wrap_read(input.read()?)))
-        });
-        let mut taken = 0;
-        read(&passes, &settings, tally, &mut |next| {
+        let (selection, mut taken) = (self.select(bar)?, 0);
+        read(&selection, &self.settings, tally, &mut |next| {
             if taken == limit {
                 return Ok(false);
             }
@@ -99,22 +77,69 @@ impl Source {
                 return Ok(false);
             }
             Ok(taken < limit)
-        })
+        })?;
+        if taken == 0 && limit > 0 && tally.counts().skipped == 0 {
+            tally.warnings().add_for_option("file", "has no conversation");
+        }
+        Ok(())
+    }
+
+    fn select(&self, bar: &ProgressBar) -> Result<Selection, Failure> {
+        let (path, settings) = (&self.path, &self.settings);
+        let unreadable = |error: io::Error| Failure::file("read", path, &error);
+        let metadata = self
+            .file
+            .as_ref()
+            .map(File::metadata)
+            .transpose()
+            .map_err(unreadable)?;
+        let (input, directory) = match self.file.as_ref().zip(metadata) {
+            Some((_, metadata)) if metadata.is_dir() => {
+                return Selection::of_members(path, input::members_of_directory(path)?, settings, bar);
+            }
+            Some((file, metadata)) if metadata.is_file() => {
+                // Resolving the file first keeps /dev/stdin from making /dev the directory.
+                let resolved = path.canonicalize().ok();
+                let input = file.try_clone().and_then(Input::in_place).map_err(unreadable)?;
+                (input, resolved.and_then(|path| path.parent().map(Path::to_owned)))
+            }
+            Some((file, _)) => (Input::spool(file, path, SPOOL_BYTES_MAX)?, None),
+            None => (Input::spool(io::stdin(), path, SPOOL_BYTES_MAX)?, None),
+        };
+        if input::is_archive(&input) {
+            let members =
+                input::members_of_archive(&input).map_err(|problem| Failure::file("read", path, &problem))?;
+            return Selection::of_members(path, members, settings, bar);
+        }
+        bar.set_length(input.size_bytes());
+        let bar = bar.clone();
+        let mut passes = Passes::new(path.clone(), move || {
+            bar.reset();
+            Ok(Box::new(bar.wrap_read(input.read())))
+        });
+        passes.directory = directory;
+        Selection::of_file(passes, settings)
     }
 }
 
-/// Recognises the format of a file, and passes its conversations to `visit`.
+/// Passes the conversations of the selected files to `visit`.
 pub(super) fn read(
-    passes: &Passes,
+    selection: &Selection,
     settings: &Settings,
     tally: &Tally,
     visit: &mut Visitor<'_>,
 ) -> Result<(), Failure> {
-    let format = match settings.options.format {
-        Some(format) => format,
-        None => formats::detect(passes, settings)?,
-    };
+    let format = selection.format;
     tally.set_format(format);
+    for member in &selection.others {
+        let problem = Problem::of_kind(
+            "has no conversations in this format, and was not read",
+            &member.extension(),
+        );
+        tally
+            .warnings()
+            .add(Place::line(0).in_file(Some(member.name)), "file", problem);
+    }
     if format != Format::Native {
         let mut checked = |next: Result<Chat, Failure>| match next {
             Ok(chat) if chat.turns.is_empty() => {
@@ -132,14 +157,24 @@ pub(super) fn read(
             }
             next => visit(next),
         };
-        return groups::read(passes, (format, settings), HELD_BYTES_MAX, &mut checked);
+        return groups::read(&selection.files, (format, settings), HELD_BYTES_MAX, &mut checked);
     }
-    let unreadable = |error: io::Error| passes.failure(&error);
-    let digest = FileDigest::of(passes, settings)?;
-    let mut chats = Chats::new(passes.open()?, digest).map_err(unreadable)?;
-    while let Some(next) = chats.next(settings).map_err(unreadable)? {
-        if !visit(next)? {
-            break;
+    let digests = selection.files.iter().map(|file| FileDigest::of(file, settings));
+    let mut first_places = HashMap::new();
+    for (file, digest) in selection
+        .files
+        .iter()
+        .zip(digests.collect::<Result<Vec<_>, _>>()?)
+    {
+        let settings = Settings {
+            directory: file.directory.clone(),
+            ..settings.clone()
+        };
+        let mut chats = Chats::new(file, digest, &mut first_places)?;
+        while let Some(next) = chats.next(&settings).map_err(|error| file.failure(&error))? {
+            if !visit(next)? {
+                return Ok(());
+            }
         }
     }
     Ok(())
@@ -151,26 +186,32 @@ fn lacks_the_agents(chat: &Chat, settings: &Settings) -> bool {
 }
 
 /// The conversations of a file in the native format.
-struct Chats {
+struct Chats<'a> {
+    name: Option<&'static str>,
     records: Records,
     encoding: Encoding,
     /// Maps the digest of each reference to its place. Two conversations with the same reference would be
     /// merged.
-    first_places: HashMap<[u8; 16], Place>,
+    first_places: &'a mut HashMap<[u8; 16], Place>,
     /// The digest of the whole file, from the first pass.
     file_digest: [u8; 32],
     /// The digest of the records that this pass has read.
     read: FileDigest,
 }
 
-impl Chats {
+impl<'a> Chats<'a> {
     /// Detects the compression and the encoding.
-    fn new(raw: Box<dyn Read>, file_digest: [u8; 32]) -> io::Result<Self> {
-        let (reader, encoding) = decode::open(raw)?;
+    fn new(
+        file: &Passes,
+        file_digest: [u8; 32],
+        first_places: &'a mut HashMap<[u8; 16], Place>,
+    ) -> Result<Self, Failure> {
+        let (reader, encoding) = decode::open(file.open()?).map_err(|error| file.failure(&error))?;
         Ok(Self {
+            name: file.name,
             records: Records::new(reader),
             encoding,
-            first_places: HashMap::new(),
+            first_places,
             file_digest,
             read: FileDigest::default(),
         })
@@ -184,6 +225,7 @@ impl Chats {
             }
             return Ok(None);
         };
+        let place = place.in_file(self.name);
         let decoded = record.map(|bytes| decode::record(&bytes, self.encoding));
         self.read
             .add(decoded.as_ref().map_or("", |decoded| decoded.text.as_str()));
@@ -210,7 +252,7 @@ impl Chats {
 
 #[cfg(test)]
 mod tests {
-    use std::io::Write as _;
+    use std::io::{Read as _, Write as _};
 
     use flate2::Compression;
     use flate2::write::GzEncoder;
@@ -347,7 +389,8 @@ mod tests {
     fn a_second_pass_with_other_records_is_an_error() {
         let settings = Settings::new(ReadOptions::default());
         let digest = FileDigest::of(&Passes::of_bytes(line("a")), &settings).unwrap();
-        let mut chats = Chats::new(Box::new(io::Cursor::new(line("b"))), digest).unwrap();
+        let mut first_places = HashMap::new();
+        let mut chats = Chats::new(&Passes::of_bytes(line("b")), digest, &mut first_places).unwrap();
         assert!(chats.next(&settings).unwrap().is_some());
         let error = chats.next(&settings).err().unwrap();
         assert_eq!(error.to_string(), "the file changed during the import");
@@ -373,7 +416,8 @@ mod tests {
                 ..ReadOptions::default()
             });
             let tally = Tally::new(false, Output::Text, ProgressBar::hidden());
-            let failure = read(&endless, &settings, &tally, &mut |_| Ok(true)).unwrap_err();
+            let selection = Selection::of_file(endless, &settings).unwrap();
+            let failure = read(&selection, &settings, &tally, &mut |_| Ok(true)).unwrap_err();
             assert_eq!(failure.to_string(), "line 2: line: is longer than 67108864 bytes");
         }
     }

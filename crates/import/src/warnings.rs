@@ -7,12 +7,14 @@ use eunoe_cli_common::reference;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use crate::chat::{Chat, role};
+use crate::chat::{Chat, Problem, role};
 use crate::keys::Unknown;
 use crate::place::Place;
 
 /// Maximum number of places that one warning names.
 const PLACES_MAX: usize = 10;
+/// From this number of warnings on, new kinds are not named.
+const WARNINGS_MAX: usize = 200;
 /// Maximum number of references that are remembered to compare their spellings.
 const SPELLINGS_MAX: usize = 1_000_000;
 
@@ -21,7 +23,7 @@ const SPELLINGS_MAX: usize = 1_000_000;
 pub(super) struct Warnings {
     unknown_keys: Unknown,
     /// By field and problem.
-    found: BTreeMap<(&'static str, &'static str), Occurrences>,
+    found: BTreeMap<(&'static str, Problem), Occurrences>,
     /// Maps the digest of each folded reference to the digest of its first spelling.
     spellings: HashMap<[u8; 16], [u8; 16]>,
 }
@@ -36,7 +38,7 @@ impl Warnings {
     /// Records the warnings for one conversation.
     pub(super) fn inspect(&mut self, chat: &Chat) {
         self.unknown_keys.merge(&chat.unknown_keys);
-        for (place, field, problem) in chat.warnings.iter().copied() {
+        for (place, field, problem) in chat.warnings.iter().cloned() {
             self.add(place, field, problem);
         }
         for who in chat.people() {
@@ -62,6 +64,7 @@ impl Warnings {
         let keys = self.unknown_keys.counts().iter();
         let keys = keys.map(|(name, count)| format!("unknown key {name} is not stored (count: {count})"));
         let found = self.found.iter().map(|((field, problem), found)| {
+            let problem = message(problem);
             if found.first.is_empty() {
                 return format!("{field}: {problem}");
             }
@@ -79,19 +82,29 @@ impl Warnings {
     pub(super) fn to_json(&self) -> Value {
         let found = self.found.iter().map(|((field, problem), found)| {
             let lines: Vec<_> = found.first.iter().map(|place| place.line).collect();
-            json!({"field": field, "message": problem, "count": found.count, "lines": lines})
+            let files: Vec<_> = found.first.iter().filter_map(|place| place.file).collect();
+            let mut warning =
+                json!({"field": field, "message": message(problem), "count": found.count, "lines": lines});
+            if !files.is_empty() {
+                warning["files"] = json!(files);
+            }
+            warning
         });
         found.collect()
     }
 
     /// Records a warning about an option, which concerns no particular line.
     pub(super) fn add_for_option(&mut self, option: &'static str, problem: &'static str) {
-        self.found.entry((option, problem)).or_default().count += 1;
+        self.found.entry((option, problem.into())).or_default().count += 1;
     }
 
     /// Records a warning about one line.
-    pub(super) fn add(&mut self, place: Place, field: &'static str, problem: &'static str) {
-        let found = self.found.entry((field, problem)).or_default();
+    pub(super) fn add(&mut self, place: Place, field: &'static str, problem: impl Into<Problem>) {
+        let mut key = (field, problem.into());
+        if self.found.len() >= WARNINGS_MAX && !self.found.contains_key(&key) {
+            key.1.kind.clear();
+        }
+        let found = self.found.entry(key).or_default();
         found.count += 1;
         if found.first.len() < PLACES_MAX && found.first.last() != Some(&place) {
             found.first.push(place);
@@ -104,6 +117,13 @@ impl Warnings {
             return *self.spellings.entry(folded).or_insert(exact) != exact;
         }
         self.spellings.get(&folded).is_some_and(|first| *first != exact)
+    }
+}
+
+fn message(problem: &Problem) -> String {
+    match problem.kind.as_str() {
+        "" => problem.text.to_owned(),
+        kind => format!("{}: {kind}", problem.text),
     }
 }
 

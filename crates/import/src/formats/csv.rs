@@ -3,7 +3,6 @@
 use std::io::{self, Read, Take};
 
 use csv::{ByteRecord, Reader, ReaderBuilder};
-use eunoe_cli_common::failure::Failure;
 use eunoe_client::types::ParticipantKind;
 use eunoe_types::limits;
 use serde_json::{Map, Value};
@@ -105,7 +104,7 @@ impl Table {
             // The row's own position would be that of the empty lines before it.
             let lines = source.text.matches('\n').count() as u64 + 1;
             let line = self.reader.position().line().saturating_sub(lines);
-            let place = Place { line, index: None };
+            let place = Place::line(line);
             return Ok(Some(Row { place, cells, source }));
         }
     }
@@ -143,18 +142,18 @@ impl Rows {
         reader: Box<dyn Read>,
         encoding: Encoding,
         settings: &Settings,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self, (Place, Malformed)> {
         let options = &settings.options;
         let header = Header::find(head, encoding, &options.columns).ok_or_else(|| {
             let problem =
                 "is missing: expected the columns conversation, time, from, author and text, or --columns";
-            malformed("header", problem).at(Place { line: 1, index: None })
+            (Place::line(1), malformed("header", problem))
         })?;
         if let Some(problem) = header
             .columns
             .problem(&options.columns, options.external_ref.is_some())
         {
-            return Err(malformed("header", problem).at(header.place));
+            return Err((header.place, malformed("header", problem)));
         }
         Ok(Self {
             table: Table::new(reader, header.delimiter, encoding),

@@ -54,8 +54,8 @@ impl Elements {
                 continue;
             }
             let place = Place {
-                line: self.line,
                 index: (depth > u64::from(byte == b'{')).then_some(self.index),
+                ..Place::line(self.line)
             };
             if byte != b'{' {
                 return Ok(Some((place, Err(self.skip_line()?))));
@@ -68,10 +68,7 @@ impl Elements {
         if std::mem::take(&mut self.nesting.depth) == 0 {
             return Ok(None);
         }
-        let place = Place {
-            line: self.line,
-            index: None,
-        };
+        let place = Place::line(self.line);
         Ok(Some((
             place,
             Err(malformed("line", "the file ends inside an array or an object")),

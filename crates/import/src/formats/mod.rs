@@ -1,9 +1,10 @@
-//! The formats that an import reads, one per file, and how each is recognised.
+//! The formats that an import reads, one per file.
 
 mod chatwoot;
 mod columns;
 mod csv;
 mod desk;
+mod detect;
 mod elements;
 mod fields;
 mod html;
@@ -28,6 +29,7 @@ use crate::fragment::{Fragment, Fragments};
 use crate::input::Passes;
 use crate::place::{Malformed, Place};
 use crate::settings::{Format, Settings};
+pub(super) use detect::Selection;
 use elements::Elements;
 
 /// How much of a file's start is searched for a header or a first message.
@@ -58,29 +60,6 @@ impl Opened {
     }
 }
 
-/// Recognises a file by its first record. Anything unknown counts as native, whose errors name the cause.
-pub(super) fn detect(passes: &Passes, settings: &Settings) -> Result<Format, Failure> {
-    let file = Opened::new(passes)?;
-    if whatsapp::recognises(&file.head, file.encoding) {
-        return Ok(Format::Whatsapp);
-    }
-    if !matches!(file.head.trim_ascii_start().first(), Some(b'{' | b'[')) {
-        let is_csv = !settings.options.columns.is_empty() || csv::recognises(&file.head, file.encoding);
-        return Ok(if is_csv { Format::Csv } else { Format::Native });
-    }
-    let first = Elements::new(file.reader).next();
-    let first = first.map_err(|error| passes.failure(&error))?;
-    let first =
-        first.and_then(|(_, bytes)| fields::parse(&decode::record(&bytes.ok()?, file.encoding).text).ok());
-    Ok(match first {
-        Some(record) if record.get("turns").is_some() => Format::Native,
-        Some(record) if intercom::recognises(&record) => Format::Intercom,
-        Some(record) if zendesk::recognises(&record) => Format::Zendesk,
-        Some(record) if chatwoot::recognises(&record) => Format::Chatwoot,
-        Some(_) | None => Format::Native,
-    })
-}
-
 /// Parses one record of the native format.
 pub(super) fn parse_native(place: Place, text: &str, settings: &Settings) -> Result<Chat, Malformed> {
     native::parse(place, text, settings)
@@ -106,7 +85,12 @@ pub(super) fn open(
         })
     };
     match format {
-        Format::Csv => Ok(Box::new(csv::Rows::new(&head, reader, encoding, settings)?)),
+        Format::Csv => {
+            let rows = csv::Rows::new(&head, reader, encoding, settings);
+            Ok(Box::new(rows.map_err(|(place, reason)| {
+                reason.at(place.in_file(passes.name))
+            })?))
+        }
         Format::Whatsapp => Ok(Box::new(whatsapp::Messages::new(reader, encoding))),
         Format::Chatwoot => {
             let mut account = None;

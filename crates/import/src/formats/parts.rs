@@ -171,7 +171,8 @@ fn base64_bytes(value: &Value, field: &str) -> Result<Vec<u8>, Malformed> {
 fn resolve(path: &Path, directory: Option<&Path>) -> Result<PathBuf, Malformed> {
     let refused = |problem: &str| malformed("path", problem);
     let unreadable = |error: std::io::Error| malformed("path", format!("cannot be read: {}", error.kind()));
-    let directory = directory.ok_or_else(|| refused("needs an import from a regular file: use base64"))?;
+    let directory =
+        directory.ok_or_else(|| refused("needs an import from a regular file or a directory: use base64"))?;
     let outside = "is not a relative path inside the directory of the import file";
     if !path
         .components()

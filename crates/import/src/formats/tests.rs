@@ -17,9 +17,9 @@ fn read_with(
 ) -> Result<(Vec<Chat>, Vec<String>), String> {
     let passes = Passes::of_bytes(file);
     let settings = Settings::new(options);
-    let format = detect(&passes, &settings).unwrap();
+    let Selection { format, files, .. } = Selection::of_file(passes, &settings).unwrap();
     let (mut chats, mut rejected) = (Vec::<Chat>::new(), Vec::new());
-    let read = groups::read(&passes, (format, &settings), held_bytes_max, &mut |next| {
+    let read = groups::read(&files, (format, &settings), held_bytes_max, &mut |next| {
         match next {
             Ok(chat) => chats.push(chat),
             Err(failure) => rejected.push(failure.to_string()),

@@ -91,10 +91,7 @@ impl Messages {
                 None => return Ok(None),
             }
         };
-        let place = Place {
-            line: self.line,
-            index: None,
-        };
+        let place = Place::line(self.line);
         while let Some(line) = self.read_line()? {
             if split_time(&line.text).is_some() {
                 self.ahead = Some(line);

@@ -137,7 +137,7 @@ mod tests {
             order,
             now: 1_700_000_000_000,
         };
-        let mut chat = Chat::new(Place { line: 1, index: None }, String::new());
+        let mut chat = Chat::new(Place::line(1), String::new());
         let time = calendar
             .read(text, "time", &mut chat)
             .map_err(|error| error.problem)?;

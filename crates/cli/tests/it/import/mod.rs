@@ -1,6 +1,7 @@
 //! Tests `eunoe import` against an in-process cluster: no duplicates, no reordering, and malformed lines are
 //! reported.
 
+mod containers;
 mod history;
 mod policy;
 mod reports;

@@ -9,11 +9,7 @@ use crate::settings::ReadOptions;
 const GOOD: &str = r#"{"id":"t-1","topics":["parcel"],"turns":[{"from":"visitor","text":"Hi"},{"from":"agent","text":"Hello"}]}"#;
 
 fn parse(text: &str) -> Result<Chat, Malformed> {
-    super::parse(
-        Place { line: 1, index: None },
-        text,
-        &Settings::new(ReadOptions::default()),
-    )
+    super::parse(Place::line(1), text, &Settings::new(ReadOptions::default()))
 }
 
 fn participants(chat: &Chat) -> Vec<&str> {

@@ -1,24 +1,35 @@
 //! Makes the input of an import readable twice. A regular file is read in place, and anything else is copied
 //! to an encrypted temporary file.
 
-use std::fs::{self, File, Metadata, OpenOptions};
-use std::io::{self, Read, Seek as _, Write as _};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
-use std::path::{Path, PathBuf};
-use std::rc::Rc;
+mod archive;
+mod directory;
+mod member;
+mod passes;
 
-use chacha20::cipher::StreamCipher as _;
+use std::fs::{self, File, Metadata, OpenOptions};
+use std::io::{self, Read, Seek, SeekFrom, Write as _};
+use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _};
+use std::path::Path;
+use std::sync::Arc;
+
+use chacha20::cipher::{StreamCipher as _, StreamCipherSeek as _};
 use chacha20::{Key, KeyIvInit as _, XChaCha20, XNonce};
 use eunoe_cli_common::encoding::{hex, random};
 use eunoe_cli_common::failure::Failure;
 
-/// Maximum size of an input that is copied. The cipher's key stream ends after 256 GiB.
+pub(super) use archive::{is_archive, members_of_archive};
+pub(super) use directory::members_of_directory;
+pub(super) use member::Member;
+pub(super) use passes::Passes;
+
+/// Maximum size of an input that is copied, and of the content of an archive. The cipher's key stream ends after 256 GiB.
 pub(super) const SPOOL_BYTES_MAX: u64 = 64 * 1024 * 1024 * 1024;
 const BUFFER_BYTES: usize = 256 * 1024;
 
-/// An input that can be read from its start any number of times, by one reader at a time.
+/// An input that can be read any number of times.
+#[derive(Clone)]
 pub(super) struct Input {
-    file: File,
+    file: Arc<File>,
     version: Version,
     /// The key of a temporary copy. It exists only in this process.
     key: Option<[u8; 32]>,
@@ -45,7 +56,7 @@ impl Input {
     pub(super) fn in_place(file: File) -> io::Result<Self> {
         Ok(Self {
             version: file.metadata()?.into(),
-            file,
+            file: Arc::new(file),
             key: None,
         })
     }
@@ -88,66 +99,47 @@ impl Input {
     }
 
     /// Returns a reader at the start. It fails instead of returning bytes of a file that was modified.
-    pub(super) fn read(&self) -> io::Result<Pass> {
-        let mut file = self.file.try_clone()?;
-        file.rewind()?;
-        Ok(Pass {
-            file,
-            version: self.version,
-            cipher: self.key.map(cipher),
-        })
-    }
-}
-
-/// Starts passes over a file, and names it in errors.
-#[derive(Clone)]
-pub(super) struct Passes {
-    path: PathBuf,
-    start: Rc<dyn Fn() -> io::Result<Box<dyn Read>>>,
-}
-
-impl Passes {
-    pub(super) fn new(path: PathBuf, start: impl Fn() -> io::Result<Box<dyn Read>> + 'static) -> Self {
-        let start = Rc::new(start);
-        Self { path, start }
-    }
-
-    /// Reads a file that is in memory.
-    #[cfg(any(test, feature = "fuzzing"))]
-    pub(super) fn of_bytes(bytes: impl Into<Vec<u8>>) -> Self {
-        let bytes = bytes.into();
-        Self::new("file".into(), move || {
-            Ok(Box::new(io::Cursor::new(bytes.clone())))
-        })
-    }
-
-    /// Returns a reader at the start of the file.
-    pub(super) fn open(&self) -> Result<Box<dyn Read>, Failure> {
-        (self.start)().map_err(|error| self.failure(&error))
-    }
-
-    /// Returns the failure for a file that cannot be read any further.
-    pub(super) fn failure(&self, error: &io::Error) -> Failure {
-        Failure::file("read", &self.path, error)
+    pub(super) fn read(&self) -> Pass {
+        Pass {
+            input: self.clone(),
+            position: 0,
+        }
     }
 }
 
 /// One pass over an input.
 pub(super) struct Pass {
-    file: File,
-    version: Version,
-    cipher: Option<XChaCha20>,
+    input: Input,
+    position: u64,
 }
 
 impl Read for Pass {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let count = self.file.read(buffer)?;
-        if let Some(cipher) = &mut self.cipher {
-            cipher.apply_keystream(&mut buffer[..count]);
-        } else if Version::from(self.file.metadata()?) != self.version {
-            return Err(changed());
+        let Input { file, version, key } = &self.input;
+        let count = file.read_at(buffer, self.position)?;
+        match key {
+            Some(key) if count > 0 => {
+                let mut cipher = cipher(*key);
+                cipher.seek(self.position);
+                cipher.apply_keystream(&mut buffer[..count]);
+            }
+            None if Version::from(file.metadata()?) != *version => return Err(changed()),
+            Some(_) | None => {}
         }
+        self.position += count as u64;
         Ok(count)
+    }
+}
+
+impl Seek for Pass {
+    fn seek(&mut self, target: SeekFrom) -> io::Result<u64> {
+        let position = match target {
+            SeekFrom::Start(position) => Some(position),
+            SeekFrom::End(offset) => self.input.size_bytes().checked_add_signed(offset),
+            SeekFrom::Current(offset) => self.position.checked_add_signed(offset),
+        };
+        self.position = position.ok_or(io::ErrorKind::InvalidInput)?;
+        Ok(self.position)
     }
 }
 
@@ -175,10 +167,10 @@ mod tests {
         let text = b"my card ends in 9921. ".repeat(30_000);
         let input = Input::spool(text.as_slice(), Path::new("pipe"), SPOOL_BYTES_MAX).unwrap();
         for _ in 0..2 {
-            assert!(content(input.read().unwrap()).unwrap() == text);
+            assert!(content(input.read()).unwrap() == text);
         }
         assert_eq!(input.file.metadata().unwrap().nlink(), 0);
-        let stored = content(input.read().unwrap().file).unwrap();
+        let stored = content(Input::in_place(input.file.try_clone().unwrap()).unwrap().read()).unwrap();
         assert_eq!(stored.len(), text.len());
         assert!(!stored.windows(12).any(|window| window == b"my card ends"));
     }
@@ -202,9 +194,9 @@ mod tests {
         let path = dir.path().join("chats");
         fs::write(&path, "one").unwrap();
         let input = Input::in_place(File::open(&path).unwrap()).unwrap();
-        assert_eq!(content(input.read().unwrap()).unwrap(), b"one");
+        assert_eq!(content(input.read()).unwrap(), b"one");
         fs::write(&path, "one two").unwrap();
-        let error = content(input.read().unwrap()).unwrap_err();
+        let error = content(input.read()).unwrap_err();
         assert_eq!(error.to_string(), "the file changed during the import");
     }
 }
