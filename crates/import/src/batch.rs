@@ -25,8 +25,9 @@ const MESSAGE_OVERHEAD_BYTES: usize = 160;
 const ENDINGS_MAX: usize = 16;
 /// The reason for refusing a message or an upload whose day has expired.
 pub(super) const ALREADY_EXPIRED: &str = "ALREADY_EXPIRED";
-const STORED_PLAIN: &str =
-    "has a turn that an earlier import stored without its author, purpose or attachments; it stays that way";
+const STORED_PLAIN: &str = "has a turn that an earlier import stored without its author, purpose, attachments or subject; it stays that way";
+const STAYS_LEFT_OUT: &str =
+    "has a turn that an earlier import left out; the conversation is closed, so it is not added";
 const QUOTE_LOST: &str = "quotes a turn that was left out, so the quotation is stored as empty text";
 /// Reasons that concern one conversation, so that other lines can still succeed.
 const LINE_REASONS: [&str; 9] = [
@@ -49,7 +50,9 @@ pub(super) struct Pending {
     pub(super) message: MessageInput,
     /// The index of each part that stands for a quotation, with the number of the quoted turn.
     pub(super) quotes: Vec<(usize, usize)>,
-    /// The same turn as a release that read only `from` and `text` stored it. It is sent only once the
+    /// Whether an earlier release left the turn out.
+    pub(super) is_addition: bool,
+    /// The same turn as an earlier release stored it, which read less of it. It is sent only once the
     /// request id is known to be taken, so it never adds a message.
     pub(super) plain: Option<MessageInput>,
 }
@@ -60,6 +63,8 @@ struct Sent {
     attachments: usize,
     /// Whether it quotes a turn that was left out.
     lacks_a_quote: bool,
+    /// Whether an earlier import of the conversation may have left it out.
+    is_addition: bool,
     plain: Option<MessageInput>,
 }
 
@@ -96,7 +101,10 @@ impl CreatedChat {
 
     /// Moves the messages that are safe to send together into `call`.
     fn fill(&mut self, call: &mut Vec<MessageInput>) -> Vec<Sent> {
-        let is_replay = self.acked < self.stored_max;
+        // The rejection of an addition must not affect the next turn.
+        let is_addition =
+            self.stored_max > 0 && self.messages.front().is_some_and(|pending| pending.is_addition);
+        let is_replay = self.acked < self.stored_max || is_addition;
         let count = if is_replay {
             self.messages.len().min(1)
         } else {
@@ -122,6 +130,7 @@ impl CreatedChat {
                 number: pending.number,
                 attachments: attachments.count(),
                 lacks_a_quote,
+                is_addition,
                 plain: pending.plain.filter(|_| is_replay),
             });
             call.push(pending.message);
@@ -149,6 +158,9 @@ impl CreatedChat {
                 self.acknowledge(true);
             }
             Err(error) if error.reason == ALREADY_EXPIRED => tally.expired(1),
+            Err(error) if error.reason == "CONVERSATION_CLOSED" && sent.is_addition => {
+                tally.warnings().add(place, "line", STAYS_LEFT_OUT)
+            }
             Err(error) if error.reason == "REQUEST_ID_REUSED" => {
                 let Some(message) = sent.plain else {
                     let prefix = format!("{place}: turn {number} differs from what was imported: ");
@@ -159,6 +171,7 @@ impl CreatedChat {
                     number,
                     message,
                     quotes: Vec::new(),
+                    is_addition: false,
                     plain: None,
                 });
             }
@@ -317,6 +330,7 @@ mod tests {
             number: 1,
             message,
             quotes: Vec::new(),
+            is_addition: false,
             plain: None,
         };
         CreatedChat::new(Place::line(1), vec![turn; turns], head_seq, None)

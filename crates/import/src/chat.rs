@@ -58,6 +58,12 @@ pub(super) struct Chat {
     pub(super) created_at: Option<Millis>,
     pub(super) is_closed: bool,
     pub(super) closed_at: Option<Millis>,
+    /// When the other system last changed the conversation. Of two records, the newer one counts.
+    pub(super) updated_at: Option<Millis>,
+    /// Whether the other system has deleted the conversation.
+    pub(super) is_deleted: bool,
+    /// The keys of the messages that the other system has deleted. Another record may still have their text.
+    pub(super) deleted_keys: Vec<String>,
     pub(super) desk: Desk,
     pub(super) turns: Vec<Turn>,
     /// The keys whose values are not stored.
@@ -90,6 +96,9 @@ pub(super) struct Turn {
     pub(super) pieces: Vec<Piece>,
     /// The author and text that a release which read only `from` and `text` would have stored.
     pub(super) plain: Option<(Participant, String)>,
+    /// The texts that a release which read less of a vendor's record would have stored, if they differ. It is
+    /// empty if that release left the turn out.
+    pub(super) former_texts: Option<Vec<String>>,
 }
 
 /// One part of a message.
@@ -133,6 +142,9 @@ impl Chat {
             created_at: None,
             is_closed: false,
             closed_at: None,
+            updated_at: None,
+            is_deleted: false,
+            deleted_keys: Vec::new(),
             desk: Desk::default(),
             turns: Vec::new(),
             unknown_keys: keys::Unknown::default(),
@@ -254,6 +266,7 @@ impl Turn {
             purpose: None,
             pieces: Vec::new(),
             plain: None,
+            former_texts: None,
         }
     }
 

@@ -8,7 +8,7 @@ use std::collections::{HashMap, HashSet};
 use eunoe_cli_common::failure::Failure;
 
 use crate::chat::{Chat, too_long};
-use crate::formats;
+use crate::formats::Reader;
 use crate::fragment::Fragment;
 use crate::input::{self, Passes};
 use crate::origin::{self, FileDigest};
@@ -26,12 +26,6 @@ const FRAGMENT_OVERHEAD_BYTES: usize = 400;
 
 /// Receives a conversation or the reason why a record is rejected, and returns whether to go on.
 pub(super) type Visitor<'a> = dyn FnMut(Result<Chat, Failure>) -> Result<bool, Failure> + 'a;
-
-/// Reads the fragments of several files as if they were one.
-struct Reader<'a> {
-    files: &'a [Passes],
-    format: Format,
-}
 
 /// The fragments of one conversation.
 struct Extent {
@@ -68,7 +62,7 @@ pub(super) fn read(
     held_bytes_max: usize,
     visit: &mut Visitor<'_>,
 ) -> Result<(), Failure> {
-    let (mut settings, reader) = (settings.clone(), Reader { files, format });
+    let (mut settings, reader) = (settings.clone(), Reader::new(files, format, settings)?);
     let mut index = Index::of(&reader, &settings)?;
     if settings.calendar.order.is_none() && !index.hints.is_empty() {
         settings.calendar.order = Some(index.date_order()?);
@@ -101,27 +95,6 @@ pub(super) fn read(
             return Ok(());
         }
         is_first_pass = false;
-    }
-}
-
-impl Reader<'_> {
-    /// Passes each fragment and its ordinal to `each` while that returns true. Returns whether it always did.
-    fn pass(
-        &self,
-        settings: &Settings,
-        mut each: impl FnMut(u64, Fragment) -> Result<bool, Failure>,
-    ) -> Result<bool, Failure> {
-        let mut ordinal = 0;
-        for file in self.files {
-            let mut fragments = formats::open(file, self.format, settings)?;
-            while let Some(fragment) = fragments.next(settings).map_err(|error| file.failure(&error))? {
-                ordinal += 1;
-                if !each(ordinal, fragment.in_file(file.name))? {
-                    return Ok(false);
-                }
-            }
-        }
-        Ok(true)
     }
 }
 
@@ -206,15 +179,23 @@ impl Held {
     }
 }
 
-/// Adds a later fragment. Only one that describes the conversation itself has a creation time.
-fn merge(chat: &mut Chat, later: Chat) {
+/// Adds a fragment that is further on in the input. Only one that describes the conversation itself has a
+/// creation time.
+fn merge(chat: &mut Chat, mut later: Chat) {
+    if later.updated_at.is_some() && later.updated_at < chat.updated_at {
+        std::mem::swap(chat, &mut later);
+        chat.place = later.place;
+    }
     if later.created_at.is_some() {
         (chat.created_at, chat.title) = (later.created_at, later.title);
         (chat.is_closed, chat.closed_at) = (later.is_closed, later.closed_at);
+        chat.updated_at = later.updated_at;
     }
     if !later.participants.is_empty() {
         chat.participants = later.participants;
     }
+    chat.is_deleted |= later.is_deleted;
+    chat.deleted_keys.extend(later.deleted_keys);
     chat.turns.extend(later.turns);
     chat.warnings.extend(later.warnings);
     chat.unknown_keys.merge(&later.unknown_keys);
@@ -222,11 +203,20 @@ fn merge(chat: &mut Chat, later: Chat) {
 
 /// Keeps the last copy of each message, and puts the turns in order.
 fn completed(mut chat: Chat, format: Format, origin: [u8; 32]) -> Result<Chat, Failure> {
-    let mut seen = HashSet::new();
+    let mut seen = HashSet::<String>::from_iter(std::mem::take(&mut chat.deleted_keys));
+    if chat.is_deleted {
+        chat.turns.clear();
+    }
     chat.turns.reverse();
     chat.turns
         .retain(|turn| turn.key.is_empty() || seen.insert(turn.key.clone()));
     chat.turns.reverse();
+    // Chatwoot's times are in seconds, and its pages may be in any order. An answer follows its question.
+    if format == Format::Chatwoot {
+        let id = |key: &str| key.split('-').next().and_then(|id| id.parse::<u64>().ok());
+        chat.turns
+            .sort_by_key(|turn| (id(&turn.key), turn.key.ends_with("-answer")));
+    }
     // A WhatsApp chat is in order even where the phone's clock was set back.
     if format != Format::Whatsapp {
         chat.turns.sort_by_key(|turn| turn.time);

@@ -231,10 +231,17 @@ impl Opener {
                 request_id: message.request_id.clone(),
                 ..input::text_message(&conversation.id, author, &self.purpose, text)
             });
+        let is_addition = turn.former_texts.as_ref().is_some_and(Vec::is_empty);
+        let former_texts = turn.former_texts.filter(|_| may_be_stored && !is_addition);
+        let former = former_texts.map(|texts| MessageInput {
+            parts: texts.into_iter().map(input::text).collect(),
+            ..message.clone()
+        });
         Ok(Pending {
             number: turn.number,
             quotes,
-            plain: plain.filter(|plain| *plain != message),
+            is_addition,
+            plain: plain.or(former).filter(|plain| *plain != message),
             message,
         })
     }

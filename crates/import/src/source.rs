@@ -146,7 +146,9 @@ pub(super) fn read(
                 let mut warnings = tally.warnings();
                 warnings.inspect(&chat);
                 // The system lines at the start of a WhatsApp chat are no conversation of their own.
-                if format != Format::Whatsapp {
+                if chat.is_deleted {
+                    warnings.add(chat.place, "line", "is a deleted conversation and was left out");
+                } else if format != Format::Whatsapp {
                     warnings.add(chat.place, "line", "has no messages and was left out");
                 }
                 Ok(true)

@@ -1,5 +1,6 @@
 //! Splits a JSON export into its objects, one at a time. They may follow each other, or be in an array or in
-//! the list of an API's response, such as `{"chats": […], "count": 2}`.
+//! the list of an API's response, such as `{"chats": […], "count": 2}`. Such a list may also be an object that
+//! has its items by id.
 
 use std::io::{self, BufReader, Bytes, Read};
 
@@ -18,6 +19,8 @@ pub(super) struct Elements {
     index: u64,
     /// The depth inside a response's list, while that list is open.
     list_depth: Option<u64>,
+    /// Whether that list is an object.
+    is_keyed: bool,
     /// The depth around a response, while the rest of it is skipped.
     response_depth: Option<u64>,
     /// The depth around an oversized object whose rest has not been read.
@@ -32,6 +35,7 @@ impl Elements {
             line: 1,
             index: 0,
             list_depth: None,
+            is_keyed: false,
             response_depth: None,
             unfinished_depth: None,
         }
@@ -47,6 +51,9 @@ impl Elements {
             self.list_depth = self.list_depth.filter(|list| depth >= *list);
             if self.list_depth.is_none() && self.response_depth.is_some() {
                 self.response_depth = self.response_depth.filter(|around| depth > *around);
+                continue;
+            }
+            if self.list_depth.is_some() && self.is_keyed && (byte != b'{' || self.nesting.in_string) {
                 continue;
             }
             // Concatenated files have a byte order mark at the start of each part.
@@ -83,8 +90,10 @@ impl Elements {
             let Some(byte) = self.read()? else {
                 return Ok(None);
             };
-            let opens_list = byte == b'[' && !self.nesting.in_string && self.response_depth.is_none();
-            if opens_list && precedes_list(&bytes, self.nesting.depth - around - 1) {
+            let opens_list =
+                b"[{".contains(&byte) && !self.nesting.in_string && self.response_depth.is_none();
+            if opens_list && precedes_list(&bytes, self.nesting.depth - around - 1, byte) {
+                self.is_keyed = byte == b'{';
                 (self.list_depth, self.response_depth) = (Some(self.nesting.depth), Some(around));
                 self.index = 0;
                 return Ok(None);
@@ -119,8 +128,8 @@ impl Elements {
 }
 
 /// Returns whether the start of an object ends with the key of a response's list. The key is inside `depth`
-/// objects.
-fn precedes_list(start: &[u8], depth: u64) -> bool {
+/// objects, and `bracket` follows it.
+fn precedes_list(start: &[u8], depth: u64, bracket: u8) -> bool {
     let Some(key) = start.trim_ascii_end().strip_suffix(b":") else {
         return false;
     };
@@ -128,6 +137,8 @@ fn precedes_list(start: &[u8], depth: u64) -> bool {
     let has = |name: &str| start.windows(name.len()).any(|window| window == name.as_bytes());
     match depth {
         _ if start.len() > ENVELOPE_BYTES_MAX => false,
+        1 if ends_with("\"docs\"") => !has("\"id\""),
+        _ if bracket == b'{' => false,
         1 if ends_with("\"chats\"") || ends_with("\"conversations\"") => true,
         // A Chatwoot page of messages stays whole, because its `meta` names the contact.
         1 => ends_with("\"payload\"") && !has("\"contact\""),
@@ -154,6 +165,7 @@ mod tests {
             "{\"a\":\"]\"}\n{\"b\":[{}]}",
             r#"[{"a":"]"}, {"b":[{}]}]"#,
             r#"{"count":2,"chats": [{"a":"]"},{"b":[{}]}],"next":{"x":[1]}}"#,
+            r#"{"docs": {"1{":{"a":"]"}, "2":null, "3":{"b":[{}]}}, "count":2}"#,
             r#"[{"data":{"meta":{},"payload":[{"a":"]"}]}},{"conversations":[{"b":[{}]}]}]"#,
         ] {
             assert_eq!(split(text), r#"{"a":"]"} {"b":[{}]}"#, "{text}");

@@ -3,7 +3,7 @@
 use eunoe_types::limits;
 use serde_json::Value;
 
-use crate::chat::{Chat, Millis, Turn, too_long};
+use crate::chat::{Chat, Millis, too_long};
 use crate::place::{Malformed, malformed};
 use crate::settings::Settings;
 
@@ -137,17 +137,4 @@ pub(super) fn link(name: &str, url: &str, chat: &mut Chat) -> String {
         ("", only) | (only, "") => only.to_owned(),
         (name, url) => format!("{name} <{url}>"),
     }
-}
-
-/// Adds a message of another system to its conversation, or counts it as an event if it has no content.
-pub(super) fn add_turn(chat: &mut Chat, mut turn: Turn, texts: Vec<String>) -> Result<(), Malformed> {
-    for text in texts.into_iter().filter(|text| !text.is_empty()) {
-        turn.add_text(text);
-    }
-    if turn.pieces.is_empty() {
-        chat.warn("line", EVENT);
-    } else {
-        chat.turns.push(turn.checked()?);
-    }
-    Ok(())
 }

@@ -5,6 +5,7 @@ use eunoe_client::types::ParticipantKind;
 use eunoe_types::limits;
 use serde_json::Value;
 
+use super::texts::{self, Texts};
 use super::{fields, html};
 use crate::chat::{Chat, Millis, Turn};
 use crate::place::{Malformed, malformed};
@@ -14,6 +15,18 @@ const CONTACT: &str = "intercom/contact";
 /// The API returns only the most recent parts.
 const PARTS_MAX: usize = 500;
 const PARTS: &str = "conversation_parts";
+/// The types of parts whose text the contact sees. A reply also opens, closes or assigns a conversation.
+const PUBLIC_TYPES: [&str; 8] = [
+    "comment",
+    "quick_reply",
+    "open",
+    "close",
+    "assignment",
+    "away_mode_assignment",
+    "assign_and_reopen",
+    "assign_and_unsnooze",
+];
+const FIRST: &str = "first";
 
 pub(super) fn recognises(record: &Value) -> bool {
     record.get(PARTS).is_some() || (record["type"] == "conversation" && record[first_key(record)].is_object())
@@ -63,7 +76,7 @@ pub(super) fn fill(record: &Value, chat: &mut Chat, settings: &Settings) -> Resu
     let key = first_key(record);
     chat.title = title(record["title"].as_str(), record[key]["subject"].as_str());
     if record[key].is_object() {
-        let added = add_part(&record[key], ("first".to_owned(), created), is_alone, chat);
+        let added = add_part(&record[key], (FIRST.to_owned(), created), is_alone, chat);
         added.map_err(|reason| reason.within(key))?;
     }
     let parts = fields::list(list.get(PARTS).unwrap_or(list), PARTS)?;
@@ -79,13 +92,34 @@ pub(super) fn fill(record: &Value, chat: &mut Chat, settings: &Settings) -> Resu
         let time = fields::required_time(part, "created_at", chat, settings).map_err(within)?;
         add_part(part, (id, time), is_alone, chat).map_err(within)?;
     }
-    Ok(())
+    texts::count_unstored(record, &["custom_attributes"], chat);
+    chat.updated_at = fields::time(&record["updated_at"], "updated_at", chat, settings).unwrap_or_default();
+    add_rating(&record["conversation_rating"], is_alone, chat, settings)
+        .map_err(|reason| reason.within("conversation_rating"))
+}
+
+fn add_rating(rating: &Value, is_alone: bool, chat: &mut Chat, settings: &Settings) -> Result<(), Malformed> {
+    let time = fields::time(&rating["created_at"], "created_at", chat, settings)?;
+    let last = chat.turns.last().and_then(|turn| turn.time);
+    let mut turn = texts::visitors_turn("rating".to_owned(), time.or(last).or(chat.created_at));
+    if !is_alone {
+        turn.author.subject = fields::subject(CONTACT, &rating["contact"]["id"], "contact.id")?;
+    }
+    texts::rating(&rating["rating"], &rating["remark"]).store(turn, chat)
+}
+
+/// The API returns HTML unless it is asked for plain text.
+fn plain(text: &str) -> String {
+    match html::is_markup(text) {
+        true => html::to_text(text),
+        false => text.trim().to_owned(),
+    }
 }
 
 /// Returns the title or else the email's subject, cut to the limit.
 fn title(title: Option<&str>, subject: Option<&str>) -> String {
     let title = title.filter(|title| !title.is_empty());
-    let mut title = title.map_or_else(|| html::to_text(subject.unwrap_or_default()), str::to_owned);
+    let mut title = title.map_or_else(|| plain(subject.unwrap_or_default()), str::to_owned);
     while title.len() > limits::TITLE_BYTES_MAX {
         title.pop();
     }
@@ -99,13 +133,30 @@ fn add_part(
     is_alone: bool,
     chat: &mut Chat,
 ) -> Result<(), Malformed> {
-    let mut texts = vec![html::to_text(fields::text(&part["body"], "body")?)];
-    for file in fields::list(&part["attachments"], "attachments")? {
+    if part["redacted"] == true {
+        texts::count_deleted(key, chat);
+        return Ok(());
+    }
+    let mut texts = Texts::default();
+    let subject = part["subject"]
+        .as_str()
+        .or(part["email_message_metadata"]["subject"].as_str());
+    let subject = plain(subject.unwrap_or_default());
+    let body = fields::text(&part["body"], "body")?;
+    let files = fields::list(&part["attachments"], "attachments")?;
+    // A reply repeats the subject after a prefix such as `Re:`.
+    let is_title = !chat.title.is_empty() && subject.ends_with(&chat.title);
+    if !is_title || (body.is_empty() && files.is_empty()) {
+        texts.add_subject(&subject);
+    }
+    texts.replace(html::to_text(body), plain(body));
+    for file in files {
         let [name, url] = ["name", "url"].map(|key| file[key].as_str().unwrap_or_default());
         texts.push(fields::link(name, url, chat));
     }
-    if texts.iter().all(String::is_empty) {
-        chat.warn("line", fields::EVENT);
+    texts::count_unstored(part, &["reply_options"], chat);
+    if texts.is_empty() {
+        texts::count_event(&part["part_type"], chat);
         return Ok(());
     }
     let subject = |prefix: &str| fields::subject(prefix, &part["author"]["id"], "author.id");
@@ -122,8 +173,12 @@ fn add_part(
             ));
         }
     };
+    match fields::text(&part["part_type"], "part_type")? {
+        // Besides `note`, there are types such as `note_and_reopen`.
+        kind if kind.contains("note") => turn.is_private = true,
+        kind if key == FIRST || PUBLIC_TYPES.contains(&kind) => {}
+        kind => texts::keep_private(&mut turn, "part_type", kind, chat),
+    }
     (turn.key, turn.time) = (key, Some(time));
-    // Besides `note`, there are types such as `note_and_reopen`.
-    turn.is_private = fields::text(&part["part_type"], "part_type")?.contains("note");
-    fields::add_turn(chat, turn, texts)
+    texts.store(turn, chat)
 }

@@ -15,10 +15,12 @@ mod parts;
 mod roles;
 #[cfg(test)]
 mod tests;
+mod texts;
 mod whatsapp;
 mod zendesk;
 
 use std::io::{self, Cursor, Read};
+use std::rc::Rc;
 
 use eunoe_cli_common::failure::Failure;
 use serde_json::Value;
@@ -28,7 +30,9 @@ use crate::decode::{self, Decoded, Encoding};
 use crate::fragment::{Fragment, Fragments};
 use crate::input::Passes;
 use crate::place::{Malformed, Place};
+use crate::records::refuse_oversized;
 use crate::settings::{Format, Settings};
+use chatwoot::Accounts;
 pub(super) use detect::Selection;
 use elements::Elements;
 
@@ -65,41 +69,87 @@ pub(super) fn parse_native(place: Place, text: &str, settings: &Settings) -> Res
     native::parse(place, text, settings)
 }
 
-/// Starts a pass over a file in any format but the native one.
-pub(super) fn open(
-    passes: &Passes,
+/// Reads the fragments of several files, in any format but the native one, as if they were one file.
+pub(super) struct Reader<'a> {
+    files: &'a [Passes],
     format: Format,
-    settings: &Settings,
-) -> Result<Box<dyn Fragments>, Failure> {
-    let Opened {
-        head,
-        reader,
-        encoding,
-    } = Opened::new(passes)?;
-    let objects = |reader: Box<dyn Read>, reference: Reference, fill: Fill| -> Box<dyn Fragments> {
-        Box::new(Objects {
-            elements: Elements::new(reader),
-            encoding,
-            reference,
-            fill,
+    accounts: Rc<Accounts>,
+}
+
+impl<'a> Reader<'a> {
+    /// Makes a first pass if the meaning of a record depends on later ones.
+    pub(super) fn new(files: &'a [Passes], format: Format, settings: &Settings) -> Result<Self, Failure> {
+        let mut accounts = Accounts::default();
+        for file in files.iter().filter(|_| format == Format::Chatwoot) {
+            let Opened { reader, encoding, .. } = Opened::new(file)?;
+            let mut elements = Elements::new(reader);
+            while let Some((place, record)) = elements.next().map_err(|error| file.failure(&error))? {
+                refuse_oversized(place.in_file(file.name), &record, settings)?;
+                if let Ok(record) =
+                    record.and_then(|bytes| fields::parse(&decode::record(&bytes, encoding).text))
+                {
+                    accounts.add(&record);
+                }
+            }
+        }
+        let accounts = Rc::new(accounts);
+        Ok(Self {
+            files,
+            format,
+            accounts,
         })
-    };
-    match format {
-        Format::Csv => {
-            let rows = csv::Rows::new(&head, reader, encoding, settings);
-            Ok(Box::new(rows.map_err(|(place, reason)| {
-                reason.at(place.in_file(passes.name))
-            })?))
+    }
+
+    /// Passes each fragment and its ordinal to `each` while that returns true. Returns whether it always did.
+    pub(super) fn pass(
+        &self,
+        settings: &Settings,
+        mut each: impl FnMut(u64, Fragment) -> Result<bool, Failure>,
+    ) -> Result<bool, Failure> {
+        let mut ordinal = 0;
+        for file in self.files {
+            let mut fragments = self.open(file, settings)?;
+            while let Some(fragment) = fragments.next(settings).map_err(|error| file.failure(&error))? {
+                ordinal += 1;
+                if !each(ordinal, fragment.in_file(file.name))? {
+                    return Ok(false);
+                }
+            }
         }
-        Format::Whatsapp => Ok(Box::new(whatsapp::Messages::new(reader, encoding))),
-        Format::Chatwoot => {
-            let mut account = None;
-            let reference = move |record: &Value| chatwoot::reference(record, &mut account);
-            Ok(objects(reader, Box::new(reference), chatwoot::fill))
+        Ok(true)
+    }
+
+    fn open(&self, passes: &Passes, settings: &Settings) -> Result<Box<dyn Fragments>, Failure> {
+        let Opened {
+            head,
+            reader,
+            encoding,
+        } = Opened::new(passes)?;
+        let objects = |reader: Box<dyn Read>, reference: Reference, fill: Fill| -> Box<dyn Fragments> {
+            Box::new(Objects {
+                elements: Elements::new(reader),
+                encoding,
+                reference,
+                fill,
+            })
+        };
+        match self.format {
+            Format::Csv => {
+                let rows = csv::Rows::new(&head, reader, encoding, settings);
+                Ok(Box::new(rows.map_err(|(place, reason)| {
+                    reason.at(place.in_file(passes.name))
+                })?))
+            }
+            Format::Whatsapp => Ok(Box::new(whatsapp::Messages::new(reader, encoding))),
+            Format::Chatwoot => {
+                let (accounts, mut last) = (Rc::clone(&self.accounts), None);
+                let reference = move |record: &Value| accounts.reference(record, &mut last);
+                Ok(objects(reader, Box::new(reference), chatwoot::fill))
+            }
+            Format::Intercom => Ok(objects(reader, Box::new(intercom::reference), intercom::fill)),
+            Format::Zendesk => Ok(objects(reader, Box::new(zendesk::reference), zendesk::fill)),
+            Format::Native => Err(Failure::local("the native format has no fragments")),
         }
-        Format::Intercom => Ok(objects(reader, Box::new(intercom::reference), intercom::fill)),
-        Format::Zendesk => Ok(objects(reader, Box::new(zendesk::reference), zendesk::fill)),
-        Format::Native => Err(Failure::local("the native format has no fragments")),
     }
 }
 

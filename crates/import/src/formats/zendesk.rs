@@ -1,16 +1,30 @@
-//! Zendesk Chat: chats and offline messages, from its API or its incremental export.
+//! Zendesk Chat: chats and offline messages, from its API, its bulk response or its incremental export.
 
 use eunoe_client::input;
 use eunoe_client::types::ParticipantKind;
 use serde_json::Value;
 
 use super::fields;
+use super::texts::{self, Texts, scalar};
 use crate::chat::{Chat, Turn};
+use crate::keys;
 use crate::place::{Malformed, malformed};
 use crate::settings::Settings;
 
+/// The types of entries whose text the visitor sees. An entry without a type is a message.
+const PUBLIC_TYPES: [&str; 6] = [
+    "",
+    "chat.msg",
+    "chat.file",
+    "chat.attachment",
+    "chat.comment",
+    "chat.rating",
+];
+
 pub(super) fn recognises(record: &Value) -> bool {
-    record["visitor"].is_object() && (record["history"].is_array() || record["type"] == "offline_msg")
+    let is_typed = record["type"] == "chat" || record["type"] == "offline_msg";
+    (record["visitor"].is_object() && (record["history"].is_array() || is_typed))
+        || (is_typed && record["deleted"] == true)
 }
 
 pub(super) fn reference(record: &Value) -> Result<String, Malformed> {
@@ -18,6 +32,10 @@ pub(super) fn reference(record: &Value) -> Result<String, Malformed> {
 }
 
 pub(super) fn fill(record: &Value, chat: &mut Chat, settings: &Settings) -> Result<(), Malformed> {
+    chat.is_deleted = keys::is_set(&record["deleted"]);
+    if chat.is_deleted {
+        return Ok(());
+    }
     let is_offline = record["type"] == "offline_msg";
     if !is_offline && !record["history"].is_array() {
         return Err(malformed("history", "is missing: export with fields=chats(*)"));
@@ -32,17 +50,36 @@ pub(super) fn fill(record: &Value, chat: &mut Chat, settings: &Settings) -> Resu
     let left = fields::time(&record["session"]["end_date"], "session.end_date", chat, settings)?;
     chat.closed_at = end.or(left);
     chat.is_closed = chat.closed_at.is_some();
+    chat.updated_at =
+        fields::time(&record["update_timestamp"], "update_timestamp", chat, settings).unwrap_or_default();
+    texts::count_unstored(&record["visitor"], &["notes"], chat);
+    let mut first = Texts::default();
     if is_offline {
-        let mut turn = Turn::new(ParticipantKind::Visitor, String::new());
-        (turn.key, turn.time) = ("offline".to_owned(), chat.created_at);
-        let text = fields::text(&record["message"], "message")?;
-        return fields::add_turn(chat, turn, vec![text.to_owned()]);
+        first.push(fields::text(&record["message"], "message")?.to_owned());
+        return first.store(texts::visitors_turn("offline".to_owned(), chat.created_at), chat);
     }
-    for (index, entry) in fields::list(&record["history"], "history")?.iter().enumerate() {
+    // The chat's own fields mostly repeat entries of its history.
+    let history = fields::list(&record["history"], "history")?;
+    let unless_in =
+        |key: &str, entry_key: &str| match history.iter().any(|entry| entry[entry_key] == record[key]) {
+            true => &Value::Null,
+            false => &record[key],
+        };
+    first.add(scalar(unless_in("message", "msg")).unwrap_or_default());
+    first.store(texts::visitors_turn("message".to_owned(), chat.created_at), chat)?;
+    for (index, entry) in history.iter().enumerate() {
         let added = add_entry(record, (index, entry), chat, settings);
         added.map_err(|reason| reason.within(&format!("history[{index}]")))?;
     }
-    Ok(())
+    let last = chat.turns.last().and_then(|turn| turn.time);
+    let rating = texts::rating(
+        unless_in("rating", "new_rating"),
+        unless_in("comment", "new_comment"),
+    );
+    rating.store(
+        texts::visitors_turn("rating".to_owned(), last.max(end).or(chat.created_at)),
+        chat,
+    )
 }
 
 fn add_entry(
@@ -51,25 +88,38 @@ fn add_entry(
     chat: &mut Chat,
     settings: &Settings,
 ) -> Result<(), Malformed> {
-    let key = if entry["type"] == "chat.comment" {
+    let kind = entry["type"].as_str().unwrap_or_default();
+    let key = if kind == "chat.comment" {
         "new_comment"
     } else {
         "msg"
     };
-    let mut texts = vec![fields::text(&entry[key], key)?.to_owned()];
+    let mut texts = texts::rating(&entry["new_rating"], &Value::Null);
+    texts.push(fields::text(&entry[key], key)?.to_owned());
     if entry["attachment"].is_object() {
         let [name, url] = ["name", "url"].map(|key| entry["attachment"][key].as_str().unwrap_or_default());
         texts.push(fields::link(name, url, chat));
     }
-    if texts.iter().all(String::is_empty) {
-        chat.warn("line", fields::EVENT);
+    let options = entry["options"]
+        .as_array()
+        .map(|items| Vec::from_iter(items.iter().filter_map(scalar)).join("/"));
+    texts.add(options.or(scalar(&entry["options"])).unwrap_or_default());
+    texts::count_unstored(entry, &["structured_msg"], chat);
+    if texts.is_empty() {
+        texts::count_event(&entry["type"], chat);
         return Ok(());
     }
-    let mut turn = author(record, entry)?;
+    let mut turn = match kind {
+        "chat.rating" => Turn::new(ParticipantKind::Visitor, String::new()),
+        _ => author(record, entry)?,
+    };
+    if !PUBLIC_TYPES.contains(&kind) {
+        texts::keep_private(&mut turn, "type", kind, chat);
+    }
     // `msg_id` may be null, and a chat that is exported again repeats its history from the start.
     turn.key = index.to_string();
     turn.time = Some(fields::required_time(entry, "timestamp", chat, settings)?);
-    fields::add_turn(chat, turn, texts)
+    texts.store(turn, chat)
 }
 
 fn author(record: &Value, entry: &Value) -> Result<Turn, Malformed> {

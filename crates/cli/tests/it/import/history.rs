@@ -136,3 +136,25 @@ fn a_dry_run_needs_no_cluster() {
     let reported: Value = keys.into_iter().map(|key| summary[key].clone()).collect();
     assert_eq!(reported, json!(["native", 2, 1, 1, 2, "2019-03-04T09:15:00Z"]));
 }
+
+#[test]
+fn a_vendors_chat_that_was_stored_without_its_subject_and_rating_is_recognised() {
+    let cluster = Cluster::start();
+    let mut chat = json!({"id": 7, "inbox_id": 1, "status": "resolved", "meta": {"sender": {"id": 5}}, "messages": [
+        {"id": 1, "message_type": 0, "content": "Hello", "created_at": 1_600_000_000},
+        {"id": 2, "message_type": 3, "content": "Rate us", "created_at": 1_600_000_001},
+    ]});
+    assert_eq!(
+        cluster.counts(&cluster.file(&chat.to_string()), &[]),
+        [1, 2, 0, 0]
+    );
+    chat["messages"][0]["content_attributes"] = json!({"email": {"subject": "Invoice"}});
+    chat["messages"][1]["csat_survey_response"] = json!({"rating": 5});
+    let summary = summary(&cluster, &cluster.file(&chat.to_string()), &[]);
+    assert_eq!([&summary["messages"], &summary["already_stored"]], [0, 2]);
+    let warnings = summary["warnings"].to_string();
+    assert!(
+        warnings.contains("it stays that way") && warnings.contains("so it is not added"),
+        "{warnings}"
+    );
+}

@@ -1,5 +1,7 @@
 //! Reads small files of each format, and compares authors, times and order.
 
+mod vendors;
+
 use eunoe_client::types::{Profile, part};
 use jiff::Timestamp;
 
