@@ -28,6 +28,8 @@ pub(super) const ALREADY_EXPIRED: &str = "ALREADY_EXPIRED";
 const STORED_PLAIN: &str = "has a turn that an earlier import stored without its author, purpose, attachments or subject; it stays that way";
 const STAYS_LEFT_OUT: &str =
     "has a turn that an earlier import left out; the conversation is closed, so it is not added";
+/// Precedes the error for a conversation whose derived reference belongs to a different one.
+pub(super) const SAME_START: &str = "set --ref if this is another conversation with the same first message: ";
 const QUOTE_LOST: &str = "quotes a turn that was left out, so the quotation is stored as empty text";
 /// Reasons that concern one conversation, so that other lines can still succeed.
 const LINE_REASONS: [&str; 9] = [
@@ -71,6 +73,7 @@ struct Sent {
 /// A conversation that exists in the cluster, and its unsent messages.
 pub(super) struct CreatedChat {
     place: Place,
+    pub(super) has_derived_ref: bool,
     messages: VecDeque<Pending>,
     /// The number of acknowledged turns.
     acked: u64,
@@ -90,6 +93,7 @@ impl CreatedChat {
         let quoted_ids = quotes.map(|(_, number)| (*number, None)).collect();
         Self {
             place,
+            has_derived_ref: false,
             quoted_ids,
             messages: messages.into(),
             acked: 0,
@@ -163,7 +167,8 @@ impl CreatedChat {
             }
             Err(error) if error.reason == "REQUEST_ID_REUSED" => {
                 let Some(message) = sent.plain else {
-                    let prefix = format!("{place}: turn {number} differs from what was imported: ");
+                    let advice = if self.has_derived_ref { SAME_START } else { "" };
+                    let prefix = format!("{place}: turn {number} differs from what was imported: {advice}");
                     return Err(Failure::Client { prefix, error });
                 };
                 self.has_plain_turns = true;

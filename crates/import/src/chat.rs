@@ -45,6 +45,10 @@ pub(super) struct Chat {
     pub(super) place: Place,
     /// The tenant's own reference.
     pub(super) external_ref: String,
+    /// Whether the reference is a digest of the first message, which another conversation may share.
+    pub(super) has_derived_ref: bool,
+    /// Whether the file has no roles, so that `--agent` assigns them.
+    pub(super) lacks_roles: bool,
     /// Identifies the file and the record. The reader of the file sets it.
     pub(super) origin: [u8; 32],
     pub(super) profile: Profile,
@@ -133,6 +137,8 @@ impl Chat {
         Self {
             place,
             external_ref,
+            has_derived_ref: false,
+            lacks_roles: false,
             origin: [0; 32],
             profile: Profile::Support,
             title: String::new(),
@@ -177,7 +183,7 @@ impl Chat {
         self.created_at.is_some()
     }
 
-    /// Numbers the turns and fills in the authors and times that the file leaves open.
+    /// Fills in the numbers, authors and times of turns that the file leaves open.
     pub(super) fn complete(&mut self) -> Result<(), Malformed> {
         if self.participants.is_empty() {
             let mut authors = self.turns.iter().map(|turn| &turn.author);
@@ -189,7 +195,9 @@ impl Chat {
         }
         let visitor = self.participants.iter().find(|who| is_visitor(who));
         for (index, turn) in self.turns.iter_mut().enumerate() {
-            turn.number = index + 1;
+            if turn.number == 0 {
+                turn.number = index + 1;
+            }
             if turn.author.subject.is_empty() {
                 turn.author.subject = match (turn.author.kind(), visitor) {
                     (ParticipantKind::Visitor, Some(visitor)) => visitor.subject.clone(),

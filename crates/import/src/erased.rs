@@ -15,6 +15,7 @@ use serde_json::{Deserializer, Value};
 
 use crate::chat::{Chat, DEFAULT_AGENT, DEFAULT_BOT, Piece};
 use crate::decode::{self, Encoding};
+use crate::formats;
 use crate::warnings::fingerprint;
 
 const FILE_BYTES_MAX: u64 = 256 * 1024 * 1024;
@@ -44,7 +45,7 @@ impl Erased {
 
     /// Returns whether a person is listed in any spelling.
     pub(super) fn has_subject(&self, subject: &str) -> bool {
-        !self.subjects.is_empty() && self.subjects.contains(&fingerprint(&reference::folded(subject)))
+        !self.subjects.is_empty() && self.subjects.contains(&digest(subject))
     }
 
     /// Returns whether a conversation is listed.
@@ -169,7 +170,7 @@ impl Erased {
         }
         self.has_columns |= listed.contains([',', ';', '\t']);
         for listed in [Some(listed), unquoted.as_deref()].into_iter().flatten() {
-            self.subjects.insert(fingerprint(&reference::folded(listed)));
+            self.subjects.insert(digest(listed));
             self.conversations.insert(fingerprint(listed.trim()));
         }
         Ok(line.len())
@@ -199,11 +200,16 @@ impl Erased {
             // The cluster prefixes a conversation's name with a zero byte.
             match listed.strip_prefix('\0') {
                 Some(name) => self.conversations.insert(fingerprint(name.trim())),
-                None => self.subjects.insert(fingerprint(&reference::folded(&listed))),
+                None => self.subjects.insert(digest(&listed)),
             };
         }
         Ok(values.byte_offset())
     }
+}
+
+/// Returns the digest that all spellings of a person's reference share.
+fn digest(subject: &str) -> [u8; 16] {
+    fingerprint(&reference::folded(&formats::typed(subject)))
 }
 
 /// Distinguishes JSON from a reference in brackets, such as a GUID.
@@ -306,5 +312,12 @@ mod tests {
                 .has_subject("anna")
         );
         assert!(Erased::read(&[receipt], "acme").is_err());
+    }
+
+    #[test]
+    fn a_phone_number_is_listed_with_any_kind_of_hyphen() {
+        let mut erased = Erased::default();
+        erased.add_line("+1 555 010\u{2011}0142").unwrap();
+        assert!(erased.has_subject("+1 555 010-0142"));
     }
 }

@@ -1,4 +1,4 @@
-//! What every format but the native one yields: rows, messages or pages, each a part of a conversation.
+//! What CSV and the vendors' JSON yield: rows, messages or pages, each a part of a conversation.
 
 use std::io;
 

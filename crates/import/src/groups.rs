@@ -8,21 +8,20 @@ use std::collections::{HashMap, HashSet};
 use eunoe_cli_common::failure::Failure;
 
 use crate::chat::{Chat, too_long};
-use crate::formats::Reader;
+use crate::formats::{Authors, Reader, settle_owner};
 use crate::fragment::Fragment;
 use crate::input::{self, Passes};
 use crate::origin::{self, FileDigest};
-use crate::place::{Malformed, Place};
 use crate::records::refuse_oversized;
 use crate::settings::{Format, Settings};
-use crate::times::{DateOrder, Hint};
+use crate::times::Hints;
 use crate::warnings::fingerprint;
 
 /// The budget for incomplete conversations. A single conversation may exceed it.
 pub(super) const HELD_BYTES_MAX: usize = 128 * 1024 * 1024;
-const CHAT_BYTES_MAX: usize = 256 * 1024 * 1024;
+pub(super) const CHAT_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// Approximate memory for a fragment besides its text.
-const FRAGMENT_OVERHEAD_BYTES: usize = 400;
+pub(super) const FRAGMENT_OVERHEAD_BYTES: usize = 400;
 
 /// Receives a conversation or the reason why a record is rejected, and returns whether to go on.
 pub(super) type Visitor<'a> = dyn FnMut(Result<Chat, Failure>) -> Result<bool, Failure> + 'a;
@@ -42,8 +41,8 @@ struct Extent {
 struct Index {
     extents: HashMap<[u8; 16], Extent>,
     digest: FileDigest,
-    /// The first place of each kind of hint.
-    hints: Vec<(Hint, Place)>,
+    hints: Hints,
+    authors: Authors,
 }
 
 /// The incomplete conversations of one pass.
@@ -64,10 +63,13 @@ pub(super) fn read(
 ) -> Result<(), Failure> {
     let (mut settings, reader) = (settings.clone(), Reader::new(files, format, settings)?);
     let mut index = Index::of(&reader, &settings)?;
-    if settings.calendar.order.is_none() && !index.hints.is_empty() {
-        settings.calendar.order = Some(index.date_order()?);
+    if settings.calendar.order.is_none()
+        && let Some(order) = index.hints.date_order()?
+    {
+        settings.calendar.order = Some(order);
         index = Index::of(&reader, &settings)?;
     }
+    index.authors.check(&settings)?;
     let changed = || Failure::io("read the input", &input::changed());
     let (digest, mut is_first_pass) = (index.digest.finish(), true);
     loop {
@@ -82,7 +84,7 @@ pub(super) fn read(
                     let extent = extent.ok_or_else(changed)?;
                     let origin = origin::of(&digest, extent.first);
                     let joined = held.add(chat, ordinal, extent);
-                    joined.map(|joined| joined.and_then(|chat| completed(chat, format, origin)))
+                    joined.map(|joined| joined.and_then(|chat| completed(chat, format, &settings, origin)))
                 }
                 Err(reason) => is_first_pass.then(|| Err(reason.at(fragment.place))),
             };
@@ -104,6 +106,10 @@ impl Index {
         reader.pass(settings, |ordinal, fragment| {
             refuse_oversized(fragment.place, &fragment.chat, settings)?;
             index.add(&fragment, ordinal);
+            fragment
+                .chat
+                .iter()
+                .for_each(|chat| index.authors.add(chat, settings));
             Ok(true)
         })?;
         Ok(index)
@@ -111,11 +117,7 @@ impl Index {
 
     fn add(&mut self, fragment: &Fragment, ordinal: u64) {
         self.digest.add(&fragment.source.text);
-        if let Some(hint) = fragment.hint
-            && self.place_of(hint).is_none()
-        {
-            self.hints.push((hint, fragment.place));
-        }
+        self.hints.add(fragment.hint, fragment.place);
         if let Some(external_ref) = &fragment.external_ref {
             let extent = self.extents.entry(fingerprint(external_ref)).or_insert(Extent {
                 first: ordinal,
@@ -127,26 +129,6 @@ impl Index {
             extent.bytes += fragment.source.text.len() + FRAGMENT_OVERHEAD_BYTES;
             extent.is_done |= fragment.chat.is_err();
         }
-    }
-
-    fn place_of(&self, hint: Hint) -> Option<Place> {
-        let found = self.hints.iter().find(|(other, _)| *other == hint);
-        found.map(|(_, place)| *place)
-    }
-
-    fn date_order(&self) -> Result<DateOrder, Failure> {
-        let places = [Hint::DayFirst, Hint::MonthFirst, Hint::Ambiguous].map(|hint| self.place_of(hint));
-        let problem = match places {
-            [Some(_), None, _] | [None, None, None] => return Ok(DateOrder::Dmy),
-            [None, Some(_), _] => return Ok(DateOrder::Mdy),
-            [Some(day), Some(month), _] => {
-                format!("the date in {day} starts with the day, but that in {month} with the month")
-            }
-            [None, None, Some(place)] => format!("the date in {place} may start with the day or the month"),
-        };
-        Err(Failure::usage(format!(
-            "{problem}: set --date-order to dmy, mdy or ymd"
-        )))
     }
 }
 
@@ -202,7 +184,7 @@ fn merge(chat: &mut Chat, mut later: Chat) {
 }
 
 /// Keeps the last copy of each message, and puts the turns in order.
-fn completed(mut chat: Chat, format: Format, origin: [u8; 32]) -> Result<Chat, Failure> {
+fn completed(mut chat: Chat, format: Format, settings: &Settings, origin: [u8; 32]) -> Result<Chat, Failure> {
     let mut seen = HashSet::<String>::from_iter(std::mem::take(&mut chat.deleted_keys));
     if chat.is_deleted {
         chat.turns.clear();
@@ -217,12 +199,11 @@ fn completed(mut chat: Chat, format: Format, origin: [u8; 32]) -> Result<Chat, F
         chat.turns
             .sort_by_key(|turn| (id(&turn.key), turn.key.ends_with("-answer")));
     }
-    // A WhatsApp chat is in order even where the phone's clock was set back.
-    if format != Format::Whatsapp {
-        chat.turns.sort_by_key(|turn| turn.time);
-    }
+    chat.turns.sort_by_key(|turn| turn.time);
     chat.origin = origin;
     let place = chat.place;
-    chat.complete().map_err(|reason: Malformed| reason.at(place))?;
+    settle_owner(&mut chat, settings)
+        .and_then(|()| chat.complete())
+        .map_err(|reason| reason.at(place))?;
     Ok(chat)
 }

@@ -16,7 +16,7 @@ use eunoe_client::{Client, ClientError, input};
 use sha2::{Digest as _, Sha256};
 use tokio::sync::{OnceCell, Semaphore};
 
-use crate::batch::{ALREADY_EXPIRED, CreatedChat, Pending};
+use crate::batch::{ALREADY_EXPIRED, CreatedChat, Pending, SAME_START};
 use crate::chat::{Attachment, Chat, Content, Desk, Millis, Piece, Turn};
 use crate::creator::Creator;
 use crate::ending::{Ending, take_desk};
@@ -109,12 +109,9 @@ impl Opener {
             is_closing,
             close_time: chat.closed_at.map(timestamp),
         });
-        Ok(Some(CreatedChat::new(
-            place,
-            messages,
-            conversation.head_seq,
-            ending,
-        )))
+        let mut created = CreatedChat::new(place, messages, conversation.head_seq, ending);
+        created.has_derived_ref = chat.has_derived_ref;
+        Ok(Some(created))
     }
 
     /// Removes and counts the expired turns, and returns whether nothing is left to store.
@@ -164,6 +161,10 @@ impl Opener {
         let (created, origin_stored) = match self.creator.create(request).await? {
             Ok(reply) => reply,
             Err(error) if error.reason == "ORIGIN_ERASED" => return Ok(None),
+            Err(error) if error.reason == "CONVERSATION_DIFFERS" && chat.has_derived_ref => {
+                let prefix = format!("{}: {SAME_START}", chat.place);
+                return Err(Failure::Client { prefix, error });
+            }
             Err(error) => return Err(at(chat.place, error)),
         };
         self.stores_history.get_or_init(|| origin_stored);

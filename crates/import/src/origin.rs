@@ -42,6 +42,11 @@ impl FileDigest {
         self.records += 1;
     }
 
+    /// Returns the number of records so far.
+    pub(super) fn records(&self) -> u64 {
+        self.records
+    }
+
     /// Returns the digest of the records so far.
     pub(super) fn finish(&self) -> [u8; 32] {
         self.hasher.clone().finalize().into()

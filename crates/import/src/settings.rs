@@ -51,6 +51,9 @@ pub(super) struct ReadOptions {
     /// An author who is an agent, in a WhatsApp chat or a CSV file without roles; may be repeated
     #[arg(long = "agent", value_name = "NAME")]
     pub(super) agents: Vec<String>,
+    /// The author who owns a conversation in which --agent leaves several authors or none; may be repeated
+    #[arg(long = "visitor", value_name = "NAME", value_parser = reference, requires = "agents")]
+    pub(super) visitors: Vec<String>,
     /// The reference of the conversation in a WhatsApp chat or a CSV file without a conversation column
     /// [default: derived from the first message]
     #[arg(long = "ref", value_name = "REF", value_parser = reference)]

@@ -145,10 +145,9 @@ pub(super) fn read(
             Ok(chat) if chat.turns.is_empty() => {
                 let mut warnings = tally.warnings();
                 warnings.inspect(&chat);
-                // The system lines at the start of a WhatsApp chat are no conversation of their own.
                 if chat.is_deleted {
                     warnings.add(chat.place, "line", "is a deleted conversation and was left out");
-                } else if format != Format::Whatsapp {
+                } else {
                     warnings.add(chat.place, "line", "has no messages and was left out");
                 }
                 Ok(true)
@@ -159,7 +158,10 @@ pub(super) fn read(
             }
             next => visit(next),
         };
-        return groups::read(&selection.files, (format, settings), HELD_BYTES_MAX, &mut checked);
+        return match format == Format::Whatsapp {
+            true => formats::read_whatsapp(selection, settings, &mut checked),
+            false => groups::read(&selection.files, (format, settings), HELD_BYTES_MAX, &mut checked),
+        };
     }
     let digests = selection.files.iter().map(|file| FileDigest::of(file, settings));
     let mut first_places = HashMap::new();
@@ -182,7 +184,7 @@ pub(super) fn read(
     Ok(())
 }
 
-/// Detects a misspelt `--agent`, which would make the agent a visitor.
+/// Returns whether `--agent` is set, but only visitors wrote.
 fn lacks_the_agents(chat: &Chat, settings: &Settings) -> bool {
     !settings.options.agents.is_empty() && chat.turns.iter().all(|turn| is_visitor(&turn.author))
 }

@@ -253,6 +253,7 @@ impl Cells<'_> {
         }
         chat.unknown_keys.count("", &others);
         if !self.columns.has(Column::Conversation) && settings.options.external_ref.is_none() {
+            chat.has_derived_ref = true;
             chat.warn("conversation", ONE_CONVERSATION);
         }
         turn.add_text(self.get(Column::Text));

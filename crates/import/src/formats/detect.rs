@@ -6,7 +6,8 @@ use eunoe_cli_common::failure::Failure;
 use indicatif::ProgressBar;
 
 use super::elements::Elements;
-use super::{Opened, chatwoot, csv, fields, intercom, whatsapp, zendesk};
+use super::whatsapp::{self, Likeness};
+use super::{Opened, chatwoot, csv, fields, intercom, zendesk};
 use crate::decode;
 use crate::input::{Member, Passes};
 use crate::settings::{Format, Settings};
@@ -65,6 +66,12 @@ impl Selection {
             if detected == Detected::Known(Format::Csv) && !is_data && member.extension() != "txt" {
                 detected = Detected::Unknown;
             }
+            // Any log starts with a time.
+            if detected == Detected::Known(Format::Whatsapp)
+                && !["txt", "gz"].contains(&member.extension().as_str())
+            {
+                detected = Detected::Unknown;
+            }
             found.push((member, detected, is_data));
         }
         let formats = found.iter().filter_map(|(member, detected, _)| match detected {
@@ -113,16 +120,16 @@ fn only_format(files: Vec<(&str, Format)>) -> Result<Format, Failure> {
 
 fn detect(passes: &Passes, settings: &Settings) -> Result<Detected, Failure> {
     let file = Opened::new(passes)?;
-    if whatsapp::recognises(&file.head, file.encoding) {
-        return Ok(Detected::Known(Format::Whatsapp));
-    }
-    if !matches!(file.head.trim_ascii_start().first(), Some(b'{' | b'[')) {
-        let is_csv = !settings.options.columns.is_empty() || csv::recognises(&file.head, file.encoding);
-        return Ok(if is_csv {
-            Detected::Known(Format::Csv)
-        } else {
-            Detected::Unknown
-        });
+    let is_json = matches!(file.head.trim_ascii_start().first(), Some(b'{' | b'['));
+    let is_csv = || !settings.options.columns.is_empty() || csv::recognises(&file.head, file.encoding);
+    match whatsapp::likeness(&file.head, file.encoding) {
+        Likeness::Clear => return Ok(Detected::Known(Format::Whatsapp)),
+        Likeness::Possible | Likeness::None if !is_json && is_csv() => {
+            return Ok(Detected::Known(Format::Csv));
+        }
+        Likeness::Possible => return Ok(Detected::Known(Format::Whatsapp)),
+        Likeness::None if !is_json => return Ok(Detected::Unknown),
+        Likeness::None => {}
     }
     // A native line may have a key that looks like the list of a response.
     let may_be_native = file.head.windows(7).any(|window| window == b"\"turns\"");

@@ -35,6 +35,8 @@ use crate::settings::{Format, Settings};
 use chatwoot::Accounts;
 pub(super) use detect::Selection;
 use elements::Elements;
+pub(super) use roles::{Authors, settle_owner, typed};
+pub(super) use whatsapp::read as read_whatsapp;
 
 /// How much of a file's start is searched for a header or a first message.
 const HEAD_BYTES: u64 = 64 * 1024;
@@ -69,7 +71,7 @@ pub(super) fn parse_native(place: Place, text: &str, settings: &Settings) -> Res
     native::parse(place, text, settings)
 }
 
-/// Reads the fragments of several files, in any format but the native one, as if they were one file.
+/// Reads the fragments of several files, in CSV or a vendor's JSON, as if they were one file.
 pub(super) struct Reader<'a> {
     files: &'a [Passes],
     format: Format,
@@ -140,7 +142,6 @@ impl<'a> Reader<'a> {
                     reason.at(place.in_file(passes.name))
                 })?))
             }
-            Format::Whatsapp => Ok(Box::new(whatsapp::Messages::new(reader, encoding))),
             Format::Chatwoot => {
                 let (accounts, mut last) = (Rc::clone(&self.accounts), None);
                 let reference = move |record: &Value| accounts.reference(record, &mut last);
@@ -148,7 +149,7 @@ impl<'a> Reader<'a> {
             }
             Format::Intercom => Ok(objects(reader, Box::new(intercom::reference), intercom::fill)),
             Format::Zendesk => Ok(objects(reader, Box::new(zendesk::reference), zendesk::fill)),
-            Format::Native => Err(Failure::local("the native format has no fragments")),
+            Format::Native | Format::Whatsapp => Err(Failure::local("the format has no fragments")),
         }
     }
 }

@@ -3,13 +3,14 @@
 mod words;
 mod written;
 
+use eunoe_cli_common::failure::Failure;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::{Offset, TimeZone};
 
 use crate::chat::{Chat, Millis};
-use crate::place::{Malformed, malformed};
-pub(super) use written::Written;
+use crate::place::{Malformed, Place, malformed};
+pub(super) use written::{Written, normalized};
 
 /// The cluster's clock decides about times that are less far ahead of this machine's.
 const SKEW_MILLIS: Millis = 5 * 60 * 1_000;
@@ -36,6 +37,39 @@ pub(super) enum Hint {
     Indifferent,
 }
 
+/// The first place of each kind of hint in a file.
+#[derive(Default)]
+pub(super) struct Hints(Vec<(Hint, Place)>);
+
+impl Hints {
+    pub(super) fn add(&mut self, hint: Option<Hint>, place: Place) {
+        let new = hint.filter(|hint| self.place_of(*hint).is_none());
+        self.0.extend(new.map(|hint| (hint, place)));
+    }
+
+    /// Returns the only order that the dates allow, or `None` if no date depends on it.
+    pub(super) fn date_order(&self) -> Result<Option<DateOrder>, Failure> {
+        let places = [Hint::DayFirst, Hint::MonthFirst, Hint::Ambiguous].map(|hint| self.place_of(hint));
+        let problem = match places {
+            _ if self.0.is_empty() => return Ok(None),
+            [Some(_), None, _] | [None, None, None] => return Ok(Some(DateOrder::Dmy)),
+            [None, Some(_), _] => return Ok(Some(DateOrder::Mdy)),
+            [Some(day), Some(month), _] => {
+                format!("the date in {day} starts with the day, but that in {month} with the month")
+            }
+            [None, None, Some(place)] => format!("the date in {place} may start with the day or the month"),
+        };
+        Err(Failure::usage(format!(
+            "{problem}: set --date-order to dmy, mdy or ymd"
+        )))
+    }
+
+    fn place_of(&self, hint: Hint) -> Option<Place> {
+        let found = self.0.iter().find(|(other, _)| *other == hint);
+        found.map(|(_, place)| *place)
+    }
+}
+
 /// How to interpret the times of a file.
 #[derive(Clone)]
 pub(super) struct Calendar {
@@ -51,9 +85,19 @@ impl Calendar {
         let time = match text.trim().replace(',', ".").parse::<f64>() {
             Ok(serial) if (SERIAL_EPOCH..100_000.0).contains(&serial) => self.serial(serial, chat),
             Ok(number) => unix_time(number),
-            Err(_) => self.written(text, chat),
+            Err(_) => Written::parse(text).map_or(Err(NOT_A_TIME), |written| self.written(&written, chat)),
         };
         self.past(time, field)
+    }
+
+    /// Reads a date and time that has been split into its numbers.
+    pub(super) fn read_written(
+        &self,
+        written: &Written,
+        field: &str,
+        chat: &mut Chat,
+    ) -> Result<Millis, Malformed> {
+        self.past(self.written(written, chat), field)
     }
 
     /// Reads a Unix time in seconds, milliseconds or microseconds.
@@ -78,8 +122,7 @@ impl Calendar {
         self.local(TimeZone::UTC.to_datetime(as_utc), chat)
     }
 
-    fn written(&self, text: &str, chat: &mut Chat) -> Result<Millis, &'static str> {
-        let written = Written::parse(text).ok_or(NOT_A_TIME)?;
+    fn written(&self, written: &Written, chat: &mut Chat) -> Result<Millis, &'static str> {
         let civil = written.civil(self.order)?;
         let Some(seconds) = written.offset_seconds() else {
             return self.local(civil, chat);
@@ -129,7 +172,6 @@ pub(super) fn zone(name: &str) -> Result<TimeZone, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::place::Place;
 
     fn read(text: &str, order: Option<DateOrder>) -> Result<String, String> {
         let calendar = Calendar {

@@ -34,6 +34,8 @@ pub(super) struct Meaning {
     /// The first hour of the period of the day.
     pub(super) period: Option<i8>,
     pub(super) is_utc: bool,
+    /// Whether it has a word that is not English.
+    pub(super) has_foreign_word: bool,
     pub(super) has_unknown_word: bool,
 }
 
@@ -45,6 +47,7 @@ impl Meaning {
         while let Some((word, later)) = rest.split_first() {
             if let Some((start, count)) = period(rest).filter(|_| adjoins_clock && self.period.is_none()) {
                 self.period = Some(start);
+                self.has_foreign_word |= !matches!(rest[..count].concat().as_str(), "am" | "pm");
                 rest = &rest[count..];
                 continue;
             }
@@ -52,8 +55,8 @@ impl Meaning {
                 "z" | "utc" | "gmt" if adjoins_clock => self.is_utc = true,
                 "t" | "at" => {}
                 word if position(MONTHS, word).or(position(WEEKDAYS, word)).is_some() => {}
-                word if has(FILLERS, word) => {}
-                _ => self.has_unknown_word = true,
+                word if has(FILLERS, word) => self.has_foreign_word = true,
+                _ => (self.has_foreign_word, self.has_unknown_word) = (true, true),
             }
             rest = later;
         }

@@ -16,6 +16,12 @@ pub(crate) struct Written {
     /// Set if the date shows its order, by a month's name, four digits at its start, or its language.
     order: Option<DateOrder>,
     clock: Option<Clock>,
+    /// Whether it has only English words, ASCII digits, and a time of day with a colon after the date.
+    pub(crate) is_english: bool,
+    /// Whether it has a word that may be a period of the day.
+    pub(crate) has_unknown_word: bool,
+    /// Whether the hour was written as only a 24-hour clock shows it.
+    pub(crate) has_24_hours: bool,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -34,7 +40,7 @@ struct Pieces<'a> {
 }
 
 /// Returns text in lower case, with ASCII digits and spaces, and without marks of direction.
-fn normalized(text: &str) -> String {
+pub(crate) fn normalized(text: &str) -> String {
     let plain = text.chars().filter_map(|c| match c {
         '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => None,
         '،' => Some(','),
@@ -48,9 +54,15 @@ fn normalized(text: &str) -> String {
 impl Written {
     /// Splits text into its numbers.
     pub(crate) fn parse(text: &str) -> Option<Self> {
+        Self::parse_any_words(text).filter(|written| !written.has_unknown_word)
+    }
+
+    /// Like [`Self::parse`], but accepts unknown words after the first number.
+    pub(crate) fn parse_any_words(text: &str) -> Option<Self> {
         if text.len() > TEXT_BYTES_MAX {
             return None;
         }
+        let is_ascii = !text.contains(|c: char| c.is_alphanumeric() && !c.is_ascii());
         let text = normalized(text);
         // JavaScript adds the zone's name to its offset.
         let named = text.split_once(" (").filter(|(time, _)| time.contains("gmt"));
@@ -65,12 +77,16 @@ impl Written {
         let mut meaning = Meaning::default();
         for (index, gap) in pieces.gaps.iter().enumerate() {
             meaning.add(gap, clock.is_some() && (start..=end).contains(&index));
+            if index == 0 && meaning.has_unknown_word {
+                return None;
+            }
         }
+        let has_24_hours = clock.is_some_and(|clock| clock.hour > 12);
         if let Some(clock) = &mut clock {
             clock.apply(&meaning)?;
         }
         // Only a date with a month's name has its year after the time of day.
-        if meaning.has_unknown_word || (month.is_none() && start != 0 && start != date_count) {
+        if month.is_none() && start != 0 && start != date_count {
             return None;
         }
         let digits = [&pieces.numbers[..start], &pieces.numbers[end..]].concat();
@@ -89,7 +105,17 @@ impl Written {
             }
             _ => return None,
         };
-        Some(Self { date, order, clock })
+        Some(Self {
+            date,
+            order,
+            clock,
+            is_english: is_ascii
+                && !meaning.has_foreign_word
+                && pieces.gaps.get(date_count + 1) == Some(&":")
+                && start == date_count,
+            has_unknown_word: meaning.has_unknown_word,
+            has_24_hours,
+        })
     }
 
     /// Returns the date and time without a zone. `order` applies unless the date shows its own.

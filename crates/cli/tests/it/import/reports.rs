@@ -139,3 +139,16 @@ fn unknown_keys_repairs_and_confusable_references_are_reported() {
         "{errors}"
     );
 }
+
+#[test]
+fn chats_with_the_same_first_message_need_a_reference() {
+    let cluster = Cluster::start();
+    let import = |customer: &str, extra: &[&str]| {
+        let text = format!("14/01/21, 09:00 - Shop: New lamps\n14/01/21, 09:30 - {customer}: One, please\n");
+        cluster.import(&cluster.file(&text), &[&["--agent", "Shop"], extra].concat())
+    };
+    assert!(import("Ida", &[]).status.success());
+    assert!(String::from_utf8_lossy(&import("Lev", &[]).stderr).contains("set --ref"));
+    assert!(import("Lev", &["--ref", "lev"]).status.success());
+    assert_eq!(cluster.store.texts("lev"), ["New lamps", "One, please"]);
+}

@@ -2,14 +2,14 @@
 
 mod vendors;
 
-use eunoe_client::types::{Profile, part};
+use eunoe_client::types::part;
 use jiff::Timestamp;
 
 use super::*;
 use crate::chat::{Piece, role};
 use crate::groups::{self, HELD_BYTES_MAX};
 use crate::settings::{Column, ReadOptions};
-use crate::times::{self, DateOrder};
+use crate::times::DateOrder;
 
 /// Returns the conversations and the rejections, or the failure of the whole file.
 fn read_with(
@@ -47,7 +47,7 @@ fn failure(file: &str) -> String {
 }
 
 /// Describes each turn as `time role author: parts`.
-fn turns(chat: &Chat) -> Vec<String> {
+pub(super) fn turns(chat: &Chat) -> Vec<String> {
     let text = |piece: &Piece| {
         let Piece::Inline(inline) = piece else {
             panic!("expected an inline part")
@@ -145,31 +145,6 @@ fn a_zendesk_chat_that_is_exported_again_is_read_once() {
     );
 }
 
-#[test]
-fn whatsapp_reads_the_same_from_android_and_ios() {
-    let android = "03/01/21, 09:00 - Messages are encrypted\n03/01/21, 09:05 - Zoë: Hours: 9 - 5?\n\nThanks\n\
-                   04/01/21, 10:00 - Shop changed the subject to \"Re: hours\"\n14/01/21, 13:00 - Shop: Yes\n";
-    let ios = "\u{feff}[1/3/21, 9:05:00\u{202f}AM] ~\u{202f}Zoë: Hours: 9 - 5?\r\n\r\nThanks\r\n\
-               \u{200e}[1/14/21, 1:00:00\u{202f}PM] Shop: Yes";
-    for file in [android, ios] {
-        let options = ReadOptions {
-            timezone: times::zone("Europe/Berlin").ok(),
-            agents: vec!["shop".to_owned()],
-            ..ReadOptions::default()
-        };
-        let chat = &read(file, options)[0];
-        assert_eq!(
-            turns(chat),
-            [
-                "2021-01-03T08:05:00Z visitor Zoë: Hours: 9 - 5?\n\nThanks",
-                "2021-01-14T12:00:00Z agent Shop: Yes",
-            ]
-        );
-        assert!(chat.profile == Profile::Support);
-        assert!(read(file, ReadOptions::default())[0].profile == Profile::Peer);
-    }
-}
-
 const TABLE: &str = "Conversation,Time,From,Author,Text\n\
                      1,2021-01-05 10:01,agent,,\"Grüße\n\"\"Team\"\"\"\n\
                      2,2021-01-05 09:00,Visitor,v/2,Other\n\
@@ -238,4 +213,31 @@ fn options_settle_column_names_and_the_date_order() {
     assert!(failure("time,author,text\n13/1/21,a,x\n1/13/21,a,y\n").contains("--date-order"));
     assert!(failure("case,time,from,text\n").contains("--columns conversation="));
     assert!(failure("when,author,text\n").contains("--columns time="));
+}
+
+#[test]
+fn a_table_without_roles_needs_a_clear_owner() {
+    let file = "ticket,time,author,text\n1,2021-01-05 10:00,Ida,Hi\n2,2021-01-05 10:00,Bo,Offer\n\
+                2,2021-01-05 10:01,Lev,Yes\n2,2021-01-05 10:02,Al,Sent\n";
+    let owners = |agent: &str, visitors: &[&str]| {
+        let options = ReadOptions {
+            agents: vec![agent.to_owned()],
+            visitors: visitors.iter().map(|name| (*name).to_owned()).collect(),
+            ..ReadOptions::default()
+        };
+        let (chats, rejected) = read_with(file.as_bytes(), options, HELD_BYTES_MAX)?;
+        let owners = chats.iter().map(|chat| chat.principal().unwrap().subject.clone());
+        Ok::<_, String>(Vec::from_iter(owners.chain(rejected)).join(", "))
+    };
+    assert_eq!(owners("al", &["lev"]).unwrap(), "Ida, Lev");
+    assert!(
+        owners("al", &[])
+            .unwrap()
+            .starts_with("Ida, line 3: author: --agent leaves 2 authors")
+    );
+    assert!(
+        owners("Alma", &[])
+            .unwrap_err()
+            .starts_with("--agent names no author")
+    );
 }
