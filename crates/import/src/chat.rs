@@ -7,6 +7,7 @@ use eunoe_client::input;
 use eunoe_client::types::{Part, Participant, ParticipantKind, Profile, part};
 use eunoe_types::limits;
 
+use crate::input::Member;
 use crate::keys;
 use crate::place::{Malformed, Place, malformed};
 
@@ -129,6 +130,7 @@ pub(super) struct Attachment {
 pub(super) enum Content {
     Path(PathBuf),
     Bytes(Vec<u8>),
+    Member(Member),
 }
 
 impl Chat {

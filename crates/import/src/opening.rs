@@ -1,7 +1,7 @@
 //! Prepares a conversation for its messages: leaves out what has expired, creates it and uploads its
 //! attachments.
 
-use std::io::Cursor;
+use std::io::{Cursor, Read as _};
 use std::sync::{Arc, OnceLock};
 
 use eunoe_cli_common::encoding::hex;
@@ -16,7 +16,7 @@ use eunoe_client::{Client, ClientError, input};
 use sha2::{Digest as _, Sha256};
 use tokio::sync::{OnceCell, Semaphore};
 
-use crate::batch::{ALREADY_EXPIRED, CreatedChat, Pending, SAME_START};
+use crate::batch::{ALREADY_EXPIRED, CreatedChat, Pending, SAME_START, joined};
 use crate::chat::{Attachment, Chat, Content, Desk, Millis, Piece, Turn};
 use crate::creator::Creator;
 use crate::ending::{Ending, take_desk};
@@ -265,6 +265,18 @@ impl Opener {
                 self.client
                     .put_attachment(header, &mut Cursor::new(bytes), |_| {})
                     .await?
+            }
+            Content::Member(member) => {
+                let read = tokio::task::spawn_blocking(move || {
+                    let mut bytes = Vec::new();
+                    let read = member
+                        .open()
+                        .and_then(|mut content| content.read_to_end(&mut bytes));
+                    read.map(|_| bytes)
+                        .map_err(|error| Failure::io("read an attachment", &error))
+                });
+                let mut content = Cursor::new(joined(read.await)?);
+                self.client.put_attachment(header, &mut content, |_| {}).await?
             }
             Content::Path(path) => {
                 let opened = tokio::fs::File::open(path).await;

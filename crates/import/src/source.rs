@@ -13,7 +13,7 @@ use tokio::sync::mpsc::Sender;
 use crate::chat::{Chat, Problem, is_visitor};
 use crate::decode::{self, Decoded, Encoding};
 use crate::erased::Erased;
-use crate::formats::{self, Selection};
+use crate::formats::{self, Media, Selection};
 use crate::groups::{self, HELD_BYTES_MAX, Visitor};
 use crate::input::{self, Input, Passes, SPOOL_BYTES_MAX};
 use crate::origin::FileDigest;
@@ -122,16 +122,17 @@ impl Source {
     }
 }
 
-/// Passes the conversations of the selected files to `visit`.
+/// Passes the conversations of the selected files to `visit`, and warns about the other files.
 pub(super) fn read(
     selection: &Selection,
     settings: &Settings,
     tally: &Tally,
     visit: &mut Visitor<'_>,
 ) -> Result<(), Failure> {
-    let format = selection.format;
-    tally.set_format(format);
-    for member in &selection.others {
+    tally.set_format(selection.format);
+    let media = Media::new(&selection.others);
+    read_files(selection, &media, settings, tally, visit)?;
+    for member in media.unused() {
         let problem = Problem::of_kind(
             "has no conversations in this format, and was not read",
             &member.extension(),
@@ -140,6 +141,17 @@ pub(super) fn read(
             .warnings()
             .add(Place::line(0).in_file(Some(member.name)), "file", problem);
     }
+    Ok(())
+}
+
+fn read_files(
+    selection: &Selection,
+    media: &Media<'_>,
+    settings: &Settings,
+    tally: &Tally,
+    visit: &mut Visitor<'_>,
+) -> Result<(), Failure> {
+    let format = selection.format;
     if format != Format::Native {
         let mut checked = |next: Result<Chat, Failure>| match next {
             Ok(chat) if chat.turns.is_empty() => {
@@ -159,7 +171,7 @@ pub(super) fn read(
             next => visit(next),
         };
         return match format == Format::Whatsapp {
-            true => formats::read_whatsapp(selection, settings, &mut checked),
+            true => formats::read_whatsapp(selection, media, settings, &mut checked),
             false => groups::read(&selection.files, (format, settings), HELD_BYTES_MAX, &mut checked),
         };
     }

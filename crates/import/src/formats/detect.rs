@@ -1,5 +1,6 @@
 //! Recognises the format of a file, and selects the files of a directory or an archive that have one format.
 
+use std::collections::HashSet;
 use std::path::Path;
 
 use eunoe_cli_common::failure::Failure;
@@ -16,6 +17,7 @@ use crate::settings::{Format, Settings};
 const RECORDS_MAX: usize = 16;
 /// A file with such a name is expected to have conversations, so that it is an error if it has none.
 const DATA_EXTENSIONS: [&str; 6] = ["json", "jsonl", "ndjson", "csv", "tsv", "gz"];
+const IOS_CHAT: &str = "_chat.txt";
 
 /// What the start of a file shows.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -82,12 +84,24 @@ impl Selection {
             Some(format) => format,
             None => only_format(formats.collect())?,
         };
+        // On iOS, the chat has a fixed name, and another chat next to it is one that was sent as a file.
+        let homes = HashSet::<&str>::from_iter(
+            found
+                .iter()
+                .filter_map(|(member, ..)| member.name.strip_suffix(IOS_CHAT)),
+        );
+        let is_sent = |name: &str| {
+            !name.ends_with(IOS_CHAT) && homes.contains(&name[..name.rfind('/').map_or(0, |at| at + 1)])
+        };
         let (mut files, mut others) = (Vec::new(), Vec::new());
         for (member, detected, is_data) in found {
             let is_read = match detected {
-                Detected::Known(own) => own == format,
+                Detected::Known(own) => own == format && !is_sent(member.name),
+                Detected::Empty | Detected::Unknown if format == Format::Whatsapp => {
+                    member.name.ends_with(IOS_CHAT)
+                }
                 Detected::Empty => continue,
-                Detected::Unknown => is_data && format != Format::Whatsapp,
+                Detected::Unknown => is_data,
             };
             match is_read {
                 true => files.push(member.passes(path, bar)),

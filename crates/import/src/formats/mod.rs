@@ -36,7 +36,7 @@ use chatwoot::Accounts;
 pub(super) use detect::Selection;
 use elements::Elements;
 pub(super) use roles::{Authors, settle_owner, typed};
-pub(super) use whatsapp::read as read_whatsapp;
+pub(super) use whatsapp::{Media, read as read_whatsapp};
 
 /// How much of a file's start is searched for a header or a first message.
 const HEAD_BYTES: u64 = 64 * 1024;

@@ -136,3 +136,33 @@ fn a_file_that_expands_enormously_is_refused_in_little_memory() {
         );
     }
 }
+
+#[test]
+fn the_media_next_to_a_whatsapp_chat_become_attachments() {
+    let cluster = Cluster::start();
+    let chat = "[14/01/21, 09:00:00] Ida: Cracked \u{200e}<attached: 1-PHOTO.jpg>\r\n\
+                [14/01/21, 09:01:00] Shop: \u{200e}<attached: 2-lost.pdf>\r\n";
+    let forwarded = "14/01/20, 09:00 - Lev: Hi\n";
+    let export = directory(
+        &cluster,
+        &[
+            ("_chat.txt", chat),
+            ("1-PHOTO.jpg", "JFIF"),
+            ("3-old.txt", forwarded),
+        ],
+    );
+    let output = cluster.import(&export, &["--agent", "Shop", "--ref", "w"]);
+    let summary: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!([&summary["conversations"], &summary["attachments"]], [1, 1]);
+    assert_eq!(summary["warnings"][0]["files"], json!(["3-old.txt"]));
+    assert_eq!(cluster.store.texts("w"), ["Cracked", "<attached: 2-lost.pdf>"]);
+    assert_eq!(cluster.store.uploads(), [b"JFIF".to_vec()]);
+    assert!(
+        cluster.store.inputs()[0].parts[1]
+            == eunoe_client::input::attachment(
+                format!("{}-part-2", cluster.store.inputs()[0].request_id),
+                "1-PHOTO.jpg",
+                "image/jpeg",
+            )
+    );
+}

@@ -2,6 +2,7 @@
 
 mod entries;
 mod header;
+mod media;
 mod system;
 #[cfg(test)]
 mod tests;
@@ -24,6 +25,7 @@ use crate::settings::Settings;
 use crate::times::{Calendar, Hints};
 use entries::{Entries, Entry};
 use header::{Form, Header, is_mark};
+pub(crate) use media::Media;
 use transcript::Transcript;
 
 const NO_HEADER: &str = "does not start with a date and a time in a form of WhatsApp, such as `31.01.27, 09:30 - ` or \
@@ -67,6 +69,7 @@ pub(super) fn likeness(head: &[u8], encoding: Encoding) -> Likeness {
 /// Passes the conversation of each file to `visit`.
 pub(crate) fn read(
     selection: &Selection,
+    media: &Media<'_>,
     settings: &Settings,
     visit: &mut Visitor<'_>,
 ) -> Result<(), Failure> {
@@ -78,7 +81,7 @@ pub(crate) fn read(
     }
     let mut first_places = HashMap::new();
     for file in &selection.files {
-        let found = match read_file(file, settings) {
+        let found = match read_file(file, media, settings) {
             Err(failure @ Failure::Line { .. }) => vec![Err(failure)],
             Err(Failure::Usage(problem)) if selection.files.len() > 1 => {
                 vec![Err(
@@ -110,7 +113,11 @@ pub(crate) fn read(
 }
 
 /// Returns the rejection of any text before the first header, and the conversation or its rejection.
-fn read_file(file: &Passes, settings: &Settings) -> Result<Vec<Result<Chat, Failure>>, Failure> {
+fn read_file(
+    file: &Passes,
+    media: &Media<'_>,
+    settings: &Settings,
+) -> Result<Vec<Result<Chat, Failure>>, Failure> {
     let place = |line| Place::line(line).in_file(file.name);
     let no_header = |line| Err(malformed("line", NO_HEADER).at(place(line)));
     let transcript = Transcript::read(file)?;
@@ -136,6 +143,7 @@ fn read_file(file: &Passes, settings: &Settings) -> Result<Vec<Result<Chat, Fail
     chat.warnings
         .extend(inner_lines.map(|line| (place(*line), "line", INNER_LINE.into())));
     let filling = Filling {
+        media,
         transcript: &transcript,
         settings,
         calendar,
@@ -173,14 +181,15 @@ fn complete(chat: &mut Chat, settings: &Settings) -> Result<(), Malformed> {
 }
 
 /// Turns entries into messages.
-struct Filling<'a> {
+struct Filling<'a, 'm> {
+    media: &'a Media<'m>,
     transcript: &'a Transcript,
     settings: &'a Settings,
     calendar: Calendar,
     has_24_hours: bool,
 }
 
-impl Filling<'_> {
+impl Filling<'_, '_> {
     /// Leaves the conversation's place at its first message, or at the error.
     fn fill(&self, entries: &[Entry<'_>], chat: &mut Chat) -> Result<(), Malformed> {
         let system_names = system::names(entries, self.transcript, self.settings);
@@ -220,6 +229,9 @@ impl Filling<'_> {
         }
         let mut turn = Turn::new(roles::of(author, chat, self.settings), author.to_owned());
         turn.time = Some(self.calendar.read_written(&entry.time, "time", chat)?);
+        if self.media.attach(text, &mut turn, chat)? {
+            return Ok(turn);
+        }
         if text.starts_with(system::MARK) || (text.starts_with('<') && text.ends_with('>')) {
             chat.warn(
                 "text",

@@ -81,7 +81,7 @@ fn read_with(file: &str, agents: &[&str], visitors: &[&str]) -> Result<Chat, Str
     let selection = Selection::of_file(Passes::of_bytes(file), &settings).unwrap();
     assert_eq!(selection.format, crate::settings::Format::Whatsapp);
     let mut chats = Vec::new();
-    let read = read(&selection, &settings, &mut |next| {
+    let read = read(&selection, &Media::new(&[]), &settings, &mut |next| {
         next.map(|chat| chats.push(chat)).map(|()| true)
     });
     read.map_err(|failure| failure.to_string())?;
