@@ -39,7 +39,7 @@ const CLUSTER_RETRY_MAX: Duration = Duration::from_secs(5);
 
 /// Relays until SIGTERM or SIGINT, or with `--drain` until nothing is left.
 pub async fn run(global: &Global, arguments: RelayArgs) -> Result<(), Failure> {
-    let mut stop_signals = StopSignals::new()?;
+    let mut stop_signals = StopSignals::of_service()?;
     let secret = Secret::read(&arguments.secret_file)?;
     let webhook = Webhook::new(
         &arguments.url,

@@ -8,11 +8,11 @@ use clap::Args;
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::options::Global;
 use eunoe_cli_common::output;
+use eunoe_cli_common::signals::StopSignals;
 use eunoe_evidence::{KeyName, VerifierKey};
 use eunoe_witness::{Fork, WitnessStore, serve};
 use serde_json::json;
 use tokio::net::TcpListener;
-use tokio::signal::unix::{SignalKind, signal};
 
 /// `eunoe witness`
 #[derive(Args)]
@@ -35,14 +35,8 @@ pub(crate) struct WitnessArgs {
 
 /// Serves until SIGTERM or SIGINT.
 pub(crate) async fn run(global: &Global, arguments: WitnessArgs) -> Result<(), Failure> {
-    let listen = |kind| signal(kind).map_err(|error| Failure::io("install signal handlers", &error));
-    let (mut terminate, mut interrupt) = (listen(SignalKind::terminate())?, listen(SignalKind::interrupt())?);
-    let shutdown = async move {
-        tokio::select! {
-            _ = terminate.recv() => {}
-            _ = interrupt.recv() => {}
-        }
-    };
+    let mut signals = StopSignals::of_service()?;
+    let shutdown = async move { signals.next().await };
     let store = WitnessStore::open(&arguments.dir, arguments.name, arguments.log)
         .map_err(|error| Failure::io("start the witness", &error))?;
     let cannot_listen = |error| Failure::io(&format!("listen on {}", arguments.listen), &error);

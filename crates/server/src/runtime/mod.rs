@@ -61,6 +61,7 @@ enum ExitReason {
 /// Runs a node until shutdown is requested (`Ok`) or it faults.
 pub async fn run(config: Config) -> Result<(), NodeError> {
     tracing::info!(limits = ?config.limits, "the limits of this node");
+    outlive_hangups()?;
     credentials::wait(&config).await;
     let disk = {
         let config = config.clone();
@@ -79,6 +80,19 @@ pub async fn run(config: Config) -> Result<(), NodeError> {
     let ended = serve(&core, &network, &log).await;
     telemetry.shutdown().await;
     ended
+}
+
+/// Renewal hooks send SIGHUP to make a server reload its certificates, which a node does by itself.
+fn outlive_hangups() -> Result<(), NodeError> {
+    let mut hangup = signal(SignalKind::hangup()).map_err(signal_fault)?;
+    tokio::spawn(async move {
+        while hangup.recv().await.is_some() {
+            tracing::info!(
+                "SIGHUP has no effect: changed certificates and keys are reloaded within 5 seconds"
+            );
+        }
+    });
+    Ok(())
 }
 
 /// Kills this process if its disk hangs and the node does not stop by itself. The node's own check is a task,

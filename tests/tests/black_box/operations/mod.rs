@@ -8,5 +8,6 @@ mod outages;
 mod reflection;
 mod setup;
 mod telemetry;
+mod unix;
 pub(crate) mod upgrade;
 mod vaults;
