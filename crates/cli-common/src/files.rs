@@ -1,15 +1,19 @@
 //! File helpers. Writes are atomic: a file has either its old or its new content.
 
-use std::fs::{self, File, OpenOptions};
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::fs::{self, File, OpenOptions, Permissions};
+use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, Write as _};
+use std::os::fd::AsRawFd as _;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use eunoe_types::text_file;
 use eunoe_verifier::saved;
+use rustix::fs::{AtFlags, CWD, linkat};
 use sha2::{Digest as _, Sha256};
+use tempfile::Builder;
 
 use crate::failure::Failure;
+use crate::output;
 
 /// Who may read a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,52 +29,101 @@ pub fn write(path: &Path, content: &str, access: Access) -> Result<(), Failure> 
     write_bytes(path, content.as_bytes(), access)
 }
 
-/// Atomically replaces a file. A pipe or a device is written to instead.
+/// Atomically replaces a file. A pipe or a device is written to instead, and `-` is standard output.
 pub fn write_bytes(path: &Path, content: &[u8], access: Access) -> Result<(), Failure> {
-    if !is_replaceable(path) {
-        let opened = OpenOptions::new().append(true).open(path);
-        let written = opened.and_then(|mut file| file.write_all(content));
-        return written.map_err(|error| Failure::file("write", path, &error));
+    if is_stdout(path) {
+        return output::bytes(content);
     }
-    let temporary = path.with_extension(format!("{}.tmp", std::process::id()));
-    let mode = match access {
-        Access::Public => 0o644,
-        Access::Private => 0o600,
-    };
-    let written = OpenOptions::new()
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .mode(mode)
-        .open(&temporary)
-        .and_then(|mut file: File| {
+    let written = match access {
+        _ if !is_replaceable(path) => OpenOptions::new()
+            .append(true)
+            .open(path)
+            .and_then(|mut file| file.write_all(content)),
+        Access::Public => replace(path, 0o644, |file| file.write_all(content)),
+        Access::Private => unnamed_for(path).and_then(|mut file| {
             file.write_all(content)?;
-            file.sync_all()
-        })
-        .and_then(|()| fs::rename(&temporary, path));
-    if written.is_err() {
-        // The content may be private. The first error is the one to report.
-        let _ = fs::remove_file(&temporary);
-    }
+            give_name(file, path)
+        }),
+    };
     written.map_err(|error| Failure::file("write", path, &error))
+}
+
+/// Returns the directory that contains `path`.
+pub fn directory_of(path: &Path) -> &Path {
+    let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
+    parent.unwrap_or(Path::new("."))
+}
+
+/// Creates a private file that can later replace `path`. It has no name, so it ends with the process.
+pub fn unnamed_for(path: &Path) -> io::Result<File> {
+    let file = tempfile::tempfile_in(directory_of(path))?;
+    file.set_permissions(Permissions::from_mode(0o600))?;
+    Ok(file)
+}
+
+/// Atomically replaces `path` with a file from [`unnamed_for`].
+pub fn give_name(mut file: File, path: &Path) -> io::Result<()> {
+    file.sync_all()?;
+    let own = format!("/proc/self/fd/{}", file.as_raw_fd());
+    let link = |name: &Path| Ok(linkat(CWD, own.as_str(), CWD, name, AtFlags::SYMLINK_FOLLOW)?);
+    match partial().make_in(directory_of(path), link) {
+        Ok(linked) => linked.persist(path).map_err(|error| error.error),
+        // Not every file system can link such a file.
+        Err(_) => replace(path, 0o600, |copy| {
+            file.rewind().and_then(|()| io::copy(&mut file, copy)).map(drop)
+        }),
+    }
+}
+
+fn replace(path: &Path, mode: u32, fill: impl FnOnce(&mut File) -> io::Result<()>) -> io::Result<()> {
+    let mut temporary = partial()
+        .permissions(Permissions::from_mode(mode))
+        .tempfile_in(directory_of(path))?;
+    fill(temporary.as_file_mut())?;
+    temporary.as_file().sync_all()?;
+    temporary.persist(path).map(drop).map_err(|error| error.error)
+}
+
+/// Names what is about to be renamed. The name is visible, and short however long the final one is.
+pub fn partial() -> Builder<'static, 'static> {
+    let mut builder = Builder::new();
+    builder.prefix("eunoe-").suffix(".partial");
+    builder
+}
+
+/// Returns whether `path` stands for standard output, which then must not get a status line.
+pub fn is_stdout(path: &Path) -> bool {
+    ["-", "/dev/stdout", "/dev/fd/1"]
+        .iter()
+        .any(|name| path == Path::new(name))
 }
 
 /// Returns whether `path` is missing or a regular file, and not a name for an open descriptor.
 pub fn is_replaceable(path: &Path) -> bool {
-    let descriptors = ["/dev/stdout", "/dev/stderr", "/dev/fd", "/proc/self/fd"];
-    let is_special = fs::metadata(path).is_ok_and(|metadata| !metadata.is_file());
+    let descriptors = ["/dev/stderr", "/dev/fd", "/proc/self/fd"];
+    let is_special = is_stdout(path) || fs::metadata(path).is_ok_and(|metadata| !metadata.is_file());
     !is_special && !descriptors.iter().any(|name| path.starts_with(name))
 }
 
-/// Reads a file.
+/// Returns the path of standard input for `-`.
+pub fn dash_as_stdin(path: &Path) -> &Path {
+    if path == Path::new("-") {
+        Path::new("/dev/stdin")
+    } else {
+        path
+    }
+}
+
+/// Reads a file, or standard input for `-`.
 pub fn read_bytes(path: &Path) -> Result<Vec<u8>, Failure> {
-    fs::read(path).map_err(|error| Failure::file("read", path, &error))
+    fs::read(dash_as_stdin(path)).map_err(|error| Failure::file("read", path, &error))
 }
 
 /// Reads a file, and fails if it is longer than `bytes_max`.
 pub fn read_at_most(path: &Path, bytes_max: u64) -> Result<Vec<u8>, Failure> {
     let mut bytes = Vec::new();
-    let read = File::open(path).and_then(|file| file.take(bytes_max + 1).read_to_end(&mut bytes));
+    let read =
+        File::open(dash_as_stdin(path)).and_then(|file| file.take(bytes_max + 1).read_to_end(&mut bytes));
     if read.map_err(|error| Failure::file("read", path, &error))? as u64 > bytes_max {
         let path = path.display();
         return Err(Failure::usage(format!("{path} is longer than {bytes_max} bytes")));
@@ -111,9 +164,7 @@ pub fn read_certificate(path: &Path) -> Result<String, Failure> {
 /// Removes a file if it exists.
 pub fn remove(path: &Path) -> Result<(), Failure> {
     match fs::remove_file(path) {
-        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-            Err(Failure::file("remove", path, &error))
-        }
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(Failure::file("remove", path, &error)),
         _ => Ok(()),
     }
 }
@@ -121,9 +172,7 @@ pub fn remove(path: &Path) -> Result<(), Failure> {
 /// Removes a directory and its contents if it exists.
 pub fn remove_dir(path: &Path) -> Result<(), Failure> {
     match fs::remove_dir_all(path) {
-        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-            Err(Failure::file("remove", path, &error))
-        }
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(Failure::file("remove", path, &error)),
         _ => Ok(()),
     }
 }
@@ -135,7 +184,7 @@ pub fn create_dir(path: &Path) -> Result<(), Failure> {
 
 /// Returns the SHA-256 of a file of any size.
 pub fn digest_of(path: &Path) -> Result<[u8; 32], Failure> {
-    let unreadable = |error: std::io::Error| Failure::local(format!("{}: {error}", path.display()));
+    let unreadable = |error: io::Error| Failure::local(format!("{}: {error}", path.display()));
     let mut reader = BufReader::new(File::open(path).map_err(unreadable)?);
     let mut hasher = Sha256::new();
     loop {
@@ -151,8 +200,6 @@ pub fn digest_of(path: &Path) -> Result<[u8; 32], Failure> {
 
 #[cfg(test)]
 mod tests {
-    use std::os::fd::AsRawFd as _;
-
     use super::*;
 
     #[test]
@@ -171,7 +218,7 @@ mod tests {
 
     #[test]
     fn a_pipe_is_written_to() {
-        let (mut reader, writer) = std::io::pipe().unwrap();
+        let (mut reader, writer) = io::pipe().unwrap();
         let path = format!("/dev/fd/{}", writer.as_raw_fd());
         write(Path::new(&path), "invoice", Access::Private).unwrap();
         let mut received = [0; 7];
@@ -204,5 +251,27 @@ mod tests {
         }
         fs::write(&path, [b'\r'; 32]).unwrap();
         assert_eq!(read_secret(&path).unwrap(), [b'\r'; 32]);
+    }
+
+    #[test]
+    fn a_file_with_the_longest_name_is_replaced() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("n".repeat(255));
+        for (content, access) in [("one", Access::Public), ("two", Access::Private)] {
+            write(&path, content, access).unwrap();
+            assert_eq!(read(&path).unwrap(), content);
+        }
+        assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
+        assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
+    }
+
+    #[test]
+    fn a_file_that_cannot_be_linked_is_copied() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("out");
+        let mut unlinked = tempfile::NamedTempFile::new_in(dir.path()).unwrap().into_file();
+        unlinked.write_all(b"invoice").unwrap();
+        give_name(unlinked, &path).unwrap();
+        assert_eq!(read(&path).unwrap(), "invoice");
     }
 }

@@ -81,6 +81,9 @@ pub fn deliver<R: Report>(
         })?,
     };
     files::write(&path, &content, R::ACCESS)?;
+    if files::is_stdout(&path) {
+        return Ok(());
+    }
     let (name, format) = (path.display().to_string(), format.name());
     output::result(output, &json!({"file": name, "format": format}), || {
         format!("wrote {} ({})", printable(&name), format.to_uppercase())

@@ -41,3 +41,40 @@ async fn a_node_keeps_serving_after_a_hangup() {
         .await;
     assert_eq!(appended[0]["seq"], 1);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dash_sends_only_the_content_to_standard_output() {
+    let cluster = cluster_with_a_chat().await;
+    let file = cluster.dir().join("bill");
+    std::fs::write(&file, "12 euros").unwrap();
+    let put = [
+        "attach",
+        "put",
+        "--tenant",
+        "acme",
+        "--ref",
+        "t",
+        "--from",
+        "visitor",
+        file.to_str().unwrap(),
+    ];
+    let put = cluster.cli(&put).await.remove(0);
+    let id = put["attachment_id"].as_str().unwrap();
+    let policy = cluster.eunoe(&["audit", "policy"]).output().await.unwrap().stdout;
+    for name in ["-", "/dev/stdout"] {
+        let get = ["attach", "get", "--tenant", "acme", "--ref", "t", id, "-o", name];
+        for (arguments, expected) in [
+            (&get[..], &b"12 euros"[..]),
+            (&["audit", "policy", "-o", name], &policy),
+        ] {
+            let output = cluster
+                .eunoe(arguments)
+                .current_dir(cluster.dir())
+                .output()
+                .await
+                .unwrap();
+            assert_eq!(output.stdout, expected, "{arguments:?}");
+        }
+    }
+    assert!(!cluster.dir().join("-").exists());
+}

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use eunoe_cli_common::context::tenant_client;
 use eunoe_cli_common::failure::Failure;
-use eunoe_cli_common::files::{self, Access};
+use eunoe_cli_common::files::{self, Access, dash_as_stdin};
 use eunoe_cli_common::options::Global;
 use eunoe_cli_common::{output, reference};
 use eunoe_client::types::{AttachmentHeader, MessageInput};
@@ -114,14 +114,6 @@ async fn open(path: &Path) -> Result<(Box<dyn Rewindable>, u64), Failure> {
     Ok((Box::new(Cursor::new(content)), size as u64))
 }
 
-fn dash_as_stdin(path: &Path) -> &Path {
-    if path == Path::new("-") {
-        Path::new("/dev/stdin")
-    } else {
-        path
-    }
-}
-
 pub(super) fn attachment_name(file: &Path) -> Result<String, Failure> {
     let name = dash_as_stdin(file).file_name().and_then(|name| name.to_str());
     name.map(str::to_owned)
@@ -141,7 +133,7 @@ async fn get(global: &Global, arguments: AttachGet) -> Result<(), Failure> {
         bar.set_position(content.len() as u64);
     }
     bar.finish_and_clear();
-    let Some(path) = arguments.out else {
+    let Some(path) = arguments.out.filter(|path| !files::is_stdout(path)) else {
         return output::bytes(&content);
     };
     // Attachments are private content, so only the owner may read the file.

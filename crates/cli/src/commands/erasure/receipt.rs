@@ -48,6 +48,9 @@ pub(super) fn print_annex(
     let annex = annex::parse(issued.as_bytes())?.statement;
     if let Some(file) = &file {
         files::write(file, issued, Access::Public)?;
+        if files::is_stdout(file) {
+            return Ok(());
+        }
     }
     let report = AnnexReport { annex, file };
     let json = json!({"request": erasure, "annex": report.json()});

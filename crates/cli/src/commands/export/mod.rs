@@ -16,6 +16,7 @@ use std::path::PathBuf;
 use clap::Args;
 use eunoe_cli_common::context::tenant_client;
 use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files;
 use eunoe_cli_common::options::Global;
 use eunoe_cli_common::output::{self, counted};
 use eunoe_cli_common::reference;
@@ -44,6 +45,11 @@ pub(crate) struct ExportArgs {
 /// Writes the export and prints its counts. After a failure or a signal, no part of it remains.
 pub(crate) async fn run(global: &Global, arguments: ExportArgs) -> Result<(), Failure> {
     reference::warn(global.output, [("subject", &arguments.subject)]);
+    if files::is_stdout(&arguments.directory) {
+        return Err(Failure::usage(
+            "--out: an export has several files, so it needs a directory",
+        ));
+    }
     let mut stop_signals = StopSignals::new()?;
     let mut writer = Writer::create(&arguments.directory)?;
     let request = ExportSubjectRequest {
