@@ -1,20 +1,20 @@
-//! Where an export goes. A file and its attachments get their names only once they are complete.
+//! Where an export goes. A file and its attachments have no names until they are complete, so that no plaintext
+//! remains however the process ends.
 
 use std::fs::{self, File, OpenOptions, Permissions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use eunoe_cli_common::failure::Failure;
-use eunoe_cli_common::files::{self, Access};
-use eunoe_cli_common::output;
-use tempfile::{Builder, NamedTempFile, TempDir};
+use eunoe_cli_common::{files, output};
 
-const TEMPORARY_PREFIX: &str = ".eunoe-export-";
+use super::spool::Spool;
 
-/// The output of an export. Dropping it removes the temporary files.
+/// The output of an export.
 pub(super) enum Destination {
     Stdout,
     /// A pipe or a device.
@@ -22,19 +22,19 @@ pub(super) enum Destination {
     Staged(Staged),
 }
 
-/// A file and its directory of attachments, under temporary names.
+/// A file and its attachments, without names.
 pub(super) struct Staged {
     path: PathBuf,
     /// The final name of the directory, which is next to the file.
     directory_name: String,
-    file: NamedTempFile,
-    directory: TempDir,
+    file: File,
+    attachments: Mutex<Spool>,
 }
 
 impl Destination {
     /// Opens a file, or standard output if there is none or it is `-`.
     pub(super) fn open(path: Option<&Path>) -> Result<Self, Failure> {
-        let Some(path) = path.filter(|path| *path != Path::new("-")) else {
+        let Some(path) = path.filter(|path| !files::is_stdout(path)) else {
             return Ok(Self::Stdout);
         };
         let unwritable = |error: io::Error| Failure::file("write", path, &error);
@@ -47,20 +47,30 @@ impl Destination {
             name.ok_or_else(|| Failure::usage("--out: the file name is missing or not valid UTF-8"))?;
         let directory_name = format!("{name}.attachments");
         require_replaceable(&path.with_file_name(&directory_name))?;
-        let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
-        let parent = parent.unwrap_or(Path::new("."));
-        let mut builder = Builder::new();
-        builder
-            .prefix(TEMPORARY_PREFIX)
-            .permissions(Permissions::from_mode(0o600));
-        let file = builder.tempfile_in(parent).map_err(unwritable)?;
-        builder.permissions(Permissions::from_mode(0o700));
+        let unnamed = || files::unnamed_for(path).map_err(unwritable);
         Ok(Self::Staged(Staged {
             path: path.to_owned(),
             directory_name,
-            file,
-            directory: builder.tempdir_in(parent).map_err(unwritable)?,
+            file: unnamed()?,
+            attachments: Mutex::new(Spool::new(unnamed()?)),
         }))
+    }
+
+    /// Returns the temporary files next to the output. Earlier releases hide them, and a process that is killed
+    /// while it unpacks its attachments leaves a visible one.
+    pub(super) fn leftovers(&self) -> Vec<String> {
+        let Self::Staged(staged) = self else {
+            return Vec::new();
+        };
+        let entries = fs::read_dir(files::directory_of(&staged.path))
+            .into_iter()
+            .flatten()
+            .flatten();
+        let is_left = |name: &str| {
+            name.starts_with(".eunoe-export-") || (name.starts_with("eunoe-") && name.ends_with(".partial"))
+        };
+        let left = entries.filter(|entry| is_left(&entry.file_name().to_string_lossy()));
+        left.map(|entry| entry.path().display().to_string()).collect()
     }
 
     /// Returns whether the output is a regular file.
@@ -73,7 +83,7 @@ impl Destination {
         let (path, file) = match self {
             Self::Stdout => return output::bytes(line.as_bytes()),
             Self::Stream(path, file) => (&*path, file),
-            Self::Staged(staged) => (&staged.path, staged.file.as_file_mut()),
+            Self::Staged(staged) => (&staged.path, &mut staged.file),
         };
         file.write_all(line.as_bytes())
             .map_err(|error| Failure::file("write", path, &error))
@@ -90,9 +100,13 @@ impl Destination {
         let Self::Staged(staged) = self else {
             return Ok(("base64", STANDARD.encode(content)));
         };
-        let directory = staged.directory_of(id)?;
-        files::create_dir(&directory)?;
-        files::write_bytes(&directory.join(name), content, Access::Private)?;
+        if !is_id(id) {
+            return Err(Failure::local("the cluster returned a malformed conversation id"));
+        }
+        staged
+            .spool()
+            .add(id, name, content)
+            .map_err(|error| Failure::file("write", &staged.path, &error))?;
         Ok(("path", format!("{}/{id}/{name}", staged.directory_name)))
     }
 
@@ -100,7 +114,10 @@ impl Destination {
     pub(super) fn discard_attachments(&self, id: &str) -> Result<(), Failure> {
         match self {
             Self::Stdout | Self::Stream(..) => Ok(()),
-            Self::Staged(staged) => files::remove_dir(&staged.directory_of(id)?),
+            Self::Staged(staged) => staged
+                .spool()
+                .discard(id)
+                .map_err(|error| Failure::file("write", &staged.path, &error)),
         }
     }
 
@@ -111,31 +128,35 @@ impl Destination {
         };
         let path = &staged.path;
         let unwritable = |error: io::Error| Failure::file("write", path, &error);
-        staged.file.as_file().sync_all().map_err(unwritable)?;
         let directory = path.with_file_name(&staged.directory_name);
-        require_replaceable(&directory)?;
-        files::remove_dir(&directory)?;
-        let has_attachments = fs::read_dir(staged.directory.path())
-            .map_err(unwritable)?
-            .next()
-            .is_some();
-        if has_attachments {
-            fs::rename(staged.directory.path(), &directory).map_err(unwritable)?;
+        let spool = staged
+            .attachments
+            .into_inner()
+            .unwrap_or_else(PoisonError::into_inner);
+        let mut unpacked = None;
+        if !spool.is_empty().map_err(unwritable)? {
+            let created = files::partial()
+                .permissions(Permissions::from_mode(0o700))
+                .tempdir_in(files::directory_of(path));
+            spool
+                .unpack(unpacked.insert(created.map_err(unwritable)?).path())
+                .map_err(unwritable)?;
         }
-        staged
-            .file
-            .persist(path)
-            .map(drop)
-            .map_err(|error| unwritable(error.error))
+        require_replaceable(&directory)?;
+        if directory.exists() {
+            files::remove_dir(&directory)?;
+        }
+        if let Some(unpacked) = unpacked {
+            fs::rename(unpacked.path(), &directory)
+                .map_err(|error| Failure::file("write", &directory, &error))?;
+        }
+        files::give_name(staged.file, path).map_err(unwritable)
     }
 }
 
 impl Staged {
-    fn directory_of(&self, id: &str) -> Result<PathBuf, Failure> {
-        if !is_id(id) {
-            return Err(Failure::local("the cluster returned a malformed conversation id"));
-        }
-        Ok(self.directory.path().join(id))
+    fn spool(&self) -> MutexGuard<'_, Spool> {
+        self.attachments.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -147,7 +168,15 @@ fn is_id(name: &str) -> bool {
 fn require_replaceable(directory: &Path) -> Result<(), Failure> {
     let unreadable = |error: io::Error| Failure::file("replace", directory, &error);
     let entries = match fs::read_dir(directory) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        // A file may have a name that is too long to extend.
+        Err(error)
+            if matches!(
+                error.kind(),
+                io::ErrorKind::NotFound | io::ErrorKind::InvalidFilename
+            ) =>
+        {
+            return Ok(());
+        }
         entries => entries.map_err(unreadable)?,
     };
     for entry in entries {
@@ -196,5 +225,25 @@ mod tests {
         fs::create_dir_all(dir.path().join("acme.attachments/photos")).unwrap();
         let error = Destination::open(Some(&dir.path().join("acme"))).err().unwrap();
         assert!(error.to_string().ends_with("it has files that no export wrote"));
+    }
+
+    #[test]
+    fn nothing_has_a_name_before_the_end_and_a_leftover_is_reported() {
+        let dir = tempfile::tempdir().unwrap();
+        let [kept, dropped] = ["0a", "0b"].map(|byte| byte.repeat(16));
+        let mut export = Destination::open(Some(&dir.path().join("acme"))).unwrap();
+        export.write_line("secret\n").unwrap();
+        export.attach(&kept, "1-0", b"one\n").unwrap();
+        export.attach(&dropped, "1-0", b"two").unwrap();
+        export.discard_attachments(&dropped).unwrap();
+        assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
+
+        let old = dir.path().join(".eunoe-export-x1");
+        fs::write(&old, "").unwrap();
+        assert_eq!(export.leftovers(), [old.display().to_string()]);
+        export.commit().unwrap();
+        let attachments = dir.path().join("acme.attachments");
+        assert_eq!(fs::read(attachments.join(kept).join("1-0")).unwrap(), b"one\n");
+        assert!(!attachments.join(dropped).exists());
     }
 }

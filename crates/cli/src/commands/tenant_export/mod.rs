@@ -5,6 +5,7 @@ mod destination;
 mod exceptions;
 mod line;
 mod reader;
+mod spool;
 mod summary;
 
 use std::path::PathBuf;
@@ -45,6 +46,12 @@ pub(crate) async fn run(global: &Global, arguments: ExportArgs) -> Result<(), Fa
         destination: Destination::open(arguments.out.as_deref())?,
         summary: Summary::default(),
     };
+    for name in export.destination.leftovers() {
+        let warning = format!(
+            "{name} may have plaintext of an export that was killed; remove it unless an export is running"
+        );
+        output::warn(global.output, &warning);
+    }
     let written = tokio::select! {
         written = Box::pin(export.write_all()) => written,
         () = signals.next() => Err(Failure::local("the export was interrupted")),
