@@ -27,7 +27,7 @@ pub struct Global {
         default_value = ".eunoe/context.toml"
     )]
     pub context: PathBuf,
-    /// Tenant (data controller) to act for
+    /// Tenant (data controller) to act for [default: EUNOE_TENANT, except to erase a tenant or create a certificate]
     #[arg(long, global = true)]
     pub tenant: Option<String>,
     /// Node address to use instead of the context's endpoints; may be repeated

@@ -51,6 +51,18 @@ pub(crate) struct Arguments {
 }
 
 impl Arguments {
+    /// Uses the tenant from the environment unless `--tenant` is set. A forgotten variable must not select a
+    /// tenant to erase, or limit a certificate or a revocation.
+    pub(crate) fn default_tenant(&mut self, tenant: Option<String>) {
+        let must_be_named = matches!(
+            self.command,
+            Command::Tenant(TenantCommand::Erase(_)) | Command::Setup(_) | Command::Cluster(_)
+        );
+        if self.global.tenant.is_none() && !must_be_named {
+            self.global.tenant = tenant.filter(|tenant| !tenant.is_empty());
+        }
+    }
+
     /// Sets the command's purpose from `--purpose`, which only `conversation create` may repeat.
     pub(crate) fn select_purpose(&mut self) -> Result<(), Failure> {
         let is_create = matches!(
@@ -302,5 +314,19 @@ mod tests {
     fn a_node_and_endpoints_exclude_each_other() {
         let arguments = ["eunoe", "read", "--ref", "t", "--node", "2", "--endpoint", "h:1"];
         assert!(Arguments::try_parse_from(arguments).is_err());
+    }
+
+    #[test]
+    fn the_environment_gives_the_tenant_unless_that_is_dangerous() {
+        for (line, variable, expected) in [
+            ("eunoe inbox", "acme", Some("acme")),
+            ("eunoe inbox --tenant shop", "acme", Some("shop")),
+            ("eunoe inbox", "", None),
+            ("eunoe tenant erase", "acme", None),
+        ] {
+            let mut arguments = Arguments::try_parse_from(line.split(' ')).unwrap();
+            arguments.default_tenant(Some(variable.to_owned()));
+            assert_eq!(arguments.global.tenant.as_deref(), expected, "{line}");
+        }
     }
 }

@@ -34,6 +34,7 @@ pub fn main() -> ExitCode {
 
 fn run(mut arguments: Arguments) -> Result<(), Failure> {
     arguments.select_purpose()?;
+    arguments.default_tenant(std::env::var("EUNOE_TENANT").ok());
     if let Command::Completions { shell } = arguments.command {
         let mut script = Vec::new();
         clap_complete::generate(shell, &mut Arguments::command(), "eunoe", &mut script);
