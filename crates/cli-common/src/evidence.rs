@@ -15,7 +15,8 @@ pub fn read_ticket(path: &Path) -> Result<Ticket, Failure> {
 
 /// Reads a verification policy.
 pub fn read_policy(path: &Path) -> Result<Policy, Failure> {
-    Ok(saved::policy(&files::read_bytes(path)?)?)
+    saved::policy(&files::read_bytes(path)?)
+        .map_err(|problem| Failure::usage(format!("{} {problem}", path.display())))
 }
 
 /// Reads the checkpoint of a log copy without verifying its signatures.
@@ -73,5 +74,7 @@ mod tests {
             std::fs::write(&path, saved).unwrap();
             assert_eq!(read_policy(&path).unwrap().sha256(), clean.sha256(), "{saved:?}");
         }
+        std::fs::write(&path, "[controller]\n").unwrap();
+        assert_eq!(read_policy(&path).err().unwrap().exit_code(), 2);
     }
 }

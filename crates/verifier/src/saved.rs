@@ -31,8 +31,11 @@ pub fn ticket(saved: &[u8]) -> Result<Ticket, Unproved> {
 }
 
 /// Reads a policy. Its hash is that of the form that the cluster issues, with one final line feed.
-pub fn policy(saved: &[u8]) -> Result<Policy, Unproved> {
+/// A file that is no policy is a mistake in the input, and proves nothing about the evidence.
+pub fn policy(saved: &[u8]) -> Result<Policy, String> {
     let mut text = document(saved);
     text.push(b'\n');
-    Policy::parse(&text).map_err(|error| Unproved::new("policy", error))
+    Policy::parse(&text).map_err(|error| {
+        format!("is not a verification policy, such as `eunoe audit policy` writes: {error}")
+    })
 }

@@ -149,7 +149,8 @@ impl Statement {
         }
         if verdict.facts.strength == VaultClass::Test {
             self.warnings
-                .push("The weakest vault has the class test, which guarantees no destruction.".to_owned());
+                .push("The weakest vault has the class test, which guarantees no destruction. This is normal for a cluster \
+                 of `eunoe dev`, but not in production.".to_owned());
         }
         let strength = verdict.facts.strength.name();
         self.proved.push(format!(

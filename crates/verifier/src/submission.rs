@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use eunoe_evidence::Policy;
 use serde_json::Value;
 
 use crate::receipt::{ReceiptChecks, VerifiedReceipt};
@@ -41,16 +42,20 @@ impl Submission {
     pub fn check(&self) -> Value {
         let document = saved::document(&self.evidence);
         let mut parts = document.windows(RESIDENCY_FORMAT.len());
-        let checked = match parts.any(|part| part == RESIDENCY_FORMAT) {
-            true => self.residency(),
-            false => self.receipt(),
+        let checked = match (
+            saved::policy(&self.policy),
+            parts.any(|part| part == RESIDENCY_FORMAT),
+        ) {
+            (Err(problem), _) => Ok(Statement::unusable(&format!("The policy file {problem}."))),
+            (Ok(policy), true) => self.residency(&policy),
+            (Ok(policy), false) => self.receipt(&policy),
         };
         checked
             .unwrap_or_else(|unproved| Statement::invalid(&unproved))
             .json()
     }
 
-    fn receipt(&self) -> Result<Statement, Unproved> {
+    fn receipt(&self, policy: &Policy) -> Result<Statement, Unproved> {
         // Ignoring a requirement would make the verdict look stronger than it is.
         if self.within_km.is_some() {
             return Ok(Statement::unusable(
@@ -71,20 +76,39 @@ impl Submission {
             require_purged: self.require_purged,
             require_complete: self.require_complete,
         };
-        let policy = saved::policy(&self.policy)?;
-        let verified = VerifiedReceipt::of(&self.evidence, &policy, checks)?;
-        Ok(Statement::of_receipt(&verified, &policy))
+        let verified = VerifiedReceipt::of(&self.evidence, policy, checks)?;
+        Ok(Statement::of_receipt(&verified, policy))
     }
 
-    fn residency(&self) -> Result<Statement, Unproved> {
+    fn residency(&self, policy: &Policy) -> Result<Statement, Unproved> {
         let has_files = self.ticket.is_some() || self.nonce.is_some() || self.annex.is_some();
         if has_files || self.require_purged || self.require_complete {
             return Ok(Statement::unusable(
                 "This is a residency report. Remove the further checks that apply only to a receipt.",
             ));
         }
-        let policy = saved::policy(&self.policy)?;
-        let verified = VerifiedResidency::of(&self.evidence, &policy, self.within_km)?;
-        Ok(Statement::of_residency(&verified, &policy, self.within_km))
+        let verified = VerifiedResidency::of(&self.evidence, policy, self.within_km)?;
+        Ok(Statement::of_residency(&verified, policy, self.within_km))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn another_kind_of_policy_gives_no_verdict() {
+        let submission = Submission {
+            policy: b"[controller]\nname = \"Shop\"\n".to_vec(),
+            ..Submission::default()
+        };
+        let statement = submission.check();
+        assert_eq!(statement["status"], "unusable");
+        assert!(
+            statement["summary"]
+                .as_str()
+                .unwrap()
+                .contains("eunoe audit policy")
+        );
     }
 }

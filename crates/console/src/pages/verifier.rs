@@ -25,8 +25,8 @@ pub(crate) fn page() -> Markup {
                     (file(
                         "policy",
                         "Verification policy",
-                        "It names the keys that you trust. Get it through another channel than the evidence: \
-                         a forged receipt is valid under a forged policy.",
+                        "The command eunoe audit policy writes it, and it names the keys that you trust. Get it through another \
+                         channel than the evidence: a forged receipt is valid under a forged policy.",
                     ))
                 }
                 details { summary { "Further checks" } (further_checks()) }

@@ -78,3 +78,10 @@ async fn a_dash_sends_only_the_content_to_standard_output() {
     }
     assert!(!cluster.dir().join("-").exists());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_doctor_explains_the_vault_class_of_development_receipts() {
+    let cluster = cluster_with_a_chat().await;
+    let printed = cluster.eunoe(&["doctor"]).output().await.unwrap().stdout;
+    assert!(String::from_utf8_lossy(&printed).contains("so its receipts state the class test"));
+}

@@ -172,7 +172,7 @@ fn share_advice(status: &Status, root: &Root) -> String {
     advice.join(" ")
 }
 
-fn vaults(status: &Status) -> Vec<Finding> {
+fn vaults(status: &Status, is_development: bool) -> Vec<Finding> {
     let mut check = Check::new("vaults", "");
     for node in members(status).filter(|node| node.vault_class == "test") {
         let message = format!(
@@ -188,8 +188,12 @@ fn vaults(status: &Status) -> Vec<Finding> {
         .map(|node| &node.vault_class[..])
         .filter(|it| !it.is_empty())
         .collect();
+    let development = match is_development {
+        true => " This is a development cluster, so its receipts state the class test.",
+        false => "",
+    };
     check.or_passed(format!(
-        "The classes of the vaults are: {}.",
+        "The classes of the vaults are: {}.{development}",
         Vec::from_iter(classes).join(", ")
     ))
 }
@@ -342,7 +346,7 @@ impl Cluster {
             nodes(&status),
             groups(&status),
             root(&status, &survival.fatal_sites),
-            vaults(&status),
+            vaults(&status, self.context.shared.config.development),
             authorities::check(members(&status)),
             backups(&status, &survival, env::now().0),
             clocks(&status),
