@@ -130,11 +130,14 @@ fn announce(
             .then(|| format!("\n\nPages on localhost can call {}", urls.join(", ")));
         let pages = pages.unwrap_or_default();
         format!(
-            "{count} nodes are running in {dir} (pids {pids}). {stop}\n\n  export \
+            "{running} running in {dir} (pids {pids}). {stop}\n\n  export \
              EUNOE_CONTEXT={context}\n  eunoe cluster status\n  eunoe conversation create --tenant demo \
              --ref hello --visitor visitor/1\n  eunoe append --tenant demo --ref hello --from visitor \
              --text 'Guten Tag!'\n  eunoe read --tenant demo --ref hello{pages}",
-            count = ready.pids.len(),
+            running = match ready.pids.len() {
+                1 => "1 node is".to_owned(),
+                count => format!("{count} nodes are"),
+            },
             pids = pids.join(" "),
             context = layout.context_file().display(),
         )

@@ -133,6 +133,7 @@ impl From<Reason> for ErasureReason {
 #[derive(Args)]
 pub(crate) struct ErasureSelector {
     /// The erasure's id, 32 hex digits
+    #[arg(value_name = "ERASURE")]
     pub(crate) request: String,
     /// File with the erasure's ticket. A subject needs it to read their own erasure from REKEYED onwards,
     /// when the cluster has discarded the requester's identity
@@ -173,6 +174,7 @@ pub(crate) enum ErasureCommand {
     /// Cancel an erasure that is REQUESTED or FENCED (role dpo, or platform for its own requests), or deferred (role dpo)
     Cancel {
         /// The erasure's id, 32 hex digits
+        #[arg(value_name = "ERASURE")]
         request: String,
     },
     /// List the tenant's erasures, newest first
