@@ -1,7 +1,7 @@
 //! Client for `PolicyService`, which manages retention rules.
 
 use eunoe_proto::policy::policy_service_client::PolicyServiceClient;
-use eunoe_proto::policy::{ListRetentionsRequest, PutRetentionRequest, Retention};
+use eunoe_proto::policy::{ListRetentionsRequest, ListTenantsRequest, PutRetentionRequest, Retention};
 
 use crate::channels::Connection;
 use crate::chat::present;
@@ -27,6 +27,25 @@ impl<'a> Policies<'a> {
         request.tenant = self.client.tenant().to_owned();
         let rpc = |channel, request| async move { stub(channel).put_retention(request).await };
         present(self.client.call(Repeat::Safe, request, rpc).await?.retention)
+    }
+
+    /// Returns the sorted names of the tenants that the client's credential may act for.
+    pub async fn tenants(&self) -> Result<Vec<String>, ClientError> {
+        let (mut tenants, mut page_token) = (Vec::new(), String::new());
+        loop {
+            let rpc = |channel, request| async move { stub(channel).list_tenants(request).await };
+            let page = self
+                .client
+                .call(Repeat::Safe, ListTenantsRequest { page_token }, rpc)
+                .await?;
+            tenants.extend(page.tenants);
+            page_token = page.next_page_token;
+            if page_token.is_empty() {
+                tenants.sort_unstable();
+                tenants.dedup();
+                return Ok(tenants);
+            }
+        }
     }
 
     /// Returns the rules of all the tenant's retention classes, starting with "default".

@@ -40,7 +40,7 @@ macro_rules! ungated {
 ungated! {
     policy::{ProcessingPolicy},
     record::{CaseFacts, Deliveries, ErasureNote, ImportedLine, Job, LedgerEntry, OutboxItem, ReadMarker},
-    record::{ReaderProfile, Reference, Settings, Status, StoredBreach, StoredDocument, Unused},
+    record::{ReaderProfile, Reference, Settings, Status, StoredBreach, StoredDocument, TenantName, Unused},
     rights::{Case, Hold, NoticeShown, PurposeDecision}
 }
 

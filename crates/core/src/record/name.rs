@@ -41,6 +41,8 @@ pub enum Collection {
     Document = 14,
     /// A conversation's removal, redaction or rectification, which a restore must not undo. It has no content.
     Journal = 15,
+    /// A tenant's name.
+    TenantName = 16,
     /// A subject's past or current decision about a purpose.
     Decision = 32,
     /// A notice that a subject was shown.
@@ -87,6 +89,7 @@ impl Collection {
         Self::BreachDeadline,
         Self::Document,
         Self::Journal,
+        Self::TenantName,
         Self::Decision,
         Self::NoticeShown,
         Self::Attribute,

@@ -9,6 +9,7 @@ use eunoe_raft::GroupHandle;
 use eunoe_types::{ConversationId, ErasureId, Fault, Incarnation, Kid, LogPosition, TenantId};
 use futures::future::join_all;
 use prost_types::Timestamp;
+use quick_cache::sync::Cache;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -33,6 +34,9 @@ const TRANSFERS: CallLimits = CallLimits {
     per_person: 4,
 };
 
+/// Number of tenants of which a node remembers that their names are stored.
+const NAMED_MAX: usize = 4_096;
+
 /// What every client call of one node uses.
 pub(crate) struct CallContext {
     pub(crate) groups: Arc<Groups>,
@@ -44,6 +48,8 @@ pub(crate) struct CallContext {
     pub(crate) transfers: Arc<CallLimiter>,
     pub(crate) stopping: CancellationToken,
     incarnation: OnceLock<Incarnation>,
+    /// The tenants whose names are stored, or are being stored.
+    pub(super) named: Cache<Kid, ()>,
 }
 
 impl CallContext {
@@ -65,6 +71,7 @@ impl CallContext {
             transfers: Arc::new(CallLimiter::new(Kind::Transfers, TRANSFERS)),
             stopping,
             incarnation: OnceLock::new(),
+            named: Cache::new(NAMED_MAX),
         }
     }
 

@@ -3,5 +3,6 @@
 mod context;
 pub(crate) mod permits;
 mod quota;
+mod tenants;
 
 pub(crate) use context::CallContext;

@@ -138,7 +138,7 @@ impl ChatService {
     ) -> ApiResult<Creation> {
         let date = |time| self.date("create_time", Some(time));
         new.time = new.time.map(date).transpose()?;
-        let tenant = self.context.keys.tenant(tenant_id).await?;
+        let tenant = self.context.tenant(tenant_id).await?;
         let retention = self
             .retention
             .retention_class(&tenant, &new.retention_class)

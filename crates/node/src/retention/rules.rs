@@ -55,7 +55,7 @@ impl RetentionService {
     pub async fn put_retention(&self, tenant: &TenantId, new: NewRetention) -> ApiResult<RetentionView> {
         self.context.quota.take(tenant, 1)?;
         // Create the tenant if needed: a controller may set a rule before the first write.
-        let tenant = self.context.keys.tenant(tenant).await?.key().kid();
+        let tenant = self.context.tenant(tenant).await?.key().kid();
         let (control, clock) = (self.context.groups.control(), self.context.groups.clock());
         let clocks = Clocks::query(&self.context.peers, control).await?;
         let mut now = clock.date()?;

@@ -33,6 +33,8 @@ const CASE_WORKERS: &[Role] = &[Role::Dpo, Role::Platform];
 const RULE_WRITERS: &[Role] = &[Role::Dpo];
 /// Roles that read retention rules.
 const RULE_READERS: &[Role] = &[Role::Dpo, Role::Platform, Role::Auditor];
+/// Roles that list the tenants that their credential covers.
+const TENANT_READERS: &[Role] = &[Role::Operator, Role::Dpo, Role::Platform, Role::Auditor];
 /// Roles that receive notifications: a recipient, or a platform on its behalf.
 const RECEIVERS: &[Role] = &[Role::Recipient, Role::Platform];
 /// Roles that read a tenant's reports, which name no data subject.
@@ -105,6 +107,7 @@ const METHODS: &[(&str, &[Row])] = &[
             ("GetProcessingPolicy", RULE_READERS),
             ("PutReferenceRule", RULE_WRITERS),
             ("ConfirmRestore", RULE_WRITERS),
+            ("ListTenants", TENANT_READERS),
         ],
     ),
     (

@@ -47,6 +47,16 @@ impl Policies {
         })
     }
 
+    async fn tenants(
+        &self,
+        caller: ClientIdentity,
+        request: proto::ListTenantsRequest,
+    ) -> ApiResult<proto::ListTenantsResponse> {
+        let mut page = self.service.list_tenants(&request.page_token).await?;
+        page.tenants.retain(|name| auth::tenant(&caller, name).is_ok());
+        Ok(page)
+    }
+
     async fn list(
         &self,
         caller: ClientIdentity,
@@ -93,5 +103,6 @@ service! {
         confirm_restore(ConfirmRestoreRequest) -> ConfirmRestoreResponse;
         put_retention(PutRetentionRequest) -> PutRetentionResponse = put(caller, body);
         list_retentions(ListRetentionsRequest) -> ListRetentionsResponse = list(caller, body);
+        list_tenants(ListTenantsRequest) -> ListTenantsResponse = tenants(caller, body);
     }
 }

@@ -19,6 +19,7 @@ pub(crate) mod scenario;
 mod settling;
 pub(crate) mod starting;
 pub(crate) mod tenant;
+mod tenants;
 
 use std::panic::AssertUnwindSafe;
 
@@ -58,6 +59,13 @@ async fn rights_hold_in_combination() {
         ("deferral", deferral::scenarios(&cluster)),
     ])
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_is_answered_from_start_to_end() {
+    let cluster = start(URGENT_REKEYS_ONLY).await;
+    until_upgraded(&cluster).await;
+    run(vec![("tenants", tenants::scenarios(&cluster))]).await;
 }
 
 /// Runs the groups one after another, and the scenarios of each concurrently.

@@ -37,6 +37,8 @@ pub(crate) enum TenantCommand {
     /// Erase the tenant given by --tenant, with all its data (role dpo). A second person in another role must
     /// repeat the command with the same --request-id
     Erase(EraseOptions),
+    /// List the tenants that the credential may act for (role operator, dpo, platform or auditor)
+    List,
 }
 
 /// Options that all erase commands share.

@@ -58,7 +58,7 @@ impl RightsService {
             self.context.records().require(VERSION_10).await?;
         }
         // A person about whom nothing is stored is owed an answer too.
-        self.context.keys.tenant(tenant).await?;
+        self.context.tenant(tenant).await?;
         let id = self
             .gate
             .id_for(tenant, Collection::Case, &request.request_id)

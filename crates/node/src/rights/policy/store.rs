@@ -3,9 +3,9 @@
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_core::{VERSION_10, VERSION_12, control};
 use eunoe_proto::policy::{
-    Expiry, GetProcessingPolicyRequest, GetProcessingPolicyResponse, Notice, ProcessingPolicy, Purpose,
-    PutProcessingPolicyRequest, PutProcessingPolicyResponse, PutReferenceRuleRequest,
-    PutReferenceRuleResponse, Recipient, ReferenceRule,
+    Expiry, GetProcessingPolicyRequest, GetProcessingPolicyResponse, ListTenantsResponse, Notice,
+    ProcessingPolicy, Purpose, PutProcessingPolicyRequest, PutProcessingPolicyResponse,
+    PutReferenceRuleRequest, PutReferenceRuleResponse, Recipient, ReferenceRule,
 };
 use eunoe_proto::record::Settings;
 use eunoe_types::{ErrorCode, Kid, TenantId};
@@ -128,7 +128,7 @@ impl RightsService {
             .iter_mut()
             .for_each(|recipient| recipient.country.make_ascii_uppercase());
         // Create the tenant if needed: a controller sets its policy before the first write.
-        let keys = self.context.keys.tenant(tenant).await?;
+        let keys = self.context.tenant(tenant).await?;
         for (at, purpose) in policy
             .purposes
             .iter()
@@ -259,6 +259,11 @@ impl RightsService {
             .value)
     }
 
+    /// Returns a page of the names of all tenants.
+    pub async fn list_tenants(&self, page_token: &str) -> ApiResult<ListTenantsResponse> {
+        self.context.tenants(page_token).await
+    }
+
     /// Sets which spellings of a reference are one person.
     pub async fn put_reference_rule(
         &self,
@@ -269,7 +274,7 @@ impl RightsService {
         if rule == ReferenceRule::Unspecified {
             return Err(ApiError::invalid("rule", "must be a known rule"));
         }
-        self.context.keys.tenant(tenant).await?;
+        self.context.tenant(tenant).await?;
         retry_conflicts(|| self.try_put_reference_rule(tenant, rule)).await?;
         Ok(PutReferenceRuleResponse { rule: rule.into() })
     }
