@@ -93,8 +93,9 @@ pub mod types {
     pub use eunoe_proto::rights::{
         AttachmentPiece, Attribute, AutomatedDecision, Case, CaseKind, CaseOutcome, Cleanup,
         CloseCaseRequest, CloseCaseResponse, CompletePurposeRequest, CompletePurposeResponse, ConsentMethod,
-        DeferredErasure, ExportHeader, ExportSubjectRequest, ExportSubjectResponse, ExportSummary,
-        ExtendCaseRequest, ExtendCaseResponse, GetAttributesRequest, GetAttributesResponse, GetNoticeRequest,
+        DeferredErasure, DescribeSubjectRequest, DescribeSubjectResponse, ExportHeader, ExportSubjectRequest,
+        ExportSubjectResponse, ExportSummary, ExtendCaseRequest, ExtendCaseResponse, FindSubjectsRequest,
+        FindSubjectsResponse, FoundSubject, GetAttributesRequest, GetAttributesResponse, GetNoticeRequest,
         GetNoticeResponse, GetSubjectRequest, GetSubjectResponse, Hold, HoldGround, LiftRestrictionRequest,
         LiftRestrictionResponse, LinkSubjectRequest, LinkSubjectResponse, ListCasesRequest,
         ListCasesResponse, ListConsentsRequest, ListConsentsResponse, ListDeferredErasuresRequest,
@@ -105,8 +106,9 @@ pub mod types {
         RecordNoticeShownResponse, RectifyMessageRequest, RectifyMessageResponse, ReleaseHoldRequest,
         ReleaseHoldResponse, RequestReviewRequest, RequestReviewResponse, RestrictSubjectRequest,
         RestrictSubjectResponse, Restriction, RestrictionGround, SetAttributesRequest, SetAttributesResponse,
-        StartConversationRequest, StartConversationResponse, SubjectStatus, WithdrawConsentRequest,
-        WithdrawConsentResponse, export_subject_response, place_hold_request, rectify_message_request,
+        StartConversationRequest, StartConversationResponse, StoredData, SubjectStatus,
+        WithdrawConsentRequest, WithdrawConsentResponse, export_subject_response, place_hold_request,
+        rectify_message_request,
     };
     pub use prost_types::Timestamp;
 }

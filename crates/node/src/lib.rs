@@ -37,6 +37,7 @@ pub mod peer;
 pub mod peer_handler;
 pub mod readiness;
 mod records;
+pub mod requests;
 pub mod residency;
 pub mod retention;
 pub mod rights;

@@ -23,6 +23,7 @@ use crate::desk::DeskService;
 use crate::erasure::ErasureService;
 use crate::erasure::scope::Eraser;
 use crate::gate::PolicyGate;
+use crate::requests::RequestService;
 use crate::retention::rules::RetentionService;
 use crate::rights::RightsService;
 use crate::rights::jobs;
@@ -47,6 +48,8 @@ pub struct Services {
     pub desk: Arc<DeskService>,
     /// Erasures.
     pub erasure: Arc<ErasureService>,
+    /// Finding a person, and acting on their request.
+    pub requests: Arc<RequestService>,
     /// Recipients, the access ledger, breaches, documents and reports.
     pub accountability: Arc<AccountabilityService>,
 }
@@ -80,6 +83,7 @@ impl Services {
         let desk = connect!(DeskService[context, gate, cipher, conversations, ledger, chat, rights]);
         let erasure =
             connect!(ErasureService[context, gate, conversations, ledger, notifier, eraser, rights]);
+        let requests = connect!(RequestService[context, gate, cipher, ledger, rights, desk]);
         let accountability = connect!(AccountabilityService[
             context, gate, ledger, retention, notifier, rights
         ]);
@@ -89,6 +93,7 @@ impl Services {
             rights,
             desk,
             erasure,
+            requests,
             accountability,
         }
     }

@@ -40,6 +40,7 @@ fn purpose_fields(purpose: &Purpose, basis: &str) -> Fields {
         ("categories", purpose.categories.clone().into()),
         ("subject_categories", purpose.subject_categories.clone().into()),
         ("attributes", purpose.attributes.clone().into()),
+        ("identifying", purpose.identifying.clone().into()),
         ("recipients", purpose.recipients.clone().into()),
         (
             "special_category_ground",

@@ -9,6 +9,7 @@ use eunoe_client::accountability_types::{
     Breach, CheckTenantRequest, Finding, GetRecordOfProcessingRequest, ListBreachesRequest,
     RecordOfProcessing,
 };
+use eunoe_client::types::{FindSubjectsRequest, FoundSubject};
 use eunoe_types::Role;
 
 /// Checks the tenant's documents, recipients and deadlines.
@@ -49,4 +50,36 @@ pub async fn list_breaches(client: &Client) -> Result<Vec<Breach>, Failure> {
     }
     breaches.sort_by_key(|breach| breach.due_time.as_ref().map(millis));
     Ok(breaches)
+}
+
+/// Adds one page of a search for people to `found`, and returns the token of the next page.
+pub async fn find_page(
+    client: &Client,
+    request: FindSubjectsRequest,
+    found: &mut Vec<FoundSubject>,
+) -> Result<String, Failure> {
+    let page = client.find_subjects(request).await?;
+    for more in page.subjects {
+        let Some(known) = found.iter_mut().find(|known| known.subject == more.subject) else {
+            found.push(more);
+            continue;
+        };
+        known.by_reference |= more.by_reference;
+        known.attributes.extend(more.attributes);
+        known.attributes.sort_unstable();
+        known.attributes.dedup();
+        known.own_messages += more.own_messages;
+        known.staff_messages += more.staff_messages;
+        known.first_time = known
+            .first_time
+            .into_iter()
+            .chain(more.first_time)
+            .min_by_key(millis);
+        known.last_time = known
+            .last_time
+            .into_iter()
+            .chain(more.last_time)
+            .max_by_key(millis);
+    }
+    Ok(page.next_page_token)
 }

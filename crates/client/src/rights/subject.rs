@@ -33,5 +33,10 @@ calls! {
         get_attributes(GetAttributesRequest) -> GetAttributesResponse;
         /// Records that an anonymous visitor is a known person. A link is permanent.
         link_subject(LinkSubjectRequest) -> LinkSubjectResponse;
+        /// Returns one page of the people who have a reference, an identifying attribute or an address in their
+        /// messages (role dpo).
+        find_subjects(FindSubjectsRequest) -> FindSubjectsResponse;
+        /// Returns what is stored about a person and what applies to it, without any content.
+        describe_subject(DescribeSubjectRequest) -> DescribeSubjectResponse;
     }
 }

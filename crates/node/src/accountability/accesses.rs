@@ -5,13 +5,14 @@ use eunoe_proto::accountability::{
     ListAccessesRequest, ListAccessesResponse, ListUnusualReadersRequest, ListUnusualReadersResponse,
     UnusualReader,
 };
-use eunoe_types::{Role, TenantId};
+use eunoe_types::{ErrorCode, Role, TenantId};
 
 use super::AccountabilityService;
 use super::ledger::entry::ID_BYTES;
 use super::ledger::names::accessor;
-use crate::api_error::ApiResult;
+use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Caller;
+use crate::gate::subject::Subject;
 use crate::page_token::{decode_cursor, encode_cursor};
 use crate::wire::page_size;
 
@@ -25,7 +26,10 @@ impl AccountabilityService {
     ) -> ApiResult<ListAccessesResponse> {
         let size = page_size(request.page_size)?;
         let (mut at, id) = decode_cursor(&request.page_token, |_, id| matches!(id.len(), 0 | ID_BYTES))?;
-        let subject = self.gate.known_subject(tenant, &request.subject).await?;
+        let subject = match request.lookups {
+            true => self.owner_of_lookups(tenant, &request, caller).await?,
+            false => self.gate.known_subject(tenant, &request.subject).await?,
+        };
         self.gate.policy_of(subject.tenant)?;
         let mut response = ListAccessesResponse::default();
         if request.page_token.is_empty() {
@@ -39,7 +43,10 @@ impl AccountabilityService {
         } else {
             self.context.barrier_of_all().await?;
         }
-        let own = self.rights.own_keys(subject.tenant, &subject.kids)?;
+        let own = match request.lookups {
+            true => subject.kids.clone(),
+            false => self.rights.own_keys(subject.tenant, &subject.kids)?,
+        };
         let mut id = Some(id).filter(|id| !id.is_empty());
         while let Some(kid) = own.get(at).copied() {
             let after = id.take().map(|id| RecordName::new(Collection::Access, kid, id));
@@ -60,6 +67,30 @@ impl AccountabilityService {
             }
         }
         Ok(response)
+    }
+
+    /// The tenant owns the entries that count its searches for people.
+    async fn owner_of_lookups(
+        &self,
+        tenant: &TenantId,
+        request: &ListAccessesRequest,
+        caller: &Caller,
+    ) -> ApiResult<Subject> {
+        if caller.role != Role::Dpo {
+            return Err(ApiError::new(
+                ErrorCode::PermissionDenied,
+                "ROLE",
+                "only the role dpo may list lookups",
+            ));
+        }
+        if !request.subject.is_empty() {
+            return Err(ApiError::invalid(
+                "subject",
+                "must be empty for a list of lookups",
+            ));
+        }
+        let kid = self.context.start_call(tenant).await?;
+        Ok(Subject::of_key(tenant, kid, kid))
     }
 
     /// Returns the readers who recently read the data of far more people than usual.

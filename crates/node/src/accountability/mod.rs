@@ -4,11 +4,11 @@
 mod accesses;
 pub mod breach;
 mod documents;
-mod keyed;
+pub(crate) mod keyed;
 pub mod ledger;
 pub(crate) mod recipients;
 pub mod reports;
-mod rows;
+pub(crate) mod rows;
 mod wording;
 
 use std::sync::Arc;

@@ -7,18 +7,18 @@ use crate::api_error::ApiResult;
 use crate::groups::Groups;
 
 /// A position in such a scan. The records of one owner are adjacent.
-pub(super) struct Rows {
-    pub(super) tenant: Kid,
-    pub(super) collection: Collection,
+pub(crate) struct Rows {
+    pub(crate) tenant: Kid,
+    pub(crate) collection: Collection,
     /// The index of the current data group.
-    pub(super) group: usize,
-    pub(super) after: Option<RecordName>,
+    pub(crate) group: usize,
+    pub(crate) after: Option<RecordName>,
     /// The number of rows read so far, including those of other tenants.
-    pub(super) scanned: u64,
+    pub(crate) scanned: u64,
 }
 
 impl Rows {
-    pub(super) fn new(tenant: Kid, collection: Collection) -> Self {
+    pub(crate) fn new(tenant: Kid, collection: Collection) -> Self {
         Self {
             tenant,
             collection,
@@ -29,7 +29,7 @@ impl Rows {
     }
 
     /// Returns the next batch from this node's state, which may be empty, or `None` after the last.
-    pub(super) async fn next(
+    pub(crate) async fn next(
         &mut self,
         groups: &Groups,
     ) -> ApiResult<Option<Vec<(RecordName, StoredRecord)>>> {

@@ -91,7 +91,7 @@ impl Inbox {
 }
 
 /// Returns the texts of a message that a person reads: its text parts and the names of its attachments.
-pub(super) fn texts(message: &MessageView) -> impl Iterator<Item = &str> {
+pub(crate) fn texts(message: &MessageView) -> impl Iterator<Item = &str> {
     message.parts.iter().filter_map(|part| match &part.content {
         MaybeErased::Ok(PartContent::Text(text) | PartContent::Attachment { name: text, .. }) => {
             Some(text.as_str())

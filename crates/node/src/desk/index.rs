@@ -20,7 +20,7 @@ const BATCH: (usize, usize) = (32, 512);
 impl DeskService {
     /// Passes all barriers, and returns the number of each data group's last change. The index is then
     /// complete.
-    pub(super) async fn indexed(&self) -> ApiResult<Vec<u64>> {
+    pub(crate) async fn indexed(&self) -> ApiResult<Vec<u64>> {
         self.context.barrier_of_all().await?;
         if let Some(changes) = self.last_changes()? {
             return Ok(changes);

@@ -14,6 +14,12 @@ impl<T> Permitted<T> {
         Self(stored)
     }
 
+    /// For finding the person who makes a request, which no restriction or objection may prevent (GDPR Art. 12(2)).
+    /// The response must not contain any content.
+    pub(crate) fn for_lookup(stored: T) -> Self {
+        Self(stored)
+    }
+
     /// For a write that rewrites stored content, or compares its request with it. The response must not contain
     /// anything that the request did not.
     pub(crate) fn for_write(stored: T) -> Self {

@@ -22,7 +22,7 @@ use crate::wire::bounded;
 const ATTRIBUTES_MAX: usize = 32;
 
 /// Returns the id of an attribute's record. With an empty name, it is the prefix of all ids of the purpose.
-fn attribute_id(purpose: &str, name: &str) -> Vec<u8> {
+pub(crate) fn attribute_id(purpose: &str, name: &str) -> Vec<u8> {
     [purpose.as_bytes(), &[0], name.as_bytes()].concat()
 }
 

@@ -334,8 +334,13 @@ impl RightsService {
             .collect())
     }
 
+    /// Returns the key of the person whom a visitor is linked to, or else the key itself.
+    pub(crate) fn person_of(&self, tenant: Kid, kid: Kid) -> ApiResult<Kid> {
+        Ok(self.family(tenant, &[kid])?.person())
+    }
+
     /// Returns the status of a key as the API reports it.
-    pub(super) fn subject_status(&self, tenant: Kid, kid: Kid) -> ApiResult<SubjectStatus> {
+    pub(crate) fn subject_status(&self, tenant: Kid, kid: Kid) -> ApiResult<SubjectStatus> {
         let family = self.family(tenant, &[kid])?;
         let Member { status, written, .. } = family.first();
         let export = self.context.groups.control().with_view(control::last_export)??;

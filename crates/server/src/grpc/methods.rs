@@ -136,6 +136,8 @@ const METHODS: &[(&str, &[Row])] = &[
             ("SetAttributes", WRITERS),
             ("GetAttributes", SELF_SERVICE),
             ("LinkSubject", WRITERS),
+            ("FindSubjects", RULE_WRITERS),
+            ("DescribeSubject", ERASERS),
         ],
     ),
     (
@@ -278,7 +280,9 @@ const CONTENT: [&str; 7] = [
 ];
 
 /// Methods of the other services that return personal data.
-const PERSONAL: [&str; 14] = [
+const PERSONAL: [&str; 16] = [
+    "rights.v1.SubjectService/FindSubjects",
+    "rights.v1.SubjectService/DescribeSubject",
     "desk.v1.DeskService/MarkRead",
     "desk.v1.DeskService/ListInbox",
     "desk.v1.DeskService/WatchInbox",

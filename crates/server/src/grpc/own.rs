@@ -8,6 +8,13 @@ use eunoe_types::{Role, TenantId};
 use super::{auth, input};
 use crate::tls::ClientIdentity;
 
+/// Makes a caller with the role subject the person, unless the request names one.
+pub(super) fn subject(caller: &ClientIdentity, subject: &mut String) {
+    if caller.role == Role::Subject && subject.is_empty() {
+        *subject = caller.subject.clone().unwrap_or_default();
+    }
+}
+
 /// Makes the caller the author unless the request names one, and refuses any other person.
 pub(super) fn author(caller: &ClientIdentity, field: &str, author: &mut Participant) -> ApiResult<()> {
     if author.subject.is_empty() {

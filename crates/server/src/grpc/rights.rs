@@ -6,9 +6,11 @@ use std::sync::Arc;
 use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_node::chat::ChatService;
 use eunoe_node::health::Faults;
+use eunoe_node::requests::RequestService;
 use eunoe_node::rights::RightsService;
 use eunoe_node::rights::export::stream::ExportItem;
 use eunoe_node::rights::rectify::Rectification;
+use eunoe_node::services::Services;
 use eunoe_proto::rights as proto;
 use eunoe_proto::rights::case_service_server::CaseService;
 use eunoe_proto::rights::consent_service_server::ConsentService;
@@ -28,17 +30,42 @@ use crate::tls::ClientIdentity;
 pub struct Rights {
     service: Arc<RightsService>,
     chat: Arc<ChatService>,
+    requests: Arc<RequestService>,
     faults: Faults,
 }
 
 impl Rights {
-    /// Serves `service` over gRPC.
-    pub fn new(service: Arc<RightsService>, chat: Arc<ChatService>, faults: Faults) -> Self {
+    /// Serves a node's services over gRPC.
+    pub fn new(node: &Services, faults: Faults) -> Self {
         Self {
-            service,
-            chat,
+            service: Arc::clone(&node.rights),
+            chat: Arc::clone(&node.chat),
+            requests: Arc::clone(&node.requests),
             faults,
         }
+    }
+
+    async fn find(
+        &self,
+        caller: ClientIdentity,
+        body: proto::FindSubjectsRequest,
+    ) -> ApiResult<proto::FindSubjectsResponse> {
+        let tenant = auth::tenant(&caller, &body.tenant)?;
+        self.requests
+            .find_subjects(&tenant, body, &auth::accessor(&caller))
+            .await
+    }
+
+    async fn describe(
+        &self,
+        caller: ClientIdentity,
+        mut body: proto::DescribeSubjectRequest,
+    ) -> ApiResult<proto::DescribeSubjectResponse> {
+        own::subject(&caller, &mut body.subject);
+        let tenant = tenant_for(&caller, &body.tenant, Some(&body.subject))?;
+        self.requests
+            .describe_subject(&tenant, body, &auth::accessor(&caller))
+            .await
     }
 
     async fn export(
@@ -172,6 +199,8 @@ service! {
         export_subject(ExportSubjectRequest) -> [ExportSubjectResponse] as ExportSubjectStream
             = export(caller, body);
         rectify_message(RectifyMessageRequest) -> RectifyMessageResponse = rectify(caller, body);
+        find_subjects(FindSubjectsRequest) -> FindSubjectsResponse = find(caller, body);
+        describe_subject(DescribeSubjectRequest) -> DescribeSubjectResponse = describe(caller, body);
     }
 }
 

@@ -230,15 +230,12 @@ async fn client_service(
     stop: &CancellationToken,
 ) -> Result<Service, NodeError> {
     let audit: Arc<dyn Audit> = Arc::<TransparencyLog>::clone(transparency_log);
+    let rights = Rights::new(&node, shared.faults.clone());
     let erasures = Erasures::new(node.erasure, Arc::clone(&audit), shared.faults.clone());
     let erasures = ErasureServiceServer::new(erasures).max_decoding_message_size(REQUEST_BYTES_MAX);
-    let policies = PolicyServiceServer::new(Policies::new(
-        node.rights.clone(),
-        node.retention,
-        shared.faults.clone(),
-    ))
-    .max_decoding_message_size(REQUEST_BYTES_MAX);
-    let rights = Rights::new(node.rights, Arc::clone(&node.chat), shared.faults.clone());
+    let policies =
+        PolicyServiceServer::new(Policies::new(node.rights, node.retention, shared.faults.clone()))
+            .max_decoding_message_size(REQUEST_BYTES_MAX);
     let accountability = Accountability::new(node.accountability, Arc::clone(&audit), shared.faults.clone());
     let desk = DeskServiceServer::new(Desk::new(
         node.desk,

@@ -8,6 +8,7 @@ mod ending;
 mod erasure;
 mod expiry;
 mod export;
+mod finding;
 mod gate;
 mod holds;
 mod linking;
@@ -65,7 +66,11 @@ async fn rights_hold_in_combination() {
 async fn a_request_is_answered_from_start_to_end() {
     let cluster = start(URGENT_REKEYS_ONLY).await;
     until_upgraded(&cluster).await;
-    run(vec![("tenants", tenants::scenarios(&cluster))]).await;
+    run(vec![
+        ("tenants", tenants::scenarios(&cluster)),
+        ("finding", finding::scenarios(&cluster)),
+    ])
+    .await;
 }
 
 /// Runs the groups one after another, and the scenarios of each concurrently.

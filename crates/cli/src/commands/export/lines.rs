@@ -96,6 +96,7 @@ fn facts(facts: &ProcessingFacts) -> Value {
             "restriction_exception": purpose.restriction_exception,
             "retention_class": purpose.retention_class,
             "masking": purpose.masking,
+            "identifying": purpose.identifying,
         }))
     });
     let recipients = facts.recipients.iter().map(|recipient| {

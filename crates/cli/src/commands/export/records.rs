@@ -164,6 +164,7 @@ pub(super) fn access(access: &Access) -> Markup {
         AccessKind::Attributes => "Details about you were read",
         AccessKind::Export => "A copy of your data was made",
         AccessKind::Disclosure => "Details about you were shared",
+        AccessKind::Lookup => "You were looked up, without any content",
         AccessKind::Unspecified => "Your data was read",
     };
     let Accessor {

@@ -94,7 +94,9 @@ impl AccountabilityService {
                 && let Some(entry) = self.context.records().open::<LedgerEntry>(name, row)?
             {
                 *has_earlier_change |= is_earlier_change(breach, &entry.value);
-                if is_in_scope(breach, &entry.value) {
+                // The tenant's own reads count searches, and concern no person.
+                let is_search = entry.name.owner == rows.tenant && !is_change(&entry.value);
+                if !is_search && is_in_scope(breach, &entry.value) {
                     found.push((entry.name.owner, entry.value));
                 }
             }

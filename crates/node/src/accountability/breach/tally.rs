@@ -39,7 +39,7 @@ impl Record {
             Self::Conversation(entry.conversation.to_vec())
         } else if are_attributes || entry.change() == ChangeKind::Attributes {
             Self::Attributes(entry.purpose.clone())
-        } else if is_change(entry) {
+        } else if is_change(entry) || entry.kind() == AccessKind::Lookup {
             Self::Status
         } else {
             Self::Export

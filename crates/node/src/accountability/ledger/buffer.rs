@@ -35,6 +35,8 @@ pub(crate) enum Object {
     Conversation(ConversationId),
     Attributes,
     Export,
+    /// A DPO's search or overview, which returns no content.
+    Lookup,
     /// Attributes, for the recipient with this name.
     Disclosure(String),
     Change(Change),

@@ -37,6 +37,7 @@ pub(super) fn record(tenant: &Tenant, key: &Key, tally: &Tally) -> (RecordName, 
         }
         Object::Attributes => AccessKind::Attributes,
         Object::Export => AccessKind::Export,
+        Object::Lookup => AccessKind::Lookup,
         Object::Disclosure(recipient) => {
             entry.recipient.clone_from(recipient);
             AccessKind::Disclosure

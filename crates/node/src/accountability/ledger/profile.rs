@@ -86,7 +86,8 @@ impl AccessLedger {
                     .countries
                     .insert(visit.country.map_or("", |country| country.code()));
             }
-            if ledger.counted.get(&(visit.reader, *owner, *hour)).is_none() {
+            // The tenant's own entry counts searches, and stands for no person.
+            if *owner != visit.reader.tenant && ledger.counted.get(&(visit.reader, *owner, *hour)).is_none() {
                 ledger.counted.insert((visit.reader, *owner, *hour), ());
                 activity.people += 1;
             }

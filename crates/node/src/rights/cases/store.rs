@@ -206,7 +206,7 @@ impl RightsService {
     }
 
     /// Returns the case whose id is that of another record. There is none for the record of a reviewer.
-    pub(in crate::rights) fn case_with_id(&self, tenant: Kid, id: &[u8]) -> ApiResult<Option<Case>> {
+    pub(crate) fn case_with_id(&self, tenant: Kid, id: &[u8]) -> ApiResult<Option<Case>> {
         let stored = id.try_into().map_or(Ok(None), |id| self.read_case(tenant, id))?;
         Ok(stored.map(|stored| stored.case))
     }

@@ -161,6 +161,21 @@ impl RightsService {
         })
     }
 
+    /// Returns the holds that pin one of these keys, from this node's state.
+    pub(crate) fn holds_on(&self, tenant: Kid, kids: &[Kid]) -> ApiResult<Vec<Hold>> {
+        let (control, mut found) = (self.context.groups.control(), Vec::new());
+        for (_, id, row) in control.with_view(|view| control::holds(view, Some(&tenant)))?? {
+            let mut is_pinned = false;
+            for kid in kids {
+                is_pinned |= control.with_view(|view| control::is_pinned_by(view, kid, &id))??;
+            }
+            if is_pinned && !row.is_released {
+                found.push(self.hold_view(id, &row)?);
+            }
+        }
+        Ok(found)
+    }
+
     /// Releases a hold. Deferred erasures and expiry then continue by themselves.
     pub async fn release_hold(
         &self,

@@ -13,7 +13,7 @@ use crate::rights::RightsService;
 
 impl RightsService {
     /// Returns the facts for the selected purposes of a policy.
-    pub(in crate::rights) fn facts(
+    pub(crate) fn facts(
         &self,
         tenant: Kid,
         policy: ProcessingPolicy,

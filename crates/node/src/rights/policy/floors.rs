@@ -37,6 +37,8 @@ fn is_wider(
         recipients: _,
         // It changes how the same categories are stored.
         masking: _,
+        // It serves only the person's own requests.
+        identifying: _,
     } = new;
     let lists = [
         (&old.categories, categories),

@@ -1,7 +1,7 @@
 //! Stores and returns the versions of a tenant's policy, and its reference rule.
 
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
-use eunoe_core::{VERSION_10, VERSION_12, control};
+use eunoe_core::{VERSION_10, VERSION_12, VERSION_13, control};
 use eunoe_proto::policy::{
     Expiry, GetProcessingPolicyRequest, GetProcessingPolicyResponse, ListTenantsResponse, Notice,
     ProcessingPolicy, Purpose, PutProcessingPolicyRequest, PutProcessingPolicyResponse,
@@ -122,6 +122,13 @@ impl RightsService {
         }
         if policy.tokens.is_some() || policy.purposes.iter().any(|purpose| purpose.masking) {
             self.context.records().require(VERSION_12).await?;
+        }
+        if policy
+            .purposes
+            .iter()
+            .any(|purpose| !purpose.identifying.is_empty())
+        {
+            self.context.records().require(VERSION_13).await?;
         }
         policy
             .recipients

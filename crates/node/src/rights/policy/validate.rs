@@ -180,6 +180,12 @@ fn purpose(purpose: &Purpose, recipients: &BTreeSet<&str>) -> ApiResult<()> {
     )?;
     count("attributes", purpose.attributes.len(), 0, LIST_MAX)?;
     list("attributes", &purpose.attributes, name)?;
+    list("identifying", &purpose.identifying, |item, value| {
+        match purpose.attributes.iter().any(|it| it == value) {
+            true => Ok(()),
+            false => Err(ApiError::invalid(item, "must be one of the purpose's attributes")),
+        }
+    })?;
     references("recipients", &purpose.recipients, recipients)?;
     if !matches!(purpose.special_category_ground.as_bytes(), [] | [b'a'..=b'j']) {
         let rule = "must be a point of GDPR Art. 9(2), from a to j";

@@ -70,6 +70,8 @@ const METHODS: &[(&str, &str)] = &[
     (rights!("SubjectService/SetAttributes"), "platform"),
     (rights!("SubjectService/GetAttributes"), "platform subject"),
     (rights!("SubjectService/LinkSubject"), "platform"),
+    (rights!("SubjectService/FindSubjects"), "dpo"),
+    (rights!("SubjectService/DescribeSubject"), "dpo platform subject"),
     (rights!("CaseService/OpenCase"), "dpo platform"),
     (rights!("CaseService/ExtendCase"), "dpo"),
     (rights!("CaseService/CloseCase"), "dpo"),

@@ -33,7 +33,9 @@ const MAY_FAIL: [(&str, &str); 1] = [(
 )];
 
 /// The controller's own records. They name a blocked person to a DPO or a platform, and have no ledger entry.
-const NAMING: [&str; 11] = [
+const NAMING: [&str; 13] = [
+    "DescribeSubject",
+    "FindSubjects",
     "ListDeferredErasures",
     "CloseCase",
     "ExtendCase",
@@ -176,7 +178,11 @@ async fn call_all(node: &Node, state: State) -> Vec<String> {
 }
 
 fn is_exempt_name(method: &MethodDescriptor, role: &str, canary: Canary) -> bool {
-    canary == Canary::Name && NAMING.contains(&method.name()) && ["dpo", "platform"].contains(&role)
+    // The role subject can name only itself.
+    let is_own = role == "subject" && method.name() == "DescribeSubject";
+    canary == Canary::Name
+        && NAMING.contains(&method.name())
+        && (is_own || ["dpo", "platform"].contains(&role))
 }
 
 fn check_unblocked(

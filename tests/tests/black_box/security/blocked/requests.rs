@@ -113,6 +113,7 @@ impl Request<'_> {
             ("PutRetention", _, "retention_class") | (_, "document", "title" | "party") => Fill::Any,
             ("OpenBreach", _, "since_time") | (_, _, "issue_time") => Fill::time(SystemTime::now() - day),
             ("WriteBack", _, "attributes") | (_, _, "chunk") => Fill::text("x"),
+            ("FindSubjects", _, "query") => Fill::Text(person.canary(Canary::Attribute)),
             ("WatchInbox", _, "position") => known("position"),
             (_, "conversation", "id") => known("conversation_id"),
             (_, "attachment", "id") => known("attachment_id"),

@@ -145,6 +145,7 @@ impl State {
         };
         let support = Purpose {
             attributes: vec!["email".into()],
+            identifying: vec!["email".into()],
             recipients: vec!["crm".into()],
             linking: true,
             automated_decisions: true,

@@ -24,6 +24,7 @@ const PURPOSE_KEYS: &[&str] = &[
     "categories",
     "subject_categories",
     "attributes",
+    "identifying",
     "recipients",
     "special_category_ground",
     "marketing",
@@ -124,6 +125,7 @@ fn purpose(table: &Table<'_, '_>) -> Result<Purpose, Problem> {
         automated_decisions: table.flag("automated_decisions")?,
         restriction_exception: table.flag("restriction_exception")?,
         retention_class: table.text("retention_class")?,
+        identifying: table.texts("identifying")?,
         masking: table.flag("masking")?,
     })
 }

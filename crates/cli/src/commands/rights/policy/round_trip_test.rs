@@ -36,6 +36,7 @@ fn a_printed_policy_parses_to_the_same_policy() {
             restriction_exception: true,
             retention_class: "long".to_owned(),
             masking: true,
+            identifying: vec!["ip".to_owned()],
         }],
         notices: vec![Notice {
             name: "chat".to_owned(),

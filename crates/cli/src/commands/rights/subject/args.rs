@@ -8,7 +8,15 @@ use crate::commands::chat::args::{AboutArgs, MessageSelector};
 /// `eunoe subject …`
 #[derive(Subcommand)]
 pub(crate) enum RightsCommand {
-    /// Show a person's decisions, restriction and links
+    /// Find people by their reference or by an attribute that the policy marks as identifying (role dpo)
+    Find {
+        /// The whole reference or value
+        query: String,
+        /// Scan all messages for this e-mail address or phone number instead
+        #[arg(long)]
+        in_messages: bool,
+    },
+    /// Show a person's decisions, restriction, links, holds and open cases
     Show {
         /// The tenant's reference for the person
         subject: String,

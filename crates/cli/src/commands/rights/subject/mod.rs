@@ -3,6 +3,7 @@
 pub(crate) mod args;
 mod attributes;
 mod decisions;
+mod find;
 mod rectify;
 mod status;
 
@@ -14,6 +15,7 @@ use args::RightsCommand;
 /// Runs the subcommand.
 pub(crate) async fn run(global: &Global, command: RightsCommand) -> Result<(), Failure> {
     match command {
+        RightsCommand::Find { query, in_messages } => Box::pin(find::run(global, query, in_messages)).await,
         RightsCommand::Show { subject } => Box::pin(status::show(global, subject)).await,
         RightsCommand::Set(arguments) => Box::pin(attributes::set(global, arguments)).await,
         RightsCommand::Get { subject } => Box::pin(attributes::get(global, subject)).await,

@@ -1,28 +1,61 @@
 //! `eunoe subject show|restrict|lift|link`, which all print the person's status.
 
+use std::time::Duration;
+
 use eunoe_cli_common::context::tenant_client;
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::json::{insert_text, insert_time, object, short, spelling, time_text};
 use eunoe_cli_common::options::Global;
 use eunoe_cli_common::{output, reference};
 use eunoe_client::types::{
-    GetSubjectRequest, LiftRestrictionRequest, LinkSubjectRequest, RestrictSubjectRequest, Restriction,
-    RestrictionGround, SubjectStatus,
+    DescribeSubjectRequest, GetSubjectRequest, LiftRestrictionRequest, LinkSubjectRequest,
+    RestrictSubjectRequest, Restriction, RestrictionGround, SubjectStatus,
 };
 use serde_json::{Map, Value};
 
 use super::args::{Ground, RestrictArgs};
 use crate::commands::rights::client_for;
-use crate::commands::rights::show::{decision_json, decision_text};
+use crate::commands::rights::show::{case_text, decision_json, decision_text};
 
-/// Prints the status.
+/// How long `subject show` waits for the holds and cases.
+const DESCRIBE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Prints the status, with the holds and open cases if the cluster and the credential can name them.
 pub(super) async fn show(global: &Global, subject: String) -> Result<(), Failure> {
     let client = client_for(global, &subject).await?;
     let request = GetSubjectRequest {
-        subject,
+        subject: subject.clone(),
         ..Default::default()
     };
-    print(global, client.get_subject(request).await?.status)
+    let status = client.get_subject(request).await?.status.unwrap_or_default();
+    let (mut json, mut text) = (status_json(&status), status_text(&status));
+    // The status needs only the control group and any cluster version, so it is printed in any case.
+    let describe = client.describe_subject(DescribeSubjectRequest {
+        subject,
+        ..Default::default()
+    });
+    match tokio::time::timeout(DESCRIBE_TIMEOUT, Box::pin(describe)).await {
+        Ok(Ok(person)) if person.stored.is_none() => {}
+        Ok(Ok(person)) => {
+            let open = Vec::from_iter(person.cases.iter().filter(|case| case.close_time.is_none()));
+            json.insert("held".to_owned(), person.held.into());
+            json.insert(
+                "open_cases".to_owned(),
+                open.iter().map(|case| case.id.clone()).collect(),
+            );
+            text.extend(
+                person
+                    .held
+                    .then_some("\nunder a legal hold; see `eunoe hold list`"),
+            );
+            text.extend(
+                open.iter()
+                    .map(|case| format!("\nopen case: {}", case_text(case))),
+            );
+        }
+        Ok(Err(_)) | Err(_) => text.push_str("\nholds and cases: unknown"),
+    }
+    output::result(global.output, &json.into(), || text)
 }
 
 /// Restricts processing.

@@ -1,0 +1,59 @@
+//! `eunoe subject find`
+
+use eunoe_cli_common::context::tenant_client_as;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::json::{insert_time, object, time_text};
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::output::{self, printable};
+use eunoe_client::types::{FindSubjectsRequest, FoundSubject};
+use eunoe_types::Role;
+use eunoe_views::queries::find_page;
+
+/// Prints one line for each person who matches.
+pub(super) async fn run(global: &Global, query: String, in_messages: bool) -> Result<(), Failure> {
+    let client = tenant_client_as(global, Role::Dpo).await?;
+    let (mut request, mut found) = (
+        FindSubjectsRequest {
+            query,
+            in_messages,
+            ..Default::default()
+        },
+        Vec::new(),
+    );
+    loop {
+        request.page_token = find_page(&client, request.clone(), &mut found).await?;
+        if request.page_token.is_empty() {
+            break;
+        }
+    }
+    if found.is_empty() {
+        let hint = if in_messages {
+            ""
+        } else {
+            "; --in-messages scans the messages for an address"
+        };
+        output::warn(global.output, &format!("no person matches{hint}"));
+    }
+    found.iter().try_for_each(|person| {
+        let mut json = object([
+            ("subject", person.subject.clone().into()),
+            ("by_reference", person.by_reference.into()),
+            ("attributes", person.attributes.clone().into()),
+            ("own_messages", person.own_messages.into()),
+            ("staff_messages", person.staff_messages.into()),
+        ]);
+        insert_time(&mut json, "first_at_ms", person.first_time.as_ref());
+        insert_time(&mut json, "last_at_ms", person.last_time.as_ref());
+        output::result(global.output, &json.into(), || text(person))
+    })
+}
+
+fn text(person: &FoundSubject) -> String {
+    let mut reasons = Vec::from_iter(person.by_reference.then(|| "reference".to_owned()));
+    reasons.extend(person.attributes.iter().map(|name| format!("attribute {name}")));
+    reasons.extend(person.last_time.map(|last| {
+        let (own, staff, last) = (person.own_messages, person.staff_messages, time_text(Some(&last)));
+        format!("messages: {own} of their own, {staff} by staff, the last at {last}")
+    }));
+    printable(&format!("{}  {}", person.subject, reasons.join(", ")))
+}

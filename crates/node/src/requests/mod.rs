@@ -1,0 +1,25 @@
+//! What answering a data subject's request needs across the other capabilities (docs/design/rights.md#requests).
+
+mod address;
+mod describe;
+mod lookup;
+mod mentions;
+
+use std::sync::Arc;
+
+use crate::accountability::ledger::AccessLedger;
+use crate::call::CallContext;
+use crate::chat::Cipher;
+use crate::desk::DeskService;
+use crate::gate::PolicyGate;
+use crate::rights::RightsService;
+
+/// The calls that find a person and act on their request.
+pub struct RequestService {
+    pub(crate) context: Arc<CallContext>,
+    pub(crate) gate: Arc<PolicyGate>,
+    pub(crate) cipher: Arc<Cipher>,
+    pub(crate) ledger: Arc<AccessLedger>,
+    pub(crate) rights: Arc<RightsService>,
+    pub(crate) desk: Arc<DeskService>,
+}
