@@ -83,7 +83,7 @@ impl Services {
         let desk = connect!(DeskService[context, gate, cipher, conversations, ledger, chat, rights]);
         let erasure =
             connect!(ErasureService[context, gate, conversations, ledger, notifier, eraser, rights]);
-        let requests = connect!(RequestService[context, gate, cipher, ledger, rights, desk]);
+        let requests = connect!(RequestService[context, gate, cipher, ledger, rights, desk, erasure]);
         let accountability = connect!(AccountabilityService[
             context, gate, ledger, retention, notifier, rights
         ]);

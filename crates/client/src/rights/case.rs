@@ -16,5 +16,9 @@ calls! {
         close_case(CloseCaseRequest) -> CloseCaseResponse;
         /// Returns one page of open or closed cases. See also [`Self::case_pages`].
         list_cases(ListCasesRequest) -> ListCasesResponse;
+        /// Returns a case with its steps.
+        get_case(GetCaseRequest) -> GetCaseResponse;
+        /// Records that the requester of a case is its person (role dpo).
+        confirm_identity(ConfirmIdentityRequest) -> ConfirmIdentityResponse;
     }
 }

@@ -2,6 +2,7 @@
 
 mod address;
 mod describe;
+mod erase;
 mod lookup;
 mod mentions;
 
@@ -11,6 +12,7 @@ use crate::accountability::ledger::AccessLedger;
 use crate::call::CallContext;
 use crate::chat::Cipher;
 use crate::desk::DeskService;
+use crate::erasure::ErasureService;
 use crate::gate::PolicyGate;
 use crate::rights::RightsService;
 
@@ -22,4 +24,5 @@ pub struct RequestService {
     pub(crate) ledger: Arc<AccessLedger>,
     pub(crate) rights: Arc<RightsService>,
     pub(crate) desk: Arc<DeskService>,
+    pub(crate) erasure: Arc<ErasureService>,
 }

@@ -205,6 +205,12 @@ impl RightsService {
         Ok(!takes_part_in_any(groups, people, &is_held_owner).await?)
     }
 
+    /// Returns the id of a key's deferred erasure, from this node's state.
+    pub(crate) fn deferred_id(&self, tenant: Kid, kid: Kid) -> ApiResult<Option<ErasureId>> {
+        let job = self.context.records().get::<Job>(&job_name(tenant, kid))?;
+        Ok(deferred_request(&job.map(|job| job.value).unwrap_or_default())?.map(|request| request.id))
+    }
+
     /// Returns whether a key has a deferred erasure whose restriction was lifted.
     pub(super) fn has_lifted_erasure(&self, tenant: Kid, kid: Kid) -> ApiResult<bool> {
         let job = self.context.records().get::<Job>(&job_name(tenant, kid))?;

@@ -11,6 +11,8 @@ use eunoe_node::erasure::ErasureService;
 use eunoe_node::erasure::cancel::ErasureCanceller;
 use eunoe_node::erasure::request::{ErasureRequest, ErasureTarget, ErasureView, ErasureViewer};
 use eunoe_node::health::Faults;
+use eunoe_node::requests::RequestService;
+use eunoe_node::services::Services;
 use eunoe_proto::erasure as proto;
 use eunoe_proto::erasure::erasure_service_server;
 use eunoe_proto::erasure::request_erasure_request::Target;
@@ -28,14 +30,20 @@ use crate::transparency::audit::Audit;
 #[derive(Clone)]
 pub struct Erasures {
     service: Arc<ErasureService>,
+    requests: Arc<RequestService>,
     log: Arc<dyn Audit>,
     faults: Faults,
 }
 
 impl Erasures {
-    /// Serves `service` over gRPC, with receipts from `log`.
-    pub fn new(service: Arc<ErasureService>, log: Arc<dyn Audit>, faults: Faults) -> Self {
-        Self { service, log, faults }
+    /// Serves a node's erasures over gRPC, with receipts from `log`.
+    pub fn new(node: &Services, log: Arc<dyn Audit>, faults: Faults) -> Self {
+        Self {
+            service: Arc::clone(&node.erasure),
+            requests: Arc::clone(&node.requests),
+            log,
+            faults,
+        }
     }
 
     async fn request(
@@ -44,14 +52,12 @@ impl Erasures {
         request: proto::RequestErasureRequest,
     ) -> ApiResult<proto::RequestErasureResponse> {
         let tenant = auth::tenant(&caller, &request.tenant)?;
-        let requested = self
-            .service
-            .erase(
-                &tenant,
-                &auth::accessor(&caller),
-                erasure_request(&caller, request)?,
-            )
-            .await?;
+        let (case_id, accessor) = (request.case_id.clone(), auth::accessor(&caller));
+        let request = erasure_request(&caller, request)?;
+        let requested = match case_id.as_str() {
+            "" => self.service.erase(&tenant, &accessor, request).await?,
+            id => Box::pin(self.requests.erase_for_case(&tenant, &accessor, request, id)).await?,
+        };
         Ok(proto::RequestErasureResponse {
             erasure: Some(erasure(requested.view)),
             created: requested.created,

@@ -125,7 +125,7 @@ const METHODS: &[(&str, &[Row])] = &[
         "eunoe.rights.v1.SubjectService",
         &[
             ("GetSubject", ERASERS),
-            ("ExportSubject", SELF_SERVICE),
+            ("ExportSubject", ERASERS),
             ("RectifyMessage", WRITERS),
             ("RestrictSubject", ERASERS),
             ("LiftRestriction", CASE_WORKERS),
@@ -147,6 +147,8 @@ const METHODS: &[(&str, &[Row])] = &[
             ("ExtendCase", RULE_WRITERS),
             ("CloseCase", RULE_WRITERS),
             ("ListCases", CASE_WORKERS),
+            ("GetCase", CASE_WORKERS),
+            ("ConfirmIdentity", RULE_WRITERS),
         ],
     ),
     (
@@ -280,7 +282,8 @@ const CONTENT: [&str; 7] = [
 ];
 
 /// Methods of the other services that return personal data.
-const PERSONAL: [&str; 16] = [
+const PERSONAL: [&str; 17] = [
+    "rights.v1.CaseService/GetCase",
     "rights.v1.SubjectService/FindSubjects",
     "rights.v1.SubjectService/DescribeSubject",
     "desk.v1.DeskService/MarkRead",

@@ -12,6 +12,7 @@ use eunoe_node::rights::export::stream::ExportItem;
 use eunoe_node::rights::rectify::Rectification;
 use eunoe_node::services::Services;
 use eunoe_proto::rights as proto;
+use eunoe_proto::rights::CaseStepKind;
 use eunoe_proto::rights::case_service_server::CaseService;
 use eunoe_proto::rights::consent_service_server::ConsentService;
 use eunoe_proto::rights::export_subject_response::Item;
@@ -76,7 +77,7 @@ impl Rights {
         let tenant = tenant_for(&caller, &body.tenant, Some(&body.subject))?;
         let items = self
             .service
-            .export_subject(&tenant, &auth::reading(&caller)?, body)
+            .export_subject(&tenant, &auth::accessor(&caller), body)
             .await?;
         let faults = self.faults.clone();
         let respond = move |item: ApiResult<ExportItem>| {
@@ -146,10 +147,13 @@ impl Rights {
             parts: input::parts(body.parts)?,
             drops_about: body.drop_about,
             request_id: body.request_id,
-            case_id: body.case_id,
+            case_id: body.case_id.clone(),
         };
         let caller = auth::accessor(&caller);
         let edit = convert::edited(&self.service.rectify(&tenant, &caller, rectification).await?);
+        self.service
+            .note_step(&tenant, &body.case_id, &caller, CaseStepKind::Rectified)
+            .await?;
         Ok(proto::RectifyMessageResponse { edit: Some(edit) })
     }
 
@@ -159,8 +163,55 @@ impl Rights {
         body: proto::CloseCaseRequest,
     ) -> ApiResult<proto::CloseCaseResponse> {
         let tenant = auth::tenant(&caller, &body.tenant)?;
+        let (id, accessor) = (body.case_id.clone(), auth::accessor(&caller));
         let person = caller.subject.filter(|_| caller.by_token);
-        self.service.close_case(&tenant, body, person).await
+        let response = self.service.close_case(&tenant, body, person).await?;
+        self.service
+            .note_step(&tenant, &id, &accessor, CaseStepKind::Closed)
+            .await?;
+        Ok(response)
+    }
+
+    async fn open(
+        &self,
+        caller: ClientIdentity,
+        body: proto::OpenCaseRequest,
+    ) -> ApiResult<proto::OpenCaseResponse> {
+        let (tenant, caller) = (auth::tenant(&caller, &body.tenant)?, auth::accessor(&caller));
+        let response = self.service.open_case(&tenant, body).await?;
+        let id = response.case.as_ref().map_or("", |case| case.id.as_str());
+        self.service
+            .note_step(&tenant, id, &caller, CaseStepKind::Opened)
+            .await?;
+        Ok(response)
+    }
+
+    async fn extend(
+        &self,
+        caller: ClientIdentity,
+        body: proto::ExtendCaseRequest,
+    ) -> ApiResult<proto::ExtendCaseResponse> {
+        let (tenant, caller) = (auth::tenant(&caller, &body.tenant)?, auth::accessor(&caller));
+        let id = body.case_id.clone();
+        let response = self.service.extend_case(&tenant, body).await?;
+        self.service
+            .note_step(&tenant, &id, &caller, CaseStepKind::Extended)
+            .await?;
+        Ok(response)
+    }
+
+    async fn restrict(
+        &self,
+        caller: ClientIdentity,
+        body: proto::RestrictSubjectRequest,
+    ) -> ApiResult<proto::RestrictSubjectResponse> {
+        let tenant = tenant_for(&caller, &body.tenant, Some(&body.subject))?;
+        let (id, caller) = (body.case_id.clone(), auth::accessor(&caller));
+        let response = self.service.restrict_subject(&tenant, body, &caller).await?;
+        self.service
+            .note_step(&tenant, &id, &caller, CaseStepKind::Restricted)
+            .await?;
+        Ok(response)
     }
 }
 
@@ -187,7 +238,7 @@ service! {
 service! {
     SubjectService, for Rights {
         get_subject(GetSubjectRequest.subject) -> GetSubjectResponse;
-        restrict_subject(RestrictSubjectRequest.subject, accessor) -> RestrictSubjectResponse;
+        restrict_subject(RestrictSubjectRequest) -> RestrictSubjectResponse = restrict(caller, body);
         lift_restriction(LiftRestrictionRequest.subject, accessor) -> LiftRestrictionResponse;
         object_to_purpose(ObjectToPurposeRequest.subject, accessor) -> ObjectToPurposeResponse;
         complete_purpose(CompletePurposeRequest.subject, accessor) -> CompletePurposeResponse;
@@ -206,8 +257,10 @@ service! {
 
 service! {
     CaseService, for Rights {
-        open_case(OpenCaseRequest) -> OpenCaseResponse;
-        extend_case(ExtendCaseRequest) -> ExtendCaseResponse;
+        open_case(OpenCaseRequest) -> OpenCaseResponse = open(caller, body);
+        get_case(GetCaseRequest) -> GetCaseResponse;
+        confirm_identity(ConfirmIdentityRequest, accessor) -> ConfirmIdentityResponse;
+        extend_case(ExtendCaseRequest) -> ExtendCaseResponse = extend(caller, body);
         list_cases(ListCasesRequest) -> ListCasesResponse;
         close_case(CloseCaseRequest) -> CloseCaseResponse = close(caller, body);
     }

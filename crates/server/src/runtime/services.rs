@@ -231,7 +231,7 @@ async fn client_service(
 ) -> Result<Service, NodeError> {
     let audit: Arc<dyn Audit> = Arc::<TransparencyLog>::clone(transparency_log);
     let rights = Rights::new(&node, shared.faults.clone());
-    let erasures = Erasures::new(node.erasure, Arc::clone(&audit), shared.faults.clone());
+    let erasures = Erasures::new(&node, Arc::clone(&audit), shared.faults.clone());
     let erasures = ErasureServiceServer::new(erasures).max_decoding_message_size(REQUEST_BYTES_MAX);
     let policies =
         PolicyServiceServer::new(Policies::new(node.rights, node.retention, shared.faults.clone()))

@@ -1,5 +1,6 @@
 //! Policies, consent and the rights of data subjects, checked on every node.
 
+mod answering;
 mod attributes;
 mod cases;
 mod consent;
@@ -69,6 +70,7 @@ async fn a_request_is_answered_from_start_to_end() {
     run(vec![
         ("tenants", tenants::scenarios(&cluster)),
         ("finding", finding::scenarios(&cluster)),
+        ("answering", answering::scenarios(&cluster)),
     ])
     .await;
 }

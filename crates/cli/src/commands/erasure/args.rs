@@ -72,6 +72,9 @@ pub(crate) struct EraseOptions {
     /// key, with the messages of the visitors who joined (role dpo)
     #[arg(long)]
     pub(crate) include_conversations_of_others: bool,
+    /// For a person: their open case with a confirmed identity, which records the erasure
+    #[arg(long, value_name = "ID")]
+    pub(crate) case: Option<String>,
     /// Maximum number of seconds for --wait. The erasure continues after a timeout
     #[arg(long, value_name = "SECONDS", default_value = "900", value_parser = seconds)]
     pub(crate) timeout: Duration,

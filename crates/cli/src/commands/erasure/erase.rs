@@ -90,6 +90,7 @@ async fn run(
         reason: ErasureReason::from(reason).into(),
         urgent: options.urgent,
         hold_seconds: options.hold,
+        case_id: options.case.clone().unwrap_or_default(),
         include_conversations_of_others: options.include_conversations_of_others,
         ..Default::default()
     };

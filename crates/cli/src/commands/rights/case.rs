@@ -6,14 +6,16 @@ use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::options::Global;
 use eunoe_cli_common::options::date_or_time;
 use eunoe_cli_common::output;
+use eunoe_client::Client;
 use eunoe_client::types::{
-    Case, CaseKind, CaseOutcome, CloseCaseRequest, ExtendCaseRequest, OpenCaseRequest, Timestamp,
+    Case, CaseKind, CaseOutcome, CloseCaseRequest, ConfirmIdentityRequest, ExtendCaseRequest, GetCaseRequest,
+    IdentityMethod, OpenCaseRequest, Timestamp,
 };
 use eunoe_types::Role;
 use jiff::tz::TimeZone;
 
 use super::client_for;
-use super::show::{case_json, case_text};
+use super::show::{case_json, case_text, step_json, step_text};
 use crate::commands::coverage;
 
 /// `eunoe case …`
@@ -21,6 +23,19 @@ use crate::commands::coverage;
 pub(crate) enum CaseCommand {
     /// Open a case that is due one calendar month after the request was received
     Open(OpenArgs),
+    /// Show a case, and who did what for it
+    Show {
+        /// The case's id, 32 hex digits
+        case: String,
+    },
+    /// Record that the requester is the case's person (role dpo)
+    Confirm {
+        /// The case's id, 32 hex digits
+        case: String,
+        /// How the requester proved who they are
+        #[arg(long, value_enum)]
+        method: Method,
+    },
     /// Extend the deadline by two months (role dpo). This is possible once, and must happen before the deadline
     Extend {
         /// The case's id, 32 hex digits
@@ -118,6 +133,19 @@ enum Kind {
     Portability,
 }
 
+/// How a requester proved who they are.
+#[derive(Clone, Copy, ValueEnum)]
+pub(crate) enum Method {
+    /// They answered a message to a stored address
+    Reply,
+    /// They made the request while signed in
+    SignIn,
+    /// They showed a document
+    Document,
+    /// In another way
+    Other,
+}
+
 /// How a case ended.
 #[derive(Clone, Copy, ValueEnum)]
 pub(crate) enum Outcome {
@@ -132,21 +160,7 @@ pub(crate) enum Outcome {
 /// Runs the subcommand.
 pub(crate) async fn run(global: &Global, command: CaseCommand) -> Result<(), Failure> {
     let case = match command {
-        CaseCommand::Open(arguments) => {
-            let client = client_for(global, &arguments.subject).await?;
-            let opened = client.open_case(open_request(arguments)).await?;
-            let case = opened.case.unwrap_or_default();
-            coverage::warn_if_none(global.output, opened.conversations);
-            let mut json = case_json(&case);
-            json.extend(
-                opened
-                    .conversations
-                    .map(|count| ("conversations".to_owned(), count.into())),
-            );
-            return output::result(global.output, &json.into(), || {
-                format!("{}\n{}", case_text(&case), coverage::text(opened.conversations))
-            });
-        }
+        CaseCommand::Open(arguments) => return open(global, arguments).await,
         CaseCommand::Extend { case, reason } => {
             let request = ExtendCaseRequest {
                 case_id: case,
@@ -182,9 +196,61 @@ pub(crate) async fn run(global: &Global, command: CaseCommand) -> Result<(), Fai
             let client = tenant_client_as(global, Role::Dpo).await?;
             client.close_case(request).await?.case
         }
+        CaseCommand::Show { case } => return show(global, &tenant_client(global).await?, case).await,
+        CaseCommand::Confirm { case, method } => return confirm(global, case, method).await,
         CaseCommand::List { closed, limit } => return list(global, closed, limit).await,
     };
     print(global, &case.unwrap_or_default())
+}
+
+async fn open(global: &Global, arguments: OpenArgs) -> Result<(), Failure> {
+    let client = client_for(global, &arguments.subject).await?;
+    let opened = client.open_case(open_request(arguments)).await?;
+    let case = opened.case.unwrap_or_default();
+    coverage::warn_if_none(global.output, opened.conversations);
+    let mut json = case_json(&case);
+    json.extend(
+        opened
+            .conversations
+            .map(|count| ("conversations".to_owned(), count.into())),
+    );
+    output::result(global.output, &json.into(), || {
+        format!("{}\n{}", case_text(&case), coverage::text(opened.conversations))
+    })
+}
+
+async fn show(global: &Global, client: &Client, case_id: String) -> Result<(), Failure> {
+    let found = client
+        .get_case(GetCaseRequest {
+            case_id,
+            ..Default::default()
+        })
+        .await?;
+    let case = found.case.unwrap_or_default();
+    let mut json = case_json(&case);
+    json.insert("steps".to_owned(), found.steps.iter().map(step_json).collect());
+    output::result(global.output, &json.into(), || {
+        found.steps.iter().fold(case_text(&case), |text, step| {
+            format!("{text}\n  {}", step_text(step))
+        })
+    })
+}
+
+async fn confirm(global: &Global, case_id: String, method: Method) -> Result<(), Failure> {
+    let method = match method {
+        Method::Reply => IdentityMethod::Reply,
+        Method::SignIn => IdentityMethod::SignIn,
+        Method::Document => IdentityMethod::Document,
+        Method::Other => IdentityMethod::Other,
+    };
+    let client = tenant_client_as(global, Role::Dpo).await?;
+    let request = ConfirmIdentityRequest {
+        case_id: case_id.clone(),
+        method: method.into(),
+        ..Default::default()
+    };
+    client.confirm_identity(request).await?;
+    show(global, &client, case_id).await
 }
 
 fn open_request(arguments: OpenArgs) -> OpenCaseRequest {

@@ -3,7 +3,9 @@
 
 use eunoe_cli_common::json::{insert_text, insert_time, object, short, spelling, time_text};
 use eunoe_cli_common::output::printable;
-use eunoe_client::types::{Case, CaseOutcome, Cleanup, ConsentMethod, PurposeDecision};
+use eunoe_client::types::{
+    Case, CaseOutcome, CaseStep, Cleanup, ConsentMethod, IdentityMethod, PurposeDecision,
+};
 use serde_json::{Map, Value};
 
 fn state(decision: &PurposeDecision) -> &'static str {
@@ -130,6 +132,41 @@ pub(super) fn case_json(case: &Case) -> Map<String, Value> {
     insert_time(&mut json, "acted_at_ms", case.action_time.as_ref());
     insert_time(&mut json, "closed_at_ms", case.close_time.as_ref());
     json
+}
+
+fn step_kind(step: &CaseStep) -> &'static str {
+    short(step.kind().as_str_name(), "CASE_STEP_KIND_")
+}
+
+/// Formats a step of a case as JSON.
+pub(super) fn step_json(step: &CaseStep) -> Value {
+    let mut json = object([
+        ("kind", step_kind(step).into()),
+        ("role", step.role.clone().into()),
+    ]);
+    insert_time(&mut json, "time_ms", step.time.as_ref());
+    insert_text(&mut json, "actor", &step.actor);
+    insert_text(&mut json, "erasure", &step.erasure_id);
+    if step.identity_method() != IdentityMethod::Unspecified {
+        insert_text(
+            &mut json,
+            "method",
+            short(step.identity_method().as_str_name(), "IDENTITY_METHOD_"),
+        );
+    }
+    json.into()
+}
+
+/// Formats a step of a case as one line of text.
+pub(super) fn step_text(step: &CaseStep) -> String {
+    let (time, kind) = (time_text(step.time.as_ref()), step_kind(step));
+    printable(
+        format!(
+            "{time}  {kind}  by {} {}  {}",
+            step.role, step.actor, step.erasure_id
+        )
+        .trim_end(),
+    )
 }
 
 /// Formats a case as one line of text.

@@ -7,4 +7,5 @@ mod calls;
 pub mod deadline;
 mod expiry;
 mod settle;
+mod steps;
 mod store;

@@ -1,5 +1,6 @@
 //! Reads and writes the records of a case.
 
+use bytes::Bytes;
 use eunoe_core::VERSION_10;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_proto::record::CaseFacts;
@@ -19,6 +20,8 @@ pub(super) struct StoredCase {
     pub(super) case: Case,
     /// The person's key.
     pub(super) subject: Kid,
+    /// The encoded steps.
+    pub(super) steps: Bytes,
     id: [u8; 16],
     tenant: Kid,
     expected: Expected,
@@ -79,6 +82,7 @@ impl RightsService {
         let mut stored = StoredCase {
             case: self.with_overdue(case),
             subject,
+            steps: facts.value.steps,
             id,
             tenant,
             expected,
@@ -106,16 +110,23 @@ impl RightsService {
         }
     }
 
+    /// Returns the write that stores what remains of a case after its person's erasure.
+    pub(super) fn facts_write(&self, stored: &StoredCase) -> ApiResult<RecordWrite> {
+        let facts = CaseFacts {
+            case: Some(split(stored.case.clone()).0),
+            subject: stored.subject.0.to_vec().into(),
+            steps: stored.steps.clone(),
+        };
+        let name = RecordName::new(Collection::Case, stored.tenant, stored.id);
+        self.context
+            .records()
+            .put(name, &[stored.tenant], stored.expected, &facts)
+    }
+
     /// Returns the writes that store a changed case. Texts are dropped once the person is erased.
     pub(super) fn case_writes(&self, stored: &StoredCase) -> ApiResult<Vec<RecordWrite>> {
         let (records, tenant) = (self.context.records(), stored.tenant);
-        let (case, text) = split(stored.case.clone());
-        let facts = CaseFacts {
-            case: Some(case),
-            subject: stored.subject.0.to_vec().into(),
-        };
-        let name = RecordName::new(Collection::Case, tenant, stored.id);
-        let mut writes = vec![records.put(name, &[tenant], stored.expected, &facts)?];
+        let (text, mut writes) = (split(stored.case.clone()).1, vec![self.facts_write(stored)?]);
         if !text.subject.is_empty() {
             let name = RecordName::new(Collection::CaseText, stored.subject, stored.id);
             writes.push(records.put(name, &[tenant], Expected::Any, &text)?);
@@ -187,6 +198,7 @@ impl RightsService {
         let stored = StoredCase {
             case: self.with_overdue(case),
             subject: subject.kid()?,
+            steps: Bytes::new(),
             id,
             tenant: subject.tenant,
             expected: Expected::Absent,

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use eunoe_proto::policy::LegalBasis;
 use eunoe_proto::rights::export_subject_response::Item;
-use eunoe_proto::rights::{ExportHeader, ExportSubjectRequest, ExportSummary};
-use eunoe_types::{ErrorCode, Kid, TenantId};
+use eunoe_proto::rights::{CaseStepKind, ExportHeader, ExportSubjectRequest, ExportSummary};
+use eunoe_types::{ErrorCode, Kid, Role, TenantId};
 use futures::stream::{self, BoxStream, StreamExt as _};
 use tokio::sync::mpsc;
 
@@ -65,8 +65,20 @@ impl RightsService {
         caller: &Caller,
         request: ExportSubjectRequest,
     ) -> ApiResult<BoxStream<'static, ApiResult<ExportItem>>> {
-        let permit = self.context.transfers.acquire(tenant, &caller.reader()?)?;
+        let reader = match caller.role == Role::Dpo {
+            true if request.case_id.is_empty() => {
+                let message =
+                    "this call needs the role platform or subject, or a case with a confirmed identity";
+                return Err(ApiError::new(ErrorCode::PermissionDenied, "ROLE", message));
+            }
+            true => Reader::Tenant,
+            false => caller.reader()?,
+        };
+        let permit = self.context.transfers.acquire(tenant, &reader)?;
         let subject = self.gate.known_subject(tenant, &request.subject).await?;
+        if caller.role == Role::Dpo {
+            self.require_identity(&subject, &request.case_id)?;
+        }
         let rules = self.gate.rules(subject.tenant)?;
         if rules.unconfirmed_since.is_some() {
             return Err(Refusal::RestoreUnconfirmed.into());
@@ -85,14 +97,14 @@ impl RightsService {
             own: Arc::clone(&own),
             rules,
             is_portable: request.portable,
-            viewer: match caller.reader()? {
+            viewer: match reader {
                 Reader::Tenant => Viewer::TENANT,
                 Reader::Participant(_) | Reader::Visitor(_) => Viewer::SUBJECT,
             },
             summary: ExportSummary::default(),
             out,
         };
-        tokio::spawn(export.run(request.case_id));
+        tokio::spawn(export.run(request.case_id, caller.clone()));
         let state = Some((Arc::clone(self), items, permit));
         let guarded = stream::unfold(state, move |state| {
             let own = Arc::clone(&own);
@@ -114,10 +126,10 @@ impl RightsService {
 }
 
 impl Export {
-    async fn run(mut self, case_id: String) {
+    async fn run(mut self, case_id: String, caller: Caller) {
         let stopping = self.rights.context.stopping.clone();
         let result = stopping
-            .run_until_cancelled(Box::pin(self.produce(&case_id)))
+            .run_until_cancelled(Box::pin(self.produce(&case_id, &caller)))
             .await;
         if let Err(error) = result.unwrap_or_else(|| Err(ApiError::stopping())) {
             let error = if error.reason == ApiError::erased().reason {
@@ -130,7 +142,7 @@ impl Export {
         }
     }
 
-    async fn produce(&mut self, case_id: &str) -> ApiResult<()> {
+    async fn produce(&mut self, case_id: &str, caller: &Caller) -> ApiResult<()> {
         let (rights, tenant) = (Arc::clone(&self.rights), self.subject.tenant);
         let policy = self.rules.settings.policy.clone().unwrap_or_default();
         let header = ExportHeader {
@@ -144,6 +156,9 @@ impl Export {
         self.send_records().await?;
         self.send_conversations().await?;
         retry_conflicts(|| rights.note_action(tenant, case_id)).await?;
+        rights
+            .note_step(&self.subject.tenant_id, case_id, caller, CaseStepKind::Exported)
+            .await?;
         // The summary claims that the export is complete, so every acknowledged erasure must be known.
         rights.context.keys.barrier().await?;
         self.send_record(Item::Summary(self.summary)).await

@@ -73,6 +73,8 @@ const METHODS: &[(&str, &str)] = &[
     (rights!("SubjectService/FindSubjects"), "dpo"),
     (rights!("SubjectService/DescribeSubject"), "dpo platform subject"),
     (rights!("CaseService/OpenCase"), "dpo platform"),
+    (rights!("CaseService/GetCase"), "dpo platform"),
+    (rights!("CaseService/ConfirmIdentity"), "dpo"),
     (rights!("CaseService/ExtendCase"), "dpo"),
     (rights!("CaseService/CloseCase"), "dpo"),
     (rights!("CaseService/ListCases"), "dpo platform"),

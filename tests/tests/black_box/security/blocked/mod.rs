@@ -33,7 +33,8 @@ const MAY_FAIL: [(&str, &str); 1] = [(
 )];
 
 /// The controller's own records. They name a blocked person to a DPO or a platform, and have no ledger entry.
-const NAMING: [&str; 13] = [
+const NAMING: [&str; 14] = [
+    "GetCase",
     "DescribeSubject",
     "FindSubjects",
     "ListDeferredErasures",

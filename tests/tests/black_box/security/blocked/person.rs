@@ -42,7 +42,12 @@ impl Canary {
 /// The methods whose request has the id of something else: its field, the method that returns one, and its field
 /// there.
 const PREREQUISITES: [(&[&str], &str, &str, &str); 8] = [
-    (&["CloseCase", "ExtendCase"], "case_id", "OpenCase", "id"),
+    (
+        &["CloseCase", "ConfirmIdentity", "ExtendCase", "GetCase"],
+        "case_id",
+        "OpenCase",
+        "id",
+    ),
     (&["ReleaseHold"], "hold_id", "PlaceHold", "id"),
     (&["RevokeDocument"], "document_id", "AddDocument", "id"),
     (
