@@ -38,5 +38,7 @@ calls! {
         find_subjects(FindSubjectsRequest) -> FindSubjectsResponse;
         /// Returns what is stored about a person and what applies to it, without any content.
         describe_subject(DescribeSubjectRequest) -> DescribeSubjectResponse;
+        /// Returns a short-lived token with which a person can exercise their own rights.
+        create_privacy_link(CreatePrivacyLinkRequest) -> CreatePrivacyLinkResponse;
     }
 }

@@ -3,6 +3,7 @@
 mod address;
 mod describe;
 mod erase;
+pub mod link;
 mod lookup;
 mod mentions;
 

@@ -5,10 +5,12 @@
 //! the request's extensions. Services read the caller only from there, so a request that bypassed the gate is
 //! unauthenticated.
 
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_node::health::{Faults, Health, HealthState, Impairment};
+use eunoe_node::requests::{RequestService, link};
 use eunoe_node::residency::transfers::{Recipient, TransferPolicy};
 use eunoe_node::telemetry::attribute::Attribute;
 use eunoe_node::telemetry::trace;
@@ -37,6 +39,7 @@ pub type Roles = fn(&str) -> Option<&'static [Role]>;
 #[derive(Clone)]
 pub struct Gate {
     issuer: Option<Issuer>,
+    links: Option<Arc<RequestService>>,
     roles: Roles,
     health: Health,
     readers: TransferPolicy,
@@ -68,6 +71,7 @@ impl Gate {
     pub fn new(issuer: Option<Issuer>, roles: Roles, health: Health, readers: TransferPolicy) -> Self {
         Self {
             issuer,
+            links: None,
             roles,
             health,
             readers,
@@ -83,15 +87,24 @@ impl Gate {
         self
     }
 
+    /// Also accepts the tokens of privacy links.
+    #[must_use]
+    pub fn with_links(mut self, links: Arc<RequestService>) -> Self {
+        self.links = Some(links);
+        self
+    }
+
     fn admit<B>(&self, request: &Request<B>) -> Result<Caller, Status> {
         let refuse = |error| to_status(&error, &self.faults);
         // Authenticate first, so that an unauthenticated caller cannot discover which methods exist.
         let connection = request.extensions().get::<Authenticated<ClientConnection>>();
         let connection = connection.map(|authenticated| &authenticated.identity);
-        let mut caller = self.caller(connection, request.headers()).map_err(|error| {
-            log_refusal(error.reason, &error.message);
-            refuse(error)
-        })?;
+        let mut caller = self
+            .caller(connection, request.headers(), request.uri().path())
+            .map_err(|error| {
+                log_refusal(error.reason, &error.message);
+                refuse(error)
+            })?;
         if let Err(error) = self.readers.admit(&caller.recipients) {
             // Otherwise a recipient would keep, for lack of an instrument, the data that it must erase.
             if caller.identity.role != Role::Recipient || !delivers_notices(request.uri().path()) {
@@ -134,7 +147,12 @@ impl Gate {
         })
     }
 
-    fn caller(&self, connection: Option<&ClientConnection>, headers: &HeaderMap) -> ApiResult<Caller> {
+    fn caller(
+        &self,
+        connection: Option<&ClientConnection>,
+        headers: &HeaderMap,
+        path: &str,
+    ) -> ApiResult<Caller> {
         let certified = connection.and_then(|connection| connection.certified.as_ref());
         let Some(token) = bearer(headers)? else {
             let certified = certified.ok_or_else(unauthenticated)?;
@@ -142,12 +160,24 @@ impl Gate {
             return Ok(Caller::new(certified.clone(), None));
         };
         // An invalid token fails the call. There is never a fallback to the certificate.
-        let issuer = self.issuer.as_ref().ok_or(TokenError::NoIssuer)?;
-        let mut from_token = issuer.verify(token)?;
+        let links = self.links.as_ref().filter(|_| token.starts_with(link::PREFIX));
+        let mut from_token = match links {
+            Some(links) => super::link::identity(links.open_link(token)?, path)?,
+            None => self.issuer.as_ref().ok_or(TokenError::NoIssuer)?.verify(token)?,
+        };
         from_token.key = certified.and_then(|certified| certified.key);
         self.revoked.check(&from_token)?;
         if let Some(certified) = certified {
-            covers(certified, &from_token)?;
+            // A cluster without an issuer accepts no connection without a certificate, and a console has the DPO's.
+            let is_console = links.is_some() && certified.role == Role::Dpo;
+            let role = if is_console { Role::Subject } else { certified.role };
+            covers(
+                &ClientIdentity {
+                    role,
+                    ..certified.clone()
+                },
+                &from_token,
+            )?;
         }
         if let Some(connection) = connection {
             connection.token_verified.cancel();

@@ -138,6 +138,7 @@ const METHODS: &[(&str, &[Row])] = &[
             ("LinkSubject", WRITERS),
             ("FindSubjects", RULE_WRITERS),
             ("DescribeSubject", ERASERS),
+            ("CreatePrivacyLink", ERASERS),
         ],
     ),
     (

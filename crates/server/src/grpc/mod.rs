@@ -16,6 +16,7 @@ mod erasure;
 pub(crate) mod fuzzing;
 mod gate;
 mod input;
+mod link;
 mod methods;
 mod own;
 mod policy;

@@ -69,6 +69,18 @@ impl Rights {
             .await
     }
 
+    async fn link(
+        &self,
+        caller: ClientIdentity,
+        mut body: proto::CreatePrivacyLinkRequest,
+    ) -> ApiResult<proto::CreatePrivacyLinkResponse> {
+        own::subject(&caller, &mut body.subject);
+        let tenant = tenant_for(&caller, &body.tenant, Some(&body.subject))?;
+        self.requests
+            .create_privacy_link(&tenant, body, &auth::accessor(&caller))
+            .await
+    }
+
     async fn export(
         &self,
         caller: ClientIdentity,
@@ -252,6 +264,7 @@ service! {
         rectify_message(RectifyMessageRequest) -> RectifyMessageResponse = rectify(caller, body);
         find_subjects(FindSubjectsRequest) -> FindSubjectsResponse = find(caller, body);
         describe_subject(DescribeSubjectRequest) -> DescribeSubjectResponse = describe(caller, body);
+        create_privacy_link(CreatePrivacyLinkRequest) -> CreatePrivacyLinkResponse = link(caller, body);
     }
 }
 

@@ -264,7 +264,7 @@ async fn client_service(
     let (revocations, tokens) = (shared.directory.revocations(), network.issuer.is_some());
     let acceptor = Acceptor::clients(&network.material, revocations, tokens, handshakes)?;
     let listener = listen(shared.config.listen.client).await?;
-    let gate = gate(shared, network);
+    let gate = gate(shared, network).with_links(node.requests);
     let services = with_accountability(with_rights(Routes::new(health), rights), accountability)
         .add_service(reflection_v1)
         .add_service(reflection_v1alpha)

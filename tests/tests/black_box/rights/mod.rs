@@ -15,6 +15,7 @@ mod holds;
 mod linking;
 mod masking;
 mod policy;
+mod privacy_link;
 mod restore;
 mod restriction;
 pub(crate) mod scenario;
@@ -71,6 +72,7 @@ async fn a_request_is_answered_from_start_to_end() {
         ("tenants", tenants::scenarios(&cluster)),
         ("finding", finding::scenarios(&cluster)),
         ("answering", answering::scenarios(&cluster)),
+        ("privacy link", privacy_link::scenarios(&cluster)),
     ])
     .await;
 }

@@ -72,6 +72,10 @@ const METHODS: &[(&str, &str)] = &[
     (rights!("SubjectService/LinkSubject"), "platform"),
     (rights!("SubjectService/FindSubjects"), "dpo"),
     (rights!("SubjectService/DescribeSubject"), "dpo platform subject"),
+    (
+        rights!("SubjectService/CreatePrivacyLink"),
+        "dpo platform subject",
+    ),
     (rights!("CaseService/OpenCase"), "dpo platform"),
     (rights!("CaseService/GetCase"), "dpo platform"),
     (rights!("CaseService/ConfirmIdentity"), "dpo"),
