@@ -15,6 +15,7 @@ const FILES: [&str; 19] = [
     "eunoe/audit/v1/audit.proto",
     "eunoe/chat/v1/chat.proto",
     "eunoe/cluster/v1/cluster.proto",
+    "eunoe/cluster/v1/load.proto",
     "eunoe/desk/v1/desk.proto",
     "eunoe/erasure/v1/erasure.proto",
     "eunoe/peer/v1/peer.proto",

@@ -165,9 +165,9 @@ pub mod cluster_types {
         AddNodeRequest, BackupKind, BackupSet, BackupStatus, Clock, ConfirmTimeRequest, CreateBackupResponse,
         DeclareNodeRequest, DecommissionNodeRequest, DocumentKind, DrillResult, EvidenceKind,
         GetStatusResponse, Group, Limit, ListBackupsResponse, ListRevocationsResponse, Node, NodeClock,
-        NodeState, PruneBackupsResponse, RecordSiteRequest, RecordTransferRequest, RemoveNodeRequest,
-        Revocation, RevokeKeyResponse, RevokeTokensRequest, RevokeTokensResponse, Root, RotateRootResponse,
-        SetNodeAddressRequest, ShardRange, Survival, Suspension, SuspensionReason, TransferInstrument,
-        Voters,
+        NodeLoad, NodeState, PruneBackupsResponse, RecordSiteRequest, RecordTransferRequest,
+        RemoveNodeRequest, Revocation, RevokeKeyResponse, RevokeTokensRequest, RevokeTokensResponse, Root,
+        RotateRootResponse, SetNodeAddressRequest, ShardRange, Survival, Suspension, SuspensionReason,
+        TransferInstrument, Voters,
     };
 }

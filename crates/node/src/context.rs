@@ -25,6 +25,7 @@ use crate::identity::candidate::Authorities;
 use crate::identity::directory::PeerDirectory;
 use crate::observer::Custodian;
 use crate::peer::calls::Peers;
+use crate::peer::outcome::Load;
 use crate::readiness::Quorums;
 use crate::residency::transfers::TransferPolicy;
 use crate::rights::cache::RuleCache;
@@ -74,6 +75,7 @@ pub struct NodeContext {
     vault_is_unresponsive: AtomicBool,
     has_last_export: RwLock<Option<bool>>,
     backup_inventory: RwLock<Option<Inventory>>,
+    load: RwLock<Option<Load>>,
     pub(crate) granted_leases: GrantedLeases,
     pub(crate) signer: Signer,
     /// How long retention expiry is overdue, in milliseconds.
@@ -133,6 +135,7 @@ impl NodeContext {
             vault_is_unresponsive: AtomicBool::new(false),
             has_last_export: RwLock::new(None),
             backup_inventory: RwLock::new(None),
+            load: RwLock::new(None),
             granted_leases: GrantedLeases::default(),
             signer,
             overdue: AtomicU64::new(0),
@@ -265,6 +268,15 @@ impl NodeContext {
             .read()
             .unwrap_or_else(PoisonError::into_inner)
             .clone()
+    }
+
+    /// Records the node's recent load.
+    pub fn set_load(&self, load: Load) {
+        *self.load.write().unwrap_or_else(PoisonError::into_inner) = Some(load);
+    }
+
+    pub(crate) fn load(&self) -> Option<Load> {
+        *self.load.read().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn set_overdue(&self, overdue_ms: u64) {

@@ -213,5 +213,6 @@ pub fn state(shared: &NodeContext, requester: NodeId) -> PeerState {
         clock: groups.as_ref().and_then(|groups| groups.clock().report()),
         lease_ms: shared.config.erasure.lease_ms(),
         version: CLUSTER_VERSION,
+        load: shared.load(),
     }
 }

@@ -267,6 +267,18 @@ pub struct PeerState {
     pub lease_ms: u64,
     /// The newest cluster version that its release can run.
     pub version: u32,
+    /// Its recent load. `None` unless it serves clients, and from older releases.
+    pub load: Option<Load>,
+}
+
+/// A node's recent load, which only operators read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct Load(pub eunoe_proto::cluster::NodeLoad);
+
+impl std::fmt::Debug for Load {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Load({} calls)", self.0.calls)
+    }
 }
 
 impl PeerState {

@@ -10,7 +10,7 @@ use eunoe_node::identity::trust::{TRUSTED_MAX, Trust};
 use eunoe_node::peer::calls::PeerCalls;
 use eunoe_node::peer::handler::TransferSigner;
 use eunoe_node::peer::outcome::{
-    ApprovalRefusal, ChangeOutcome, ClockReport, GrantError, GrantedLease, GroupChange, PeerState,
+    ApprovalRefusal, ChangeOutcome, ClockReport, GrantError, GrantedLease, GroupChange, Load, PeerState,
     ProposeOutcome, RootMaterial, RootPart,
 };
 use eunoe_node::telemetry::trace;
@@ -377,6 +377,7 @@ pub(super) fn read_state(from: NodeId, reply: PingResponse) -> Result<PeerState,
             lease_ms: reply.lease_ms,
             // Releases that support only version 1 do not set this field.
             version: reply.cluster_version.max(1),
+            load: reply.load.map(Load),
         },
         _ => return Err(TransportError::Broken),
     };

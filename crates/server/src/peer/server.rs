@@ -461,6 +461,7 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
             settled_time_ms: state.clock.and_then(|clock| clock.settled).map(|time| time.0),
             lease_ms: state.lease_ms,
             cluster_version: state.version,
+            load: state.load.map(|load| load.0),
             vault_silent: state.vault_unresponsive,
         }))
     }

@@ -45,6 +45,7 @@ use crate::grpc::{self, Accountability, Audits, Chat, Cluster, Desk, Erasures, G
 use crate::peer::PeerServer;
 use crate::revocation::RevokedCallers;
 use crate::serve::{GRACE, REQUEST_BYTES_MAX, client_server, peer_server, serve};
+use crate::telemetry::load;
 use crate::tls::{Acceptor, HandshakeLimits};
 use crate::transparency::audit::Audit;
 use crate::transparency::log::{self, TransparencyLog};
@@ -152,6 +153,7 @@ pub(super) async fn clients(
     let shared = &core.shared;
     let backups = setup::open(core)?;
     shared.spawn(readiness::watch(Arc::clone(shared)));
+    shared.spawn(load::sample(Arc::clone(shared), log.clone()));
     let services = core.services(stop.clone())?;
     let stores = (log, transparency_log, backups.clone());
     let served = client_service(shared, services.clone(), network, stores, stop).await?;

@@ -52,7 +52,7 @@ where
 
     fn call(&mut self, request: Request<In>) -> Self::Future {
         let mut call = Call::start(&request);
-        let span = call.span.clone();
+        let (span, is_load) = (call.span.clone(), super::load::is_counted(request.uri().path()));
         let response = {
             // The gate checks the request before the future exists, and records the caller's role on the
             // span.
@@ -64,6 +64,9 @@ where
                 Some(span) => response.with_context(span).await,
                 None => response.await,
             }?;
+            if is_load {
+                super::load::record(call.started.elapsed());
+            }
             // An error without a body has its status in the headers. Other responses have it in the trailers.
             call.record_status(response.headers());
             Ok(response.map(|body| CallBody { body, call }))

@@ -6,6 +6,7 @@
 //! allow-list in [`attribute`].
 
 mod calls;
+pub(crate) mod load;
 mod log;
 mod otlp;
 mod process;

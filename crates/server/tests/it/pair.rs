@@ -300,6 +300,10 @@ pub(crate) fn state() -> PeerState {
         }),
         lease_ms: 5_000,
         version: 2,
+        load: Some(eunoe_node::peer::outcome::Load(eunoe_proto::cluster::NodeLoad {
+            calls: 7,
+            ..Default::default()
+        })),
     }
 }
 

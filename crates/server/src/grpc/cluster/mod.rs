@@ -230,6 +230,7 @@ impl Cluster {
                 .map_or_else(Vec::new, |trust| trust.trusted.iter().map(hex::encode).collect()),
             lacks_last_export: state.is_some_and(|state| state.lacks_last_export),
             recovery: false,
+            load: state.and_then(|state| state.load).map(|load| load.0),
         })
     }
 
