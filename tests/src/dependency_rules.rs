@@ -48,6 +48,7 @@ pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         "eunoe-server",
         &[
             "eunoe-types",
+            "eunoe-http",
             "eunoe-evidence",
             "eunoe-witness",
             "eunoe-core",

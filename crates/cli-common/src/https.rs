@@ -25,14 +25,6 @@ pub fn file_roots(path: &Path, format: Output) -> Result<Vec<Certificate<'static
 
 /// Returns the authorities that the system trusts.
 pub fn system_roots() -> Result<Vec<Certificate<'static>>, Failure> {
-    let found = rustls_native_certs::load_native_certs().certs;
-    if found.is_empty() {
-        return Err(Failure::usage(
-            "the system has no CA certificates: give --ca-file",
-        ));
-    }
-    Ok(found
-        .iter()
-        .map(|der| Certificate::from_der(der).to_owned())
-        .collect())
+    let found = Some(eunoe_http::system_roots()).filter(|found| !found.is_empty());
+    found.ok_or_else(|| Failure::usage("the system has no CA certificates: give --ca-file"))
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use serde::Deserialize;
+use url::{Host, Url};
 
 use super::{ConfigError, is_text, require};
 
@@ -19,8 +20,12 @@ pub struct Oidc {
     pub issuer: String,
     /// The value that a token's `aud` must include.
     pub audience: String,
-    /// The issuer's public keys, as a JSON Web Key Set. Reloaded when it changes.
+    /// The issuer's public keys, as a JSON Web Key Set. Reloaded when it changes. Empty if there is a `jwks_url`.
     pub jwks_file: PathBuf,
+    /// The address at which the issuer serves them.
+    pub jwks_url: Option<String>,
+    /// The authorities to trust for that address, instead of the system's.
+    pub jwks_ca_file: Option<PathBuf>,
     /// The claim that names the tenant.
     pub tenant_claim: String,
     /// The claim that names the role.
@@ -52,8 +57,14 @@ struct OidcFile {
     issuer: String,
     /// A value that a token's `aud` must include.
     audience: String,
-    /// The issuer's public keys, as a JSON Web Key Set. The node reloads the file when it changes.
-    jwks_file: PathBuf,
+    /// The issuer's public keys, as a JSON Web Key Set. The node reloads the file when it changes. Set either
+    /// this or `jwks_url`.
+    jwks_file: Option<PathBuf>,
+    /// The issuer's `jwks_uri`, from which the node fetches the keys every minute. It must be https unless the host is
+    /// loopback.
+    jwks_url: Option<String>,
+    /// A PEM file with the authorities to trust for `jwks_url`. Defaults to the system's.
+    jwks_ca_file: Option<PathBuf>,
     /// The claim that names the tenant.
     tenant_claim: Option<String>,
     /// The claim that names the role: a string, or an array with exactly one known role.
@@ -76,7 +87,9 @@ impl IdentityFile {
         Some(Oidc {
             issuer: file.issuer,
             audience: file.audience,
-            jwks_file: file.jwks_file,
+            jwks_file: file.jwks_file.unwrap_or_default(),
+            jwks_url: file.jwks_url,
+            jwks_ca_file: file.jwks_ca_file,
             tenant_claim: claim(file.tenant_claim, "tenant"),
             role_claim: claim(file.role_claim, "role"),
             subject_claim: claim(file.subject_claim, "sub"),
@@ -85,6 +98,21 @@ impl IdentityFile {
             token_bytes_max: file.token_bytes_max.unwrap_or(8_192),
         })
     }
+}
+
+/// An attacker who can change the keys in transit can issue tokens.
+fn is_secure(address: &str) -> bool {
+    Url::parse(address).is_ok_and(|url| {
+        let is_local = match url.host() {
+            Some(Host::Domain(name)) => name == "localhost",
+            Some(Host::Ipv4(ip)) => ip.is_loopback(),
+            Some(Host::Ipv6(ip)) => ip.is_loopback(),
+            None => false,
+        };
+        url.username().is_empty()
+            && url.password().is_none()
+            && (url.scheme() == "https" || (url.scheme() == "http" && is_local))
+    })
 }
 
 impl Oidc {
@@ -111,9 +139,19 @@ impl Oidc {
             "must differ from the other claims, which must all be distinct",
         )?;
         require(
-            !self.jwks_file.as_os_str().is_empty(),
+            self.jwks_file.as_os_str().is_empty() == self.jwks_url.is_some(),
             "identity.oidc.jwks_file",
-            "must not be empty",
+            "must be set, or else `jwks_url`, but not both",
+        )?;
+        require(
+            self.jwks_url.as_deref().is_none_or(is_secure),
+            "identity.oidc.jwks_url",
+            "must be an https URL without credentials, or an http URL of a loopback host",
+        )?;
+        require(
+            self.jwks_ca_file.is_none() || self.jwks_url.is_some(),
+            "identity.oidc.jwks_ca_file",
+            "needs `jwks_url`",
         )?;
         require(
             self.leeway_seconds <= LEEWAY_SECONDS_MAX,

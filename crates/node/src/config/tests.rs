@@ -429,3 +429,28 @@ fn web_origins_must_be_in_browser_form() {
         "web.origins requires identity.oidc: browser clients authenticate with a token"
     );
 }
+
+#[test]
+fn the_issuers_keys_have_one_secure_source() {
+    for (keys, refused) in [
+        ("jwks_url = 'https://login.example/keys'", None),
+        ("jwks_url = 'http://127.0.0.1:9/keys'", None),
+        ("jwks_url = 'http://login.example/keys'", Some("jwks_url")),
+        ("jwks_url = 'https://a:b@login.example/keys'", Some("jwks_url")),
+        (
+            "jwks_url = 'https://login.example/keys'\njwks_file = '/k'",
+            Some("jwks_file"),
+        ),
+        ("jwks_file = '/k'\njwks_ca_file = '/ca'", Some("jwks_ca_file")),
+        ("", Some("jwks_file")),
+    ] {
+        let table = format!("[identity.oidc]\nissuer = 'i'\naudience = 'a'\n{keys}\n[tls]");
+        let error = Config::parse(&GOOD.replace("[tls]", &table))
+            .err()
+            .map(|error| error.to_string());
+        let field = error
+            .as_deref()
+            .and_then(|error| error.strip_prefix("identity.oidc.")?.split(' ').next());
+        assert_eq!((field, error.is_some()), (refused, refused.is_some()), "{keys}");
+    }
+}

@@ -41,6 +41,8 @@ fn issuer() -> Issuer {
         issuer: claim("https://login.example.eu"),
         audience: claim("eunoe"),
         jwks_file: PathBuf::new(),
+        jwks_url: None,
+        jwks_ca_file: None,
         tenant_claim: claim("tenant"),
         role_claim: claim("role"),
         subject_claim: claim("sub"),

@@ -5,6 +5,7 @@ use std::fmt;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use eunoe_http::FetchError;
 use jsonwebtoken::{Algorithm, DecodingKey};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -30,6 +31,16 @@ pub enum KeySetError {
     /// The file cannot be read.
     #[error("it {0}")]
     Unreadable(Unreadable),
+    /// The issuer's address did not serve a set.
+    #[error("the address {}", match .0 {
+        FetchError::Connection => "cannot be reached, or its certificate is not trusted".to_owned(),
+        FetchError::Status(status) => format!("answers with status {status}"),
+        FetchError::TooLarge => "serves more than 256 KiB".to_owned(),
+    })]
+    Unfetched(FetchError),
+    /// The authorities for the issuer's address cannot be used.
+    #[error("`jwks_ca_file` is not a readable PEM file with certificates")]
+    Authorities,
     /// The file is not a JSON Web Key Set.
     #[error(
         "it is not a JSON Web Key Set: an object with the array `keys`, as served at the issuer's `jwks_uri`"

@@ -1,6 +1,6 @@
 //! Verifies bearer tokens from an OpenID Connect issuer and extracts the caller's identity.
 //!
-//! The issuer's keys come from a file that the platform keeps up to date. A node makes no network call to
+//! The issuer's keys come from a file, or are fetched in the background. A node makes no network call to
 //! verify a token.
 
 mod claims;
@@ -8,28 +8,28 @@ mod error;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
 mod keys;
+mod source;
 
-use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use eunoe_core::placement::Country;
 use eunoe_node::config::Oidc;
-use eunoe_types::{Role, TenantId, text_file};
+use eunoe_types::{Role, TenantId};
 use jsonwebtoken::{Validation, decode, decode_header};
 use serde_json::{Map, Value};
 use sha2::{Digest as _, Sha256};
 
-use crate::reload::{self, ReloadOutcome};
+use crate::reload::ReloadOutcome;
 use crate::tls::{ClientIdentity, TenantScope};
 use keys::KeySet;
+use source::{KeyFile, Source};
 
 pub use error::TokenError;
 pub use keys::{KeySetError, SkippedKey};
 
 /// The claim with which a back end routes a visitor's new conversations to an agent.
 const AGENT_CLAIM: &str = "eunoe_agent";
-const FILE_BYTES_MAX: u64 = 256 << 10;
 /// How long keys remain trusted after their file was last seen valid. A missing or torn file is a platform
 /// fault, and operators need time to see the alarm and repair it before all callers are locked out. But if
 /// the file was deleted because a key was stolen, trust must still end. To end it immediately, write an empty
@@ -38,16 +38,16 @@ const STALE_KEYS_GRACE: Duration = Duration::from_secs(3_600);
 
 /// The issuer's keys cannot be used.
 #[derive(Debug, thiserror::Error)]
-#[error("the issuer's keys in {path}: {error}", path = path.display())]
+#[error("the issuer's keys in {path}: {error}")]
 pub struct IssuerError {
-    path: PathBuf,
+    path: String,
     error: KeySetError,
 }
 
 impl IssuerError {
     fn of(config: &Oidc, error: KeySetError) -> Self {
         Self {
-            path: config.jwks_file.clone(),
+            path: source::name(config),
             error,
         }
     }
@@ -61,6 +61,7 @@ pub struct Issuer {
 
 struct Inner {
     config: Oidc,
+    source: Source,
     trusted: RwLock<TrustedKeys>,
     /// The state of the file at the last reload, so that an invalid file is reported only once.
     last_file: Mutex<FileState>,
@@ -102,7 +103,7 @@ impl Issuer {
     }
 
     fn load_at(config: &Oidc, now: Instant) -> Result<Self, IssuerError> {
-        let file = read(&config.jwks_file);
+        let file = Source::default().read(config, now);
         let keys = parse(&file).map_err(|error| IssuerError::of(config, error))?;
         log_warnings(config, &keys);
         Ok(Self::of(config.clone(), keys, digest(&file), now))
@@ -121,6 +122,7 @@ impl Issuer {
         };
         let inner = Inner {
             config,
+            source: Source::default(),
             trusted: RwLock::new(trusted),
             last_file: Mutex::new(FileState { digest, valid: true }),
         };
@@ -140,7 +142,7 @@ impl Issuer {
 
     fn reload_at(&self, now: Instant) -> Result<ReloadOutcome, IssuerError> {
         let refused = |error| Err(IssuerError::of(&self.inner.config, error));
-        let file = read(&self.inner.config.jwks_file);
+        let file = self.inner.source.read(&self.inner.config, now);
         let mut last_file = self
             .inner
             .last_file
@@ -200,7 +202,10 @@ impl Issuer {
             return Err(TokenError::Malformed);
         }
         let (id, keys) = (header.kid.ok_or(TokenError::NoKeyId)?, self.keys(now));
-        let mut of_id = keys.by_id.get(&id).ok_or(TokenError::UnknownKey)?.iter();
+        let Some(mut of_id) = keys.by_id.get(&id).map(|keys| keys.iter()) else {
+            self.inner.source.note_unknown_key();
+            return Err(TokenError::UnknownKey);
+        };
         let found = of_id.find(|(algorithm, _)| *algorithm == header.alg);
         let (algorithm, key) = found.ok_or(TokenError::Algorithm)?;
         let mut validation = Validation::new(*algorithm);
@@ -266,13 +271,6 @@ impl Issuer {
     }
 }
 
-type KeyFile = Result<Vec<u8>, KeySetError>;
-
-fn read(path: &Path) -> KeyFile {
-    let bytes = reload::read(path, FILE_BYTES_MAX).map_err(KeySetError::Unreadable)?;
-    Ok(text_file::normalize(&bytes))
-}
-
 fn digest(file: &KeyFile) -> Option<[u8; 32]> {
     file.as_ref().ok().map(|bytes| Sha256::digest(bytes).into())
 }
@@ -282,7 +280,7 @@ fn parse(file: &KeyFile) -> Result<KeySet, KeySetError> {
 }
 
 fn warnings(config: &Oidc, keys: &KeySet) -> Vec<String> {
-    let path = config.jwks_file.display();
+    let path = source::name(config);
     if keys.by_id.is_empty() {
         return vec![format!(
             "the issuer's key set in {path} is empty: all tokens are rejected"

@@ -1,3 +1,7 @@
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpListener;
+use std::path::PathBuf;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use eunoe_types::TimeMs;
@@ -73,6 +77,8 @@ impl TestIssuer {
             issuer: ISSUER.to_owned(),
             audience: "eunoe".to_owned(),
             jwks_file: self.path(),
+            jwks_url: None,
+            jwks_ca_file: None,
             tenant_claim: "tenant".to_owned(),
             role_claim: "role".to_owned(),
             subject_claim: "sub".to_owned(),
@@ -470,4 +476,54 @@ fn keys_are_read_as_issuers_publish_them() {
         let token = signed(key, algorithm, Some(id), &claims);
         assert_eq!(issuer.verify(&token).err(), None, "{algorithm:?}");
     }
+}
+
+/// Serves a file over HTTP, and returns its address.
+fn serve(path: PathBuf) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}/keys", listener.local_addr().unwrap());
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            BufReader::new(&stream)
+                .lines()
+                .map_while(Result::ok)
+                .find(String::is_empty);
+            let (status, body) =
+                std::fs::read_to_string(&path).map_or((404, String::new()), |body| (200, body));
+            write!(
+                stream,
+                "HTTP/1.1 {status} X\r\ncontent-length: {}\r\n\r\n{body}",
+                body.len()
+            )
+            .unwrap();
+        }
+    });
+    url
+}
+
+#[test]
+fn fetched_keys_follow_a_rotation_and_outlast_an_outage_for_an_hour() {
+    let (fixture, start) = (TestIssuer::new(), Instant::now());
+    let config = Oidc {
+        jwks_url: Some(serve(fixture.path())),
+        ..fixture.issuer().inner.config.clone()
+    };
+    let issuer = Issuer::load_at(&config, start).unwrap();
+    let after = |seconds| start + Duration::from_secs(seconds);
+    let accepts = |id, seconds| {
+        let _outcome = issuer.reload_at(after(seconds));
+        let token = signed(&fixture.ed_key(), Algorithm::EdDSA, Some(id), &valid_claims());
+        issuer.verify_at(&token, after(seconds)).is_ok()
+    };
+    assert!(accepts("e", 1));
+    fixture.publish(&[ed_jwk("new", &fixture.ed)]);
+    assert!(accepts("e", 5));
+    // The refused token makes the next check fetch the keys.
+    assert!(!accepts("new", 10) && accepts("new", 15));
+    fixture.publish(&[ed_jwk("e", &fixture.ed)]);
+    assert!(accepts("new", 70) && !accepts("new", 76));
+    std::fs::remove_file(fixture.path()).unwrap();
+    let error = issuer.reload_at(after(140)).unwrap_err().to_string();
+    assert!(error.ends_with("the address answers with status 404"), "{error}");
+    assert!(accepts("e", 3_000) && !accepts("e", 3_700));
 }
