@@ -5,7 +5,7 @@ use std::{env, fs};
 
 use prost::Message as _;
 
-const FILES: [&str; 19] = [
+const FILES: [&str; 20] = [
     "eunoe/accountability/v1/breach.proto",
     "eunoe/accountability/v1/document.proto",
     "eunoe/accountability/v1/finding.proto",

@@ -303,7 +303,7 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     ("indicatif", &[COMMAND_LINE]),
     ("rcgen", &[COMMAND_LINE]),
     ("flate2", &["eunoe-import", "eunoe-server"]),
-    ("zip", &["eunoe-import"]),
+    ("zip", &["eunoe-import", "eunoe-views"]),
     ("kube", &["eunoe-kubernetes"]),
     ("k8s-openapi", &["eunoe-kubernetes"]),
     ("libfuzzer-sys", &[FUZZ]),

@@ -22,11 +22,6 @@ pub mod erasure {
     tonic::include_proto!("eunoe.erasure.v1");
 }
 
-/// Package `eunoe.peer.v1`.
-pub mod peer {
-    tonic::include_proto!("eunoe.peer.v1");
-}
-
 /// Package `eunoe.policy.v1`.
 pub mod policy {
     tonic::include_proto!("eunoe.policy.v1");
@@ -38,6 +33,8 @@ pub use packages::accountability::v1 as accountability;
 pub use packages::cluster::v1 as cluster;
 /// Package `eunoe.desk.v1`.
 pub use packages::desk::v1 as desk;
+/// Package `eunoe.peer.v1`.
+pub use packages::peer::v1 as peer;
 /// Package `eunoe.record.v1`.
 pub use packages::record::v1 as record;
 /// Package `eunoe.rights.v1`.
@@ -61,6 +58,11 @@ mod packages {
     pub mod desk {
         pub mod v1 {
             tonic::include_proto!("eunoe.desk.v1");
+        }
+    }
+    pub mod peer {
+        pub mod v1 {
+            tonic::include_proto!("eunoe.peer.v1");
         }
     }
     pub mod policy {

@@ -31,6 +31,21 @@ impl SubjectService for Subjects {
         Ok(Response::new(stream::iter(script).boxed()))
     }
 
+    async fn find_subjects(&self, _: Request<FindSubjectsRequest>) -> Answer<FindSubjectsResponse> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn describe_subject(&self, _: Request<DescribeSubjectRequest>) -> Answer<DescribeSubjectResponse> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn create_privacy_link(
+        &self,
+        _: Request<CreatePrivacyLinkRequest>,
+    ) -> Answer<CreatePrivacyLinkResponse> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn get_subject(&self, _: Request<GetSubjectRequest>) -> Answer<GetSubjectResponse> {
         Err(Status::unimplemented("not scripted"))
     }

@@ -382,7 +382,7 @@ mod tests {
         claims["where"] = "de".into();
         let token = format!("Bearer {}", world.token(&claims));
         let headers = HeaderMap::from_iter([(AUTHORIZATION, token.parse().unwrap())]);
-        let caller = gate.caller(Some(&connection), &headers).unwrap();
+        let caller = gate.caller(Some(&connection), &headers, "").unwrap();
         assert_eq!(caller.identity.role, Role::Subject);
         readers.count(&caller.recipients);
         assert_eq!(

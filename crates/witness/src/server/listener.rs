@@ -23,13 +23,23 @@ const CONNECTION_AGE_MAX: Duration = Duration::from_secs(30);
 pub struct BoundedListener {
     listener: TcpListener,
     permits: Arc<Semaphore>,
+    age_max: Duration,
 }
 
 impl BoundedListener {
     /// Applies the limits to a bound listener.
     pub fn new(listener: TcpListener) -> Self {
-        let permits = Arc::new(Semaphore::new(CONNECTIONS_MAX));
-        Self { listener, permits }
+        Self::with_limits(listener, CONNECTIONS_MAX, CONNECTION_AGE_MAX)
+    }
+
+    /// Like [`new`](Self::new), with other limits than a witness needs.
+    pub fn with_limits(listener: TcpListener, connections_max: usize, age_max: Duration) -> Self {
+        let permits = Arc::new(Semaphore::new(connections_max));
+        Self {
+            listener,
+            permits,
+            age_max,
+        }
     }
 }
 
@@ -57,7 +67,7 @@ impl Listener for BoundedListener {
         // The semaphore is never closed, so a permit is always acquired eventually.
         let permit = Arc::clone(&self.permits).acquire_owned().await.ok();
         let (tcp, address) = Listener::accept(&mut self.listener).await;
-        let deadline = Box::pin(sleep(CONNECTION_AGE_MAX));
+        let deadline = Box::pin(sleep(self.age_max));
         let stream = BoundedStream {
             tcp,
             deadline,

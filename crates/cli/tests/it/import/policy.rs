@@ -22,6 +22,10 @@ impl PolicyService for Policy {
         }))
     }
 
+    async fn list_tenants(&self, _: Request<ListTenantsRequest>) -> RpcResult<ListTenantsResponse> {
+        unused()
+    }
+
     async fn put_retention(&self, _: Request<PutRetentionRequest>) -> RpcResult<PutRetentionResponse> {
         unused()
     }

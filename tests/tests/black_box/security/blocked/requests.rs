@@ -104,6 +104,7 @@ impl Request<'_> {
             ("SearchMessages", _, "subject")
             | (_, "filter", "assignee")
             | ("MarkRead", _, "seq")
+            | ("RequestErasure", _, "case_id")
             | (_, _, "edited_message_id") => Fill::Unset,
             ("RemoveParticipant" | "AddParticipant", _, "subject") | (_, _, "assignee") => {
                 Fill::Text(person.agent())

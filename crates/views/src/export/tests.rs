@@ -4,20 +4,18 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
+use eunoe_client::accountability_types::{Access, AccessKind, Accessor};
 use eunoe_client::input;
-use eunoe_proto::accountability::{Access, AccessKind, Accessor};
-use eunoe_proto::chat::{
-    Attachment, ContentState, Conversation, Message, Part, ParticipantKind, ReadMarker, part,
-};
-use eunoe_proto::policy::{Controller, LegalBasis, Purpose, Recipient, Retention};
-use eunoe_proto::rights::export_subject_response::Item;
-use eunoe_proto::rights::{
-    AttachmentPiece, Attribute, AutomatedDecision, Case, ExportHeader, ExportSummary, NoticeShown,
-    ProcessingFacts, PurposeDecision, Restriction,
+use eunoe_client::types::export_subject_response::Item;
+use eunoe_client::types::{
+    Attachment, AttachmentPiece, Attribute, AutomatedDecision, Case, ContentState, Controller, Conversation,
+    ExportHeader, ExportSummary, LegalBasis, Message, NoticeShown, Part, ParticipantKind, ProcessingFacts,
+    Purpose, PurposeDecision, ReadMarker, Recipient, Restriction, Retention, part,
 };
 use serde_json::{Value, json};
 
-use super::writer::Writer;
+use super::{Archive, Directory, Writer};
+use crate::language::Language;
 
 fn header(text: &str) -> Item {
     let facts = ProcessingFacts {
@@ -144,7 +142,8 @@ fn everything(text: &str) -> Vec<Item> {
 
 /// Returns the lines and the page.
 fn export(path: &Path, items: &[Item]) -> Result<(Vec<Value>, String), String> {
-    let written = Writer::create(path).and_then(|mut writer| {
+    let written = Directory::create(path).and_then(|directory| {
+        let mut writer = Writer::new(directory, Language::En)?;
         items.iter().try_for_each(|item| writer.add(item))?;
         writer.finish()
     });
@@ -306,4 +305,34 @@ fn a_directory_that_is_not_empty_is_left_unchanged() {
     assert!(error.contains("is not empty"), "{error}");
     assert_eq!(fs::read_to_string(dir.path().join("index.html")).unwrap(), page);
     assert_eq!(names(&dir.path().join("attachments")).len(), 2);
+}
+
+#[test]
+fn an_archive_has_the_same_files_in_the_chosen_language_and_a_limit() {
+    let archive = |language, bytes_max| {
+        let mut writer = Writer::new(Archive::new(bytes_max), language)?;
+        everything("x").iter().try_for_each(|item| writer.add(item))?;
+        writer.finish()?.0.into_bytes()
+    };
+    for (language, heading) in [
+        (Language::De, "Wird 30 Tage lang aufbewahrt"),
+        (Language::Fr, "Qui a lu vos données"),
+    ] {
+        let mut zip =
+            zip::ZipArchive::new(std::io::Cursor::new(archive(language, 1 << 20).unwrap())).unwrap();
+        let mut read = |name| std::io::read_to_string(zip.by_name(name).unwrap()).unwrap();
+        let page = read("index.html");
+        assert!(
+            page.contains(heading) && page.contains(language.text("translated")) && !page.contains("Your ")
+        );
+        assert_eq!(
+            (
+                read("attachments/0002-file").as_str(),
+                read("data.jsonl").lines().count()
+            ),
+            ("5678", 12)
+        );
+    }
+    let error = archive(Language::En, 4_000).unwrap_err().to_string();
+    assert!(error.contains("too large for a download"), "{error}");
 }

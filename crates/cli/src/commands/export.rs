@@ -1,16 +1,5 @@
 //! `eunoe subject export`: saves everything about a person as JSON Lines, files and a page for the person.
 
-mod attachments;
-mod directory;
-mod facts;
-mod html;
-mod lines;
-mod page;
-mod records;
-#[cfg(test)]
-mod tests;
-mod writer;
-
 use std::path::PathBuf;
 
 use clap::Args;
@@ -22,9 +11,9 @@ use eunoe_cli_common::output::{self, counted};
 use eunoe_cli_common::reference;
 use eunoe_cli_common::signals::StopSignals;
 use eunoe_client::types::{ExportSubjectRequest, ExportSummary};
+use eunoe_views::export::{Directory, Writer};
+use eunoe_views::language::Language;
 use serde_json::json;
-
-use writer::Writer;
 
 /// `eunoe subject export`
 #[derive(Args)]
@@ -40,6 +29,9 @@ pub(crate) struct ExportArgs {
     /// An open case of this person, which records the export
     #[arg(long, value_name = "ID")]
     case: Option<String>,
+    /// The language of index.html
+    #[arg(long, value_enum, default_value = "en")]
+    language: Language,
 }
 
 /// Writes the export and prints its counts. After a failure or a signal, no part of it remains.
@@ -51,7 +43,7 @@ pub(crate) async fn run(global: &Global, arguments: ExportArgs) -> Result<(), Fa
         ));
     }
     let mut stop_signals = StopSignals::new()?;
-    let mut writer = Writer::create(&arguments.directory)?;
+    let mut writer = Writer::new(Directory::create(&arguments.directory)?, arguments.language)?;
     let request = ExportSubjectRequest {
         tenant: String::new(),
         subject: arguments.subject,
@@ -60,10 +52,10 @@ pub(crate) async fn run(global: &Global, arguments: ExportArgs) -> Result<(), Fa
     };
     let interrupted = || Failure::local("the export was interrupted, and its files were removed");
     tokio::select! {
-        received = Box::pin(receive(global, request, &mut writer)) => received?,
+        received = Box::pin(async { writer.receive(&tenant_client(global).await?, request).await }) => received?,
         () = stop_signals.next() => return Err(interrupted()),
     }
-    let counts = writer.finish()?;
+    let (_, counts) = writer.finish()?;
     super::coverage::warn_if_none(global.output, Some(counts.conversations));
     if counts.accesses_unconfirmed {
         output::warn(
@@ -96,16 +88,4 @@ fn summary(counts: &ExportSummary, directory: &str) -> String {
         counted(counts.messages, "message"),
         counted(counts.attachments, "attachment")
     )
-}
-
-async fn receive(global: &Global, request: ExportSubjectRequest, writer: &mut Writer) -> Result<(), Failure> {
-    let client = tenant_client(global).await?;
-    let mut stream = client.export_subject(request).await?;
-    while let Some(response) = stream.next().await? {
-        // Dropping an item of a newer cluster would make the export incomplete.
-        let unknown =
-            || Failure::local("the export has an item that this version cannot read: upgrade eunoe");
-        writer.add(&response.item.ok_or_else(unknown)?)?;
-    }
-    Ok(())
 }

@@ -1,81 +1,98 @@
-//! Writes the items of an export to its directory as they arrive.
+//! Writes the items of an export to its store as they arrive.
 
-use std::fs::File;
 use std::io::{self, BufWriter, Write as _};
-use std::mem;
-use std::path::Path;
 
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::output::json_line;
+use eunoe_client::Client;
 use eunoe_client::types::export_subject_response::Item;
-use eunoe_client::types::{AttachmentPiece, Conversation, ExportHeader, ExportSummary, Message};
+use eunoe_client::types::{
+    AttachmentPiece, Conversation, ExportHeader, ExportSubjectRequest, ExportSummary, Message,
+};
 use maud::Markup;
 use serde_json::{Value, json};
 
 use super::attachments::Attachments;
-use super::directory::{self, Directory};
 use super::page::{Page, Section};
+use super::store::{Store, flushed};
 use super::{lines, records};
+use crate::language::Language;
 
-/// The files have these names until they are complete, because a killed process cannot remove them.
-const PARTIAL_DATA: &str = "data.jsonl.partial";
-const PARTIAL_PAGE: &str = "index.html.partial";
+const DATA: &str = "data.jsonl";
+const PAGE: &str = "index.html";
 
 /// An export in progress. Dropping it removes what it wrote.
-pub(super) struct Writer {
-    data: BufWriter<File>,
-    page: Page,
-    attachments: Attachments,
+pub struct Writer<S: Store> {
+    language: Language,
+    data: BufWriter<S::File>,
+    page: Page<S>,
+    attachments: Attachments<S>,
     header: Option<ExportHeader>,
     /// The conversation that the next messages belong to.
     conversation: Conversation,
     counts: ExportSummary,
     has_summary: bool,
     /// Last, so that the files are closed before they are removed.
-    directory: Directory,
+    store: S,
 }
 
-impl Writer {
-    /// Starts an export in a directory that is empty or missing.
-    pub(super) fn create(path: &Path) -> Result<Self, Failure> {
-        let mut directory = Directory::create(path)?;
-        let data = directory.file(PARTIAL_DATA);
+impl<S: Store> Writer<S> {
+    /// Starts an export whose page is in this language.
+    pub fn new(mut store: S, language: Language) -> Result<Self, Failure> {
+        let data = store.create(DATA).map_err(|error| store.failure(&error))?;
         Ok(Self {
-            data: data.map_err(|error| directory.failure(&error))?,
-            page: Page::default(),
-            attachments: Attachments::default(),
+            language,
+            data: BufWriter::new(data),
+            page: Page::new(language),
+            attachments: Attachments::new(),
             header: None,
             conversation: Conversation::default(),
             counts: ExportSummary::default(),
             has_summary: false,
-            directory,
+            store,
         })
+    }
+
+    /// Requests the export, and writes all its items.
+    pub async fn receive(&mut self, client: &Client, request: ExportSubjectRequest) -> Result<(), Failure> {
+        let mut stream = client.export_subject(request).await?;
+        while let Some(response) = stream.next().await? {
+            // Dropping an item of a newer cluster would make the export incomplete.
+            let unknown =
+                || Failure::local("the export has an item that this version cannot read: upgrade eunoe");
+            self.add(&response.item.ok_or_else(unknown)?)?;
+        }
+        Ok(())
     }
 
     /// Writes the next item.
     pub(super) fn add(&mut self, item: &Item) -> Result<(), Failure> {
-        self.write(item).map_err(|error| self.directory.failure(&error))
+        self.write(item).map_err(|error| self.store.failure(&error))
     }
 
-    /// Completes the export, and returns what it contains.
-    pub(super) fn finish(mut self) -> Result<ExportSummary, Failure> {
-        self.complete().map_err(|error| self.directory.failure(&error))?;
-        Ok(self.counts)
-    }
-
-    fn complete(&mut self) -> io::Result<()> {
-        let (Some(header), true) = (&self.header, self.has_summary) else {
-            return Err(io::Error::other(
-                "the cluster ended the export before its summary",
-            ));
+    /// Completes the export, and returns its store and what it contains.
+    pub fn finish(self) -> Result<(S, ExportSummary), Failure> {
+        let Self {
+            data,
+            mut page,
+            header,
+            counts,
+            has_summary,
+            mut store,
+            ..
+        } = self;
+        let complete = |store: &mut S| {
+            let header = header.filter(|_| has_summary);
+            let header =
+                header.ok_or_else(|| io::Error::other("the cluster ended the export before its summary"))?;
+            store.close(DATA, flushed(data)?)?;
+            let mut out = BufWriter::new(store.create(PAGE)?);
+            page.write(&mut out, &header, &counts)?;
+            store.close(PAGE, flushed(out)?)?;
+            store.keep()
         };
-        directory::sync(&mut self.data)?;
-        let mut out = self.directory.file(PARTIAL_PAGE)?;
-        mem::take(&mut self.page).write(&mut out, header, &self.counts)?;
-        directory::sync(&mut out)?;
-        self.directory.rename(PARTIAL_DATA, "data.jsonl")?;
-        self.directory.rename(PARTIAL_PAGE, "index.html")?;
-        self.directory.keep()
+        complete(&mut store).map_err(|error| store.failure(&error))?;
+        Ok((store, counts))
     }
 
     fn write(&mut self, item: &Item) -> io::Result<()> {
@@ -83,7 +100,7 @@ impl Writer {
             return Err(io::Error::other("the cluster sent the items in the wrong order"));
         }
         if !matches!(item, Item::Attachment(_)) {
-            self.attachments.complete()?;
+            self.attachments.complete(&mut self.store)?;
         }
         match item {
             Item::Header(header) => {
@@ -92,41 +109,45 @@ impl Writer {
             }
             Item::NoticeShown(shown) => {
                 self.line("notice_shown", lines::notice_shown(shown))?;
-                self.show(Section::Consents, &records::notice_shown(shown))
+                self.show(Section::Consents, &records::notice_shown(self.language, shown))
             }
             Item::Decision(decision) => {
                 self.line("decision", lines::decision(decision))?;
-                self.show(Section::Consents, &records::decision(decision))
+                self.show(Section::Consents, &records::decision(self.language, decision))
             }
             Item::Restriction(restriction) => {
                 self.line("restriction", lines::restriction(restriction))?;
-                self.show(Section::Consents, &records::restriction(restriction))
+                self.show(
+                    Section::Consents,
+                    &records::restriction(self.language, restriction),
+                )
             }
             Item::AutomatedDecision(decision) => {
                 self.line("automated_decision", lines::automated_decision(decision))?;
                 self.show(
                     Section::AutomatedDecisions,
-                    &records::automated_decision(decision),
+                    &records::automated_decision(self.language, decision),
                 )
             }
             Item::Attribute(attribute) => {
                 self.line("attribute", lines::attribute(attribute))?;
-                self.show(Section::Attributes, &records::attribute(attribute))
+                self.show(Section::Attributes, &records::attribute(self.language, attribute))
             }
             Item::Case(case) => {
                 self.line("case", lines::case(case))?;
-                self.show(Section::Cases, &records::case(case))
+                self.show(Section::Cases, &records::case(self.language, case))
             }
             Item::Access(access) => {
                 self.line("access", lines::access(access))?;
-                self.show(Section::Accesses, &records::access(access))
+                self.show(Section::Accesses, &records::access(self.language, access))
             }
             Item::Conversation(conversation) => {
                 self.counts.conversations += 1;
                 self.conversation.clone_from(conversation);
                 self.line("conversation", lines::conversation(conversation))?;
                 let subject = subject(self.header.as_ref());
-                let shown = records::conversation(self.counts.conversations, conversation, subject);
+                let shown =
+                    records::conversation(self.language, self.counts.conversations, conversation, subject);
                 self.show(Section::Conversations, &shown)
             }
             Item::Message(message) => self.message(message),
@@ -140,20 +161,20 @@ impl Writer {
         self.counts.messages += 1;
         let files = self.attachments.announce(message);
         let line = lines::message(&self.conversation, message, files);
-        let shown = records::message(message, subject(self.header.as_ref()), files);
+        let shown = records::message(self.language, message, subject(self.header.as_ref()), files);
         self.line("message", line)?;
         self.show(Section::Conversations, &shown)
     }
 
     fn piece(&mut self, piece: &AttachmentPiece) -> io::Result<()> {
-        let Some(upload) = self.attachments.add(&self.directory, piece)? else {
+        let Some(upload) = self.attachments.add(&mut self.store, piece)? else {
             return Ok(());
         };
         self.line(
             "upload",
             lines::attachment(&upload.attachment, Some(upload.file.as_str())),
         )?;
-        self.show(Section::Uploads, &records::upload(&upload.file))
+        self.show(Section::Uploads, &records::upload(self.language, &upload.file))
     }
 
     fn summary(&mut self, summary: ExportSummary) -> io::Result<()> {
@@ -178,7 +199,7 @@ impl Writer {
     }
 
     fn show(&mut self, section: Section, html: &Markup) -> io::Result<()> {
-        self.page.add(&self.directory, section, html)
+        self.page.add(&mut self.store, section, html)
     }
 }
 

@@ -1,13 +1,12 @@
 //! Saves the attachments of an export under safe and unique names.
 
-use std::fs::File;
-use std::io::{self, BufWriter, Write as _};
+use std::io::{self, Write as _};
 
 use eunoe_client::types::part::Content;
 use eunoe_client::types::{Attachment, AttachmentPiece, Message};
 use unicode_normalization::UnicodeNormalization as _;
 
-use super::directory::{self, Directory};
+use super::store::{ATTACHMENTS, Store};
 
 const STEM_BYTES_MAX: usize = 100;
 const EXTENSION_BYTES_MAX: usize = 16;
@@ -19,24 +18,32 @@ pub(super) struct Named {
 }
 
 /// The attachments of the current message.
-#[derive(Default)]
-pub(super) struct Attachments {
+pub(super) struct Attachments<S: Store> {
     /// The number of names that were given out.
     count: u64,
     /// Those whose first piece has not arrived.
     expected: Vec<Named>,
-    open: Option<Open>,
+    open: Option<Open<S::File>>,
 }
 
-struct Open {
+struct Open<File> {
     id: String,
-    file: BufWriter<File>,
+    path: String,
+    file: File,
     written: u64,
     /// The size that the message states. `None` for an upload that no message refers to.
     size: Option<u64>,
 }
 
-impl Attachments {
+impl<S: Store> Attachments<S> {
+    pub(super) fn new() -> Self {
+        Self {
+            count: 0,
+            expected: Vec::new(),
+            open: None,
+        }
+    }
+
     /// Returns the number of attachments.
     pub(super) fn count(&self) -> u64 {
         self.count
@@ -56,11 +63,7 @@ impl Attachments {
     }
 
     /// Saves a piece. Returns the attachment if the piece starts an upload that no message refers to.
-    pub(super) fn add(
-        &mut self,
-        directory: &Directory,
-        piece: &AttachmentPiece,
-    ) -> io::Result<Option<Named>> {
+    pub(super) fn add(&mut self, store: &mut S, piece: &AttachmentPiece) -> io::Result<Option<Named>> {
         let AttachmentPiece {
             attachment,
             offset,
@@ -69,7 +72,7 @@ impl Attachments {
         let attachment = attachment.as_ref().ok_or_else(incomplete)?;
         let mut upload = None;
         if *offset == 0 {
-            self.close()?;
+            self.close(store)?;
             let at = self
                 .expected
                 .iter()
@@ -78,9 +81,11 @@ impl Attachments {
                 Some(at) => self.expected.remove(at),
                 None => self.name(attachment),
             };
+            let path = format!("{ATTACHMENTS}/{}", named.file);
             self.open = Some(Open {
                 id: attachment.id.clone(),
-                file: directory.attachment(&named.file)?,
+                file: store.create(&path)?,
+                path,
                 written: 0,
                 size: at.map(|_| named.attachment.size),
             });
@@ -95,18 +100,18 @@ impl Attachments {
     }
 
     /// Fails unless all attachments of the last message are complete.
-    pub(super) fn complete(&mut self) -> io::Result<()> {
-        self.close()?;
+    pub(super) fn complete(&mut self, store: &mut S) -> io::Result<()> {
+        self.close(store)?;
         if !self.expected.is_empty() {
             return Err(incomplete());
         }
         Ok(())
     }
 
-    fn close(&mut self) -> io::Result<()> {
+    fn close(&mut self, store: &mut S) -> io::Result<()> {
         match self.open.take() {
             Some(open) if open.size.is_some_and(|size| size != open.written) => Err(incomplete()),
-            Some(mut open) => directory::sync(&mut open.file),
+            Some(open) => store.close(&open.path, open.file),
             None => Ok(()),
         }
     }

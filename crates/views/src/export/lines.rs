@@ -17,7 +17,7 @@ use eunoe_client::types::{
 use serde_json::{Value, json};
 
 use super::attachments::{Named, file_of};
-use super::directory::ATTACHMENTS;
+use super::store::ATTACHMENTS;
 
 /// Adds the key `type` to an object.
 pub(super) fn typed(kind: &str, mut object: Value) -> Value {
@@ -39,7 +39,7 @@ fn format_time(time: Option<Timestamp>) -> Option<String> {
 }
 
 /// Returns the name of an enum value without its prefix, unless the value is unspecified or unknown.
-pub(super) fn name_value<E: TryFrom<i32>>(
+fn name_value<E: TryFrom<i32>>(
     value: i32,
     name_of: fn(&E) -> &'static str,
     prefix: &str,

@@ -1,17 +1,19 @@
 //! The private directory of an export, which is restored unless the export completes.
 
 use std::fs::{self, DirBuilder, File, OpenOptions, Permissions};
-use std::io::{self, BufWriter, Write as _};
+use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use eunoe_cli_common::failure::Failure;
 
-/// The subdirectory for attachments.
-pub(super) const ATTACHMENTS: &str = "attachments";
+use super::store::{ATTACHMENTS, Store};
+
+/// A file has this suffix until the export is complete, because a killed process cannot remove it.
+const PARTIAL: &str = "partial";
 
 /// A directory that is being filled. Dropping it removes what was written.
-pub(super) struct Directory {
+pub struct Directory {
     path: PathBuf,
     /// The directories that did not exist, innermost first.
     created: Vec<PathBuf>,
@@ -22,7 +24,7 @@ pub(super) struct Directory {
 
 impl Directory {
     /// Creates the directory, or takes an empty one, and restricts it to its owner.
-    pub(super) fn create(path: &Path) -> Result<Self, Failure> {
+    pub fn create(path: &Path) -> Result<Self, Failure> {
         let unwritable = |error: io::Error| Failure::file("create", path, &error);
         let is_missing = |path: &&Path| !path.as_os_str().is_empty() && !path.exists();
         let mut directory = Self {
@@ -55,48 +57,48 @@ impl Directory {
         directory.has_attachments = true;
         Ok(directory)
     }
+}
 
-    /// Describes a failure to write the export.
-    pub(super) fn failure(&self, error: &io::Error) -> Failure {
-        Failure::file("write the export to", &self.path, error)
-    }
+impl Store for Directory {
+    type File = File;
 
-    /// Creates a file.
-    pub(super) fn file(&mut self, name: &str) -> io::Result<BufWriter<File>> {
-        let path = self.path.join(name);
+    fn create(&mut self, name: &str) -> io::Result<File> {
+        if name.starts_with(ATTACHMENTS) {
+            return create_private(&self.path.join(name));
+        }
+        let path = self.path.join(format!("{name}.{PARTIAL}"));
         let file = create_private(&path)?;
         self.files.push(path);
         Ok(file)
     }
 
-    /// Creates a file in [`ATTACHMENTS`].
-    pub(super) fn attachment(&self, name: &str) -> io::Result<BufWriter<File>> {
-        create_private(&self.path.join(ATTACHMENTS).join(name))
-    }
-
-    /// Creates a file without a name.
-    pub(super) fn scratch(&self) -> io::Result<BufWriter<File>> {
+    fn scratch(&mut self) -> io::Result<File> {
         let path = self.path.join(".scratch");
         let file = create_private(&path)?;
         fs::remove_file(&path)?;
         Ok(file)
     }
 
-    /// Renames a file.
-    pub(super) fn rename(&mut self, from: &str, to: &str) -> io::Result<()> {
-        fs::rename(self.path.join(from), self.path.join(to))?;
-        self.files.push(self.path.join(to));
-        Ok(())
+    fn close(&mut self, _name: &str, file: File) -> io::Result<()> {
+        file.sync_all()
     }
 
-    /// Makes the files' names durable, and keeps everything.
-    pub(super) fn keep(&mut self) -> io::Result<()> {
+    fn keep(&mut self) -> io::Result<()> {
+        for path in &mut self.files {
+            let complete = path.with_extension("");
+            fs::rename(&path, &complete)?;
+            *path = complete;
+        }
         File::open(self.path.join(ATTACHMENTS))?.sync_all()?;
         File::open(&self.path)?.sync_all()?;
         self.created.clear();
         self.files.clear();
         self.has_attachments = false;
         Ok(())
+    }
+
+    fn failure(&self, error: &io::Error) -> Failure {
+        Failure::file("write the export to", &self.path, error)
     }
 }
 
@@ -115,14 +117,8 @@ impl Drop for Directory {
     }
 }
 
-/// Makes a file's content durable.
-pub(super) fn sync(file: &mut BufWriter<File>) -> io::Result<()> {
-    file.flush()?;
-    file.get_ref().sync_all()
-}
-
-fn create_private(path: &Path) -> io::Result<BufWriter<File>> {
+fn create_private(path: &Path) -> io::Result<File> {
     let mut options = OpenOptions::new();
     options.read(true).write(true).create_new(true).mode(0o600);
-    options.open(path).map(BufWriter::new)
+    options.open(path)
 }
