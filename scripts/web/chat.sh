@@ -44,7 +44,8 @@ echo "Starting three nodes" >&2
 "$eunoe" policy apply examples/live-chat/policy.toml --tenant "$EUNOE_TENANT" --role dpo >/dev/null
 "$eunoe" audit policy -o "$dir/verification-policy" >/dev/null
 start example node examples/live-chat/dist/server.js
-start console "$eunoe" console --tenant "$EUNOE_TENANT" --listen "127.0.0.1:${CONSOLE_PORT:-0}"
+start console "$eunoe" console --tenant "$EUNOE_TENANT" --listen "127.0.0.1:${CONSOLE_PORT:-0}" \
+    --policy "$dir/verification-policy"
 
 cat <<TEXT
 

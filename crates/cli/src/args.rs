@@ -163,7 +163,7 @@ pub(crate) enum Command {
     Evidence(EvidenceArgs),
     /// Check the cluster, or a tenant's GDPR duties, and state how to fix each problem
     Doctor(DoctorArgs),
-    /// Serve a read-only web console for operators, DPOs and auditors, with an offline verifier
+    /// Serve a web console for DPOs, operators and auditors, with an offline verifier
     Console(ConsoleArgs),
     /// Erase whole tenants
     #[command(subcommand)]

@@ -18,6 +18,7 @@ pub(super) enum Refusal {
     OtherSite,
     Key,
     Method,
+    Form,
 }
 
 impl Refusal {
@@ -33,7 +34,15 @@ impl Refusal {
                 "The access key is missing or wrong. Open the address that `eunoe console` printed; it \
                  changes with each start.\n"
             }
-            Self::Method => return (StatusCode::METHOD_NOT_ALLOWED, "The console is read-only.\n"),
+            Self::Form => {
+                "This form is not from the current console. Go back, reload the page and try again.\n"
+            }
+            Self::Method => {
+                return (
+                    StatusCode::METHOD_NOT_ALLOWED,
+                    "This address does not take this kind of request.\n",
+                );
+            }
         };
         (StatusCode::FORBIDDEN, text)
     }
@@ -95,7 +104,7 @@ impl Gate {
         if Sha256::digest(key) != Sha256::digest(&self.key) {
             return Err(Refusal::Key);
         }
-        match request.method == Method::GET || request.method == Method::HEAD {
+        match [Method::GET, Method::HEAD, Method::POST].contains(&request.method) {
             true => Ok(rest),
             false => Err(Refusal::Method),
         }
@@ -163,11 +172,11 @@ mod tests {
     }
 
     #[test]
-    fn a_request_needs_the_whole_key_and_may_only_read() {
+    fn a_request_needs_the_whole_key_and_a_method_of_a_form() {
         for path in ["/", "/cases", "/ke/", "/keys/", "//key/", "/?key"] {
             assert_eq!(admit("GET", path, &[OWN]), Err(Refusal::Key), "{path}");
         }
-        assert_eq!(admit("POST", "/key/", &[OWN]), Err(Refusal::Method));
+        assert_eq!(admit("PUT", "/key/", &[OWN]), Err(Refusal::Method));
     }
 
     #[test]

@@ -7,6 +7,7 @@ use base64::prelude::BASE64_STANDARD;
 use eunoe_cli_common::options::Global;
 use maud::{DOCTYPE, Markup, html};
 
+use crate::visit::Visit;
 use crate::widgets::{text, time};
 
 /// An entry of the menu.
@@ -27,6 +28,26 @@ pub(super) const CLUSTER: Page = Page {
     path: "cluster",
     title: "Cluster",
     about: "Where the nodes are, and which failures the data survives.",
+};
+pub(super) const PEOPLE: Page = Page {
+    path: "people",
+    title: "People",
+    about: "Find the person behind a request. You see no messages, and each search is recorded.",
+};
+pub(super) const PERSON: Page = Page {
+    title: "Person",
+    about: "What is stored about this person, and what applies to it.",
+    ..PEOPLE
+};
+pub(super) const CASE: Page = Page {
+    title: "Case",
+    about: "One request, from its receipt to your answer.",
+    ..CASES
+};
+pub(super) const BREACH: Page = Page {
+    title: "Breach",
+    about: "Find out what is affected, assess the risk, and record whom you have notified.",
+    ..BREACHES
 };
 pub(super) const CASES: Page = Page {
     path: "cases",
@@ -70,12 +91,15 @@ const ICON: &[u8] = include_bytes!("../assets/icon.svg");
 
 const MENU: [(&str, &[Page]); 3] = [
     ("Operations", &[OVERVIEW, CLUSTER]),
-    ("Data protection", &[CASES, ERASURES, HOLDS, BREACHES, RECORD]),
+    (
+        "Data protection",
+        &[PEOPLE, CASES, ERASURES, HOLDS, BREACHES, RECORD],
+    ),
     ("Audit", &[VERIFY]),
 ];
 
 /// Returns a whole page.
-pub(super) fn render(global: &Global, page: &Page, content: Markup) -> String {
+pub(super) fn render(visit: &Visit, page: &Page, content: Markup) -> String {
     // A browser fetches an icon whenever it likes, which would be a request during a verification.
     let icon = format!("data:image/svg+xml;base64,{}", BASE64_STANDARD.encode(ICON));
     let now = time(Some(SystemTime::now().into()));
@@ -94,15 +118,13 @@ pub(super) fn render(global: &Global, page: &Page, content: Markup) -> String {
                 header.side {
                     p.brand { img src=(icon) alt="" width="26" height="26"; "Eunoe " span { "console" } }
                     (menu(page))
-                    (caller(global))
+                    (caller(&visit.global))
                 }
                 main #content {
                     h1 { (page.title) }
                     p.about { (page.about) }
                     (content)
-                    @if *page != VERIFY {
-                        p.loaded { "Loaded " (now) ". Reload the page to update it." }
-                    }
+                    @if *page != VERIFY { p.loaded { "Loaded " (now) "." } }
                 }
             }
         }
@@ -117,7 +139,7 @@ fn menu(current: &Page) -> Markup {
                 p aria-hidden="true" { (group) }
                 ul aria-label=(group) {
                     @for page in pages {
-                        @let state = (page == current).then_some("page");
+                        @let state = (page.path == current.path).then_some("page");
                         li { a href=(page.path) aria-current=[state] { (page.title) } }
                     }
                 }

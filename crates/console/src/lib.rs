@@ -1,21 +1,32 @@
-//! `eunoe console`: a read-only web console for operators, DPOs and auditors.
+//! `eunoe console`: a web console for DPOs, operators and auditors.
 //!
-//! Pages are rendered here, so the browser never holds a credential of the cluster. The only script is the
-//! offline verifier.
+//! Pages are rendered here, so the browser never holds a staff credential of the cluster. The only scripts are the
+//! offline verifier and the one that reloads a page.
 #![forbid(unsafe_code)]
 
+mod download;
+mod evidence;
+mod expiring;
+mod forms;
 mod gate;
 mod layout;
 mod pages;
 mod problem;
 mod query;
+mod reply;
 mod routes;
+mod server;
+mod visit;
 mod widgets;
 
 use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
 
 use clap::Args;
 use eunoe_cli_common::encoding::{hex, random};
+use eunoe_cli_common::evidence::read_policy;
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::options::Global;
 use eunoe_cli_common::output;
@@ -24,8 +35,18 @@ use eunoe_types::TenantId;
 use eunoe_witness::BoundedListener;
 use serde_json::json;
 use tokio::net::TcpListener;
+use tokio::sync::Semaphore;
 
+use expiring::Expiring;
 use gate::Gate;
+use visit::Console;
+
+/// Maximum concurrent connections; further ones wait.
+const CONNECTIONS_MAX: usize = 256;
+/// Maximum lifetime of a connection, which must cover the download of an export.
+const CONNECTION_AGE_MAX: Duration = Duration::from_secs(300);
+/// Maximum exports that are being made at the same time.
+const EXPORTS_MAX: usize = 2;
 
 /// `eunoe console`
 #[derive(Args)]
@@ -36,6 +57,12 @@ pub struct ConsoleArgs {
     /// Another name under which browsers reach the console, as through a tunnel or a proxy; may be repeated
     #[arg(long, value_name = "HOST[:PORT]", value_parser = gate::host)]
     allow_host: Vec<String>,
+    /// Show no forms, and refuse every change
+    #[arg(long)]
+    read_only: bool,
+    /// Verify the receipts that pages show against this verification policy
+    #[arg(long, value_name = "FILE")]
+    policy: Option<PathBuf>,
 }
 
 /// Prints the console's address, and serves until SIGTERM or SIGINT.
@@ -43,6 +70,7 @@ pub async fn run(global: &Global, arguments: ConsoleArgs) -> Result<(), Failure>
     if let Some(tenant) = &global.tenant {
         TenantId::new(tenant).map_err(|error| Failure::usage(format!("--tenant: {error}")))?;
     }
+    let policy = arguments.policy.as_deref().map(read_policy).transpose()?;
     let mut signals = StopSignals::new()?;
     let cannot_listen = |error| Failure::io(&format!("listen on {}", arguments.listen), &error);
     let listener = TcpListener::bind(arguments.listen).await.map_err(cannot_listen)?;
@@ -57,13 +85,21 @@ pub async fn run(global: &Global, arguments: ConsoleArgs) -> Result<(), Failure>
              unencrypted; prefer loopback and an SSH tunnel",
         );
     }
-    let served = axum::serve(
-        BoundedListener::new(listener),
-        routes::router(global.clone(), gate),
-    );
-    // No request changes anything, so none needs to finish.
+    let console = Arc::new(Console {
+        global: global.clone(),
+        gate,
+        policy,
+        is_read_only: arguments.read_only,
+        secret: random()?,
+        tickets: Expiring::default(),
+        exports: Semaphore::new(EXPORTS_MAX),
+    });
+    let listener = BoundedListener::with_limits(listener, CONNECTIONS_MAX, CONNECTION_AGE_MAX);
+    let served = axum::serve(listener, server::router(Arc::clone(&console))).into_future();
+    // Each change is one call of the cluster, so none is left half done.
     tokio::select! {
-        result = served.into_future() => result.map_err(|error| Failure::io("serve the console", &error)),
+        result = served => result.map_err(|error| Failure::io("serve the console", &error)),
+        () = console.remove_expired() => Ok(()),
         () = signals.next() => Ok(()),
     }
 }

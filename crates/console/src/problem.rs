@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use eunoe_cli_common::failure::Failure;
-use eunoe_client::{ClientError, ErrorCode};
+use eunoe_client::{ClientError, ErrorCode, Outcome};
 use eunoe_views::findings::FIX_CONNECTION;
 use maud::{Markup, html};
 
@@ -13,22 +13,39 @@ use crate::widgets::{prose, sentence};
 /// How long a page waits for the cluster. It is well below the lifetime of a connection.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 
+const MAY_NOT_READ: &str = "This credential may not read this";
+
 /// A failure with advice for the reader.
 pub(crate) struct Problem {
     pub(super) status: StatusCode,
     title: &'static str,
     advice: &'static str,
     detail: String,
+    /// The cluster's reason, if it refused.
+    pub(super) reason: String,
+    /// Whether the cluster has recorded an erasure that it defers.
+    pub(super) is_deferral: bool,
 }
 
 impl Problem {
-    pub(super) fn not_found(detail: &str) -> Self {
+    pub(super) fn new(status: StatusCode, title: &'static str, advice: &'static str, detail: &str) -> Self {
         Self {
-            status: StatusCode::NOT_FOUND,
-            title: "Not found",
-            advice: "Check the address, or choose a page from the menu.",
+            status,
+            title,
+            advice,
             detail: detail.to_owned(),
+            reason: String::new(),
+            is_deferral: false,
         }
+    }
+
+    pub(super) fn not_found(detail: &str) -> Self {
+        Self::new(
+            StatusCode::NOT_FOUND,
+            "Not found",
+            "Check the address, or choose a page from the menu.",
+            detail,
+        )
     }
 
     pub(super) fn bad_address(detail: &str) -> Self {
@@ -39,12 +56,46 @@ impl Problem {
         }
     }
 
-    fn unanswered(detail: String) -> Self {
-        Self {
-            status: StatusCode::SERVICE_UNAVAILABLE,
-            title: "The cluster does not answer",
-            advice: FIX_CONNECTION,
+    pub(super) fn bad_form(detail: &str) -> Self {
+        Self::new(
+            StatusCode::BAD_REQUEST,
+            "The request is not valid",
+            "Go back, and correct the form.",
             detail,
+        )
+    }
+
+    pub(super) fn not_now(detail: &str) -> Self {
+        Self::new(
+            StatusCode::CONFLICT,
+            "This is not possible now",
+            "Go back, and reload the page to see the current state.",
+            detail,
+        )
+    }
+
+    fn unanswered(detail: &str) -> Self {
+        Self::new(
+            StatusCode::SERVICE_UNAVAILABLE,
+            "The cluster does not answer",
+            FIX_CONNECTION,
+            detail,
+        )
+    }
+
+    /// Words the problem for a form instead of a page.
+    pub(super) fn of_action(self) -> Self {
+        match self.status {
+            StatusCode::BAD_REQUEST => Self::bad_form(&self.detail),
+            StatusCode::FORBIDDEN if self.title == MAY_NOT_READ => Self {
+                title: "This credential may not do this",
+                ..self
+            },
+            status if status.is_server_error() => Self {
+                advice: "The action may have taken effect. Go back, and reload the page before you repeat it.",
+                ..self
+            },
+            _ => self,
         }
     }
 
@@ -70,20 +121,37 @@ impl From<ClientError> for Problem {
 impl From<Failure> for Problem {
     fn from(failure: Failure) -> Self {
         let Failure::Client { error, .. } = &failure else {
-            return Self {
-                status: StatusCode::FORBIDDEN,
-                title: "The console is not set up for this",
-                advice: "Start `eunoe console` with a context file, and with `--tenant` for a tenant's \
-                         pages. Verifying evidence needs neither.",
-                detail: failure.to_string(),
-            };
+            let advice = "Start `eunoe console` with a context file, and with `--tenant` for a tenant's pages. \
+                          Verifying evidence needs neither.";
+            return Self::new(
+                StatusCode::FORBIDDEN,
+                "The console is not set up for this",
+                advice,
+                &failure.to_string(),
+            );
         };
-        let detail = error.message().to_owned();
+        Self {
+            reason: error.reason.to_string(),
+            is_deferral: error.outcome == Outcome::Partial
+                && ["LEGAL_HOLD", "RESTORE_UNCONFIRMED"].contains(&&*error.reason),
+            ..Self::of_error(error)
+        }
+    }
+}
+
+impl Problem {
+    fn of_error(error: &ClientError) -> Self {
+        let detail = match (&error.field, error.code) {
+            (Some(field), ErrorCode::InvalidArgument) => {
+                format!("{} {}", field.replace('_', " "), error.message())
+            }
+            (Some(_) | None, _) => error.message().to_owned(),
+        };
         let (status, title, advice) = match error.code {
             ErrorCode::PermissionDenied => (
                 StatusCode::FORBIDDEN,
-                "This credential may not read this",
-                "The console has only the rights of the credential that it was started with.",
+                MAY_NOT_READ,
+                "The console has only the rights of the credential that is shown under the menu.",
             ),
             ErrorCode::Unauthenticated => (
                 StatusCode::FORBIDDEN,
@@ -101,12 +169,8 @@ impl From<Failure> for Problem {
                 "The tenant has no processing policy",
                 "Declare its purposes and notices with `eunoe policy apply`.",
             ),
-            ErrorCode::FailedPrecondition => (
-                StatusCode::CONFLICT,
-                "Not available",
-                "Run `eunoe doctor` to check the cluster.",
-            ),
-            ErrorCode::Unavailable | ErrorCode::DeadlineExceeded => return Self::unanswered(detail),
+            ErrorCode::FailedPrecondition => return Self::not_now(&detail),
+            ErrorCode::Unavailable | ErrorCode::DeadlineExceeded => return Self::unanswered(&detail),
             ErrorCode::AlreadyExists
             | ErrorCode::Aborted
             | ErrorCode::ResourceExhausted
@@ -117,12 +181,7 @@ impl From<Failure> for Problem {
                 "Reload the page. If this continues, run `eunoe doctor` and read the nodes' logs.",
             ),
         };
-        Self {
-            status,
-            title,
-            advice,
-            detail,
-        }
+        Self::new(status, title, advice, &detail)
     }
 }
 
@@ -135,7 +194,7 @@ pub(super) fn ask<T, E: Into<Problem>>(
     async {
         match tokio::time::timeout(WAIT_MAX, call).await {
             Ok(answer) => answer.map_err(Into::into),
-            Err(_) => Err(Problem::unanswered(format!(
+            Err(_) => Err(Problem::unanswered(&format!(
                 "no answer within {} seconds",
                 WAIT_MAX.as_secs()
             ))),

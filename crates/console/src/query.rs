@@ -1,5 +1,13 @@
-//! The parameters in a page's address, and the links between the pages of a list.
+//! The parameters in a page's address or in a form, and the links between the pages of a list.
 
+use std::collections::BTreeMap;
+use std::str::FromStr;
+
+use base64::Engine as _;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use eunoe_cli_common::options::date_or_time;
+use eunoe_client::types::Timestamp;
+use eunoe_views::language::Language;
 use maud::{Markup, html};
 use url::form_urlencoded;
 
@@ -7,13 +15,11 @@ use crate::problem::Problem;
 
 /// The number of rows in one page of a list.
 pub(super) const ROWS: u8 = 50;
-const QUERY_BYTES_MAX: usize = 4_096;
 
 /// The parameters. Unknown ones are ignored.
 #[derive(Default)]
 pub(crate) struct Query {
-    /// An erasure's id.
-    pub(super) id: String,
+    values: BTreeMap<String, String>,
     /// Where a list continues: the cluster's page token, or the number of rows to skip.
     pub(super) after: String,
     /// Whether to list closed cases.
@@ -21,20 +27,62 @@ pub(crate) struct Query {
 }
 
 impl Query {
-    pub(super) fn parse(text: &str) -> Result<Self, Problem> {
-        if text.len() > QUERY_BYTES_MAX {
-            return Err(Problem::bad_address("the address is too long"));
+    pub(super) fn parse(encoded: &[u8]) -> Self {
+        // A browser sends each line break as two characters.
+        let pairs = form_urlencoded::parse(encoded)
+            .map(|(name, value)| (name.into_owned(), value.replace("\r\n", "\n")));
+        let mut values = BTreeMap::from_iter(pairs);
+        Self {
+            after: values.remove("after").unwrap_or_default(),
+            closed: values.contains_key("closed"),
+            values,
         }
-        let mut query = Self::default();
-        for (name, value) in form_urlencoded::parse(text.as_bytes()) {
-            match &*name {
-                "id" => query.id = value.into_owned(),
-                "after" => query.after = value.into_owned(),
-                "closed" => query.closed = true,
-                _ => {}
-            }
+    }
+
+    /// Returns a parameter, which is empty if it is missing.
+    pub(super) fn get(&self, name: &str) -> &str {
+        self.values.get(name).map_or("", String::as_str)
+    }
+
+    /// Returns the parameter `id` if it is safe in a link and in a file name.
+    pub(super) fn id(&self) -> Result<&str, Problem> {
+        let is_id = |id: &&str| id.len() == 32 && id.bytes().all(|byte| byte.is_ascii_hexdigit());
+        Some(self.get("id"))
+            .filter(is_id)
+            .ok_or_else(|| Problem::bad_address("an id has 32 hex digits"))
+    }
+
+    /// Returns a number, which is 0 if it is missing.
+    pub(super) fn number<T: FromStr + Default>(&self, name: &str) -> Result<T, Problem> {
+        match self.get(name).trim() {
+            "" => Ok(T::default()),
+            text => text
+                .parse()
+                .map_err(|_| Problem::bad_form(&format!("{name} must be a number"))),
         }
-        Ok(query)
+    }
+
+    /// Returns the value of a field for a date, or for a date and a time in UTC.
+    pub(super) fn time(&self, name: &str) -> Result<Option<Timestamp>, Problem> {
+        let text = self.get(name).trim();
+        let suffix = ["", ":00Z", "Z"].get(text.matches(':').count()).unwrap_or(&"");
+        let parsed = (!text.is_empty()).then(|| date_or_time(&format!("{text}{suffix}")));
+        parsed
+            .transpose()
+            .map_err(|problem| Problem::bad_form(&format!("{name}: {problem}")))
+    }
+
+    /// Returns the chosen language, if there is one.
+    pub(super) fn language(&self) -> Option<Language> {
+        Language::first_of(self.get("lang"))
+    }
+
+    /// Returns the reference in a hidden field. It is in base64, because a form changes line breaks.
+    pub(super) fn subject(&self) -> Result<String, Problem> {
+        let bytes = BASE64_URL_SAFE_NO_PAD.decode(self.get("person")).ok();
+        bytes
+            .and_then(|bytes| String::from_utf8(bytes).ok())
+            .ok_or_else(|| Problem::bad_form("the form names no person"))
     }
 
     /// Selects this page's rows from a list that the cluster returns whole. Also returns the next `after`,
@@ -80,17 +128,17 @@ mod tests {
     #[test]
     fn pages_cover_a_list_once_and_a_page_beyond_it_is_refused() {
         let all = Vec::from_iter(0..100);
-        let page = |text: &str| Query::parse(text).ok()?.rows(&all).ok();
+        let page = |text: &str| Query::parse(text.as_bytes()).rows(&all).ok();
         assert_eq!(page(""), Some((&all[..50], "50".to_owned())));
         assert_eq!(page("after=50"), Some((&all[50..], String::new())));
-        for text in ["after=101", "after=-1", "after=x", &"a".repeat(5_000)] {
+        for text in ["after=101", "after=-1", "after=x"] {
             assert_eq!(page(text), None);
         }
     }
 
     #[test]
     fn a_link_keeps_the_filter_and_escapes_the_token() {
-        let links = Query::parse("closed").ok().unwrap().pager("cases", "a+b\"").0;
+        let links = Query::parse(b"closed").pager("cases", "a+b\"").0;
         assert!(
             links.contains(r#"href="cases?closed&amp;after=a%2Bb%22""#),
             "{links}"

@@ -5,6 +5,7 @@
 pub mod accesses;
 pub mod breach;
 pub mod cluster;
+pub mod confirmation;
 pub mod document;
 pub mod erasure;
 pub mod evidence;

@@ -1,22 +1,24 @@
 //! Personal data breaches with their deadlines, and the unusual readers that may indicate one.
 
-use eunoe_cli_common::context::tenant_client_as;
-use eunoe_cli_common::options::Global;
 use eunoe_client::accountability_types::{Breach, BreachRisk, ListUnusualReadersRequest, UnusualReader};
-use eunoe_types::Role;
 use eunoe_views::accesses::accessor_text;
 use eunoe_views::breach::{Revocation, scope_text};
 use eunoe_views::page::wording::capitalized;
 use eunoe_views::queries::list_breaches;
 use maud::{Markup, html};
 
+use super::breach::open_form;
+use crate::forms::folded;
 use crate::layout::BREACHES;
 use crate::problem::{Problem, ask};
-use crate::query::{Query, ROWS};
+use crate::query::ROWS;
+use crate::visit::Visit;
 use crate::widgets::{Tone, aside, badge, card, code, sentence, table, text, time};
 
-pub(crate) async fn page(global: &Global, query: &Query) -> Result<Markup, Problem> {
-    let client = ask(tenant_client_as(global, Role::Dpo)).await?;
+pub(super) const COLUMNS: [&str; 5] = ["Deadline", "Authority", "Risk", "Compromised", "Breach"];
+
+pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
+    let (client, query) = (visit.client().await?, &visit.query);
     let (all, unusual) = tokio::join!(
         ask(list_breaches(&client)),
         ask(client.list_unusual_readers(ListUnusualReadersRequest::default())),
@@ -27,11 +29,12 @@ pub(crate) async fn page(global: &Global, query: &Query) -> Result<Markup, Probl
     Ok(html! {
         (card("Breaches, open notifications first", html! {
             (table(
-                &["Deadline", "Authority", "Risk", "Compromised", "Breach"],
+                &COLUMNS,
                 breaches.iter().map(row),
-                "No breach is recorded. `eunoe breach open` records one.",
+                "No breach is recorded.",
             ))
             (query.pager(BREACHES.path, &next))
+            (folded("Record a breach", open_form(visit)))
         }))
         (card("Unusual readers in the last seven days", match unusual {
             Err(problem) => problem.notice(),
@@ -40,7 +43,7 @@ pub(crate) async fn page(global: &Global, query: &Query) -> Result<Markup, Probl
     })
 }
 
-fn row(breach: &Breach) -> [Markup; 5] {
+pub(super) fn row(breach: &Breach) -> [Markup; 5] {
     let authority = match breach.authority_time {
         Some(_) => html! { (badge(Tone::Good, "Notified")) small { (time(breach.authority_time)) } },
         None if breach.overdue => badge(Tone::Bad, "Overdue"),
@@ -71,7 +74,7 @@ fn row(breach: &Breach) -> [Markup; 5] {
                 small { "To revoke: " (code(&revocation.command)) " " (revocation.note) }
             }
         },
-        code(&breach.id),
+        html! { a.id href={ "breach?id=" (breach.id) } { (code(&breach.id)) } },
     ]
 }
 

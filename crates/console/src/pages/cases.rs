@@ -12,6 +12,8 @@ use crate::problem::{Problem, ask};
 use crate::query::{Query, ROWS};
 use crate::widgets::{Tone, aside, badge, card, code, table, text, time, words};
 
+pub(super) const COLUMNS: [&str; 5] = ["Deadline", "Status", "Right", "Person", "Case"];
+
 pub(crate) async fn page(global: &Global, query: &Query) -> Result<Markup, Problem> {
     let client = ask(tenant_client_as(global, Role::Dpo)).await?;
     let request = ListCasesRequest {
@@ -25,49 +27,51 @@ pub(crate) async fn page(global: &Global, query: &Query) -> Result<Markup, Probl
         true => ("Closed cases", "No case has been closed."),
         false => (
             "Open cases, earliest deadline first",
-            "No case is open. `eunoe case open` records a request.",
+            "No case is open. To record a request, find its person under People.",
         ),
     };
-    let columns = ["Deadline", "Status", "Right", "Person", "Case"];
     Ok(html! {
         nav.tabs aria-label="Cases" {
             a href="cases" aria-current=[(!query.closed).then_some("true")] { "Open" }
             a href="cases?closed" aria-current=[query.closed.then_some("true")] { "Closed" }
         }
         (card(title, html! {
-            (table(&columns, listed.cases.iter().map(row), if_empty))
+            (table(&COLUMNS, listed.cases.iter().map(row), if_empty))
             (query.pager(CASES.path, &listed.next_page_token))
         }))
     })
 }
 
-fn row(case: &Case) -> [Markup; 5] {
-    let (right, article) = right(case.kind());
+pub(super) fn status(case: &Case) -> Markup {
     let outcome = words(short(case.outcome().as_str_name(), "CASE_OUTCOME_"));
-    let status = match (case.outcome() == CaseOutcome::Unspecified, case.overdue) {
+    match (case.outcome() == CaseOutcome::Unspecified, case.overdue) {
         (true, true) => badge(Tone::Bad, "Overdue"),
         (true, false) => badge(Tone::Plain, "Open"),
         (false, true) => badge(Tone::Warn, &format!("{outcome} late")),
         (false, false) => badge(Tone::Good, &outcome),
-    };
+    }
+}
+
+pub(super) fn row(case: &Case) -> [Markup; 5] {
+    let (right, article) = right(case.kind());
     [
         html! {
             strong { (time(case.due_time)) }
             small { "Received " (time(case.receive_time)) }
             @if case.extend_time.is_some() { small { "Extended. " (text(&case.extension_reason)) } }
         },
-        html! { (status) (aside(&case.ground)) },
+        html! { (status(case)) (aside(&case.ground)) },
         html! { (right) (aside(article)) (aside(&case.purpose)) },
         html! {
             @if case.subject.is_empty() { span.soft { "Erased" } } @else { (text(&case.subject)) }
             (aside(&case.note))
         },
-        code(&case.id),
+        html! { a.id href={ "case?id=" (case.id) } { (code(&case.id)) } },
     ]
 }
 
 /// Returns the right's name and its article.
-fn right(kind: CaseKind) -> (&'static str, &'static str) {
+pub(super) fn right(kind: CaseKind) -> (&'static str, &'static str) {
     match kind {
         CaseKind::Access => ("Access", "Art. 15"),
         CaseKind::Rectification => ("Rectification", "Art. 16"),

@@ -1,51 +1,40 @@
 //! One erasure: its stages, its recipients, and its receipt and annex as files.
 
-use eunoe_cli_common::annex;
-use eunoe_cli_common::context::tenant_client_as;
 use eunoe_cli_common::json::short;
-use eunoe_cli_common::options::Global;
+use eunoe_client::Client;
+use eunoe_client::accountability_types::{WaiveNotificationRequest, WaiverGround};
 use eunoe_client::erasure_types::{Erasure, ErasureKind, ErasureState, GetReceiptResponse};
 use eunoe_evidence::{AnnexRecipient, Delivery};
-use eunoe_types::Role;
 use eunoe_views::erasure::{self as show, Stage};
 use eunoe_views::page::wording::timestamp;
 use maud::{Markup, html};
 
+use crate::evidence::{Checked, check, recipients};
+use crate::forms::{action_link, button, folded, form, hidden, refresh, select};
 use crate::layout::ERASURES;
 use crate::problem::{Problem, ask};
-use crate::query::Query;
+use crate::reply::Reply;
+use crate::visit::{Ticket, Visit};
 use crate::widgets::{Tone, aside, badge, card, code, facts, ids, sentence, table, text, time, words};
 
 /// The name of each stage, and what holds once it is done.
 pub(super) const STAGES: [(&str, &str); 4] = [
-    ("Fenced", "No read on any node returns the data."),
+    ("No longer served", "No read on any node returns the data."),
+    ("Irreversible", "The erasure can no longer be cancelled."),
     (
-        "Re-keyed",
-        "The current keys cannot unwrap the erased keys. The erasure is irreversible.",
+        "Keys destroyed",
+        "The keys that could decrypt the data are destroyed, and there is a receipt.",
     ),
     (
-        "Destroyed",
-        "The root keys that could unwrap the erased keys are destroyed.",
-    ),
-    (
-        "Purged",
-        "Each node reports that its files no longer contain the unreadable ciphertext.",
+        "Files cleaned",
+        "Each node reports that its files no longer contain the encrypted data.",
     ),
 ];
 
-pub(crate) async fn page(global: &Global, query: &Query) -> Result<Markup, Problem> {
-    let id = id(query)?;
-    let client = ask(tenant_client_as(global, Role::Dpo)).await?;
-    let erasures = client.erasures();
-    let erasure = ask(erasures.get(id)).await?;
-    let evidence = match erasure.state() == ErasureState::Destroyed {
-        true => {
-            let issued = ask(erasures.receipt_with_annex(id)).await;
-            let shown = issued.and_then(|issued| evidence(id, &issued));
-            shown.unwrap_or_else(|problem| problem.notice())
-        }
-        false => html! { p.empty { "There is a receipt only once the keys are destroyed." } },
-    };
+pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
+    let (id, client) = (visit.query.id()?, visit.client().await?);
+    let erasure = ask(client.erasures().get(id)).await?;
+    let evidence = evidence(visit, &client, &erasure, None).await;
     let mut about = vec![
         ("Id", code(&erasure.id)),
         ("Status", status(&erasure)),
@@ -68,38 +57,52 @@ pub(crate) async fn page(global: &Global, query: &Query) -> Result<Markup, Probl
     Ok(html! {
         p { a href=(ERASURES.path) { "All erasures" } }
         (card("Erasure", facts(about)))
-        (card("Stages", stages(&erasure)))
+        (card("Stages", summary(visit, &erasure)))
         (card("Recipients and receipt", evidence))
     })
 }
 
+/// Shows an erasure's stages, with the way to cancel it while that is possible.
+pub(super) fn summary(visit: &Visit, erasure: &Erasure) -> Markup {
+    html! {
+        (stages(erasure))
+        @if matches!(erasure.state(), ErasureState::Requested | ErasureState::Fenced) {
+            @if erasure.hold_end_time.is_some() { p { "No key is destroyed before " (time(erasure.hold_end_time)) "." } }
+            p.actions { (action_link(visit, "cancel", &erasure.id, "Cancel the erasure…")) }
+        }
+    }
+}
+
 /// Returns the name and the content of the receipt's file.
-pub(crate) async fn receipt_file(global: &Global, query: &Query) -> Result<(String, String), Problem> {
-    let receipt = issued(global, query).await?.receipt;
-    Ok((format!("{}.eunoe-receipt", query.id), receipt))
+pub(crate) async fn receipt_file(visit: &Visit) -> Result<(String, String), Problem> {
+    let receipt = issued(visit).await?.receipt;
+    Ok((format!("{}.eunoe-receipt", visit.query.id()?), receipt))
 }
 
 /// Returns the annex under the name at which `eunoe verify receipt` looks for it.
-pub(crate) async fn annex_file(global: &Global, query: &Query) -> Result<(String, String), Problem> {
-    let annex = issued(global, query).await?.annex;
+pub(crate) async fn annex_file(visit: &Visit) -> Result<(String, String), Problem> {
+    let annex = issued(visit).await?.annex;
     match annex.is_empty() {
         true => Err(Problem::not_found("this erasure has no annex")),
-        false => Ok((format!("{}.eunoe-receipt.annex", query.id), annex)),
+        false => Ok((format!("{}.eunoe-receipt.annex", visit.query.id()?), annex)),
     }
 }
 
-async fn issued(global: &Global, query: &Query) -> Result<GetReceiptResponse, Problem> {
-    let id = id(query)?;
-    let client = ask(tenant_client_as(global, Role::Dpo)).await?;
-    ask(client.erasures().receipt_with_annex(id)).await
+async fn issued(visit: &Visit) -> Result<GetReceiptResponse, Problem> {
+    let id = visit.query.id()?;
+    ask(visit.client().await?.erasures().receipt_with_annex(id)).await
 }
 
-/// Returns the id if it is safe in a link and in a file name.
-fn id(query: &Query) -> Result<&str, Problem> {
-    match query.id.len() == 32 && query.id.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-        true => Ok(&query.id),
-        false => Err(Problem::bad_address("an erasure's id has 32 hex digits")),
-    }
+pub(crate) async fn waive(visit: &Visit) -> Result<Reply, Problem> {
+    let (query, id) = (&visit.query, visit.query.id()?);
+    let request = WaiveNotificationRequest {
+        recipient: query.get("recipient").to_owned(),
+        erasure_id: id.to_owned(),
+        ground: query.number("ground")?,
+        ..Default::default()
+    };
+    ask(visit.client().await?.waive_notification(request)).await?;
+    Ok(Reply::Redirect(format!("erasure?id={id}")))
 }
 
 pub(super) fn target(erasure: &Erasure) -> &'static str {
@@ -161,34 +164,73 @@ fn stages(erasure: &Erasure) -> Markup {
     table(&["Stage", "Status", "Once it is done"], rows, "")
 }
 
-fn evidence(id: &str, issued: &GetReceiptResponse) -> Result<Markup, Problem> {
-    let has_annex = !issued.annex.is_empty();
-    let recipients = match has_annex {
-        true => annex::parse(issued.annex.as_bytes())?.statement.recipients,
-        false => Vec::new(),
+/// Shows an erasure's recipients and its receipt, with the console's verdict on it.
+pub(super) async fn evidence(
+    visit: &Visit,
+    client: &Client,
+    erasure: &Erasure,
+    ticket: Option<&Ticket>,
+) -> Markup {
+    if erasure.state() != ErasureState::Destroyed {
+        return html! { p.empty { "There is a receipt only once the keys are destroyed." } };
+    }
+    let id = &erasure.id;
+    let issued = ask(client.erasures().receipt_with_annex(id)).await;
+    let (issued, recipients) = match issued
+        .and_then(|issued| recipients(&issued).map(|found| (issued, found)))
+    {
+        Ok(both) => both,
+        // The transparency log needs a moment for a new receipt.
+        Err(problem) => return html! { (problem.notice()) (refresh("Update this page automatically", 3)) },
     };
-    Ok(html! {
-        (table(
-            &["Recipient", "Notification"],
-            recipients.iter().map(recipient_row),
-            "No recipient is notified of this erasure.",
-        ))
-        p.soft {
-            "This page shows what the cluster reports. To check it, download the receipt and "
-            a href="verify" { "verify it" } "."
-            @if has_annex { " An acknowledgement does not prove that a recipient deleted anything." }
+    let has_annex = !issued.annex.is_empty();
+    html! {
+        h3 { "Recipients" }
+        (table(&["Recipient", "Notification"], recipients.iter().map(|it| recipient_row(visit, id, it)), "No recipient is notified of this erasure."))
+        @if has_annex { p.soft { "An acknowledgement does not prove that a recipient deleted anything." } }
+        h3 { "Receipt" }
+        p {
+            @match check(&visit.console, id, &issued, ticket) {
+                Checked::Unchecked => { (badge(Tone::Plain, "Not checked")) " The console has no verification policy, so this page shows what the cluster reports." },
+                Checked::Valid => {
+                    (badge(Tone::Good, "Verified")) " The receipt is valid under the console's verification policy"
+                    @if ticket.is_some() { ", and its ticket opens it" } "."
+                },
+                Checked::OnEvidence => { (badge(Tone::Warn, "Valid on evidence")) " It relies on an operator's evidence for a node that gave no attestation." },
+                Checked::Invalid(problem) => { (badge(Tone::Bad, "Not valid")) " " (sentence(&problem)) },
+            }
+            " To see what it proves and assumes, download it and " a href="verify" { "verify it" } "."
         }
         p.actions {
-            a.button.primary href={ "receipt?id=" (id) } { "Download the receipt" }
+            a.button href={ "receipt?id=" (id) } { "Download the receipt" }
             @if has_annex { a.button href={ "annex?id=" (id) } { "Download the annex" } }
         }
-    })
+    }
 }
 
-fn recipient_row(recipient: &AnnexRecipient) -> [Markup; 2] {
+fn waive_form(visit: &Visit, id: &str, recipient: &str) -> Markup {
+    let grounds = [
+        (WaiverGround::NotifiedOtherwise, "I notified it in another way"),
+        (WaiverGround::NotDisclosed, "It never received the data"),
+        (WaiverGround::Impossible, "Notifying it is impossible"),
+        (WaiverGround::Disproportionate, "The effort is disproportionate"),
+    ];
+    form(
+        visit,
+        "waive",
+        html! {
+            p.soft { "The recipient then does not get this notification, and the annex permanently records your ground." }
+            (hidden("id", id)) (hidden("recipient", recipient)) (select("Ground", "ground", &grounds, 0)) (button("Waive the notification"))
+        },
+    )
+}
+
+fn recipient_row(visit: &Visit, id: &str, recipient: &AnnexRecipient) -> [Markup; 2] {
     let at = |time_ms: &u64| time(Some(timestamp(*time_ms)));
     let delivery = match &recipient.delivery {
-        Delivery::Pending => badge(Tone::Warn, "Pending"),
+        Delivery::Pending => {
+            html! { (badge(Tone::Warn, "Pending")) (folded("Stop waiting for it", waive_form(visit, id, &recipient.name))) }
+        }
         Delivery::Acknowledged { by, time_ms } => html! {
             (badge(Tone::Good, "Acknowledged")) small { (at(time_ms)) ", by role " (text(by)) }
         },

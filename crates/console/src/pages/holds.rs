@@ -1,30 +1,145 @@
-//! The legal holds in effect, earliest review date first.
+//! The legal holds in effect, earliest review date first, and the erasures that they defer.
 
-use eunoe_cli_common::context::tenant_client_as;
 use eunoe_cli_common::json::short;
-use eunoe_cli_common::options::Global;
-use eunoe_client::types::{Hold, ListHoldsRequest};
-use eunoe_types::Role;
+use eunoe_client::types::place_hold_request::Target;
+use eunoe_client::types::{
+    DeferredErasure, Hold, HoldGround, ListDeferredErasuresRequest, ListHoldsRequest, PlaceHoldRequest,
+};
+use eunoe_client::{Client, input};
 use maud::{Markup, html};
 
+use crate::forms::{action_link, area, field, folded, form, once, primary, select};
 use crate::layout::HOLDS;
 use crate::problem::{Problem, ask};
-use crate::query::Query;
+use crate::query::ROWS;
+use crate::reply::Reply;
+use crate::visit::Visit;
 use crate::widgets::{Tone, aside, badge, card, code, table, text, time, words};
 
-pub(crate) async fn page(global: &Global, query: &Query) -> Result<Markup, Problem> {
-    let client = ask(tenant_client_as(global, Role::Dpo)).await?;
+pub(super) const COLUMNS: [&str; 5] = ["Review", "Status", "Ground", "Held data", "Hold"];
+
+pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
+    let (client, query) = (visit.client().await?, &visit.query);
     let listed = ask(client.list_holds(ListHoldsRequest::default())).await?;
     let (holds, next) = query.rows(&listed.holds)?;
-    let columns = ["Review", "Status", "Ground", "Held data", "Hold"];
-    let content = html! {
-        (table(&columns, holds.iter().map(row), "No hold is in effect. `eunoe hold place` places one."))
-        (query.pager(HOLDS.path, &next))
-    };
-    Ok(card("Holds, earliest review first", content))
+    let conversation = field("The conversation's reference", ("conversation", "text"), "", true);
+    Ok(html! {
+        (card("Holds, earliest review first", html! {
+            (table(&COLUMNS, holds.iter().map(|hold| row(visit, hold)), "No hold is in effect."))
+            (query.pager(HOLDS.path, &next))
+            p { "To hold all data of a person, " a href="people" { "find the person" } "." }
+            (folded("Place a hold on one conversation", place_form(visit, conversation)))
+        }))
+        (card("Deferred erasures", match deferred(&client).await {
+            Err(problem) => problem.notice(),
+            Ok(all) => html! {
+                (table(&["Target", "Requested", "Status", "Action"], all.iter().take(ROWS.into()).map(|it| deferred_row(visit, it)), "No erasure is deferred."))
+                @if all.len() > ROWS.into() { p.soft { (code("eunoe hold deferred")) " lists all " (all.len()) "." } }
+            },
+        }))
+    })
 }
 
-fn row(hold: &Hold) -> [Markup; 5] {
+/// Returns all deferred erasures.
+pub(super) async fn deferred(client: &Client) -> Result<Vec<DeferredErasure>, Problem> {
+    ask(async {
+        let (mut all, mut page_token) = (Vec::new(), String::new());
+        loop {
+            let page = client
+                .list_deferred_erasures(ListDeferredErasuresRequest {
+                    page_token,
+                    ..Default::default()
+                })
+                .await?;
+            all.extend(page.erasures);
+            page_token = page.next_page_token;
+            if page_token.is_empty() {
+                return Ok::<_, Problem>(all);
+            }
+        }
+    })
+    .await
+}
+
+/// Names what a deferred erasure is for.
+pub(super) fn deferred_target(erasure: &DeferredErasure) -> Markup {
+    match (erasure.subject.as_str(), erasure.conversation_id.as_str()) {
+        ("", "") => text("A person who is only named in messages"),
+        ("", id) => html! { "The conversation " (code(id)) },
+        (subject, _) => text(subject),
+    }
+}
+
+fn deferred_row(visit: &Visit, erasure: &DeferredErasure) -> [Markup; 4] {
+    let status = match (
+        erasure.hold_ids.is_empty(),
+        erasure.needs_decision,
+        erasure.awaits_confirmation,
+    ) {
+        (_, true, _) => {
+            html! { (badge(Tone::Bad, "Needs your decision")) (aside("It would erase more than was asked. Cancel it, or request it again.")) }
+        }
+        (false, false, _) => badge(Tone::Plain, "Waits for a hold"),
+        (true, false, true) => badge(Tone::Warn, "Waits for the confirmation of a restore"),
+        (true, false, false) => badge(Tone::Plain, "About to start"),
+    };
+    [
+        deferred_target(erasure),
+        time(erasure.request_time),
+        status,
+        action_link(visit, "cancel", &erasure.id, "Cancel…"),
+    ]
+}
+
+/// The form that places a hold. `target` is the field that names a person or a conversation.
+pub(super) fn place_form(visit: &Visit, target: Markup) -> Markup {
+    let grounds = [
+        (HoldGround::LegalClaims, "Legal claims"),
+        (HoldGround::LegalObligation, "A legal obligation or public task"),
+        (HoldGround::Expression, "Freedom of expression"),
+        (HoldGround::PublicHealth, "Public health"),
+        (HoldGround::Archiving, "Archiving, research or statistics"),
+    ];
+    form(
+        visit,
+        "place-hold",
+        html! {
+            (target) (once())
+            (select("Ground (Art. 17(3))", "ground", &grounds, 0))
+            (field("Review on", ("review", "date"), "", true))
+            (area("Note on the hold", "note", ""))
+            (primary("Place the hold"))
+        },
+    )
+}
+
+pub(crate) async fn place(visit: &Visit) -> Result<Reply, Problem> {
+    let query = &visit.query;
+    let request = PlaceHoldRequest {
+        target: Some(match query.get("conversation") {
+            "" => Target::Subject(query.subject()?),
+            reference => Target::Conversation(input::by_ref(reference)),
+        }),
+        ground: query.number("ground")?,
+        review_time: query.time("review")?,
+        note: query.get("note").to_owned(),
+        request_id: query.get("request").to_owned(),
+        ..Default::default()
+    };
+    let running = ask(visit.client().await?.place_hold(request)).await?.erasure_ids;
+    if running.is_empty() {
+        return Ok(Reply::Redirect(HOLDS.path.to_owned()));
+    }
+    Ok(Reply::Page(card(
+        "The hold is placed, but erasures had already started",
+        html! {
+            p { "They cover data that the hold would keep, and the hold does not stop them. Cancel those that you need to:" }
+            ul { @for id in &running { li { a href={ "erasure?id=" (id) } { (code(id)) } } } }
+        },
+    )))
+}
+
+pub(super) fn row(visit: &Visit, hold: &Hold) -> [Markup; 5] {
     let ground = words(short(hold.ground().as_str_name(), "HOLD_GROUND_"));
     [
         html! { strong { (time(hold.review_time)) } small { "Placed " (time(hold.place_time)) } },
@@ -37,6 +152,6 @@ fn row(hold: &Hold) -> [Markup; 5] {
             "" => html! { (text(&hold.subject)) (aside("All conversations of this person")) },
             id => html! { (code(id)) (aside("One conversation")) },
         },
-        code(&hold.id),
+        html! { span.id { (code(&hold.id)) } (action_link(visit, "release", &hold.id, "Release…")) },
     ]
 }

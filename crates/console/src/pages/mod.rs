@@ -1,11 +1,16 @@
-//! The content of each page. No page asks the cluster for a message, an attachment or an attribute.
+//! The content and the actions of each page. No page shows a message, an attachment or an attribute's value.
 
+pub(super) mod breach;
 pub(super) mod breaches;
+pub(super) mod case;
 pub(super) mod cases;
 pub(super) mod cluster;
 pub(super) mod erasure;
 pub(super) mod erasures;
 pub(super) mod holds;
 pub(super) mod overview;
+pub(super) mod people;
+pub(super) mod person;
 pub(super) mod record;
+pub(super) mod undo;
 pub(super) mod verifier;

@@ -1,6 +1,5 @@
 //! What needs attention: the findings of `eunoe doctor`.
 
-use eunoe_cli_common::options::Global;
 use eunoe_client::accountability_types::{Finding, Severity};
 use eunoe_views::findings::{Tally, check_title};
 use eunoe_views::page::wording::counted;
@@ -8,14 +7,16 @@ use eunoe_views::queries::{check_cluster, check_tenant};
 use maud::{Markup, html};
 
 use crate::problem::{Problem, ask};
+use crate::visit::Visit;
 use crate::widgets::{Tone, badge, card, prose, text};
 
-pub(crate) async fn page(global: &Global) -> Markup {
+pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
+    let global = &visit.global;
     let (cluster, tenant) = tokio::join!(ask(check_cluster(global)), ask(check_tenant(global)));
-    html! {
+    Ok(html! {
         (card("Cluster health", checks(cluster)))
         (card("Data protection duties", checks(tenant)))
-    }
+    })
 }
 
 fn checks(findings: Result<Vec<Finding>, Problem>) -> Markup {

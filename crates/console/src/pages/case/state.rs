@@ -1,0 +1,85 @@
+//! What the cluster knows of a case.
+
+use axum::http::StatusCode;
+use eunoe_client::Client;
+use eunoe_client::types::{Case, CaseStep, CaseStepKind, DescribeSubjectResponse, GetCaseRequest};
+use eunoe_views::confirmation::Progress;
+
+use crate::pages::holds::deferred;
+use crate::pages::person::describe;
+use crate::problem::{Problem, ask};
+use crate::visit::Visit;
+
+/// A case with its person.
+pub(super) struct State {
+    pub(super) case: Case,
+    pub(super) steps: Vec<CaseStep>,
+    /// `None` once the person's data is unreadable.
+    pub(super) person: Option<DescribeSubjectResponse>,
+}
+
+/// Returns the case that a request names, and its steps.
+pub(super) async fn named_case(visit: &Visit, client: &Client) -> Result<(Case, Vec<CaseStep>), Problem> {
+    let request = GetCaseRequest {
+        case_id: visit.query.id()?.to_owned(),
+        ..Default::default()
+    };
+    let found = ask(client.get_case(request)).await?;
+    Ok((found.case.unwrap_or_default(), found.steps))
+}
+
+/// Returns the reference of the named case's person.
+pub(super) async fn named_subject(visit: &Visit, client: &Client) -> Result<(Case, String), Problem> {
+    let (mut case, _) = named_case(visit, client).await?;
+    match std::mem::take(&mut case.subject) {
+        subject if subject.is_empty() => Err(Problem::not_now("the person's data is no longer readable")),
+        subject => Ok((case, subject)),
+    }
+}
+
+impl State {
+    pub(super) async fn read(visit: &Visit, client: &Client) -> Result<Self, Problem> {
+        let (case, steps) = named_case(visit, client).await?;
+        let person = match case.subject.as_str() {
+            "" => None,
+            subject => Some(describe(client, subject).await?),
+        };
+        Ok(Self { case, steps, person })
+    }
+
+    pub(super) fn has(&self, kind: CaseStepKind) -> bool {
+        self.steps.iter().any(|step| step.kind() == kind)
+    }
+
+    /// Returns how far the last erasure for the case has come, without its recipients.
+    pub(super) async fn progress(&self, client: &Client) -> Result<Option<Progress>, Problem> {
+        let Some(id) = self
+            .steps
+            .iter()
+            .map(|step| &step.erasure_id)
+            .rfind(|id| !id.is_empty())
+        else {
+            return Ok(None);
+        };
+        let erasures = client.erasures();
+        let mut found = ask(erasures.get(id)).await;
+        if found
+            .as_ref()
+            .is_err_and(|problem| problem.status == StatusCode::NOT_FOUND)
+        {
+            if deferred(client).await?.iter().any(|it| it.id == *id) {
+                return Ok(Some(Progress::Deferred));
+            }
+            // It may have started meanwhile.
+            found = ask(erasures.get(id)).await;
+        }
+        let erasure = match found {
+            // Another erasure of the person may have taken its place, of which the case knows nothing.
+            Err(problem) if problem.status == StatusCode::NOT_FOUND => {
+                return Ok(self.person.as_ref().map(|_| Progress::Dropped));
+            }
+            found => found?,
+        };
+        Ok(Some(Progress::Started(Box::new(erasure), Vec::new())))
+    }
+}

@@ -1,0 +1,139 @@
+//! Admits a request, checks its form, and adds the headers that confine the browser.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::body::{Body, to_bytes};
+use axum::extract::{Request, State};
+use axum::http::header::CONTENT_TYPE;
+use axum::http::request::Parts;
+use axum::http::{Method, StatusCode};
+use axum::response::{IntoResponse as _, Redirect, Response};
+use sha2::{Digest as _, Sha256};
+
+use crate::forms::TOKEN_FIELD;
+use crate::gate::Refusal;
+use crate::query::Query;
+use crate::routes;
+use crate::visit::{Console, Visit};
+
+const QUERY_BYTES_MAX: usize = 4_096;
+/// Enough for the five texts of a breach, in percent-encoding.
+const FORM_BYTES_MAX: usize = 128 << 10;
+const FORM_TIMEOUT: Duration = Duration::from_secs(10);
+
+const HEADERS: [(&str, &str); 8] = [
+    // Without `connect-src`, the verifier's script can open no connection.
+    (
+        "content-security-policy",
+        "default-src 'none'; style-src 'self'; img-src data:; script-src 'self' 'wasm-unsafe-eval'; \
+         base-uri 'none'; form-action 'self'; frame-ancestors 'none'; require-trusted-types-for 'script'",
+    ),
+    // The address contains the access key, and pages contain personal data. Without any referrer, a form would
+    // not name its origin.
+    ("referrer-policy", "same-origin"),
+    ("cache-control", "no-store"),
+    ("x-content-type-options", "nosniff"),
+    ("cross-origin-opener-policy", "same-origin"),
+    ("cross-origin-resource-policy", "same-origin"),
+    ("allow", "GET, HEAD, POST"),
+    // The listener ends a connection at a fixed age, which could cut off a later request.
+    ("connection", "close"),
+];
+
+/// The path, media type and content of each asset.
+const ASSETS: [(&str, &str, &str); 3] = [
+    (
+        "/refresh.js",
+        "text/javascript; charset=utf-8",
+        include_str!("../assets/refresh.js"),
+    ),
+    (
+        "/console.css",
+        "text/css; charset=utf-8",
+        include_str!("../assets/console.css"),
+    ),
+    (
+        "/verifier.js",
+        "text/javascript; charset=utf-8",
+        include_str!("../assets/verifier.js"),
+    ),
+];
+
+/// A response that is one line of text.
+type Plain = (StatusCode, &'static str);
+
+/// Has a single handler, so that no request can pass by the gate.
+pub(super) fn router(console: Arc<Console>) -> Router {
+    Router::new().fallback(handle).with_state(console)
+}
+
+async fn handle(State(console): State<Arc<Console>>, request: Request) -> Response {
+    let is_post = request.method() == Method::POST;
+    let answer = Box::pin(answer(console, request));
+    let response = match is_post {
+        // A browser that disconnects must not lose the ticket of an erasure.
+        true => tokio::spawn(answer)
+            .await
+            .unwrap_or(Err((StatusCode::INTERNAL_SERVER_ERROR, "The console failed.\n"))),
+        false => answer.await,
+    };
+    (HEADERS, response).into_response()
+}
+
+async fn answer(console: Arc<Console>, request: Request) -> Result<Response, Plain> {
+    let (request, body) = request.into_parts();
+    let path = console.gate.admit(&request).map_err(Refusal::response)?;
+    if let Some((_, media_type, content)) = ASSETS.iter().find(|asset| asset.0 == path) {
+        return Ok(([(CONTENT_TYPE, *media_type)], *content).into_response());
+    }
+    // Links are relative, so they need a slash after the key, and would not work from a deeper path.
+    match path.matches('/').count() {
+        0 => return Ok(Redirect::temporary(&format!("{}/", request.uri.path())).into_response()),
+        1 => {}
+        _ => return Err((StatusCode::NOT_FOUND, "The console has no such page.\n")),
+    }
+    let is_post = request.method == Method::POST;
+    if is_post && console.is_read_only {
+        return Err((StatusCode::METHOD_NOT_ALLOWED, "The console is read-only.\n"));
+    }
+    let visit = Visit {
+        console: Arc::clone(&console),
+        global: console.global.clone(),
+        form_token: console.form_token(""),
+        query: parameters(&request, body).await?,
+    };
+    check_form(&visit, is_post)?;
+    routes::answer(&visit, path, is_post)
+        .await
+        .map_err(Refusal::response)
+}
+
+/// Fails unless a form was rendered by this console for the same credential.
+fn check_form(visit: &Visit, is_post: bool) -> Result<(), Plain> {
+    // Comparing digests reveals nothing about the token through timing.
+    match is_post && Sha256::digest(visit.query.get(TOKEN_FIELD)) != Sha256::digest(&visit.form_token) {
+        true => Err(Refusal::Form.response()),
+        false => Ok(()),
+    }
+}
+
+async fn parameters(request: &Parts, body: Body) -> Result<Query, Plain> {
+    if request.method != Method::POST {
+        let query =
+            Some(request.uri.query().unwrap_or_default()).filter(|query| query.len() <= QUERY_BYTES_MAX);
+        return Ok(Query::parse(
+            query
+                .ok_or((StatusCode::BAD_REQUEST, "The address is too long.\n"))?
+                .as_bytes(),
+        ));
+    }
+    match tokio::time::timeout(FORM_TIMEOUT, to_bytes(body, FORM_BYTES_MAX)).await {
+        Ok(Ok(form)) => Ok(Query::parse(&form)),
+        Ok(Err(_)) | Err(_) => Err((
+            StatusCode::BAD_REQUEST,
+            "The form is too large, or did not arrive in time.\n",
+        )),
+    }
+}

@@ -1,0 +1,78 @@
+//! The state of the console, and of one request to it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eunoe_cli_common::context::tenant_client_as;
+use eunoe_cli_common::encoding::hex;
+use eunoe_cli_common::options::Global;
+use eunoe_client::Client;
+use eunoe_evidence::Policy;
+use eunoe_types::Role;
+use sha2::{Digest as _, Sha256};
+use tokio::sync::Semaphore;
+
+use crate::expiring::Expiring;
+use crate::gate::Gate;
+use crate::problem::{Problem, ask};
+use crate::query::Query;
+
+/// How long the console keeps an erasure's ticket, which names the erased person.
+pub(crate) const TICKET_LIFETIME: Duration = Duration::from_secs(86_400);
+const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
+
+/// An erasure that was requested here, with the only copy of its ticket.
+#[derive(Clone)]
+pub(crate) struct Ticket {
+    pub(crate) erasure: String,
+    pub(crate) text: String,
+}
+
+/// What all requests share.
+pub(crate) struct Console {
+    pub(crate) global: Global,
+    pub(crate) gate: Gate,
+    /// The verification policy, which does not come from the cluster.
+    pub(crate) policy: Option<Policy>,
+    pub(crate) is_read_only: bool,
+    /// The key of the forms' tokens.
+    pub(crate) secret: [u8; 32],
+    /// By the id of their case, or by the token of their privacy link.
+    pub(crate) tickets: Expiring<Ticket>,
+    pub(crate) exports: Semaphore,
+}
+
+impl Console {
+    /// Returns the token that the forms of one credential carry, and that no other site can know.
+    pub(crate) fn form_token(&self, credential: &str) -> String {
+        hex(&Sha256::new()
+            .chain_update(self.secret)
+            .chain_update(Sha256::digest(credential))
+            .finalize())
+    }
+
+    /// Drops expired secrets for as long as the console runs.
+    pub(crate) async fn remove_expired(&self) {
+        loop {
+            tokio::time::sleep(SWEEP_INTERVAL).await;
+            self.tickets.remove_expired();
+        }
+    }
+}
+
+/// One request that has passed the gate.
+pub(crate) struct Visit {
+    pub(crate) console: Arc<Console>,
+    /// The options with this user's credential.
+    pub(crate) global: Global,
+    pub(crate) form_token: String,
+    /// The parameters of the address, or of the form that was sent.
+    pub(crate) query: Query,
+}
+
+impl Visit {
+    /// Connects on behalf of the tenant.
+    pub(crate) async fn client(&self) -> Result<Client, Problem> {
+        ask(tenant_client_as(&self.global, Role::Dpo)).await
+    }
+}

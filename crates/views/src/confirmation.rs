@@ -1,0 +1,175 @@
+//! The one-page answer to a closed case, in plain words. It states only what the cluster has recorded.
+
+use eunoe_client::erasure_types::{Erasure, ErasureState};
+use eunoe_client::types::{Case, CaseStep, CaseStepKind, ProcessingFacts};
+use eunoe_evidence::{AnnexRecipient, Delivery};
+use maud::{DOCTYPE, Markup, html};
+
+use crate::export::html::{block, details, inline};
+use crate::export::{STYLE, facts};
+use crate::language::Language;
+use crate::page::html::render_head;
+
+/// How far the erasure of a case has come.
+pub enum Progress {
+    /// It has started, and these recipients are notified of it.
+    Started(Box<Erasure>, Vec<AnnexRecipient>),
+    /// A legal hold or a restore defers it.
+    Deferred,
+    /// It was deferred and never started.
+    Dropped,
+}
+
+/// What a confirmation states.
+pub struct Confirmation<'a> {
+    /// The closed case.
+    pub case: &'a Case,
+    /// Its steps.
+    pub steps: &'a [CaseStep],
+    /// Its last erasure, if it has one.
+    pub erasure: Option<&'a Progress>,
+    /// Whether the cluster has just reported that it stores nothing about the person.
+    pub is_nothing_stored: bool,
+    /// The controller.
+    pub facts: &'a ProcessingFacts,
+}
+
+/// Words the state of an erasure for its person.
+pub fn erasure_state(l: Language, erasure: &Erasure) -> Markup {
+    html! {
+        @match erasure.state() {
+            ErasureState::Destroyed => (l.with("erased_on", &[l.time(erasure.destroy_time)])),
+            ErasureState::Fenced | ErasureState::Rekeyed => (l.with("unreadable_since", &[l.time(erasure.fence_time)])),
+            ErasureState::Cancelling | ErasureState::Cancelled => (l.text("not_erased")),
+            ErasureState::Requested | ErasureState::Unspecified => {},
+        }
+        @if erasure.redacted_messages > 0 { " " (l.with("redacted", &[html! { (erasure.redacted_messages) }])) }
+    }
+}
+
+/// Words what a recipient knows of an erasure.
+pub fn recipient_state(l: Language, recipient: &AnnexRecipient) -> Markup {
+    let name = [inline(&recipient.name)];
+    match recipient.delivery {
+        Delivery::Pending => l.with("recipient_pending", &name),
+        Delivery::Acknowledged { .. } => l.with("recipient_done", &name),
+        Delivery::Waived { .. } => l.with("recipient_waived", &name),
+    }
+}
+
+impl Confirmation<'_> {
+    /// Returns the whole page.
+    pub fn html(&self, l: Language) -> String {
+        let case = self.case;
+        let kind = html! { (l.text(case.kind().as_str_name())) };
+        let mut rows = vec![
+            (l.text("request_number"), inline(&case.id)),
+            (l.text("result"), html! { (l.text(case.outcome().as_str_name())) }),
+            (l.text("explanation"), block(&case.ground)),
+        ];
+        if let Some(Progress::Started(erasure, _)) = self.erasure {
+            rows.push((l.text("erasure_number"), inline(&erasure.id)));
+        }
+        let page = html! {
+            (DOCTYPE)
+            html lang=(l.tag()) {
+                (render_head(l.text("answer"), STYLE))
+                body { main {
+                    h1 { (l.text("answer")) }
+                    p { (l.with("answer_intro", &[kind, l.time(case.receive_time), l.time(case.close_time)])) }
+                    (details(&rows))
+                    h2 { (l.text("we_did")) }
+                    ul { @for line in self.actions(l) { li { (line) } } }
+                    p { (l.text("only_this_system")) }
+                    h2 { (l.text("responsible")) }
+                    (facts::controller(l, self.facts))
+                    p { (l.text("remedy")) }
+                    (facts::authority(l, self.facts))
+                    (l.disclaimer())
+                } }
+            }
+        };
+        page.into_string() + "\n"
+    }
+
+    fn actions(&self, l: Language) -> Vec<Markup> {
+        use CaseStepKind as K;
+        let last = |kind| self.steps.iter().rfind(|step| step.kind() == kind);
+        let steps = [
+            K::IdentityConfirmed,
+            K::Exported,
+            K::Rectified,
+            K::Restricted,
+            K::LinkCreated,
+        ]
+        .into_iter()
+        .filter_map(last);
+        let mut lines =
+            Vec::from_iter(steps.map(|step| l.with(step.kind().as_str_name(), &[l.time(step.time)])));
+        match self.erasure {
+            Some(Progress::Started(erasure, recipients)) => {
+                lines.push(erasure_state(l, erasure));
+                lines.extend(recipients.iter().map(|recipient| recipient_state(l, recipient)));
+            }
+            Some(Progress::Deferred) => lines.push(l.with("erased_later", &[])),
+            Some(Progress::Dropped) => lines.push(l.with("not_erased", &[])),
+            None if self.case.subject.is_empty() => lines.push(l.with("unreadable_otherwise", &[])),
+            None => lines.extend(self.is_nothing_stored.then(|| l.with("nothing_stored", &[]))),
+        }
+        if lines.is_empty() {
+            lines.push(l.with("did_nothing", &[]));
+        }
+        lines
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use eunoe_client::types::{CaseKind, CaseOutcome};
+
+    use super::*;
+
+    #[test]
+    fn only_destroyed_keys_are_called_erased() {
+        let case = Case {
+            kind: CaseKind::Erasure.into(),
+            outcome: CaseOutcome::Fulfilled.into(),
+            ground: "<b>".into(),
+            subject: "anna".into(),
+            ..Case::default()
+        };
+        let started = |state: ErasureState| {
+            Some(Progress::Started(
+                Box::new(Erasure {
+                    state: state.into(),
+                    ..Erasure::default()
+                }),
+                Vec::new(),
+            ))
+        };
+        for (erasure, is_nothing_stored, expected) in [
+            (None, true, "stores no conversations"),
+            (None, false, "has recorded no action"),
+            (Some(Progress::Deferred), false, "when a legal hold ends"),
+            (Some(Progress::Dropped), false, "then cancelled"),
+            (started(ErasureState::Cancelled), false, "then cancelled"),
+            (started(ErasureState::Rekeyed), false, "not destroyed yet"),
+            (started(ErasureState::Destroyed), false, "Your data is erased"),
+        ] {
+            let facts = &ProcessingFacts::default();
+            let page = Confirmation {
+                case: &case,
+                steps: &[],
+                erasure: erasure.as_ref(),
+                is_nothing_stored,
+                facts,
+            }
+            .html(Language::En);
+            assert!(
+                page.contains(expected) && page.contains("&lt;b&gt;"),
+                "{expected}"
+            );
+            assert_eq!(page.contains("is erased"), expected == "Your data is erased");
+        }
+    }
+}
