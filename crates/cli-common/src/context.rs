@@ -117,7 +117,7 @@ impl ContextFile {
         let (endpoints, ca) = (self.endpoints(global)?, Pem::Path(dir.join(&self.ca)));
         let in_context = || self.token_file.as_ref().map(|path| dir.join(path));
         let token = global.token_file.clone().or_else(in_context).map(Token::Path);
-        let mut context = match token {
+        let mut context = match global.token.clone().map(Token::Text).or(token) {
             None => {
                 let own = self.certificate(dir, global.role.unwrap_or(default_role))?;
                 Context::new(endpoints, ca, own.cert, own.key, "")
@@ -174,6 +174,14 @@ fn for_tenant_as(global: &Global, default_role: Role) -> Result<Context, Failure
 /// Returns whether the tenant's client presents a token.
 pub fn has_token(global: &Global) -> Result<bool, Failure> {
     Ok(for_tenant(global)?.token.is_some())
+}
+
+/// Returns the role of a certificate in the context with which nodes accept the token of a privacy link.
+pub fn role_for_links(global: &Global) -> Option<Role> {
+    let file = ContextFile::read(&global.context).ok()?;
+    [Role::Dpo, Role::Platform]
+        .into_iter()
+        .find(|role| file.roles.contains_key(role.name()))
 }
 
 /// Connects on behalf of the tenant.

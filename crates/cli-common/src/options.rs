@@ -40,6 +40,9 @@ pub struct Global {
     /// certificate is presented unless --role selects one
     #[arg(long, global = true, env = "EUNOE_TOKEN_FILE", value_name = "FILE")]
     pub token_file: Option<PathBuf>,
+    /// A token that takes precedence over both files. The console sets it for each user.
+    #[arg(skip)]
+    pub token: Option<String>,
     /// Role whose certificate to use
     #[arg(long, global = true, value_parser = role_parser())]
     pub role: Option<Role>,

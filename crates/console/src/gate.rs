@@ -10,6 +10,7 @@ use axum::http::request::Parts;
 use axum::http::uri::Authority;
 use axum::http::{Method, StatusCode};
 use sha2::{Digest as _, Sha256};
+use url::Url;
 
 /// Why a request is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,9 +49,17 @@ impl Refusal {
     }
 }
 
+/// For whom an address is. Each path is empty or starts with a slash.
+pub(super) enum Area<'a> {
+    Staff(&'a str),
+    /// The token of a privacy link, and the path after it.
+    Privacy(&'a str, &'a str),
+}
+
 /// The console's host names and its access key.
 pub(super) struct Gate {
-    address: SocketAddr,
+    /// The scheme, host and port at which browsers reach the console.
+    pub(super) origin: String,
     hosts: Vec<String>,
     key: String,
 }
@@ -68,16 +77,33 @@ impl Gate {
         if address.ip().is_loopback() {
             hosts.push(format!("localhost:{}", address.port()));
         }
-        Self { address, hosts, key }
+        Self {
+            origin: format!("http://{address}"),
+            hosts,
+            key,
+        }
+    }
+
+    /// Also admits the host of a public address, and uses that address in links.
+    pub(super) fn at(mut self, origin: Option<String>) -> Self {
+        self.hosts.extend(
+            origin
+                .iter()
+                .filter_map(|origin| Some(origin.split_once("://")?.1.to_owned())),
+        );
+        Self {
+            origin: origin.unwrap_or(self.origin),
+            ..self
+        }
     }
 
     /// Returns the address of the first page.
     pub(super) fn url(&self) -> String {
-        format!("http://{}/{}/", self.address, self.key)
+        format!("{}/{}/", self.origin, self.key)
     }
 
-    /// Returns the part of the path after the key, which is empty or starts with a slash.
-    pub(super) fn admit<'a>(&self, request: &'a Parts) -> Result<&'a str, Refusal> {
+    /// Returns what a request asks for.
+    pub(super) fn admit<'a>(&self, request: &'a Parts) -> Result<Area<'a>, Refusal> {
         let values = |name: &str| {
             let values = request.headers.get_all(name).into_iter();
             Vec::from_iter(values.map(|value| value.to_str().unwrap_or_default()))
@@ -93,27 +119,48 @@ impl Gate {
         };
         // `same-site` includes the other ports of this host.
         let is_own_fetch = |site: &&str| matches!(*site, "none" | "same-origin");
-        if !values(ORIGIN.as_str()).iter().all(is_own_origin)
-            || !values("sec-fetch-site").iter().all(is_own_fetch)
-        {
-            return Err(Refusal::OtherSite);
+        let is_own = values(ORIGIN.as_str()).iter().all(is_own_origin)
+            && values("sec-fetch-site").iter().all(is_own_fetch);
+        let is_followed_link = request.method == Method::GET && values("sec-fetch-dest") == ["document"];
+        if ![Method::GET, Method::HEAD, Method::POST].contains(&request.method) {
+            return Err(Refusal::Method);
         }
-        let path = request.uri.path().strip_prefix('/').unwrap_or_default();
-        let (key, rest) = path.split_at(path.find('/').unwrap_or(path.len()));
-        // Comparing digests reveals nothing about the key through timing.
-        if Sha256::digest(key) != Sha256::digest(&self.key) {
-            return Err(Refusal::Key);
-        }
-        match [Method::GET, Method::HEAD, Method::POST].contains(&request.method) {
-            true => Ok(rest),
-            false => Err(Refusal::Method),
+        let (first, rest) = split(request.uri.path());
+        match first {
+            // A person follows their link from an e-mail or from the chat.
+            "privacy" if is_own || is_followed_link => Ok(Area::Privacy(split(rest).0, split(rest).1)),
+            _ if !is_own => Err(Refusal::OtherSite),
+            // Comparing digests reveals nothing about the key through timing.
+            key if Sha256::digest(key) == Sha256::digest(&self.key) => Ok(Area::Staff(rest)),
+            _ => Err(Refusal::Key),
         }
     }
 }
 
+/// Splits a path after its first segment.
+fn split(path: &str) -> (&str, &str) {
+    let path = path.strip_prefix('/').unwrap_or_default();
+    path.split_at(path.find('/').unwrap_or(path.len()))
+}
+
+/// Parses the value of `--public-url`.
+pub(super) fn origin(text: &str) -> Result<String, String> {
+    let is_origin = |url: &Url| {
+        ["http", "https"].contains(&url.scheme())
+            && url.as_str() == format!("{}/", url.origin().ascii_serialization())
+    };
+    let url = Url::parse(text).ok().filter(is_origin);
+    url.map(|url| url.origin().ascii_serialization())
+        .ok_or_else(|| "expected an address without a path, such as https://privacy.example.eu".to_owned())
+}
+
 /// Browsers omit the default port.
 fn is_same_host(one: &str, other: &str) -> bool {
-    let [one, other] = [one, other].map(|host| host.strip_suffix(":80").unwrap_or(host));
+    let [one, other] = [one, other].map(|host| {
+        host.strip_suffix(":80")
+            .or(host.strip_suffix(":443"))
+            .unwrap_or(host)
+    });
     one.eq_ignore_ascii_case(other)
 }
 
@@ -143,7 +190,10 @@ mod tests {
             request = request.header(*name, *value);
         }
         let (parts, ()) = request.body(()).unwrap().into_parts();
-        gate.admit(&parts).map(str::to_owned)
+        gate.admit(&parts).map(|area| match area {
+            Area::Staff(path) => path.to_owned(),
+            Area::Privacy(token, path) => format!("{path} of {token}"),
+        })
     }
 
     #[test]
@@ -184,5 +234,31 @@ mod tests {
         let gate = Gate::new("[::]:80".parse().unwrap(), Vec::new(), "key".to_owned());
         assert_eq!(gate.url(), "http://[::1]:80/key/");
         assert!(host("localhost:8080").is_ok() && host("http://a/").is_err() && host("*").is_err());
+    }
+
+    #[test]
+    fn another_site_may_link_to_a_privacy_page_and_nothing_else() {
+        let (link, image) = (("sec-fetch-dest", "document"), ("sec-fetch-dest", "image"));
+        let other = ("sec-fetch-site", "cross-site");
+        assert_eq!(
+            admit("GET", "/privacy/t/erase", &[OWN, other, link]).unwrap(),
+            "/erase of t"
+        );
+        for (method, path, kind) in [
+            ("POST", "/privacy/t/erase", link),
+            ("GET", "/privacy/t/", image),
+            ("GET", "/key/", link),
+        ] {
+            assert_eq!(admit(method, path, &[OWN, other, kind]), Err(Refusal::OtherSite));
+        }
+        assert_eq!(
+            origin("HTTPS://Privacy.example:443/").unwrap(),
+            "https://privacy.example"
+        );
+        assert!(
+            ["https://a/b", "https://a?b", "https://u@a", "ftp://a", "a"]
+                .iter()
+                .all(|it| origin(it).is_err())
+        );
     }
 }

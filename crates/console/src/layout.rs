@@ -98,25 +98,35 @@ const MENU: [(&str, &[Page]); 3] = [
     ("Audit", &[VERIFY]),
 ];
 
+/// A browser fetches an icon whenever it likes, which would be a request during a verification.
+fn icon() -> String {
+    format!("data:image/svg+xml;base64,{}", BASE64_STANDARD.encode(ICON))
+}
+
+pub(super) fn head(title: &str) -> Markup {
+    html! {
+        head {
+            meta charset="utf-8";
+            meta name="viewport" content="width=device-width, initial-scale=1";
+            meta name="robots" content="noindex";
+            title { (title) }
+            link rel="icon" href=(icon());
+            link rel="stylesheet" href="console.css";
+        }
+    }
+}
+
 /// Returns a whole page.
 pub(super) fn render(visit: &Visit, page: &Page, content: Markup) -> String {
-    // A browser fetches an icon whenever it likes, which would be a request during a verification.
-    let icon = format!("data:image/svg+xml;base64,{}", BASE64_STANDARD.encode(ICON));
     let now = time(Some(SystemTime::now().into()));
     let whole = html! {
         (DOCTYPE)
         html lang="en" {
-            head {
-                meta charset="utf-8";
-                meta name="viewport" content="width=device-width, initial-scale=1";
-                title { (page.title) " · Eunoe console" }
-                link rel="icon" href=(icon);
-                link rel="stylesheet" href="console.css";
-            }
+            (head(&format!("{} · Eunoe console", page.title)))
             body {
                 a.skip href="#content" { "Skip to the content" }
                 header.side {
-                    p.brand { img src=(icon) alt="" width="26" height="26"; "Eunoe " span { "console" } }
+                    p.brand { img src=(icon()) alt="" width="26" height="26"; "Eunoe " span { "console" } }
                     (menu(page))
                     (caller(&visit.global))
                 }

@@ -11,6 +11,7 @@ mod forms;
 mod gate;
 mod layout;
 mod pages;
+mod privacy;
 mod problem;
 mod query;
 mod reply;
@@ -57,7 +58,10 @@ pub struct ConsoleArgs {
     /// Another name under which browsers reach the console, as through a tunnel or a proxy; may be repeated
     #[arg(long, value_name = "HOST[:PORT]", value_parser = gate::host)]
     allow_host: Vec<String>,
-    /// Show no forms, and refuse every change
+    /// The address at which people reach the console, such as https://privacy.example.eu. Privacy links start with it
+    #[arg(long, value_name = "URL", value_parser = gate::origin)]
+    public_url: Option<String>,
+    /// Show no forms and no privacy pages, and refuse every change
     #[arg(long)]
     read_only: bool,
     /// Verify the receipts that pages show against this verification policy
@@ -75,7 +79,7 @@ pub async fn run(global: &Global, arguments: ConsoleArgs) -> Result<(), Failure>
     let cannot_listen = |error| Failure::io(&format!("listen on {}", arguments.listen), &error);
     let listener = TcpListener::bind(arguments.listen).await.map_err(cannot_listen)?;
     let address = listener.local_addr().map_err(cannot_listen)?;
-    let gate = Gate::new(address, arguments.allow_host, hex(&random::<16>()?));
+    let gate = Gate::new(address, arguments.allow_host, hex(&random::<16>()?)).at(arguments.public_url);
     let url = gate.url();
     output::result(global.output, &json!({"url": url}), || url.clone())?;
     if !address.ip().is_loopback() {

@@ -13,10 +13,10 @@ use axum::response::{IntoResponse as _, Redirect, Response};
 use sha2::{Digest as _, Sha256};
 
 use crate::forms::TOKEN_FIELD;
-use crate::gate::Refusal;
+use crate::gate::{Area, Refusal};
 use crate::query::Query;
-use crate::routes;
 use crate::visit::{Console, Visit};
+use crate::{privacy, routes};
 
 const QUERY_BYTES_MAX: usize = 4_096;
 /// Enough for the five texts of a breach, in percent-encoding.
@@ -84,7 +84,8 @@ async fn handle(State(console): State<Arc<Console>>, request: Request) -> Respon
 
 async fn answer(console: Arc<Console>, request: Request) -> Result<Response, Plain> {
     let (request, body) = request.into_parts();
-    let path = console.gate.admit(&request).map_err(Refusal::response)?;
+    let area = console.gate.admit(&request).map_err(Refusal::response)?;
+    let (Area::Staff(path) | Area::Privacy(_, path)) = area;
     if let Some((_, media_type, content)) = ASSETS.iter().find(|asset| asset.0 == path) {
         return Ok(([(CONTENT_TYPE, *media_type)], *content).into_response());
     }
@@ -95,15 +96,22 @@ async fn answer(console: Arc<Console>, request: Request) -> Result<Response, Pla
         _ => return Err((StatusCode::NOT_FOUND, "The console has no such page.\n")),
     }
     let is_post = request.method == Method::POST;
-    if is_post && console.is_read_only {
+    if console.is_read_only && (is_post || matches!(area, Area::Privacy(..))) {
         return Err((StatusCode::METHOD_NOT_ALLOWED, "The console is read-only.\n"));
     }
-    let visit = Visit {
+    let mut visit = Visit {
         console: Arc::clone(&console),
         global: console.global.clone(),
         form_token: console.form_token(""),
         query: parameters(&request, body).await?,
     };
+    if let Area::Privacy(token, _) = area {
+        visit.form_token = console.form_token(token);
+        check_form(&visit, is_post)?;
+        return privacy::answer(visit, (token, path), &request)
+            .await
+            .map_err(Refusal::response);
+    }
     check_form(&visit, is_post)?;
     routes::answer(&visit, path, is_post)
         .await

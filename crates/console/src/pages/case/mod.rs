@@ -3,6 +3,7 @@
 pub(crate) mod actions;
 pub(crate) mod erase;
 pub(crate) mod files;
+pub(crate) mod link;
 mod state;
 
 use eunoe_cli_common::json::short;
@@ -114,6 +115,7 @@ fn acts(visit: &Visit, state: &State) -> Markup {
         h3 { "Erase the person" }
         p.soft { "The next page shows what this covers. Download the export first if the person wants a copy." }
         p.actions { (action_link(visit, "erase", &case.id, "Erase…")) }
+        (folded("Let the person act themselves", link::link_form(visit, &case.id)))
         (folded("Restrict the processing", actions::restrict_form(visit, &case.id)))
     }
 }

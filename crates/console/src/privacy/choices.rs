@@ -1,0 +1,132 @@
+//! Withdraws a consent or objects to a purpose, after a page that states what follows.
+
+use eunoe_client::types::{
+    DescribeSubjectResponse, LegalBasis, ObjectToPurposeRequest, Purpose, PurposeState, SubjectStatus,
+    WithdrawConsentRequest,
+};
+use eunoe_views::export::html::{block, details, inline, list as joined};
+use maud::{Markup, html};
+use url::form_urlencoded::byte_serialize;
+
+use super::person::Person;
+use crate::forms::{area, hidden, irreversible};
+use crate::problem::{Problem, ask};
+use crate::reply::Reply;
+use crate::widgets::card;
+
+/// What a person can do about a purpose.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Choice {
+    Withdraw,
+    Object,
+}
+
+fn state(purpose: &Purpose, status: &SubjectStatus) -> PurposeState {
+    let decision = status
+        .decisions
+        .iter()
+        .find(|decision| decision.purpose == purpose.name);
+    decision.map_or(PurposeState::Unspecified, |decision| decision.state())
+}
+
+/// GDPR Art. 21(1) gives a right to object only to a public task or a legitimate interest.
+fn choice(purpose: &Purpose, status: &SubjectStatus) -> Option<Choice> {
+    match (purpose.basis(), state(purpose, status)) {
+        (LegalBasis::Consent, PurposeState::Consented) => Some(Choice::Withdraw),
+        (
+            LegalBasis::PublicTask | LegalBasis::LegitimateInterests,
+            PurposeState::Unspecified | PurposeState::Active,
+        ) => Some(Choice::Object),
+        _ => None,
+    }
+}
+
+/// Shows each purpose with its state and the person's choice.
+pub(super) fn list(person: &Person<'_>, purposes: &[Purpose], status: &SubjectStatus) -> Markup {
+    let l = person.l;
+    html! {
+        @for purpose in purposes {
+            @let state = state(purpose, status);
+            @let lacks_consent = state == PurposeState::Unspecified && purpose.basis() == LegalBasis::Consent;
+            @let shown = if lacks_consent { l.text("not_consented") } else { l.text(state.as_str_name()) };
+            div.card {
+                h3 { (inline(&purpose.description)) }
+                (details(&[
+                    (l.text("basis"), html! { (l.text(purpose.basis().as_str_name())) }),
+                    (l.text("categories"), joined(&purpose.categories)),
+                    (l.text("shared_with"), joined(&purpose.recipients)),
+                    (l.text("status"), html! { (shown) }),
+                ]))
+                @if let Some(choice) = choice(purpose, status) {
+                    @let name = String::from_iter(byte_serialize(purpose.name.as_bytes()));
+                    a.button href={ (person.href("choice")) "&purpose=" (name) } {
+                        @if choice == Choice::Withdraw { (l.text("withdraw")) } @else { (l.text("object")) } "…"
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Returns the purpose that a request names, unless the person has no choice about it now.
+fn named<'a>(person: &Person<'_>, described: &'a DescribeSubjectResponse) -> Option<(&'a Purpose, Choice)> {
+    let name = person.visit.query.get("purpose");
+    let purpose = described
+        .facts
+        .as_ref()?
+        .purposes
+        .iter()
+        .find(|purpose| purpose.name == name)?;
+    Some((purpose, choice(purpose, described.status.as_ref()?)?))
+}
+
+pub(super) async fn preview(person: &Person<'_>) -> Result<Reply, Problem> {
+    let (l, (_, described)) = (person.l, person.describe().await?);
+    let Some((purpose, choice)) = named(person, &described) else {
+        return Ok(person.to_first_page());
+    };
+    let (title, covers) = match choice {
+        Choice::Withdraw => (l.text("withdraw"), l.text("withdraw_covers")),
+        Choice::Object => (l.text("object"), l.text("object_covers")),
+    };
+    Ok(Reply::Page(card(
+        title,
+        html! {
+            (details(&[(l.text("purpose"), block(&purpose.description))]))
+            p { (covers) }
+            (person.form("choice", html! {
+                (hidden("purpose", &purpose.name))
+                @if choice == Choice::Object { (area(l.text("your_reasons"), "note", "")) }
+                (irreversible(title)) (person.back())
+            }))
+        },
+    )))
+}
+
+pub(super) async fn decide(person: &Person<'_>) -> Result<Reply, Problem> {
+    let (client, described) = person.describe().await?;
+    if let Some((purpose, choice)) = named(person, &described) {
+        let (subject, purpose) = (described.subject.clone(), purpose.name.clone());
+        let note = person.visit.query.get("note").to_owned();
+        match choice {
+            Choice::Withdraw => drop(
+                ask(client.withdraw_consent(WithdrawConsentRequest {
+                    subject,
+                    purpose,
+                    ..Default::default()
+                }))
+                .await?,
+            ),
+            Choice::Object => drop(
+                ask(client.object_to_purpose(ObjectToPurposeRequest {
+                    subject,
+                    purpose,
+                    note,
+                    ..Default::default()
+                }))
+                .await?,
+            ),
+        }
+    }
+    Ok(person.to_first_page())
+}
