@@ -293,7 +293,8 @@ pub const OWNERS: &[(&str, &[&str])] = &[
         "rustls",
         &["eunoe-server", "eunoe-client", "eunoe-http", COMMAND_LINE],
     ),
-    ("tokio-rustls", &["eunoe-server", "eunoe-client"]),
+    ("tokio-rustls", &["eunoe-server", "eunoe-client", "eunoe-console"]),
+    ("oauth2", &["eunoe-console"]),
     ("backon", &["eunoe-client", "eunoe-relay"]),
     (
         "clap",

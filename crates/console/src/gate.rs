@@ -61,7 +61,8 @@ pub(super) struct Gate {
     /// The scheme, host and port at which browsers reach the console.
     pub(super) origin: String,
     hosts: Vec<String>,
-    key: String,
+    /// `None` if users sign in instead.
+    key: Option<String>,
 }
 
 impl Gate {
@@ -80,7 +81,7 @@ impl Gate {
         Self {
             origin: format!("http://{address}"),
             hosts,
-            key,
+            key: Some(key),
         }
     }
 
@@ -97,9 +98,18 @@ impl Gate {
         }
     }
 
+    /// Admits staff without a key, because they sign in.
+    pub(super) fn remove_key(&mut self) {
+        self.key = None;
+    }
+
     /// Returns the address of the first page.
     pub(super) fn url(&self) -> String {
-        format!("{}/{}/", self.origin, self.key)
+        format!(
+            "{}/{}",
+            self.origin,
+            self.key.as_ref().map(|key| format!("{key}/")).unwrap_or_default()
+        )
     }
 
     /// Returns what a request asks for.
@@ -129,9 +139,13 @@ impl Gate {
         match first {
             // A person follows their link from an e-mail or from the chat.
             "privacy" if is_own || is_followed_link => Ok(Area::Privacy(split(rest).0, split(rest).1)),
+            // The provider redirects here. No page changes anything when it is only opened.
+            _ if self.key.is_none() && (is_own || is_followed_link) => Ok(Area::Staff(request.uri.path())),
             _ if !is_own => Err(Refusal::OtherSite),
             // Comparing digests reveals nothing about the key through timing.
-            key if Sha256::digest(key) == Sha256::digest(&self.key) => Ok(Area::Staff(rest)),
+            key if self.key.as_ref().map(Sha256::digest) == Some(Sha256::digest(key)) => {
+                Ok(Area::Staff(rest))
+            }
             _ => Err(Refusal::Key),
         }
     }

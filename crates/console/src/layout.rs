@@ -4,11 +4,11 @@ use std::time::SystemTime;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use eunoe_cli_common::options::Global;
 use maud::{DOCTYPE, Markup, html};
 
+use crate::forms::{TOKEN_FIELD, button, hidden};
 use crate::visit::Visit;
-use crate::widgets::{text, time};
+use crate::widgets::{sentence, text, time};
 
 /// An entry of the menu.
 #[derive(PartialEq, Eq)]
@@ -128,7 +128,7 @@ pub(super) fn render(visit: &Visit, page: &Page, content: Markup) -> String {
                 header.side {
                     p.brand { img src=(icon()) alt="" width="26" height="26"; "Eunoe " span { "console" } }
                     (menu(page))
-                    (caller(&visit.global))
+                    (caller(visit))
                 }
                 main #content {
                     h1 { (page.title) }
@@ -158,7 +158,25 @@ fn menu(current: &Page) -> Markup {
     }
 }
 
-fn caller(global: &Global) -> Markup {
+/// Returns the page for a browser that is not signed in, with the cause if an attempt has failed.
+pub(super) fn sign_in(problem: &str) -> String {
+    let page = html! {
+        (DOCTYPE)
+        html lang="en" {
+            (head("Sign in · Eunoe console"))
+            body.plain { main { section.card {
+                h1 { "Eunoe console" }
+                @if !problem.is_empty() { p.notice.bad { (sentence(problem)) } }
+                p { "Sign in with your organisation's account. What you do here is recorded under your name." }
+                p.actions { a.button.primary href="sign-in" { "Sign in" } }
+            } } }
+        }
+    };
+    page.into_string()
+}
+
+fn caller(visit: &Visit) -> Markup {
+    let global = &visit.global;
     let credential = match (&global.token_file, global.role) {
         (Some(_), _) => "token".to_owned(),
         (None, Some(role)) => format!("role {role}"),
@@ -167,7 +185,8 @@ fn caller(global: &Global) -> Markup {
     html! {
         dl.caller {
             div { dt { "Tenant" } dd { (text(global.tenant.as_deref().unwrap_or("not chosen"))) } }
-            div { dt { "Credential" } dd { (credential) } }
+            div { dt { "Credential" } dd { (text(visit.user.as_ref().unwrap_or(&credential))) } }
         }
+        @if visit.user.is_some() { form.out method="post" action="sign-out" { (hidden(TOKEN_FIELD, &visit.form_token)) (button("Sign out")) } }
     }
 }

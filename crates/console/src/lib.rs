@@ -13,15 +13,20 @@ mod layout;
 mod pages;
 mod privacy;
 mod problem;
+mod provider;
 mod query;
 mod reply;
 mod routes;
 mod server;
+mod sign_in;
+mod tls;
 mod visit;
 mod widgets;
 
+use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -40,19 +45,22 @@ use tokio::sync::Semaphore;
 
 use expiring::Expiring;
 use gate::Gate;
+use provider::{Provider, ProviderArgs};
+use sign_in::SignIn;
+use tls::TlsListener;
 use visit::Console;
 
 /// Maximum concurrent connections; further ones wait.
 const CONNECTIONS_MAX: usize = 256;
 /// Maximum lifetime of a connection, which must cover the download of an export.
 const CONNECTION_AGE_MAX: Duration = Duration::from_secs(300);
-/// Maximum exports that are being made at the same time.
+/// Maximum exports that are being made at the same time, for staff and for privacy links each.
 const EXPORTS_MAX: usize = 2;
 
 /// `eunoe console`
 #[derive(Args)]
 pub struct ConsoleArgs {
-    /// Address and port to serve plain HTTP on. Port 0 selects a free port
+    /// Address and port to serve on. Port 0 selects a free port
     #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:7490")]
     listen: SocketAddr,
     /// Another name under which browsers reach the console, as through a tunnel or a proxy; may be repeated
@@ -67,6 +75,14 @@ pub struct ConsoleArgs {
     /// Verify the receipts that pages show against this verification policy
     #[arg(long, value_name = "FILE")]
     policy: Option<PathBuf>,
+    /// Serve HTTPS with the certificate chain in this PEM file. A renewed one is used within a minute
+    #[arg(long, value_name = "FILE", requires = "tls_key")]
+    tls_cert: Option<PathBuf>,
+    /// PEM file with the key of that certificate
+    #[arg(long, value_name = "FILE", requires = "tls_cert")]
+    tls_key: Option<PathBuf>,
+    #[command(flatten)]
+    provider: ProviderArgs,
 }
 
 /// Prints the console's address, and serves until SIGTERM or SIGINT.
@@ -79,27 +95,44 @@ pub async fn run(global: &Global, arguments: ConsoleArgs) -> Result<(), Failure>
     let cannot_listen = |error| Failure::io(&format!("listen on {}", arguments.listen), &error);
     let listener = TcpListener::bind(arguments.listen).await.map_err(cannot_listen)?;
     let address = listener.local_addr().map_err(cannot_listen)?;
-    let gate = Gate::new(address, arguments.allow_host, hex(&random::<16>()?)).at(arguments.public_url);
-    let url = gate.url();
-    output::result(global.output, &json!({"url": url}), || url.clone())?;
-    if !address.ip().is_loopback() {
+    let tls_files = arguments.tls_cert.zip(arguments.tls_key);
+    let mut gate = Gate::new(address, arguments.allow_host, hex(&random::<16>()?));
+    let own = tls_files
+        .as_ref()
+        .map(|_| gate.origin.replacen("http", "https", 1));
+    gate = gate.at(arguments.public_url.or(own));
+    let has_tls = gate.origin.starts_with("https:");
+    let sign_in = Provider::new(arguments.provider, &gate.origin, global.output)?
+        .map(|provider| SignIn::new(provider, has_tls));
+    if sign_in.is_some() {
+        gate.remove_key();
+    }
+    if !address.ip().is_loopback() && tls_files.is_none() {
         output::warn(
             global.output,
-            "the console speaks plain HTTP, so its access key and personal data cross the network \
-             unencrypted; prefer loopback and an SSH tunnel",
+            "the console speaks plain HTTP, so its secrets and personal data cross the network unencrypted; give \
+             --tls-cert, or prefer loopback and an SSH tunnel",
         );
     }
+    let url = gate.url();
     let console = Arc::new(Console {
         global: global.clone(),
         gate,
+        sign_in,
         policy,
         is_read_only: arguments.read_only,
         secret: random()?,
         tickets: Expiring::default(),
-        exports: Semaphore::new(EXPORTS_MAX),
+        staff_exports: Semaphore::new(EXPORTS_MAX),
+        link_exports: Semaphore::new(EXPORTS_MAX),
     });
     let listener = BoundedListener::with_limits(listener, CONNECTIONS_MAX, CONNECTION_AGE_MAX);
-    let served = axum::serve(listener, server::router(Arc::clone(&console))).into_future();
+    let router = server::router(Arc::clone(&console));
+    let served: Pin<Box<dyn Future<Output = io::Result<()>> + Send>> = match tls_files {
+        Some(files) => Box::pin(axum::serve(TlsListener::new(listener, files.into())?, router).into_future()),
+        None => Box::pin(axum::serve(listener, router).into_future()),
+    };
+    output::result(global.output, &json!({"url": url}), || url.clone())?;
     // Each change is one call of the cluster, so none is left half done.
     tokio::select! {
         result = served => result.map_err(|error| Failure::io("serve the console", &error)),

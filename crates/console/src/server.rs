@@ -9,14 +9,14 @@ use axum::extract::{Request, State};
 use axum::http::header::CONTENT_TYPE;
 use axum::http::request::Parts;
 use axum::http::{Method, StatusCode};
-use axum::response::{IntoResponse as _, Redirect, Response};
+use axum::response::{Html, IntoResponse as _, Redirect, Response};
 use sha2::{Digest as _, Sha256};
 
 use crate::forms::TOKEN_FIELD;
 use crate::gate::{Area, Refusal};
 use crate::query::Query;
 use crate::visit::{Console, Visit};
-use crate::{privacy, routes};
+use crate::{layout, privacy, routes};
 
 const QUERY_BYTES_MAX: usize = 4_096;
 /// Enough for the five texts of a breach, in percent-encoding.
@@ -96,12 +96,13 @@ async fn answer(console: Arc<Console>, request: Request) -> Result<Response, Pla
         _ => return Err((StatusCode::NOT_FOUND, "The console has no such page.\n")),
     }
     let is_post = request.method == Method::POST;
-    if console.is_read_only && (is_post || matches!(area, Area::Privacy(..))) {
+    if console.is_read_only && ((is_post && path != "/sign-out") || matches!(area, Area::Privacy(..))) {
         return Err((StatusCode::METHOD_NOT_ALLOWED, "The console is read-only.\n"));
     }
     let mut visit = Visit {
         console: Arc::clone(&console),
         global: console.global.clone(),
+        user: None,
         form_token: console.form_token(""),
         query: parameters(&request, body).await?,
     };
@@ -111,6 +112,25 @@ async fn answer(console: Arc<Console>, request: Request) -> Result<Response, Pla
         return privacy::answer(visit, (token, path), &request)
             .await
             .map_err(Refusal::response);
+    }
+    if let Some(sign_in) = &console.sign_in {
+        let page = |problem: String| (StatusCode::FORBIDDEN, Html(layout::sign_in(&problem))).into_response();
+        let (id, user) = match (path, sign_in.user(&request)) {
+            ("/sign-in", _) => return Ok(sign_in.start().await.unwrap_or_else(page)),
+            ("/callback", _) => return Ok(sign_in.finish(&request, &visit.query).await.unwrap_or_else(page)),
+            (_, None) if is_post => {
+                return Ok(page("your sign-in has ended, so nothing was changed".to_owned()));
+            }
+            (_, None) => return Ok(page(String::new())),
+            (_, Some(found)) => found,
+        };
+        // The console's own certificate would only limit what the token allows.
+        (visit.global.token, visit.global.role) = (Some(user.token), None);
+        visit.global.tenant = visit.global.tenant.or(user.tenant);
+        (visit.user, visit.form_token) = (Some(user.name), console.form_token(id));
+        if is_post && path == "/sign-out" {
+            return check_form(&visit, is_post).map(|()| sign_in.sign_out(id));
+        }
     }
     check_form(&visit, is_post)?;
     routes::answer(&visit, path, is_post)

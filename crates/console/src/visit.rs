@@ -16,6 +16,7 @@ use crate::expiring::Expiring;
 use crate::gate::Gate;
 use crate::problem::{Problem, ask};
 use crate::query::Query;
+use crate::sign_in::SignIn;
 
 /// How long the console keeps an erasure's ticket, which names the erased person.
 pub(crate) const TICKET_LIFETIME: Duration = Duration::from_secs(86_400);
@@ -32,6 +33,8 @@ pub(crate) struct Ticket {
 pub(crate) struct Console {
     pub(crate) global: Global,
     pub(crate) gate: Gate,
+    /// `None` if staff have the access key, and the console uses its own credential.
+    pub(crate) sign_in: Option<SignIn>,
     /// The verification policy, which does not come from the cluster.
     pub(crate) policy: Option<Policy>,
     pub(crate) is_read_only: bool,
@@ -39,7 +42,9 @@ pub(crate) struct Console {
     pub(crate) secret: [u8; 32],
     /// By the id of their case, or by the token of their privacy link.
     pub(crate) tickets: Expiring<Ticket>,
-    pub(crate) exports: Semaphore,
+    /// Separate, so that no visitor can delay a DPO's export.
+    pub(crate) staff_exports: Semaphore,
+    pub(crate) link_exports: Semaphore,
 }
 
 impl Console {
@@ -56,6 +61,9 @@ impl Console {
         loop {
             tokio::time::sleep(SWEEP_INTERVAL).await;
             self.tickets.remove_expired();
+            self.sign_in
+                .iter()
+                .for_each(|sign_in| sign_in.users.remove_expired());
         }
     }
 }
@@ -65,6 +73,8 @@ pub(crate) struct Visit {
     pub(crate) console: Arc<Console>,
     /// The options with this user's credential.
     pub(crate) global: Global,
+    /// The name of the user who has signed in.
+    pub(crate) user: Option<String>,
     pub(crate) form_token: String,
     /// The parameters of the address, or of the form that was sent.
     pub(crate) query: Query,

@@ -112,7 +112,7 @@ fn facts(facts: &ProcessingFacts) -> Value {
             "retention_class": rule.retention_class,
             "message_days": rule.message_days,
             "closed_days": rule.closed_days,
-            "shortening": eunoe_views::retention::shortening(rule),
+            "shortening": crate::retention::shortening(rule),
         }))
     });
     present(json!({

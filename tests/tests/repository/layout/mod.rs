@@ -18,7 +18,9 @@ fn entries(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {
 }
 
 fn oversized(directory: &Path) -> Vec<String> {
-    let (directories, files): (Vec<_>, Vec<_>) = entries(directory).partition(|path| path.is_dir());
+    // npm installs other projects' packages there.
+    let own = entries(directory).filter(|path| !path.ends_with("node_modules"));
+    let (directories, files): (Vec<_>, Vec<_>) = own.partition(|path| path.is_dir());
     let own = (files.len() > FILES_MAX).then(|| format!("{} has {} files", directory.display(), files.len()));
     directories.iter().flat_map(|d| oversized(d)).chain(own).collect()
 }

@@ -1,0 +1,220 @@
+//! The OpenID Connect provider: its discovery document, and the authorization code flow with PKCE.
+//!
+//! The console trusts nothing in a token. Nodes verify it with every call.
+
+use std::path::PathBuf;
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use clap::Args;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::output::Output;
+use eunoe_cli_common::{files, https};
+use oauth2::basic::{
+    BasicErrorResponse, BasicRevocationErrorResponse, BasicTokenIntrospectionResponse, BasicTokenType,
+};
+use oauth2::{
+    AccessToken, AuthUrl, AuthorizationCode, ClientId, ClientSecret, CsrfToken, EndpointNotSet, EndpointSet,
+    ExtraTokenFields, HttpRequest, HttpResponse, PkceCodeChallenge, PkceCodeVerifier, RedirectUrl,
+    RequestTokenError, Scope, StandardRevocableToken, StandardTokenResponse, TokenResponse as _, TokenUrl,
+};
+use serde::{Deserialize, Serialize};
+use ureq::Agent;
+use url::{Host, Url};
+
+const TIMEOUT: Duration = Duration::from_secs(10);
+const RESPONSE_BYTES_MAX: u64 = 256 << 10;
+
+/// The options for signing in.
+#[derive(Args)]
+#[command(next_help_heading = "Sign-in")]
+pub(crate) struct ProviderArgs {
+    /// Let users sign in at this OpenID Connect issuer, which the nodes must trust. The console then has no access key,
+    /// and calls the cluster with each user's own token
+    #[arg(long, value_name = "URL", requires = "oidc_client_id")]
+    oidc_issuer: Option<String>,
+    /// The console's client id at the issuer. Register /callback under the console's address as its redirect URI
+    #[arg(long, value_name = "ID", requires = "oidc_issuer")]
+    oidc_client_id: Option<String>,
+    /// File with the client's secret, unless it is a public client
+    #[arg(long, value_name = "FILE", requires = "oidc_issuer")]
+    oidc_client_secret_file: Option<PathBuf>,
+    /// A scope to request in addition to openid; may be repeated
+    #[arg(long, value_name = "SCOPE", requires = "oidc_issuer")]
+    oidc_scope: Vec<String>,
+    /// Pass on the ID token instead of the access token, for an issuer whose access tokens are not JSON Web Tokens
+    #[arg(long, requires = "oidc_issuer")]
+    oidc_id_token: bool,
+    /// PEM file with the authorities to trust for the issuer, instead of the system's
+    #[arg(long, value_name = "FILE", requires = "oidc_issuer")]
+    oidc_ca_file: Option<PathBuf>,
+}
+
+/// The type of the token hides it from `Debug`.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+struct IdToken {
+    id_token: Option<AccessToken>,
+}
+
+impl ExtraTokenFields for IdToken {}
+
+type Client<Set> = oauth2::Client<
+    BasicErrorResponse,
+    StandardTokenResponse<IdToken, BasicTokenType>,
+    BasicTokenIntrospectionResponse,
+    StandardRevocableToken,
+    BasicRevocationErrorResponse,
+    Set,
+    EndpointNotSet,
+    EndpointNotSet,
+    EndpointNotSet,
+    Set,
+>;
+
+#[derive(Deserialize)]
+struct Discovery {
+    issuer: String,
+    authorization_endpoint: Url,
+    token_endpoint: Url,
+}
+
+/// The provider. Its methods block, and their errors are lines for the user.
+pub(crate) struct Provider {
+    issuer: String,
+    scopes: Vec<String>,
+    passes_id_token: bool,
+    agent: Agent,
+    registered: Client<EndpointNotSet>,
+    discovered: OnceLock<Client<EndpointSet>>,
+}
+
+/// Whether secrets are safe when they are sent to an address.
+fn is_secure(url: &Url) -> bool {
+    let is_local = match url.host() {
+        Some(Host::Domain(name)) => name == "localhost",
+        Some(Host::Ipv4(ip)) => ip.is_loopback(),
+        Some(Host::Ipv6(ip)) => ip.is_loopback(),
+        None => false,
+    };
+    url.scheme() == "https" || (url.scheme() == "http" && is_local)
+}
+
+impl Provider {
+    /// Returns the provider that the options name, if any, for a console at `origin`. It makes no call.
+    pub(crate) fn new(options: ProviderArgs, origin: &str, output: Output) -> Result<Option<Self>, Failure> {
+        let (Some(issuer), Some(id)) = (options.oidc_issuer, options.oidc_client_id) else {
+            return Ok(None);
+        };
+        let secure = |text: &str| Url::parse(text).ok().filter(is_secure);
+        let url = secure(&issuer).ok_or_else(|| {
+            Failure::usage("--oidc-issuer must be an https URL, or an http URL of a loopback host")
+        })?;
+        let redirect = secure(&format!("{origin}/callback"));
+        let redirect = redirect.ok_or_else(|| {
+            Failure::usage(
+                "signing in needs TLS: give --tls-cert, or the https address of a proxy as --public-url",
+            )
+        })?;
+        let roots = match (&options.oidc_ca_file, url.scheme()) {
+            (Some(path), _) => https::file_roots(path, output)?,
+            (None, "https") => https::system_roots()?,
+            (None, _) => Vec::new(),
+        };
+        let mut registered = Client::new(ClientId::new(id)).set_redirect_uri(RedirectUrl::from_url(redirect));
+        if let Some(path) = &options.oidc_client_secret_file {
+            registered =
+                registered.set_client_secret(ClientSecret::new(files::read(path)?.trim().to_owned()));
+        }
+        Ok(Some(Self {
+            issuer,
+            scopes: options.oidc_scope,
+            passes_id_token: options.oidc_id_token,
+            agent: https::agent(roots, TIMEOUT).build().into(),
+            registered,
+            discovered: OnceLock::new(),
+        }))
+    }
+
+    fn call(&self, request: HttpRequest) -> Result<HttpResponse, ureq::Error> {
+        let (parts, mut body) = self.agent.run(request)?.into_parts();
+        Ok(HttpResponse::from_parts(
+            parts,
+            body.with_config().limit(RESPONSE_BYTES_MAX).read_to_vec()?,
+        ))
+    }
+
+    fn client(&self) -> Result<&Client<EndpointSet>, String> {
+        if let Some(client) = self.discovered.get() {
+            return Ok(client);
+        }
+        let url = format!(
+            "{}/.well-known/openid-configuration",
+            self.issuer.trim_end_matches('/')
+        );
+        let body = self.agent.get(url).call().and_then(|mut it| {
+            it.body_mut()
+                .with_config()
+                .limit(RESPONSE_BYTES_MAX)
+                .read_to_vec()
+        });
+        let body = body.map_err(|error| format!("the issuer cannot be reached: {error}"))?;
+        let found: Discovery =
+            serde_json::from_slice(&body).map_err(|_| "the issuer serves no valid discovery document")?;
+        if found.issuer != self.issuer
+            || !is_secure(&found.authorization_endpoint)
+            || !is_secure(&found.token_endpoint)
+        {
+            return Err("the discovery document names another issuer than `--oidc-issuer`, or an endpoint without TLS".to_owned());
+        }
+        let client = self
+            .registered
+            .clone()
+            .set_auth_uri(AuthUrl::from_url(found.authorization_endpoint));
+        Ok(self
+            .discovered
+            .get_or_init(|| client.set_token_uri(TokenUrl::from_url(found.token_endpoint))))
+    }
+
+    /// Starts a sign-in. Returns the address for the browser, and the state and the PKCE verifier that it must keep.
+    pub(crate) fn start(&self) -> Result<(String, String, String), String> {
+        let (challenge, verifier) = PkceCodeChallenge::new_random_sha256();
+        let scopes = ["openid".to_owned()]
+            .into_iter()
+            .chain(self.scopes.clone())
+            .map(Scope::new);
+        let (url, state) = self
+            .client()?
+            .authorize_url(CsrfToken::new_random)
+            .add_scopes(scopes)
+            .set_pkce_challenge(challenge)
+            .url();
+        Ok((url.into(), state.into_secret(), verifier.into_secret()))
+    }
+
+    /// Exchanges a code for the token that nodes get.
+    pub(crate) fn exchange(&self, code: String, verifier: String) -> Result<String, String> {
+        let request = self
+            .client()?
+            .exchange_code(AuthorizationCode::new(code))
+            .set_pkce_verifier(PkceCodeVerifier::new(verifier));
+        let tokens = request
+            .request(&|request| self.call(request))
+            .map_err(|error| match error {
+                RequestTokenError::ServerResponse(response) => {
+                    format!("the issuer refused the sign-in: {}", response.error())
+                }
+                RequestTokenError::Request(error) => format!("the issuer cannot be reached: {error}"),
+                RequestTokenError::Parse(..) | RequestTokenError::Other(_) => {
+                    "the issuer's answer has no token".to_owned()
+                }
+            })?;
+        let token = if self.passes_id_token {
+            tokens.extra_fields().id_token.as_ref()
+        } else {
+            Some(tokens.access_token())
+        };
+        token
+            .map(|token| token.secret().clone())
+            .ok_or_else(|| "the issuer's answer has no ID token".to_owned())
+    }
+}
