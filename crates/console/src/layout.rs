@@ -27,7 +27,7 @@ pub(super) const OVERVIEW: Page = Page {
 pub(super) const CLUSTER: Page = Page {
     path: "cluster",
     title: "Cluster",
-    about: "Where the nodes are, and which failures the data survives.",
+    about: "Where the nodes are, how busy they are, and which failures the data survives.",
 };
 pub(super) const PEOPLE: Page = Page {
     path: "people",

@@ -2,7 +2,9 @@
 
 use axum::http::StatusCode;
 use axum::response::Response;
+use maud::html;
 
+use crate::forms::refresh;
 use crate::gate::Refusal;
 use crate::layout::{
     self, BREACH, BREACHES, CASE, CASES, CLUSTER, ERASURES, HOLDS, OVERVIEW, PEOPLE, PERSON, Page, RECORD,
@@ -25,6 +27,11 @@ pub(super) async fn answer(visit: &Visit, path: &str, is_post: bool) -> Result<R
     let (status, reply) = match handler.await {
         Ok(reply) => (StatusCode::OK, reply),
         Err(problem) if is_post => (problem.status, Reply::Page(problem.of_action().notice())),
+        // The page that an operator watches must return by itself after an outage.
+        Err(problem) if *page == CLUSTER && problem.status.is_server_error() => (
+            problem.status,
+            Reply::Page(html! { (refresh("Try again every five seconds", 5)) (problem.notice()) }),
+        ),
         Err(problem) => (problem.status, Reply::Page(problem.notice())),
     };
     Ok(reply.response(status, |content| layout::render(visit, page, content)))

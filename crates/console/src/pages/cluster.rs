@@ -15,6 +15,7 @@ use eunoe_views::ropa::terms::placement;
 use indicatif::BinaryBytes;
 use maud::{Markup, html};
 
+use crate::forms::refresh;
 use crate::problem::{Problem, ask};
 use crate::widgets::{Tone, aside, badge, card, code, facts, ids, sentence, table, text, time, words};
 
@@ -50,7 +51,9 @@ pub(crate) async fn page(global: &Global) -> Result<Markup, Problem> {
     ];
     let groups = status.groups.iter().map(|group| group_row(group, &nodes));
     Ok(html! {
+        (refresh("Update every five seconds", 5))
         (figures(&status, &nodes))
+        (super::load::load(&nodes))
         (card("Nodes by country", html! {
             @for (country, nodes) in &countries {
                 h3 { (text(country)) }

@@ -1,4 +1,4 @@
-//! What needs attention: the findings of `eunoe doctor`.
+//! What needs attention: the next deadlines, and the findings of `eunoe doctor`.
 
 use eunoe_client::accountability_types::{Finding, Severity};
 use eunoe_views::findings::{Tally, check_title};
@@ -6,16 +6,33 @@ use eunoe_views::page::wording::counted;
 use eunoe_views::queries::{check_cluster, check_tenant};
 use maud::{Markup, html};
 
+use super::{people, urgent};
 use crate::problem::{Problem, ask};
 use crate::visit::Visit;
 use crate::widgets::{Tone, badge, card, prose, text};
 
 pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
     let global = &visit.global;
-    let (cluster, tenant) = tokio::join!(ask(check_cluster(global)), ask(check_tenant(global)));
+    let (urgent, cluster, tenant) = tokio::join!(
+        Box::pin(urgent::list(visit)),
+        ask(check_cluster(global)),
+        ask(check_tenant(global))
+    );
+    let is_failing = cluster
+        .iter()
+        .flatten()
+        .any(|finding| finding.severity() == Severity::Failure);
+    // A DPO's own token may not read the cluster's health, which is no problem of theirs.
+    let is_hidden = urgent.is_some() && cluster.as_ref().is_err_and(|problem| problem.reason == "ROLE");
+    let health = html! { @if !is_hidden { (card("Cluster health", checks(cluster))) } };
     Ok(html! {
-        (card("Cluster health", checks(cluster)))
+        @if is_failing { (health) }
+        @if let Some(urgent) = urgent {
+            (urgent)
+            @if !visit.console.is_read_only { (people::search_form(visit)) }
+        }
         (card("Data protection duties", checks(tenant)))
+        @if !is_failing { (health) }
     })
 }
 
