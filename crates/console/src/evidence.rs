@@ -3,7 +3,7 @@
 use eunoe_cli_common::annex;
 use eunoe_cli_common::encoding::hex;
 use eunoe_client::erasure_types::GetReceiptResponse;
-use eunoe_evidence::AnnexRecipient;
+use eunoe_evidence::{AnnexRecipient, VaultClass};
 use eunoe_verifier::receipt::{ReceiptChecks, VerifiedReceipt};
 use eunoe_verifier::saved;
 
@@ -15,6 +15,8 @@ pub(crate) enum Checked {
     /// The console has no policy.
     Unchecked,
     Valid,
+    /// It is valid, and shows a vault of the class test.
+    TestVault,
     /// It is valid only if an operator's evidence is.
     OnEvidence,
     Invalid(String),
@@ -50,8 +52,9 @@ pub(crate) fn check(
         Ok(verdict) if hex(&verdict.facts.request) != id => {
             Checked::Invalid("the receipt is for another erasure".to_owned())
         }
-        Ok(verdict) if verdict.decommissioned.is_empty() => Checked::Valid,
-        Ok(_) => Checked::OnEvidence,
+        Ok(verdict) if !verdict.decommissioned.is_empty() => Checked::OnEvidence,
+        Ok(verdict) if verdict.facts.strength == VaultClass::Test => Checked::TestVault,
+        Ok(_) => Checked::Valid,
     }
 }
 

@@ -41,7 +41,7 @@ pub(super) const PERSON: Page = Page {
 };
 pub(super) const CASE: Page = Page {
     title: "Case",
-    about: "One request, from its receipt to your answer.",
+    about: "One request, from its arrival to your answer.",
     ..CASES
 };
 pub(super) const BREACH: Page = Page {

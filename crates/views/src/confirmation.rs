@@ -1,7 +1,7 @@
 //! The one-page answer to a closed case, in plain words. It states only what the cluster has recorded.
 
 use eunoe_client::erasure_types::{Erasure, ErasureState};
-use eunoe_client::types::{Case, CaseStep, CaseStepKind, ProcessingFacts};
+use eunoe_client::types::{Case, CaseKind, CaseOutcome, CaseStep, CaseStepKind, ProcessingFacts};
 use eunoe_evidence::{AnnexRecipient, Delivery};
 use maud::{DOCTYPE, Markup, html};
 
@@ -76,7 +76,7 @@ impl Confirmation<'_> {
                 (render_head(l.text("answer"), STYLE))
                 body { main {
                     h1 { (l.text("answer")) }
-                    p { (l.with("answer_intro", &[kind, l.time(case.receive_time), l.time(case.close_time)])) }
+                    p { (l.with("answer_intro", &[kind, l.day(case.receive_time), l.day(case.close_time)])) }
                     (details(&rows))
                     h2 { (l.text("we_did")) }
                     ul { @for line in self.actions(l) { li { (line) } } }
@@ -106,6 +106,12 @@ impl Confirmation<'_> {
         .filter_map(last);
         let mut lines =
             Vec::from_iter(steps.map(|step| l.with(step.kind().as_str_name(), &[l.time(step.time)])));
+        let is_fulfilled = |kind| self.case.kind() == kind && self.case.outcome() == CaseOutcome::Fulfilled;
+        lines.extend(
+            is_fulfilled(CaseKind::Objection)
+                .then(|| l.with("objection_upheld", &[inline(&self.case.purpose)])),
+        );
+        lines.extend(is_fulfilled(CaseKind::Review).then(|| l.with("reviewed", &[])));
         match self.erasure {
             Some(Progress::Started(erasure, recipients)) => {
                 lines.push(erasure_state(l, erasure));
@@ -125,8 +131,6 @@ impl Confirmation<'_> {
 
 #[cfg(test)]
 mod tests {
-    use eunoe_client::types::{CaseKind, CaseOutcome};
-
     use super::*;
 
     #[test]
@@ -150,7 +154,7 @@ mod tests {
         for (erasure, is_nothing_stored, expected) in [
             (None, true, "stores no conversations"),
             (None, false, "has recorded no action"),
-            (Some(Progress::Deferred), false, "when a legal hold ends"),
+            (Some(Progress::Deferred), false, "recorded, but deferred"),
             (Some(Progress::Dropped), false, "then cancelled"),
             (started(ErasureState::Cancelled), false, "then cancelled"),
             (started(ErasureState::Rekeyed), false, "not destroyed yet"),
@@ -171,5 +175,28 @@ mod tests {
             );
             assert_eq!(page.contains("is erased"), expected == "Your data is erased");
         }
+    }
+
+    #[test]
+    fn an_upheld_objection_and_a_separate_erasure_are_stated() {
+        let case = Case {
+            kind: CaseKind::Objection.into(),
+            outcome: CaseOutcome::Fulfilled.into(),
+            purpose: "fraud".into(),
+            ..Case::default()
+        };
+        let facts = &ProcessingFacts::default();
+        let page = Confirmation {
+            case: &case,
+            steps: &[],
+            erasure: None,
+            is_nothing_stored: false,
+            facts,
+        }
+        .html(Language::En);
+        assert!(
+            page.contains("stopped using your data for the purpose <bdi>fraud")
+                && page.contains("requested separately")
+        );
     }
 }

@@ -71,7 +71,8 @@ pub(super) fn row(breach: &Breach) -> [Markup; 5] {
             (text(&capitalized(&scope_text(breach))))
             (aside(&breach.description))
             @if let Some(revocation) = Revocation::of(breach, None) {
-                small { "To revoke: " (code(&revocation.command)) " " (revocation.note) }
+                small { "To revoke: " (code(&revocation.command)) }
+                small { (revocation.note) }
             }
         },
         html! { a.id href={ "breach?id=" (breach.id) } { (code(&breach.id)) } },

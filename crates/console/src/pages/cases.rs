@@ -48,7 +48,8 @@ pub(super) fn status(case: &Case) -> Markup {
         (true, true) => badge(Tone::Bad, "Overdue"),
         (true, false) => badge(Tone::Plain, "Open"),
         (false, true) => badge(Tone::Warn, &format!("{outcome} late")),
-        (false, false) => badge(Tone::Good, &outcome),
+        (false, false) if case.outcome() == CaseOutcome::Fulfilled => badge(Tone::Good, &outcome),
+        (false, false) => badge(Tone::Plain, &outcome),
     }
 }
 

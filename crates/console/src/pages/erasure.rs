@@ -192,9 +192,10 @@ pub(super) async fn evidence(
         p {
             @match check(&visit.console, id, &issued, ticket) {
                 Checked::Unchecked => { (badge(Tone::Plain, "Not checked")) " The console has no verification policy, so this page shows what the cluster reports." },
-                Checked::Valid => {
+                checked @ (Checked::Valid | Checked::TestVault) => {
                     (badge(Tone::Good, "Verified")) " The receipt is valid under the console's verification policy"
                     @if ticket.is_some() { ", and its ticket opens it" } "."
+                    @if matches!(checked, Checked::TestVault) { strong { " The weakest vault has the class test, which guarantees no destruction." } }
                 },
                 Checked::OnEvidence => { (badge(Tone::Warn, "Valid on evidence")) " It relies on an operator's evidence for a node that gave no attestation." },
                 Checked::Invalid(problem) => { (badge(Tone::Bad, "Not valid")) " " (sentence(&problem)) },

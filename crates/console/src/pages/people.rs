@@ -79,7 +79,9 @@ pub(crate) async fn search(visit: &Visit) -> Result<Markup, Problem> {
         (true, false) => "No further person was found.",
         (false, _) => "No person was found yet.",
     };
-    let title = if request.in_messages {
+    let title = if request.in_messages && is_new && is_complete && found.is_empty() {
+        "No match in references, attributes or messages"
+    } else if request.in_messages {
         "People whose messages contain it"
     } else {
         "People with this reference or attribute"
@@ -89,6 +91,7 @@ pub(crate) async fn search(visit: &Visit) -> Result<Markup, Problem> {
         (card(title, html! {
             @if request.in_messages && !found.is_empty() { p { "An address in a message may be another person's. Confirm the identity before you act." } }
             (table(&["Person", "Found by", "Next step"], found.iter().map(|it| row(visit, it)), if_empty))
+            @if found.is_empty() { p.soft { "A person whose erasure has started is not found, even while it can be cancelled. See " a href="erasures" { "the erasures" } "." } }
             @if !is_complete { (again("Continue the search", request.in_messages, &request.page_token)) }
             @if is_complete && !request.in_messages && !found.is_empty() { (again("Search the messages too", true, "")) }
         }))

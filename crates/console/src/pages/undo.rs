@@ -30,7 +30,7 @@ pub(crate) async fn preview_release(visit: &Visit) -> Result<Markup, Problem> {
             }
             @if starting.is_empty() { p { "No deferred erasure waits only for this hold." } } @else {
                 p { "These deferred erasures wait only for this hold:" }
-                ul { @for erasure in &starting { li { (deferred_target(erasure)) } } }
+                ul { @for erasure in &starting { li { (deferred_target(erasure)) @if erasure.needs_decision { ". It needs your decision, and will not start by itself." } } } }
             }
             (form(visit, "release", html! { (hidden("id", id)) (irreversible("Release the hold")) a.button href="holds" { "Back" } }))
         },

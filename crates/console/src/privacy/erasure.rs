@@ -96,8 +96,10 @@ pub(super) async fn progress(person: &Person<'_>) -> Result<Markup, Problem> {
             p { strong { (erasure_state(l, &erasure)) } }
             (details(&[(l.text("erasure_number"), inline(&erasure.id))]))
             @if let Some(issued) = &issued {
-                p.notice {
-                    @match check(console, &erasure.id, issued, Some(&ticket)) {
+                @let checked = check(console, &erasure.id, issued, Some(&ticket));
+            p.notice.good[matches!(checked, Checked::Valid)].bad[matches!(checked, Checked::Invalid(_))] {
+                @match checked {
+                    Checked::TestVault => { (l.text("receipt_valid")) " " (l.text("test_vault")) },
                         Checked::Valid => (l.text("receipt_valid")),
                         Checked::OnEvidence => (l.text("receipt_on_evidence")),
                         Checked::Invalid(_) => (l.text("receipt_invalid")),

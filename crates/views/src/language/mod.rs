@@ -69,6 +69,15 @@ impl Language {
 
     /// Formats a time to the minute, or nothing if it is not set.
     pub fn time(self, time: Option<Timestamp>) -> Markup {
+        self.formatted("date", time)
+    }
+
+    /// Formats only the day of a time, in UTC.
+    pub fn day(self, time: Option<Timestamp>) -> Markup {
+        self.formatted("date_only", time)
+    }
+
+    fn formatted(self, key: &str, time: Option<Timestamp>) -> Markup {
         let exact = time
             .map(|time| Timestamp { nanos: 0, ..time }.to_string())
             .unwrap_or_default();
@@ -81,7 +90,7 @@ impl Language {
                 .nth(month.parse::<usize>().ok()?.checked_sub(1)?)?;
             Some([day.trim_start_matches('0'), month, year, clock.get(..5)?].map(|part| html! { (part) }))
         });
-        html! { @if let Some(parts) = parts { time datetime=(exact) { (self.with("date", &parts)) } } }
+        html! { @if let Some(parts) = parts { time datetime=(exact) { (self.with(key, &parts)) } } }
     }
 
     /// States that a translation is model-written. Empty for English.

@@ -33,7 +33,7 @@ pub(crate) fn open_form(visit: &Visit, subject: &str) -> Markup {
             (person(subject)) (once())
             (select("The person asks for", "kind", &kinds, 0))
             (field("Received on (UTC)", ("received", "date"), &day(SystemTime::now().into()), true))
-            (area("Note, which is erased with the person", "note", ""))
+            (area("Note, which is erased with the person and is part of their export", "note", ""))
             (primary("Record the request"))
         },
     )
@@ -55,7 +55,7 @@ pub(crate) async fn open(visit: &Visit) -> Result<Reply, Problem> {
 
 pub(super) fn identity_form(visit: &Visit, id: &str) -> Markup {
     let methods = [
-        (IdentityMethod::Reply, "They answered at the stored address"),
+        (IdentityMethod::Reply, "They replied from their address"),
         (IdentityMethod::SignIn, "They asked while signed in"),
         (IdentityMethod::Document, "They showed a document"),
         (IdentityMethod::Other, "In another way"),
@@ -116,9 +116,11 @@ pub(super) fn close_form(visit: &Visit, state: &State) -> Markup {
     ];
     let has_data = state.person.as_ref().is_some_and(|person| person.has_data);
     let extend = html! { (id) (field("Reason, which you must give the person", ("reason", "text"), "", true)) (button("Extend by two months")) };
+    let is_undone =
+        case.kind() == CaseKind::Erasure && has_data && !state.has(CaseStepKind::ErasureRequested);
     html! {
         p.soft { "A closed case cannot be opened again." }
-        @if case.kind() == CaseKind::Erasure && has_data && !state.has(CaseStepKind::ErasureRequested) {
+        @if is_undone {
             p.notice.warn { "Nothing has been erased for this case. Closing it erases nothing." }
         }
         @if case.kind() == CaseKind::Objection {
@@ -128,7 +130,7 @@ pub(super) fn close_form(visit: &Visit, state: &State) -> Markup {
             (id) (select("Outcome", "outcome", &outcomes, 0))
             @if state.person.is_some() { (area("Explanation for the person, which a refusal needs", "ground", "")) }
             @else { (hidden("ground", "The person is erased, so no explanation is stored.")) }
-            (primary("Close the case"))
+            @if is_undone { (button("Close the case")) } @else { (primary("Close the case")) }
         }))
         @if case.extend_time.is_none() { (folded("Extend the deadline", form(visit, "extend", extend))) }
     }

@@ -56,7 +56,7 @@ pub(crate) async fn preview(visit: &Visit) -> Result<Markup, Problem> {
                 p.notice.warn { "A legal hold keeps some of this data. The person is restricted, and erased when the last hold is released. If you choose Now, what no hold covers is erased immediately." }
             }
             (form(visit, "erase", html! {
-                p { "The data is no longer served from your click on. Once its keys are destroyed, " strong { "this cannot be undone" } "." }
+                p { "The data is no longer served from your click on. Unless you choose to wait, " strong { "this cannot be undone" } "." }
                 (hidden("id", &state.case.id)) (once())
                 (select("Destroy the keys", "wait", &waits, 0))
                 (irreversible("Erase this person"))

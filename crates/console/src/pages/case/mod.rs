@@ -6,9 +6,11 @@ pub(crate) mod files;
 pub(crate) mod link;
 mod state;
 
+use std::time::SystemTime;
+
 use eunoe_cli_common::json::short;
 use eunoe_client::erasure_types::ErasureState;
-use eunoe_client::types::{CaseKind, CaseStep, CaseStepKind};
+use eunoe_client::types::{CaseKind, CaseStep, CaseStepKind, Timestamp};
 use eunoe_views::confirmation::Progress;
 use maud::{Markup, html};
 
@@ -31,19 +33,23 @@ pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
                 .tickets
                 .get(&case.id)
                 .filter(|ticket| ticket.erasure == started.id);
-            let is_running = matches!(started.state(), ErasureState::Fenced | ErasureState::Rekeyed);
+            let is_waiting = started
+                .hold_end_time
+                .is_some_and(|end| end.seconds > Timestamp::from(SystemTime::now()).seconds);
+            let is_running =
+                !is_waiting && matches!(started.state(), ErasureState::Fenced | ErasureState::Rekeyed);
             html! {
                 (erasure::summary(visit, started))
                 (erasure::evidence(visit, &client, started, ticket.as_ref()).await)
                 @if ticket.is_some() {
-                    p.soft { "Only the ticket shows whom the receipt is about. Give it to the person: the console keeps it for a day, and until it restarts." }
+                    p.soft[!is_waiting].notice[is_waiting].warn[is_waiting] { "Only the ticket shows whom the receipt is about. Give it to the person: the console keeps it for a day, and until it restarts." }
                     p.actions { a.button href={ "ticket?id=" (case.id) } { "Download the ticket" } }
                 }
                 @if is_running { (refresh("Update this page automatically", 3)) }
             }
         }
         Some(Progress::Deferred) => {
-            html! { p { "The erasure is recorded, and starts when no legal hold or restore defers it. " a href="holds" { "See the deferred erasures" } "." } }
+            html! { p { "The erasure is recorded, and starts when no legal hold or restore defers it, unless it needs your decision first. " a href="holds" { "See the deferred erasures" } "." } }
         }
         Some(Progress::Dropped) => html! { p { "The deferred erasure was cancelled." } },
         None => Markup::default(),
