@@ -43,9 +43,10 @@ echo "Starting three nodes" >&2
     --site de/berlin/dev-1 --site fr/paris/dev-2 --site nl/amsterdam/dev-3 >/dev/null
 "$eunoe" policy apply examples/live-chat/policy.toml --tenant "$EUNOE_TENANT" --role dpo >/dev/null
 "$eunoe" audit policy -o "$dir/verification-policy" >/dev/null
-start example node examples/live-chat/dist/server.js
 start console "$eunoe" console --tenant "$EUNOE_TENANT" --listen "127.0.0.1:${CONSOLE_PORT:-0}" \
     --policy "$dir/verification-policy"
+# The example must not get the path of the address, which is the access key.
+start example env CONSOLE_ORIGIN="$(head -n 1 "$dir/console" | cut -d / -f 1-3)" node examples/live-chat/dist/server.js
 
 cat <<TEXT
 

@@ -169,17 +169,15 @@ impl Problem {
                 "The tenant has no processing policy",
                 "Declare its purposes and notices with `eunoe policy apply`.",
             ),
-            ErrorCode::FailedPrecondition => return Self::not_now(&detail),
+            ErrorCode::FailedPrecondition | ErrorCode::AlreadyExists => return Self::not_now(&detail),
             ErrorCode::Unavailable | ErrorCode::DeadlineExceeded => return Self::unanswered(&detail),
-            ErrorCode::AlreadyExists
-            | ErrorCode::Aborted
-            | ErrorCode::ResourceExhausted
-            | ErrorCode::DataLoss
-            | ErrorCode::Internal => (
-                StatusCode::BAD_GATEWAY,
-                "The cluster could not answer",
-                "Reload the page. If this continues, run `eunoe doctor` and read the nodes' logs.",
-            ),
+            ErrorCode::Aborted | ErrorCode::ResourceExhausted | ErrorCode::DataLoss | ErrorCode::Internal => {
+                (
+                    StatusCode::BAD_GATEWAY,
+                    "The cluster could not answer",
+                    "Reload the page. If this continues, run `eunoe doctor` and read the nodes' logs.",
+                )
+            }
         };
         Self::new(status, title, advice, &detail)
     }

@@ -16,7 +16,7 @@ pub enum Progress {
     Started(Box<Erasure>, Vec<AnnexRecipient>),
     /// A legal hold or a restore defers it.
     Deferred,
-    /// It was deferred and never started.
+    /// It was deferred, and no erasure of the person is pending any more.
     Dropped,
 }
 
@@ -122,7 +122,7 @@ impl Confirmation<'_> {
             None if self.case.subject.is_empty() => lines.push(l.with("unreadable_otherwise", &[])),
             None => lines.extend(self.is_nothing_stored.then(|| l.with("nothing_stored", &[]))),
         }
-        if lines.is_empty() {
+        if lines.len() == usize::from(last(K::IdentityConfirmed).is_some()) {
             lines.push(l.with("did_nothing", &[]));
         }
         lines

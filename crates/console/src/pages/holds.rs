@@ -64,7 +64,7 @@ pub(super) async fn deferred(client: &Client) -> Result<Vec<DeferredErasure>, Pr
 /// Names what a deferred erasure is for.
 pub(super) fn deferred_target(erasure: &DeferredErasure) -> Markup {
     match (erasure.subject.as_str(), erasure.conversation_id.as_str()) {
-        ("", "") => text("A person who is only named in messages"),
+        ("", "") => text("A person without a stored reference, and any visitors who are linked to them"),
         ("", id) => html! { "The conversation " (code(id)) },
         (subject, _) => text(subject),
     }

@@ -58,6 +58,18 @@ pub(crate) async fn search(visit: &Visit) -> Result<Markup, Problem> {
     };
     let mut found = find(&client, &mut request).await?;
     let is_new = query.after.is_empty() && !request.in_messages;
+    let lower = request.query.to_lowercase();
+    if is_new && found.is_empty() && request.page_token.is_empty() && lower != request.query {
+        // Most platforms store an address that is a reference in lower case.
+        found = find(
+            &client,
+            &mut FindSubjectsRequest {
+                query: lower,
+                ..Default::default()
+            },
+        )
+        .await?;
+    }
     if is_new && found.is_empty() && request.page_token.is_empty() {
         request.in_messages = true;
         match find(&client, &mut request).await {
@@ -91,7 +103,8 @@ pub(crate) async fn search(visit: &Visit) -> Result<Markup, Problem> {
         (card(title, html! {
             @if request.in_messages && !found.is_empty() { p { "An address in a message may be another person's. Confirm the identity before you act." } }
             (table(&["Person", "Found by", "Next step"], found.iter().map(|it| row(visit, it)), if_empty))
-            @if found.is_empty() { p.soft { "A person whose erasure has started is not found, even while it can be cancelled. See " a href="erasures" { "the erasures" } "." } }
+            @if found.is_empty() { p.soft { "A reference needs its exact spelling, unless the tenant has a reference rule. A person whose erasure has "
+                a href="erasures" { "started" } " or is " a href="holds" { "deferred" } " may not be found, even while it can be cancelled." } }
             @if !is_complete { (again("Continue the search", request.in_messages, &request.page_token)) }
             @if is_complete && !request.in_messages && !found.is_empty() { (again("Search the messages too", true, "")) }
         }))

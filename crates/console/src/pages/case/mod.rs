@@ -32,7 +32,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
                 .console
                 .tickets
                 .get(&case.id)
-                .filter(|ticket| ticket.erasure == started.id);
+                .filter(|ticket| ticket.erasure == started.id && started.cancel_time.is_none());
             let is_waiting = started
                 .hold_end_time
                 .is_some_and(|end| end.seconds > Timestamp::from(SystemTime::now()).seconds);
@@ -64,6 +64,12 @@ pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
             }))
             @if is_open && !state.has(CaseStepKind::IdentityConfirmed) { (card("Confirm the identity", actions::identity_form(visit, &case.id))) }
             @else if is_open && described.has_data { (card("Act on the request", acts(visit, &state))) }
+        }
+        @if progress.is_none() && state.person.is_none() {
+            p.notice.warn {
+                "Another request started this person's erasure, so this case has no receipt. Its requester may still be able to cancel it. Check "
+                a href="erasures" { "the erasures" } " before you answer."
+            }
         }
         @if progress.is_some() { (card("Erasure", erased)) }
         @if is_open { (card("Close the case", actions::close_form(visit, &state))) }

@@ -5,7 +5,6 @@ use eunoe_client::Client;
 use eunoe_client::types::{Case, CaseStep, CaseStepKind, DescribeSubjectResponse, GetCaseRequest};
 use eunoe_views::confirmation::Progress;
 
-use crate::pages::holds::deferred;
 use crate::pages::person::describe;
 use crate::problem::{Problem, ask};
 use crate::visit::Visit;
@@ -61,25 +60,49 @@ impl State {
         else {
             return Ok(None);
         };
-        let erasures = client.erasures();
-        let mut found = ask(erasures.get(id)).await;
-        if found
-            .as_ref()
-            .is_err_and(|problem| problem.status == StatusCode::NOT_FOUND)
-        {
-            if deferred(client).await?.iter().any(|it| it.id == *id) {
-                return Ok(Some(Progress::Deferred));
-            }
-            // It may have started meanwhile.
-            found = ask(erasures.get(id)).await;
-        }
-        let erasure = match found {
-            // Another erasure of the person may have taken its place, of which the case knows nothing.
+        match ask(client.erasures().get(id)).await {
             Err(problem) if problem.status == StatusCode::NOT_FOUND => {
-                return Ok(self.person.as_ref().map(|_| Progress::Dropped));
+                Ok(self.person.as_ref().map(not_started))
             }
-            found => found?,
-        };
-        Ok(Some(Progress::Started(Box::new(erasure), Vec::new())))
+            found => Ok(Some(Progress::Started(Box::new(found?), Vec::new()))),
+        }
+    }
+}
+
+/// A later request gives a deferred erasure another id, so only the person's status shows whether it is pending.
+fn not_started(person: &DescribeSubjectResponse) -> Progress {
+    match person
+        .status
+        .as_ref()
+        .is_some_and(|status| status.erasure_deferred || status.erasure_pending)
+    {
+        true => Progress::Deferred,
+        false => Progress::Dropped,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use eunoe_client::types::SubjectStatus;
+
+    use super::*;
+
+    #[test]
+    fn a_replaced_deferred_erasure_is_not_reported_as_cancelled() {
+        for (erasure_deferred, erasure_pending) in [(true, false), (false, true), (false, false)] {
+            let status = Some(SubjectStatus {
+                erasure_deferred,
+                erasure_pending,
+                ..Default::default()
+            });
+            let progress = not_started(&DescribeSubjectResponse {
+                status,
+                ..Default::default()
+            });
+            assert_eq!(
+                matches!(progress, Progress::Deferred),
+                erasure_deferred || erasure_pending
+            );
+        }
     }
 }
