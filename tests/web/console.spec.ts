@@ -10,6 +10,7 @@ import { createInterface } from "node:readline";
 
 import type { Page } from "@playwright/test";
 
+import { cardRows, stopReloading } from "./support/console.js";
 import { audit, expect, test } from "./support/fixtures.js";
 import { download } from "./support/people.js";
 import { ROOT } from "./support/stack.js";
@@ -17,7 +18,7 @@ import { ROOT } from "./support/stack.js";
 const PROGRAM = join(process.env.EUNOE_BINARIES!, "eunoe");
 const HTML = "<img src=x onerror=alert(1)>";
 const MESSAGE = "My card number is 4111";
-const PATHS = ["", "cluster", "cases", "erasures", "holds", "breaches", "record", "verify"];
+const PATHS = ["", "cluster", "people", "cases", "erasures", "holds", "breaches", "record", "verify"];
 
 const consoles: ChildProcess[] = [];
 /** Selects the cluster, and a tenant that the other tests do not use. */
@@ -101,9 +102,17 @@ test("an operator sees what needs attention, nodes by country, shares, groups an
   await expect(page.getByText(stdout.trim().split("\n").at(-1)!)).toBeVisible();
   await expect(page.getByRole("listitem").filter({ hasText: "Failed" }).first()).toContainText("Fix:");
 
+  await page.getByRole("link", { name: "Cluster", exact: true }).click();
+  await page.getByLabel("Update every five seconds").waitFor();
+  await page.waitForEvent("load");
+  await stopReloading(page);
   await visit(page, "Cluster", "cluster");
+  await expect(page.getByLabel("Update every five seconds")).not.toBeChecked();
+  await expect(cardRows(page, "Load in the last minute")).toHaveText(
+    [1, 2, 3].map((id) => new RegExp(`^Node ${id}[\\d.]+ a second(Median .* ms|No calls).* a second\\d+ % used.* free$`)),
+  );
   await expect(page.locator("h3")).toHaveText(["France (FR)", "Germany (DE)", "Netherlands (NL)"]);
-  await expect(rows(page)).toContainText([/Node 2.*fr\/paris\/dev-2.*Reachable.*Held/]);
+  await expect(cardRows(page, "Nodes by country")).toContainText([/Node 2.*fr\/paris\/dev-2.*Reachable.*Held/]);
   await expect(page.locator("main")).toContainText("3 of 3 shares available, 2 needed; 1 share can be lost");
   await expect(page.getByRole("row", { name: "0 control" })).toContainText("1, 2, 3");
   await expect(page.locator("main")).toContainText("This cluster does not use backups");
@@ -133,8 +142,8 @@ test("an erasure shows its stages and recipients, and its downloads verify", asy
   const page = await open(url);
   await visit(page, "Erasures", "erasures");
   await expect(rows(page)).toContainText([
-    /A conversation.*Fenced: DoneRe-keyed: PendingDestroyed: Pending/,
-    /A person.*Fenced: DoneRe-keyed: DoneDestroyed: Done/,
+    /A conversation.*No longer served: DoneIrreversible: PendingKeys destroyed: Pending/,
+    /A person.*No longer served: DoneIrreversible: DoneKeys destroyed: Done/,
   ]);
   await expect(page.getByRole("row", { name: "newsletter" })).toContainText(/Netherlands.*\d pending/);
 
@@ -187,7 +196,7 @@ test("a role or a token limits the console to its own pages", async ({ open }) =
     const start = await startConsole(...tenant, ...credential);
     for (const path of [...PATHS, `receipt?id=${erasure}`]) {
       const { status, body } = await get(start + path);
-      const isReadable = ["", "verify", ...readable].includes(path.replace(/receipt.*/, "erasures"));
+      const isReadable = ["", "people", "verify", ...readable].includes(path.replace(/receipt.*/, "erasures"));
       expect(status, `${credential[1]} on ${path}`).toBe(isReadable ? 200 : 403);
       if (!isReadable) expect(body).toContain("This credential may not read this");
       expect(body).not.toContain(MESSAGE);
@@ -212,9 +221,12 @@ test("other hosts, origins, sites and keys are refused, and so is bad input", as
     expect(status).toBe(403);
     expect(body).not.toMatch(/tea-shop|[0-9a-f]{32}/);
   }
-  expect((await get(`${url}cases`, {}, "POST")).status).toBe(405);
+  for (const path of ["cases", "people", "open-case", "erase"]) {
+    expect((await get(url + path, {}, "POST")).status, `a form without its token to ${path}`).toBe(403);
+  }
+  expect((await get(`${url}cases`, {}, "PUT")).status).toBe(405);
   const own = await get(`${url}cases`, { host: `localhost:${port}`, origin: `http://localhost:${port}` });
-  expect(own).toMatchObject({ status: 200, headers: { "referrer-policy": "no-referrer", "cache-control": "no-store" } });
+  expect(own).toMatchObject({ status: 200, headers: { "referrer-policy": "same-origin", "cache-control": "no-store" } });
   expect(own.headers["content-security-policy"]).toMatch(/^default-src 'none';(?!.*(connect-src|unsafe-inline))/);
 
   for (const [path, status] of Object.entries({
@@ -226,6 +238,18 @@ test("other hosts, origins, sites and keys are refused, and so is bad input", as
   })) {
     expect((await get(url + path)).status, path).toBe(status);
   }
+});
+
+test("a read-only console shows no form, and refuses every change and privacy page", async () => {
+  const start = await startConsole(...tenant, "--read-only");
+  expect((await get(`${url}holds`)).body).toContain('method="post"');
+  for (const path of PATHS) {
+    const { status, body } = await get(start + path);
+    expect(status, path).toBe(200);
+    expect(body, path).not.toMatch(/method="post"|href="(release|cancel)/);
+  }
+  for (const path of ["people", "erase", "release"]) expect((await get(start + path, {}, "POST")).status).toBe(405);
+  expect((await get(`${new URL(start).origin}/privacy/token/`)).status).toBe(405);
 });
 
 test("the console explains a cluster that is down and a missing context file", async ({ open }) => {

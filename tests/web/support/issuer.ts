@@ -1,0 +1,93 @@
+// An OpenID Connect provider on loopback that requires PKCE. Its access tokens carry the claims that nodes read.
+import { generateKeyPairSync, randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
+
+import Provider, { type Configuration } from "oidc-provider";
+
+export const CLIENT = { id: "console", secret: randomUUID(), scope: "eunoe" };
+export const AUDIENCE = "eunoe";
+
+const RESOURCE = "urn:eunoe";
+const LIFETIME_S = 3_600;
+const LOGIN = `<!doctype html><title>Provider</title>
+  <form><label>Account <input name="account"></label><button>Continue</button></form>`;
+
+export interface Account {
+  sub: string;
+  name: string;
+  role: string;
+  tenant: string;
+}
+
+export class Issuer {
+  /** The accounts that can sign in, by `sub`. */
+  readonly accounts = new Map<string, Account>();
+  readonly #key = generateKeyPairSync("rsa", { modulusLength: 2048 }).privateKey.export({ format: "jwk" });
+  #provider: Provider;
+
+  private constructor(private readonly server: Server) {
+    this.#provider = new Provider(this.url, this.#configuration([]));
+    server.on("request", (request: IncomingMessage, response: ServerResponse) => {
+      const served = request.url!.startsWith("/login/")
+        ? this.#login(request, response)
+        : this.#provider.callback()(request, response);
+      served.catch((error: Error) => response.writeHead(500).end(error.message));
+    });
+  }
+
+  static async start() {
+    const server = createServer().listen(0, "127.0.0.1");
+    await once(server, "listening");
+    return new Issuer(server);
+  }
+
+  get url() {
+    return `http://127.0.0.1:${(this.server.address() as AddressInfo).port}`;
+  }
+
+  /** Registers the consoles. They start after the nodes, which need the keys first. */
+  register(consoles: string[]) {
+    const redirect_uris = consoles.map((url) => `${url}callback`);
+    const client = { client_id: CLIENT.id, client_secret: CLIENT.secret, redirect_uris };
+    this.#provider = new Provider(this.url, this.#configuration([client]));
+  }
+
+  stop() {
+    this.server.close().closeAllConnections();
+  }
+
+  #configuration(clients: Configuration["clients"]): Configuration {
+    return {
+      clients,
+      jwks: { keys: [this.#key] },
+      cookies: { keys: [randomUUID()] },
+      pkce: { methods: ["S256"], required: () => true },
+      ttl: Object.fromEntries(["AccessToken", "Grant", "IdToken", "Interaction", "Session"].map((it) => [it, LIFETIME_S])),
+      interactions: { url: (_context, { uid }) => `/login/${uid}` },
+      findAccount: (_context, sub) => ({ accountId: sub, claims: () => ({ sub }) }),
+      extraTokenClaims: (_context, token) => ("accountId" in token ? { ...this.accounts.get(token.accountId) } : {}),
+      features: {
+        // These pages load a font from another site.
+        devInteractions: { enabled: false },
+        resourceIndicators: {
+          defaultResource: () => RESOURCE,
+          useGrantedResource: () => true,
+          getResourceServerInfo: () => ({ scope: CLIENT.scope, audience: AUDIENCE, accessTokenFormat: "jwt" }),
+        },
+      },
+    };
+  }
+
+  /** Asks for the account, and grants the console its scopes, as a company's own provider does. */
+  async #login(request: IncomingMessage, response: ServerResponse) {
+    const accountId = new URL(request.url!, this.url).searchParams.get("account") ?? "";
+    if (!this.accounts.has(accountId)) return void response.setHeader("content-type", "text/html").end(LOGIN);
+    const grant = new this.#provider.Grant({ accountId, clientId: CLIENT.id });
+    grant.addOIDCScope("openid");
+    grant.addResourceScope(RESOURCE, CLIENT.scope);
+    const result = { login: { accountId }, consent: { grantId: await grant.save() } };
+    await this.#provider.interactionFinished(request, response, result);
+  }
+}
