@@ -24,6 +24,8 @@ export interface Grant {
   endpoints: readonly string[];
   subject: string;
   token: string;
+  /** Where the console serves privacy pages. It never includes the access key. */
+  consoleOrigin?: string | undefined;
 }
 
 /** Returns the name under which an agent appears. */

@@ -7,11 +7,13 @@ export interface Session {
   /** The reference by which Eunoe knows the person. */
   subject: string;
   client: Client;
+  consoleOrigin: Grant["consoleOrigin"];
 }
 
 export async function openSession(key: string): Promise<Session> {
-  const { tenant, endpoints, subject } = await fetchGrant(key);
-  return { subject, client: connect({ tenant, endpoints, token: async () => (await fetchGrant(key)).token }) };
+  const { tenant, endpoints, subject, consoleOrigin } = await fetchGrant(key);
+  const client = connect({ tenant, endpoints, token: async () => (await fetchGrant(key)).token });
+  return { subject, client, consoleOrigin };
 }
 
 async function fetchGrant(key: string): Promise<Grant> {

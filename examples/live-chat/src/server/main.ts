@@ -6,8 +6,18 @@ import type { Grant } from "../settings.js";
 import { agentKeys, identifyAgent, identifyVisitor, type Person } from "./identity.js";
 import { serve } from "./site.js";
 
+/** Drops the path of the console's address, because it is the access key for staff. */
+function originOf(address: string): string {
+  const url = URL.canParse(address) ? new URL(address) : undefined;
+  if (url === undefined || !["http:", "https:"].includes(url.protocol)) {
+    throw new Error("CONSOLE_ORIGIN must be an http or https address");
+  }
+  return url.origin;
+}
+
 async function main(): Promise<void> {
-  const { EUNOE_TENANT: tenant = "acme", SHOP_PORT = 0, DESK_PORT = 0 } = process.env;
+  const { EUNOE_TENANT: tenant = "acme", SHOP_PORT = 0, DESK_PORT = 0, CONSOLE_ORIGIN } = process.env;
+  const consoleOrigin = CONSOLE_ORIGIN ? originOf(CONSOLE_ORIGIN) : undefined;
   // The nodes of `eunoe dev --browser` take plain HTTP from this machine.
   const endpoints = (await readContext()).endpoints.map((address) => `http://${address}`);
   const sign = devTokenSigner({ tenant });
@@ -15,7 +25,7 @@ async function main(): Promise<void> {
     (identify: (request: Request) => Person) =>
     (request: Request): Grant => {
       const person = identify(request);
-      return { tenant, endpoints, subject: person.subject, token: sign(person) };
+      return { tenant, endpoints, subject: person.subject, token: sign(person), consoleOrigin };
     };
 
   const shop = await serve("shop", Number(SHOP_PORT), endpoints, grant(identifyVisitor));

@@ -1,11 +1,11 @@
-// The panel in which a visitor downloads their data, withdraws consent or erases everything.
+// The panel in which a visitor downloads their data, withdraws consent, erases everything or opens their privacy page.
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 
 import { Confirmation, Problem, ViewHeading } from "../browser/elements.js";
 import { useAction } from "../browser/tasks.js";
 import { Notice } from "./notice.js";
-import { downloadData, erase, type ViewProps, withdraw } from "./visitor.js";
+import { downloadData, erase, openPrivacyPage, type ViewProps, type Visitor, withdraw } from "./visitor.js";
 
 export function Privacy({ visitor, onChange }: ViewProps): VNode {
   const [asked, ask] = useState<"withdraw" | "erase">();
@@ -40,6 +40,7 @@ export function Privacy({ visitor, onChange }: ViewProps): VNode {
           Erase my data
         </button>
       </section>
+      <PageLink visitor={visitor} />
       <details>
         <summary>Privacy notice</summary>
         <Notice {...visitor.notice} />
@@ -70,5 +71,20 @@ export function Privacy({ visitor, onChange }: ViewProps): VNode {
         </Confirmation>
       )}
     </div>
+  );
+}
+
+function PageLink({ visitor }: { visitor: Visitor }): VNode | null {
+  const { isBusy, problem, run } = useAction();
+  const { consoleOrigin } = visitor.session;
+  if (consoleOrigin === undefined) return null;
+  return (
+    <section class="right">
+      <p>See who read your data. The page opens in a new tab, and works for an hour.</p>
+      <button aria-disabled={isBusy} onClick={() => run(() => openPrivacyPage(visitor, consoleOrigin))}>
+        Open my privacy page
+      </button>
+      <Problem text={problem} />
+    </section>
   );
 }

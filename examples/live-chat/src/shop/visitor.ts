@@ -63,6 +63,20 @@ export async function downloadData({ session: { client, subject } }: Visitor): P
   save("my-chat-data.json", [JSON.stringify(items, null, 2)]);
 }
 
+/** Opens the visitor's page in the console. Its address is a credential, so it is created only on request. */
+export async function openPrivacyPage({ session: { client } }: Visitor, consoleOrigin: string): Promise<void> {
+  // Some browsers open a tab only during the click, before the call has returned.
+  const tab = open();
+  try {
+    const { token } = await client.subjects.createPrivacyLink({});
+    if (tab) tab.opener = null;
+    (tab ?? window).location.href = `${consoleOrigin}/privacy/${token}/`;
+  } catch (error) {
+    tab?.close();
+    throw error;
+  }
+}
+
 export async function withdraw(visitor: Visitor): Promise<Visitor> {
   const { client, subject } = visitor.session;
   await client.consents.withdrawConsent({ subject, purpose });
