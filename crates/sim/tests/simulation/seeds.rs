@@ -96,9 +96,10 @@ const REGRESSIONS_WIDE: &[(u64, &str)] = &[
 
 /// Seeds that always run, in addition to the regression seeds.
 const ALWAYS: std::ops::Range<u64> = 1_000..1_030;
-/// Seeds that run until a node's removal has completed. That is rare, and any change to the node can alter in
-/// which seed it happens, so the range starts at one that is known to do it.
-const REMOVING: std::ops::Range<u64> = 89..400;
+/// Seeds that run until a node's removal has completed. Any change to the node can alter in which seed that happens,
+/// so they inject faults for longer, which completes one in about every fourth.
+const REMOVING: std::ops::Range<u64> = 3..40;
+const REMOVING_MS: u64 = 36_000;
 /// An injected bug must be detected within these seeds.
 const DETECTION_SEEDS: std::ops::Range<u64> = 1..201;
 
@@ -141,7 +142,13 @@ fn guarantees_hold_under_all_faults() {
     let coverage = assert_no_violations(ALWAYS, Options::default());
     let removing = REMOVING.take_while(|_| coverage.times(Event::NodeRemoved) == 0);
     for seed in removing {
-        coverage.add(&assert_no_violations(seed..=seed, narrow()));
+        coverage.add(&assert_no_violations(
+            seed..=seed,
+            Options {
+                safety_ms: REMOVING_MS,
+                ..narrow()
+            },
+        ));
     }
     let missing = coverage.missing();
     assert!(missing.is_empty(), "never happened: {missing:?}\n{coverage}");
