@@ -27,7 +27,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Markup, Problem> {
         (card("Holds, earliest review first", html! {
             (table(&COLUMNS, holds.iter().map(|hold| row(visit, hold)), "No hold is in effect."))
             (query.pager(HOLDS.path, &next))
-            p { "To hold all data of a person, " a href="people" { "find the person" } "." }
+            p { "To hold all conversations of a person, " a href="people" { "find the person" } "." }
             (folded("Place a hold on one conversation", place_form(visit, conversation)))
         }))
         (card("Deferred erasures", match deferred(&client).await {

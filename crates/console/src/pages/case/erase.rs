@@ -53,7 +53,7 @@ pub(crate) async fn preview(visit: &Visit) -> Result<Markup, Problem> {
             p { "Recipients that may be notified, and must erase their own copies: " (text(&listed(&recipients))) "." }
             p { "It does not cover your other systems, or mentions of the person in other people's messages that are not marked as being about them." }
             @if person.held {
-                p.notice.warn { "A legal hold keeps some of this data. The person is restricted, and erased when the last hold is released. If you choose Now, what no hold covers is erased immediately." }
+                p.notice.warn { "A legal hold keeps some of this data. The person is restricted, and erased when the last hold is released. If you choose Now, what no hold covers is erased immediately. That includes their attributes, so you can then find them only by their reference or their messages." }
             }
             (form(visit, "erase", html! {
                 p { "The data is no longer served from your click on. Unless you choose to wait, " strong { "this cannot be undone" } "." }
