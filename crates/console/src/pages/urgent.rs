@@ -67,7 +67,8 @@ pub(super) async fn list(visit: &Visit) -> Option<Markup> {
                 action: "Assess the breach",
             }),
     );
-    let now = Timestamp::from(SystemTime::now()).seconds;
+    // Rounded up, because a deadline loses its fraction of a second too.
+    let now = Timestamp::from(SystemTime::now()).seconds + 1;
     let is_soon = |due: Option<Timestamp>| due.is_some_and(|due| due.seconds < now + 31 * DAY_S);
     tasks.extend(
         holds
