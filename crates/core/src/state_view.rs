@@ -34,6 +34,13 @@ pub trait StateView {
     /// Returns the value stored under `key`.
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault>;
 
+    /// Returns at most the first `bytes` of the value stored under `key`.
+    fn get_start(&self, key: &[u8], bytes: usize) -> Result<Option<Vec<u8>>, Fault> {
+        let mut value = self.get(key)?;
+        value.iter_mut().for_each(|value| value.truncate(bytes));
+        Ok(value)
+    }
+
     /// Returns the rows of a range, in the requested order.
     fn scan(&self, range: &ScanRange<'_>) -> Result<Vec<Row>, Fault>;
 

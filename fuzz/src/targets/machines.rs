@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use eunoe_core::control::ControlMachine;
-use eunoe_core::data::DataMachine;
+use eunoe_core::data::{self, DataMachine, MessagesFrom, ReadLimit, Start, Viewer};
 use eunoe_core::{Changes, Machine, Row, ScanRange, StateView, Txn};
 use eunoe_types::fuzzing::Reader;
-use eunoe_types::{Decoder, Fault, LogPosition};
+use eunoe_types::{ConversationId, Decoder, Fault, LogPosition, TimeMs};
 
 /// Maximum number of commands per input. More would only take longer.
 const COMMANDS_MAX: usize = 64;
@@ -17,6 +17,7 @@ const COMMANDS_MAX: usize = 64;
 pub(super) const READERS: &[Reader] = &[
     ("control commands", |script| applies(&ControlMachine, script)),
     ("data commands", |script| applies(&DataMachine, script)),
+    ("data queries", answers),
 ];
 
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -56,6 +57,18 @@ impl Rows {
             };
         }
     }
+}
+
+/// Takes bytes both as a query and as a replica's answer. Returns whether they are one of the two.
+fn answers(bytes: &Bytes) -> bool {
+    let page = MessagesFrom {
+        id: ConversationId([1; 16]),
+        viewer: Viewer::SUBJECT,
+        start: Start::Time(TimeMs(1)),
+        backward: true,
+        limit: ReadLimit { rows: 4, bytes: 64 },
+    };
+    data::replay(&page, bytes).is_some() | data::answer(&Rows::default(), bytes).is_ok()
 }
 
 /// Applies a script of length-prefixed commands. Returns whether all were applied without a fault; refusals

@@ -22,6 +22,7 @@ mod last_head;
 mod obsolete;
 mod purge;
 mod purge_row;
+mod queries;
 mod query;
 mod records;
 mod reply;
@@ -38,12 +39,20 @@ pub use command::{
 };
 pub use desk::command::{Annotation, DeskAction};
 pub use desk::listing::IndexRow;
-pub use desk::query::{Activity, ActivityBefore, ChangesAfter, DeskOf, IndexStatus, Query};
+pub use desk::query::{Activity, ActivityBefore, ChangesAfter, DeskOf, IndexStatus};
 pub use desk::row::DeskRow;
 pub(crate) use invariant::check_row;
 pub use key_range::{KeyRange, key_ranges};
 pub use obsolete::ObsoleteKeys;
 pub use purge_row::ClosedConversation;
+pub use queries::{
+    AnswerError, AppliedEdit, AttachmentOf, ChunkOf, ClosedAfter, ClosedClassAfter, ConversationIdsOf,
+    ConversationKeys, ConversationOf, ConversationsOf, FirstVisitor, HeadOf, HeadsAfter, KeyCounts,
+    KeysAfter, MessageAt, MessageRef, MessageSeq, MessagesFrom, News, NewsAfter, OlderMessages, Page,
+    PageAndHead, ParticipantByKey, ParticipantsOf, Place, Query, ReadLimit, RecentKeySets, RecordOf,
+    RecordsIn, RecordsUnder, Request, SearchStart, Sight, Start, UploadsAfter, VersionsUnderKey, Viewer,
+    answer, replay,
+};
 pub use query::{
     AttachmentName, attachment, chunk, closed, conversation, conversation_heads, conversations_of, edit,
     head, involves, is_purge_started, key_set, message, message_seq, messages, next_closed_class,

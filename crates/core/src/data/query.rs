@@ -68,6 +68,16 @@ pub fn message(view: &dyn StateView, id: &ConversationId, seq: Seq) -> Result<Op
     decoded(view, &MessageRow::key(id, seq), MessageRow::decode)
 }
 
+/// Returns the time of one message. It reads no content, which keeps the answer to a binary search small.
+pub(super) fn message_time(
+    view: &dyn StateView,
+    id: &ConversationId,
+    seq: Seq,
+) -> Result<Option<TimeMs>, Fault> {
+    let start = view.get_start(&MessageRow::key(id, seq), MessageRow::TIME_END)?;
+    Ok(start.map(|start| MessageRow::decode_time(&start)).transpose()?)
+}
+
 /// Returns the sequence number of a message by id.
 pub fn message_seq(
     view: &dyn StateView,
@@ -200,12 +210,12 @@ pub fn messages(
 /// Returns the first message at or after `time`, or one past the last message if there is none. Times never
 /// decrease in a conversation, so this is a binary search.
 pub fn seq_at_time(view: &dyn StateView, id: &ConversationId, time: TimeMs, last: Seq) -> Result<Seq, Fault> {
-    let (mut low, mut high) = (1, last.0 + 1);
+    let (mut low, mut high) = (1, last.0.saturating_add(1));
     while low < high {
         let middle = low + (high - low) / 2;
-        let row = message(view, id, Seq(middle))?
+        let found = message_time(view, id, Seq(middle))?
             .ok_or_else(|| Fault::broken("a conversation has a gap in its messages"))?;
-        if row.time < time {
+        if found < time {
             low = middle + 1;
         } else {
             high = middle;

@@ -329,6 +329,17 @@ impl KeySetRow {
 }
 
 impl MessageRow {
+    /// The bytes at the start of a row that hold its format, its id and its time.
+    pub(super) const TIME_END: usize = 1 + size_of::<MessageId>() + 10;
+
+    /// Decodes the time from the start of a row.
+    pub(super) fn decode_time(start: &[u8]) -> Result<TimeMs, DecodeError> {
+        let mut d = Decoder::new(start);
+        known_format(&mut d)?;
+        d.fixed(size_of::<MessageId>())?;
+        d.varint().map(TimeMs)
+    }
+
     pub(super) fn key(id: &ConversationId, seq: Seq) -> Vec<u8> {
         table::key(table::MESSAGE, &[id.as_bytes(), &seq.0.to_be_bytes()])
     }

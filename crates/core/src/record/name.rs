@@ -115,7 +115,7 @@ impl Collection {
         matches!(self, Self::Settings | Self::Status)
     }
 
-    fn from_tag(tag: u8) -> Result<Self, DecodeError> {
+    pub(crate) fn from_tag(tag: u8) -> Result<Self, DecodeError> {
         let known = Self::ALL.iter().find(|known| **known as u8 == tag);
         known.copied().ok_or(DecodeError::UnknownTag(tag))
     }

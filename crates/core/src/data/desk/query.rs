@@ -1,20 +1,12 @@
-//! Reads of a desk. Each is a value whose answer is bounded, so that it could be sent to another node.
+//! Queries of a desk.
 
 use eunoe_types::{ConversationId, DecodeError, Fault, Kid, TimeMs, limits};
 
 use super::listing::{IndexRow, activity_key, change_key};
 use super::row::DeskRow;
+use crate::data::queries::Query;
 use crate::state_view::decoded;
 use crate::{Row, ScanRange, StateView, table};
-
-/// A bounded read of one data group.
-pub trait Query {
-    /// What it returns.
-    type Answer;
-
-    /// Answers it from the group's state.
-    fn run(&self, view: &dyn StateView) -> Result<Self::Answer, Fault>;
-}
 
 /// Asks for what a desk has added to a conversation.
 pub struct DeskOf(pub ConversationId);

@@ -1,5 +1,6 @@
 //! Tests of the data state machine.
 
+mod answers;
 mod attachments;
 pub(crate) mod desk;
 pub(crate) mod generate;

@@ -1,0 +1,93 @@
+//! The queries that a replica answers. A tag never changes its fields or the rows that its query reads, because
+//! nodes of two releases ask each other during an upgrade. A changed query gets a new tag.
+
+use eunoe_types::{DecodeError, Decoder, Encoder, Fault};
+
+use super::field::{Field, structs};
+use super::transcript::Recorder;
+use super::{
+    AppliedEdit, AttachmentOf, ChunkOf, ClosedAfter, ClosedClassAfter, ConversationIdsOf, ConversationOf,
+    ConversationsOf, FirstVisitor, HeadOf, HeadsAfter, KeysAfter, MessageAt, MessageSeq, MessagesFrom,
+    NewsAfter, OlderMessages, ParticipantByKey, ParticipantsOf, Query, RecentKeySets, RecordOf, RecordsIn,
+    RecordsUnder, Request, SearchStart, UploadsAfter, VersionsUnderKey,
+};
+use crate::StateView;
+use crate::data::desk::query::{ActivityBefore, ChangesAfter, DeskOf, IndexStatus};
+
+/// Maximum parts of one query.
+const PARTS_MAX: usize = 8;
+
+/// Why a replica has no answer.
+#[derive(Debug, thiserror::Error)]
+pub enum AnswerError {
+    /// The query is malformed, or belongs to a later release.
+    #[error("the query does not decode: {0}")]
+    Request(#[from] DecodeError),
+    /// The replica's state is broken.
+    #[error(transparent)]
+    Fault(#[from] Fault),
+}
+
+macro_rules! registry {
+    ($($tag:literal $type:ident { $($field:tt),* })*) => {
+        structs! { $($type { $($field),* })* }
+
+        $(impl Request for $type {
+            fn encode(&self, e: &mut Encoder) {
+                self.put(e.u8($tag));
+            }
+        })*
+
+        fn run_next(d: &mut Decoder<'_>, view: &dyn StateView) -> Result<(), AnswerError> {
+            match d.u8()? {
+                $($tag => Ok($type::take(d)?.run(view).map(drop)?),)*
+                unknown => Err(DecodeError::UnknownTag(unknown).into()),
+            }
+        }
+    };
+}
+
+registry! {
+    1 ConversationOf { 0 }
+    2 HeadOf { 0 }
+    3 ParticipantsOf { 0 }
+    4 ParticipantByKey { 0, 1 }
+    5 FirstVisitor { 0 }
+    6 RecentKeySets { 0 }
+    7 KeysAfter { 0, 1 }
+    8 DeskOf { 0 }
+    9 MessageAt { id, viewer, message }
+    10 MessageSeq { 0, 1 }
+    11 AppliedEdit { 0, 1 }
+    12 MessagesFrom { id, viewer, start, backward, limit }
+    13 NewsAfter { id, viewer, last, revision, limit }
+    14 SearchStart { id, viewer, before }
+    15 OlderMessages { id, viewer, newest, limit }
+    16 AttachmentOf { 0, 1 }
+    17 ChunkOf { 0, 1, 2 }
+    18 UploadsAfter { after, rows }
+    19 ConversationIdsOf { kid, after, rows }
+    20 ConversationsOf { kid, after, rows }
+    21 HeadsAfter { after, rows }
+    22 ClosedClassAfter { 0 }
+    23 ClosedAfter { class, after, rows }
+    24 IndexStatus {}
+    25 ActivityBefore { owner, before, rows }
+    26 ChangesAfter { tenant, after, rows }
+    27 RecordOf { 0 }
+    28 RecordsUnder { prefix, after, rows }
+    29 RecordsIn { collection, after, rows }
+    30 VersionsUnderKey { kid, after }
+}
+
+/// Runs an encoded query, and returns the rows that it read. [`replay`](super::replay) turns them into the answer.
+pub fn answer(view: &dyn StateView, query: &[u8]) -> Result<Vec<u8>, AnswerError> {
+    let (mut d, recorder) = (Decoder::new(query), Recorder::new(view));
+    for _ in 0..PARTS_MAX {
+        if !d.is_empty() {
+            run_next(&mut d, &recorder)?;
+        }
+    }
+    d.finish()?;
+    Ok(recorder.finish())
+}
