@@ -8,7 +8,7 @@ use eunoe_raft::ReadError;
 use eunoe_types::{ErrorCode, Fault, Outcome, Retry};
 
 use crate::clock::cluster_clock::NoDate;
-use crate::groups::SubmitError;
+use crate::groups::{QueryError, RemoteError, SubmitError};
 
 /// Why a call, or one message of a call, failed.
 #[derive(Debug)]
@@ -216,6 +216,28 @@ impl From<ReadError> for ApiError {
             ReadError::Timeout => Self::unavailable("NO_QUORUM", "no majority confirmed the read in time"),
             ReadError::Overloaded => Self::exhausted("OVERLOADED", "too many reads are waiting", 50),
             ReadError::Stopped => Self::unavailable("STOPPING", "this node is stopping"),
+        }
+    }
+}
+
+impl From<RemoteError> for ApiError {
+    fn from(error: RemoteError) -> Self {
+        match error {
+            RemoteError::Read(error) => error.into(),
+            RemoteError::Sealed => KeyringError::Sealed.into(),
+            RemoteError::Malformed => Self::unavailable(
+                "REPLICA_DAMAGED",
+                "the node that stores the data returned damaged rows; try again",
+            ),
+        }
+    }
+}
+
+impl From<QueryError> for ApiError {
+    fn from(error: QueryError) -> Self {
+        match error {
+            QueryError::Fault(fault) => fault.into(),
+            QueryError::Remote(error) => error.into(),
         }
     }
 }

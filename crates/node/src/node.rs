@@ -22,7 +22,7 @@ use crate::custody::keys::Keys;
 use crate::custody::{custodian, key_registration, lease, unseal};
 use crate::erasure::{first_share_keys, rekey, verify};
 use crate::error::NodeError;
-use crate::groups::Groups;
+use crate::groups::{Groups, RemoteParts};
 use crate::health::HealthState;
 use crate::identity::candidate::Authorities;
 use crate::identity::directory::PeerDirectory;
@@ -68,6 +68,8 @@ pub struct NodeComponents<L, F> {
     pub authorities: Authorities,
     /// Where blocking calls run.
     pub blocking: Blocking,
+    /// For tests: the services use no replica of this node directly, as if only other nodes stored the data groups.
+    pub reads_remotely: bool,
     /// The node's signing keys.
     pub signing: SigningParts,
     /// Binds the node's id to its disk. Set only on the first run.
@@ -86,6 +88,7 @@ pub struct Node {
     pub raft: RaftNode,
     machines: (Arc<dyn Machine>, Arc<dyn Machine>),
     first_run_marker: Arc<Option<FirstRunMarker>>,
+    reads_remotely: bool,
     tasks: TaskTracker,
 }
 
@@ -124,6 +127,7 @@ impl Node {
             raft,
             machines: parts.machines,
             first_run_marker: Arc::new(parts.first_run_marker),
+            reads_remotely: parts.reads_remotely,
             tasks: TaskTracker::new(),
         })
     }
@@ -177,7 +181,7 @@ impl Node {
             shared.spawn(step_down::step_down_while_outranked(Arc::clone(shared)));
         }
         starting("bootstrapping or joining the cluster");
-        let all: Vec<_> = groups.all().cloned().collect();
+        let all: Vec<_> = groups.local().cloned().collect();
         bootstrap::bootstrap_groups(shared, &all).await?;
         starting("applying committed entries");
         for group in &all {
@@ -243,7 +247,18 @@ impl Node {
             groups.push(self.raft.start_group(GroupId(id), Arc::clone(data)).await?);
         }
         let (traffic, peers) = (shared.traffic.clone(), shared.peers.clone());
-        shared.set_groups(Groups::new(control, groups, traffic, peers, &self.tasks));
+        let remote = self.reads_remotely.then(|| RemoteParts {
+            directory: shared.directory.clone(),
+            keyring: Arc::clone(&shared.keyring),
+        });
+        shared.set_groups(Groups::new(
+            control,
+            groups,
+            remote.as_ref(),
+            traffic,
+            peers,
+            &self.tasks,
+        ));
         Ok(())
     }
 

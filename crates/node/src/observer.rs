@@ -4,7 +4,7 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use eunoe_core::{Effect, control};
 use eunoe_custody::Reconciled;
-use eunoe_raft::{Moment, StateObserver, watch};
+use eunoe_raft::{StateObserver, watch};
 use eunoe_types::GroupId;
 
 use crate::context::NodeContext;
@@ -109,10 +109,12 @@ impl StateObserver for Custodian {
         }
         if !group.is_control() {
             shared.traffic.count(effects.len());
-            let logged = shared
-                .group(group)
-                .map_or_else(Moment::now, |group| group.last_logged());
-            shared.hub.applied(effects, logged);
+            // No subscription and no stream exists before the groups run.
+            let Ok(groups) = shared.groups() else { return };
+            groups.changes.applied(group, effects);
+            if let (None, Some(replica)) = (groups.with_id(group).remote(), groups.replica(group)) {
+                shared.hub.applied(effects, replica.last_logged());
+            }
         }
     }
 
@@ -148,6 +150,9 @@ impl StateObserver for Custodian {
         }
         shared.record_snapshot_install();
         shared.hub.replaced();
+        if let Ok(groups) = shared.groups() {
+            groups.changes.replaced(group);
+        }
         tracing::info!(%group, "the snapshot is installed");
     }
 }

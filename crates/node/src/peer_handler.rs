@@ -7,21 +7,24 @@ use bytes::Bytes;
 use eunoe_core::{CLUSTER_VERSION, control, data};
 use eunoe_crypto::SecretBytes;
 use eunoe_evidence::SignedCheckpoint;
+use eunoe_proto::peer::{FollowRequest, FollowResponse, QueryRequest, QueryResponse};
 use eunoe_raft::{GroupHandle, ProposeError};
 use eunoe_types::{BootId, ConversationId, Fault, GroupId, NodeId};
 use eunoe_vault::Slot;
+use futures::stream::{self, BoxStream, StreamExt as _};
 
 use crate::chat::TypingNotice;
 use crate::context::NodeContext;
 use crate::custody::{install, lease, release};
 use crate::env;
-use crate::groups::{change_locally, may_propose};
+use crate::groups::{Groups, change_locally, may_propose, serve};
 use crate::membership::{admission, bootstrap, drain, peer_entries, retire};
 use crate::peer::handler::{PeerHandler, TransferSigner};
 use crate::peer::outcome::{
     ApprovalRefusal, ChangeOutcome, ChangeRefusal, GrantedLease, GroupChange, PeerState, ProposeOutcome,
     RefusedGrant, RootMaterial, RootPart,
 };
+use crate::peer::replica::ReplicaHandler;
 use crate::transparency::cosign;
 use eunoe_raft::Turn;
 
@@ -42,6 +45,35 @@ impl TransferSigner for Handler {
 
     fn are_signed(&self, taker: NodeId, keys: &[u8], signature: &[u8]) -> bool {
         self.shared.are_signed(taker, keys, signature)
+    }
+}
+
+#[async_trait::async_trait]
+impl ReplicaHandler for Handler {
+    async fn query(&self, request: QueryRequest) -> Option<QueryResponse> {
+        let replica = self
+            .shared
+            .groups()
+            .ok()?
+            .replica(GroupId(request.group))?
+            .clone();
+        let answered = serve::answer(&replica, request).await;
+        answered
+            .inspect_err(|fault| self.shared.faults.raise(fault))
+            .ok()?
+    }
+
+    fn follow(
+        &self,
+        group: GroupId,
+        requests: BoxStream<'static, FollowRequest>,
+    ) -> BoxStream<'static, FollowResponse> {
+        let open = |groups: Arc<Groups>| Some(groups.changes.open(groups.replica(group)?.clone(), requests));
+        self.shared
+            .groups()
+            .ok()
+            .and_then(open)
+            .unwrap_or_else(|| stream::empty().boxed())
     }
 }
 
@@ -186,10 +218,10 @@ fn has_started_before(shared: &NodeContext, node: NodeId) -> Option<bool> {
 /// Returns this node's state, as reported to `requester`.
 pub fn state(shared: &NodeContext, requester: NodeId) -> PeerState {
     let groups = shared.groups().ok();
-    let handles = groups.iter().flat_map(|groups| groups.all().cloned());
+    let handles = groups.iter().flat_map(|groups| groups.local().cloned());
     let without_quorum = groups
         .iter()
-        .flat_map(|groups| groups.all())
+        .flat_map(|groups| groups.local())
         .filter(|group| group.leads_without_quorum());
     PeerState {
         node: shared.config.node_id,

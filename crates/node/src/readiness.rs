@@ -71,13 +71,15 @@ pub async fn watch(shared: Arc<NodeContext>) -> Result<(), NodeError> {
             return Ok(());
         };
         let now = Instant::now();
-        let observations = groups.all().map(|group| (group.id(), group.time_since_quorum()));
+        let observations = groups
+            .local()
+            .map(|group| (group.id(), group.time_since_quorum()));
         shared.quorums.observe(now, observations);
         let (is_sealed, suspended) = groups
             .control()
             .with_view(|view| Ok::<_, Fault>((control::is_sealed(view)?, control::suspended(view)?)))??;
         let stopped = groups
-            .data()
+            .replicas()
             .iter()
             .find_map(|group| stopped_by(&suspended, &group.leadership().members.voters));
         drop(groups);

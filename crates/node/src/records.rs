@@ -10,8 +10,8 @@ use eunoe_core::control::{self, Command, RightsAction, RightsCommand, WriteRecor
 use eunoe_core::data::{self, Operation};
 use eunoe_core::record::{self, Expected, RecordName, RecordWrite, Sealed, StoredRecord, Written};
 use eunoe_crypto::{Entropy as _, KeyRefs, RecordAad, open, seal};
-use eunoe_raft::GroupHandle;
-use eunoe_types::{ConversationId, ErrorCode, Fault, Kid, Retry, limits};
+
+use eunoe_types::{ConversationId, ErrorCode, Fault, GroupId, Kid, Retry, limits};
 use prost::Message;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
@@ -20,7 +20,7 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::custody::keys::{BARRIER_TIMEOUT, Keys};
 use crate::env::SystemEntropy;
 use crate::gate::permitted::Permitted;
-use crate::groups::{Groups, SubmitError, wait_changed};
+use crate::groups::{DataGroup, Groups, SubmitError, wait_changed};
 
 /// The reason of the error for a write that another one overtook.
 const CONFLICT: &str = "RECORD_CHANGED";
@@ -99,20 +99,22 @@ impl<'a> Records<'a> {
         Err(ApiError::precondition("UPGRADE_UNDER_WAY", message))
     }
 
-    /// The group that stores a record.
-    pub(crate) fn group(self, name: &RecordName) -> &'a GroupHandle {
-        match name.collection.is_control() {
-            true => self.groups.control(),
-            false => self.groups.of_shard(name.shard()),
-        }
+    /// The data group that stores a record. `None` if the control group does.
+    pub(crate) fn group(self, name: &RecordName) -> Option<&'a DataGroup> {
+        (!name.collection.is_control()).then(|| self.groups.of_shard(name.shard()))
     }
 
-    /// Passes the barriers of a data group's record and of the control group.
+    /// The id of the group that stores a record.
+    pub(crate) fn group_id(self, name: &RecordName) -> GroupId {
+        self.group(name).map_or(GroupId::CONTROL, DataGroup::id)
+    }
+
+    /// Passes the barriers of a record's group and of the control group.
     pub(crate) async fn barriers(self, name: &RecordName) -> ApiResult<()> {
-        let data = Box::pin(
-            self.keys
-                .while_held(self.group(name).read_barrier(BARRIER_TIMEOUT)),
-        );
+        let Some(group) = self.group(name) else {
+            return self.keys.barrier().await.map(drop);
+        };
+        let data = Box::pin(self.keys.while_held(group.barrier(BARRIER_TIMEOUT)));
         let (control, data) = tokio::join!(self.keys.barrier(), data);
         control?;
         data??;
@@ -133,7 +135,13 @@ impl<'a> Records<'a> {
     }
 
     fn read<T: Message + Default>(self, name: &RecordName) -> ApiResult<Option<Opened<T>>> {
-        let stored = self.group(name).with_view(|view| record::get(view, name))??;
+        let stored = match self.group(name) {
+            Some(group) => group.with_view(|view| record::get(view, name))??,
+            None => self
+                .groups
+                .control()
+                .with_view(|view| record::get(view, name))??,
+        };
         stored.map_or(Ok(None), |stored| self.decrypt(name.clone(), stored))
     }
 
@@ -164,7 +172,22 @@ impl<'a> Records<'a> {
         after: Option<&RecordName>,
         size: usize,
     ) -> ApiResult<Vec<(RecordName, StoredRecord)>> {
-        rows_in(self.group(prefix), prefix, after, size)
+        self.rows_in(self.group(prefix), prefix, after, size)
+    }
+
+    /// Like [`rows`](Self::rows), in one data group or else in the control group.
+    pub(crate) fn rows_in(
+        self,
+        group: Option<&DataGroup>,
+        prefix: &RecordName,
+        after: Option<&RecordName>,
+        size: usize,
+    ) -> ApiResult<Vec<(RecordName, StoredRecord)>> {
+        let scan = |view: &dyn eunoe_core::StateView| record::scan(view, prefix, after, size);
+        Ok(match group {
+            Some(group) => group.with_view(scan),
+            None => self.groups.control().with_view(scan),
+        }??)
     }
 
     /// Returns all records whose names start with `prefix`, in a collection whose size is limited.
@@ -299,16 +322,6 @@ impl<'a> Records<'a> {
         };
         propose(self.groups, tenant, RightsAction::Write(batch)).await
     }
-}
-
-/// Returns a page of the encrypted records of one group whose names start with `prefix`.
-pub(crate) fn rows_in(
-    group: &GroupHandle,
-    prefix: &RecordName,
-    after: Option<&RecordName>,
-    size: usize,
-) -> ApiResult<Vec<(RecordName, StoredRecord)>> {
-    Ok(group.with_view(|view| record::scan(view, prefix, after, size))??)
 }
 
 /// Proposes an action to the control group.

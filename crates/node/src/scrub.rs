@@ -36,7 +36,7 @@ struct Scrub {
 
 /// Scrubs all groups until the node shuts down.
 pub(crate) async fn scrub(shared: Arc<NodeContext>) -> Result<(), NodeError> {
-    let mut scrubs: Vec<Scrub> = shared.groups()?.all().cloned().map(Scrub::new).collect();
+    let mut scrubs: Vec<Scrub> = shared.groups()?.local().cloned().map(Scrub::new).collect();
     loop {
         for scrub in &mut scrubs {
             tokio::time::sleep(STEP_INTERVAL).await;

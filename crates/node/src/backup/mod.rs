@@ -222,7 +222,7 @@ impl Backups {
 
     async fn save_data(&self, written: &AtomicU64) -> ApiResult<CreatedBackup> {
         let mut pinned = Vec::new();
-        for group in self.parts.groups.data() {
+        for group in self.parts.groups.replicas() {
             pinned.push((group.id(), self.snapshot(group).await?));
         }
         // Everything that the snapshots refer to was committed in the control group before they were built.

@@ -5,9 +5,9 @@ use std::sync::{Arc, OnceLock};
 
 use eunoe_core::control::{self, ErasureRow};
 use eunoe_custody::Tenant;
-use eunoe_raft::GroupHandle;
+
 use eunoe_types::{ConversationId, ErasureId, Fault, Incarnation, Kid, LogPosition, TenantId};
-use futures::future::join_all;
+use futures::future::{join_all, try_join_all};
 use prost_types::Timestamp;
 use quick_cache::sync::Cache;
 use tokio::time::Instant;
@@ -19,6 +19,7 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::config::Limits;
 use crate::config::permits::CallLimits;
 use crate::custody::keys::{BARRIER_TIMEOUT, FENCE_SPREAD, Keys};
+use crate::groups::DataGroup;
 use crate::groups::Groups;
 use crate::peer::calls::Peers;
 use crate::records::Records;
@@ -108,8 +109,8 @@ impl CallContext {
     }
 
     /// Passes the barrier of one group.
-    pub(crate) async fn barrier_of(&self, group: &GroupHandle) -> ApiResult<()> {
-        let barrier = group.read_barrier(BARRIER_TIMEOUT);
+    pub(crate) async fn barrier_of(&self, group: &DataGroup) -> ApiResult<()> {
+        let barrier = group.barrier(BARRIER_TIMEOUT);
         // Boxed, like the control group's barrier.
         Box::pin(self.keys.while_held(barrier)).await??;
         Ok(())
@@ -117,8 +118,8 @@ impl CallContext {
 
     /// Passes the barriers of all groups.
     pub(crate) async fn barrier_of_all(&self) -> ApiResult<()> {
-        let groups = self.groups.all().map(|group| self.barrier_of(group));
-        futures::future::try_join_all(groups).await?;
+        let data = try_join_all(self.groups.data().iter().map(|group| self.barrier_of(group)));
+        tokio::try_join!(biased; self.keys.barrier(), data)?;
         Ok(())
     }
 

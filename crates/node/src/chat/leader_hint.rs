@@ -11,7 +11,7 @@ impl ChatService {
     /// or no leader is known.
     pub fn leader_hint(&self, conversation: &ConversationId) -> Option<String> {
         let groups = &self.context.groups;
-        let leader = groups.of(conversation).remote_leader()?;
+        let leader = groups.of(conversation).other_leader()?;
         let row = groups.control().with_view(|view| control::node(view, leader));
         Some(row.ok()?.ok()??.client_address)
     }

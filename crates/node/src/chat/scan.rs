@@ -6,7 +6,7 @@ use eunoe_core::data::{
     self, ConversationRow, MessageRow, Operation, ParticipantKind, ParticipantRow, Profile, Redact,
     RedactionReason,
 };
-use eunoe_raft::GroupHandle;
+
 use eunoe_types::{ConversationId, Fault, KeyRefs, Kid, Seq};
 
 use super::decrypt::EncryptedPage;
@@ -14,6 +14,7 @@ use super::read::ReadLimit;
 use super::sight::Sight;
 use crate::api_error::ApiResult;
 use crate::gate::participation::Viewer;
+use crate::groups::DataGroup;
 use crate::groups::Groups;
 use crate::rights::holds::held::legal_hold;
 
@@ -28,7 +29,7 @@ const MESSAGES: ReadLimit = ReadLimit {
 /// The conversations that a subject, purpose or bucket key takes part in.
 pub(crate) struct Conversations<'a> {
     /// The groups that are left.
-    groups: &'a [GroupHandle],
+    groups: &'a [DataGroup],
     kid: Kid,
     after: Option<ConversationId>,
     /// The rest of the current batch, the next one last.
@@ -36,7 +37,7 @@ pub(crate) struct Conversations<'a> {
 }
 
 impl<'a> Conversations<'a> {
-    pub(crate) fn of(groups: &'a [GroupHandle], kid: Kid) -> Self {
+    pub(crate) fn of(groups: &'a [DataGroup], kid: Kid) -> Self {
         Self {
             groups,
             kid,
@@ -213,7 +214,7 @@ pub(crate) async fn redact(groups: &Groups, id: &ConversationId, filter: Filter<
             ));
         }
         let command = data::encode_command(operations.iter().map(Vec::as_slice));
-        groups.propose_data(groups.of(id), command.into()).await?;
+        groups.of(id).propose(command.into()).await?;
     }
     Ok(count)
 }

@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use eunoe_core::data::{self, Activity, ActivityBefore, IndexStatus, Operation};
-use eunoe_raft::GroupHandle;
+
 use eunoe_types::{ConversationId, Fault, Kid, TimeMs};
 use futures::future::try_join_all;
 use tokio::time::Instant;
 
 use super::DeskService;
 use crate::api_error::{ApiError, ApiResult};
+use crate::groups::DataGroup;
 use crate::groups::{Groups, ask};
 
 /// How long a call, or a round of the control group's leader, builds the index.
@@ -58,7 +59,7 @@ impl DeskService {
         Ok(())
     }
 
-    async fn build_index(&self, group: &GroupHandle) -> ApiResult<()> {
+    async fn build_index(&self, group: &DataGroup) -> ApiResult<()> {
         // Operations are routed by conversation, of which only the first byte counts.
         let mut routes = (0..=u8::MAX).map(|shard| ConversationId([shard; 16]));
         let route = routes.find(|id| self.context.groups.of(id).id() == group.id());

@@ -14,7 +14,7 @@ use eunoe_core::data::{self, ConversationRow, ParticipantKind, Profile};
 use eunoe_core::record::{Collection, Expected, RecordName};
 use eunoe_proto::erasure::ErasureReason;
 use eunoe_proto::record::ErasureNote;
-use eunoe_raft::GroupHandle;
+
 use eunoe_types::{ConversationId, ErasureId, ErrorCode, Fault, Kid, RequesterMac, limits};
 use futures::future::join_all;
 
@@ -23,6 +23,7 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::call::CallContext;
 use crate::chat::idempotency::random_id;
 use crate::chat::scan::{self, Conversations, SealedMessage};
+use crate::groups::DataGroup;
 use crate::groups::Groups;
 use crate::records::{self, retry_conflicts};
 use crate::rights::holds::{held, pins};
@@ -101,7 +102,7 @@ pub(crate) async fn erase_unasked(
 }
 
 /// Removes what an erased visitor's key did not encrypt in one group, unless a legal hold keeps it.
-pub(crate) async fn remove_unkeyed(groups: &Groups, group: &GroupHandle, person: Kid) -> ApiResult<()> {
+pub(crate) async fn remove_unkeyed(groups: &Groups, group: &DataGroup, person: Kid) -> ApiResult<()> {
     let mut conversations = Conversations::of(std::slice::from_ref(group), person);
     while let Some((id, row)) = conversations.next().await? {
         match place(groups, person, &id, &row)? {
@@ -163,7 +164,7 @@ pub(crate) struct Survey {
 
 /// Scans the conversations in use of a person's keys.
 pub(crate) async fn survey(groups: &Groups, people: &[Kid]) -> Result<Survey, Fault> {
-    let barriers = join_all(groups.data().iter().map(|it| it.read_barrier(DATA_TIMEOUT))).await;
+    let barriers = join_all(groups.data().iter().map(|it| it.barrier(DATA_TIMEOUT))).await;
     let (mut survey, mut coverage, mut seen) = (Survey::default(), Coverage::default(), HashSet::new());
     for person in people.iter().copied() {
         let mut conversations = Conversations::of(groups.data(), person);

@@ -132,8 +132,7 @@ impl PolicyGate {
             return Ok(false);
         }
         let (served, group) = (self.served(cached)?, self.context.groups.of(&cached.id));
-        Ok(served.is_none_or(|kid| kid == cached.principal)
-            && group.confirmed_leader() != Some(group.node_id()))
+        Ok(served.is_none_or(|kid| kid == cached.principal) && !group.is_led_here())
     }
 
     /// Returns the visitor who joined a conversation first. Their key may have just been created on another node.

@@ -4,12 +4,13 @@
 use std::sync::Arc;
 
 use eunoe_core::data;
-use eunoe_raft::{GroupHandle, RoundReceiver, RoundSender, Turn};
+use eunoe_raft::{RoundReceiver, RoundSender, Turn};
 use eunoe_types::limits;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
 
+use super::proposal::Route;
 use super::{PROPOSE_TIMEOUT, PROPOSE_TIMEOUT_MIN, SubmitError, Submitted, proposal};
 use crate::peer::calls::Peers;
 use crate::telemetry::attribute::Attribute;
@@ -52,18 +53,22 @@ pub(super) struct ProposalBatcher {
 
 impl ProposalBatcher {
     /// Starts the batcher's task, which ends when the batcher is dropped.
-    pub(super) fn start(group: GroupHandle, peers: Peers, tasks: &TaskTracker) -> Self {
-        Self::spawn(group.proposal_queue(QUEUE_OPERATIONS), group, peers, tasks)
+    pub(super) fn start(group: Route, peers: Peers, tasks: &TaskTracker) -> Self {
+        let queue = match &group {
+            Route::Local(replica) => replica.proposal_queue(QUEUE_OPERATIONS),
+            Route::Remote(_) => RoundSender::outside_rounds(QUEUE_OPERATIONS),
+        };
+        Self::spawn(queue, group, peers, tasks)
     }
 
     /// Starts a batcher for large operations. It joins no round, because it would delay the others.
-    pub(super) fn start_bulk(group: GroupHandle, peers: Peers, tasks: &TaskTracker) -> Self {
+    pub(super) fn start_bulk(group: Route, peers: Peers, tasks: &TaskTracker) -> Self {
         Self::spawn(RoundSender::outside_rounds(QUEUE_OPERATIONS), group, peers, tasks)
     }
 
     fn spawn(
         (queue, waiting): (RoundSender<Pending>, RoundReceiver<Pending>),
-        group: GroupHandle,
+        group: Route,
         peers: Peers,
         tasks: &TaskTracker,
     ) -> Self {
@@ -134,7 +139,7 @@ fn pending(
     )
 }
 
-async fn run(group: GroupHandle, peers: Peers, mut waiting: RoundReceiver<Pending>) {
+async fn run(group: Route, peers: Peers, mut waiting: RoundReceiver<Pending>) {
     let (mut ready, mut turn) = (Vec::new(), Turn::default());
     while let Some(next) = waiting
         .collect(turn, &mut ready, limits::COMMAND_OPERATIONS_MAX)
@@ -159,7 +164,7 @@ fn take_batch(ready: &mut Vec<Pending>) -> Vec<Pending> {
     ready.drain(..count).collect()
 }
 
-async fn send(group: &GroupHandle, peers: &Peers, turn: &mut Turn, batch: Vec<Pending>) {
+async fn send(group: &Route, peers: &Peers, turn: &mut Turn, batch: Vec<Pending>) {
     // The first operation has waited longest.
     let Some(oldest) = batch.first().map(|pending| pending.since) else {
         return;

@@ -1,12 +1,17 @@
-//! The node's Raft groups as the services use them. Commands are forwarded to the leader, and data group
-//! operations are batched into shared log entries.
+//! The Raft groups as the services use them. Commands are forwarded to the leader, and data group operations are
+//! batched into shared log entries. A data group is read through queries, which run on this node or on another.
 
 mod batcher;
+mod data_group;
+mod held;
 mod membership;
 mod pacer;
 mod proposal;
 mod proposer;
+mod query_error;
 mod ranking;
+mod remote;
+pub(crate) mod serve;
 mod traffic;
 
 use std::sync::Arc;
@@ -22,11 +27,18 @@ use tokio_util::task::TaskTracker;
 
 use crate::clock::cluster_clock::ClusterClock;
 use crate::peer::calls::Peers;
-use batcher::ProposalBatcher;
+pub use data_group::DataGroup;
+pub(crate) use held::while_held;
 pub use membership::{ChangeError, change, change_locally, transfer_leadership};
 use pacer::Pacer;
+use proposal::Route;
 pub use proposer::may_propose;
+pub use query_error::{QueryError, RemoteError};
 pub(crate) use ranking::{Ranking, Reachability};
+pub(crate) use remote::Following;
+use remote::RemoteGroup;
+pub use remote::RemoteParts;
+use serve::ChangeStreams;
 pub use traffic::Traffic;
 
 /// How long a caller's operation waits for a leader. Shorter than an SDK attempt, so that the caller learns
@@ -73,17 +85,13 @@ pub(crate) async fn wait_changed<T>(watched: &mut watch::Receiver<T>, timeout: D
 /// The reply to a submitted operation.
 pub type Submitted = oneshot::Receiver<Result<data::Reply, SubmitError>>;
 
-/// All groups of this node.
+/// The realm's groups, and this node's replicas of them.
 pub struct Groups {
     control: GroupHandle,
-    data: Vec<GroupHandle>,
-    /// One per data group. Each has one command in flight at a time, so that a conversation's operations stay
-    /// in order even when commands are forwarded. More batchers would produce smaller commands, and a command
-    /// costs far more than a message in it (ADR 0015).
-    batchers: Vec<ProposalBatcher>,
-    /// A second batcher per data group for large, non-urgent operations, so that they and messages do not
-    /// delay each other.
-    bulk: Vec<ProposalBatcher>,
+    replicas: Vec<GroupHandle>,
+    data: Vec<DataGroup>,
+    /// Reports the changes in this node's replicas to other nodes.
+    pub(crate) changes: ChangeStreams,
     /// Admits the chunks of uploads.
     pub(crate) pacer: Pacer,
     peers: Peers,
@@ -91,24 +99,34 @@ pub struct Groups {
 }
 
 impl Groups {
-    /// Wraps the groups' handles; `data[i]` is group `i + 1`. The batchers' tasks end when the groups are
-    /// dropped.
+    /// Wraps the groups' handles; `replicas[i]` is of group `i + 1`. With `remote`, the services use none of those,
+    /// and reach every data group through their peers. The batchers' tasks end when the groups are dropped.
     pub fn new(
         control: GroupHandle,
-        data: Vec<GroupHandle>,
+        replicas: Vec<GroupHandle>,
+        remote: Option<&RemoteParts>,
         traffic: Traffic,
         peers: Peers,
         tasks: &TaskTracker,
     ) -> Arc<Self> {
-        let start = |group: &GroupHandle| ProposalBatcher::start(group.clone(), peers.clone(), tasks);
-        let start_bulk =
-            |group: &GroupHandle| ProposalBatcher::start_bulk(group.clone(), peers.clone(), tasks);
+        let route = |replica: &GroupHandle| match remote {
+            Some(parts) => Route::Remote(Arc::new(RemoteGroup::new(
+                replica.id(),
+                control.clone(),
+                peers.clone(),
+                parts,
+            ))),
+            None => Route::Local(replica.clone()),
+        };
+        let data = replicas
+            .iter()
+            .map(|replica| DataGroup::start(route(replica), &peers, tasks));
         Arc::new(Self {
+            data: data.collect(),
             control,
-            batchers: data.iter().map(start).collect(),
-            bulk: data.iter().map(start_bulk).collect(),
+            replicas,
+            changes: ChangeStreams::default(),
             pacer: Pacer::new(traffic),
-            data,
             peers,
             clock: ClusterClock::default(),
         })
@@ -134,19 +152,29 @@ impl Groups {
         &self.clock
     }
 
-    /// All data groups.
-    pub fn data(&self) -> &[GroupHandle] {
+    /// All data groups, wherever they are stored.
+    pub fn data(&self) -> &[DataGroup] {
         &self.data
     }
 
-    /// All groups, the control group first.
-    pub fn all(&self) -> impl Iterator<Item = &GroupHandle> {
-        std::iter::once(&self.control).chain(&self.data)
+    /// This node's replicas of data groups, for work on its own files and on the groups that it leads.
+    pub fn replicas(&self) -> &[GroupHandle] {
+        &self.replicas
     }
 
-    /// A group by its id.
+    /// This node's replica of a data group.
+    pub(crate) fn replica(&self, id: GroupId) -> Option<&GroupHandle> {
+        self.replicas.iter().find(|replica| replica.id() == id)
+    }
+
+    /// The groups that this node stores, the control group first.
+    pub fn local(&self) -> impl Iterator<Item = &GroupHandle> {
+        std::iter::once(&self.control).chain(&self.replicas)
+    }
+
+    /// One of the groups that this node stores.
     pub fn get(&self, id: GroupId) -> Option<&GroupHandle> {
-        self.all().find(|group| group.id() == id)
+        self.local().find(|group| group.id() == id)
     }
 
     /// Number of data groups.
@@ -155,21 +183,18 @@ impl Groups {
     }
 
     /// The data group of a virtual shard.
-    pub fn of_shard(&self, shard: VirtualShard) -> &GroupHandle {
-        &self.data[self.position(shard)]
+    pub fn of_shard(&self, shard: VirtualShard) -> &DataGroup {
+        self.with_id(shard.group(self.data_groups()))
     }
 
     /// The data group of a conversation.
-    pub fn of(&self, conversation: &ConversationId) -> &GroupHandle {
+    pub fn of(&self, conversation: &ConversationId) -> &DataGroup {
         self.of_shard(conversation.shard())
     }
 
-    fn position(&self, shard: VirtualShard) -> usize {
-        shard.group(self.data_groups()).0 as usize - 1
-    }
-
-    fn batcher(&self, conversation: &ConversationId) -> &ProposalBatcher {
-        &self.batchers[self.position(conversation.shard())]
+    /// The data group with an id, which must be that of a data group.
+    pub(crate) fn with_id(&self, id: GroupId) -> &DataGroup {
+        &self.data[id.0 as usize - 1]
     }
 
     /// Submits an operation. A conversation's operations take effect in submission order. Waits for queue
@@ -180,7 +205,10 @@ impl Groups {
         operation: Vec<u8>,
         deadline: Instant,
     ) -> Result<Submitted, SubmitError> {
-        self.batcher(conversation).submit(None, operation, deadline).await
+        self.of(conversation)
+            .batcher
+            .submit(None, operation, deadline)
+            .await
     }
 
     /// Submits two operations for one command. Each takes effect by itself. The reply is that of the second, unless
@@ -192,7 +220,8 @@ impl Groups {
         second: Vec<u8>,
         deadline: Instant,
     ) -> Result<Submitted, SubmitError> {
-        self.batcher(conversation)
+        self.of(conversation)
+            .batcher
             .submit(Some(first), second, deadline)
             .await
     }
@@ -204,8 +233,7 @@ impl Groups {
         operation: Vec<u8>,
         deadline: Instant,
     ) -> Result<Submitted, SubmitError> {
-        let batcher = &self.bulk[self.position(conversation.shard())];
-        batcher.submit(None, operation, deadline).await
+        self.of(conversation).bulk.submit(None, operation, deadline).await
     }
 
     /// Submits an operation if the queue has capacity now.
@@ -214,20 +242,7 @@ impl Groups {
         conversation: &ConversationId,
         operation: Vec<u8>,
     ) -> Result<Submitted, SubmitError> {
-        self.batcher(conversation).try_submit(operation)
-    }
-
-    /// Proposes a command to a data group's leader, bypassing the batchers. It may be retried, so the command
-    /// must be idempotent.
-    pub async fn propose_data(&self, group: &GroupHandle, command: Bytes) -> Result<Bytes, SubmitError> {
-        proposal::propose(
-            group,
-            &self.peers,
-            &mut Turn::default(),
-            command,
-            Instant::now() + COMMAND_TIMEOUT,
-        )
-        .await
+        self.of(conversation).batcher.try_submit(operation)
     }
 
     /// Proposes a command to the control group's leader. It may be retried, so the command must be
@@ -243,7 +258,7 @@ impl Groups {
         command: Bytes,
     ) -> Result<Bytes, SubmitError> {
         proposal::propose(
-            &self.control,
+            &Route::Local(self.control.clone()),
             &self.peers,
             turn,
             command,
@@ -254,6 +269,6 @@ impl Groups {
 }
 
 /// Answers a query from this node's copy of a data group.
-pub(crate) fn ask<Q: data::Query>(group: &GroupHandle, query: &Q) -> Result<Q::Answer, Fault> {
+pub(crate) fn ask<Q: data::Query>(group: &DataGroup, query: &Q) -> Result<Q::Answer, Fault> {
     group.with_view(|view| query.run(view))?
 }

@@ -1,14 +1,16 @@
 //! Delivers a command to the leader and returns its reply, retrying across leader changes.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use eunoe_core::control::{self, Command};
 use eunoe_raft::{GroupHandle, ProposeError, Turn};
-use eunoe_types::NodeId;
-use tokio::time::{Instant, sleep_until};
+use eunoe_types::GroupId;
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::proposer::needs_other_proposer;
+use super::remote::RemoteGroup;
 use super::{SubmitError, wait_changed};
 use crate::peer::calls::Peers;
 use crate::peer::outcome::ProposeOutcome;
@@ -18,21 +20,48 @@ const BACKOFF_MAX: Duration = Duration::from_millis(250);
 /// A forwarded command with no response after this time is retried.
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// How this node reaches a group.
+#[derive(Clone)]
+pub(super) enum Route {
+    /// Through its own replica.
+    Local(GroupHandle),
+    /// Through the replicas on other nodes.
+    Remote(Arc<RemoteGroup>),
+}
+
+impl Route {
+    pub(super) fn id(&self) -> GroupId {
+        match self {
+            Self::Local(group) => group.id(),
+            Self::Remote(group) => group.id(),
+        }
+    }
+}
+
 /// Proposes a command until a reply arrives or `deadline` passes. The command may take effect more than once.
 /// Only a first attempt on this node belongs to the round of `turn`.
 pub(super) async fn propose(
-    group: &GroupHandle,
+    route: &Route,
     peers: &Peers,
     turn: &mut Turn,
     command: Bytes,
     deadline: Instant,
 ) -> Result<Bytes, SubmitError> {
-    let mut leadership = group.watch_leadership();
+    let mut leadership = match route {
+        Route::Local(group) => Some(group.watch_leadership()),
+        Route::Remote(_) => None,
+    };
     let mut backoff = BACKOFF_MIN;
     let mut unknown = false;
     loop {
-        leadership.mark_unchanged();
-        match attempt(group, peers, turn, command.clone(), deadline).await {
+        leadership.iter_mut().for_each(|it| it.mark_unchanged());
+        let attempted = match route {
+            Route::Local(group) => attempt(group, peers, turn, command.clone(), deadline).await,
+            Route::Remote(group) => {
+                forwarded(Box::pin(group.forward(command.clone(), || timeout(deadline))).await)
+            }
+        };
+        match attempted {
             Attempt::Reply(reply) => return Ok(reply),
             Attempt::Stopped | Attempt::OtherNode if unknown => return Err(SubmitError::Unknown),
             Attempt::Stopped => return Err(SubmitError::Stopped),
@@ -48,8 +77,11 @@ pub(super) async fn propose(
                 SubmitError::NoLeader
             });
         }
-        // Retry immediately if the leader changes.
-        wait_changed(&mut leadership, backoff).await;
+        match &mut leadership {
+            // Retry immediately if the leader changes.
+            Some(leadership) => wait_changed(leadership, backoff).await,
+            None => sleep(backoff).await,
+        }
         backoff = (backoff * 2).min(BACKOFF_MAX);
     }
 }
@@ -83,7 +115,11 @@ async fn attempt(
         _ if would_be_rejected(group, &command) => Attempt::OtherNode,
         Some(leader) => {
             turn.leave();
-            forward(group, peers, leader, command, deadline).await
+            forwarded(
+                peers
+                    .propose(leader, group.id(), command, timeout(deadline))
+                    .await,
+            )
         }
         None => Attempt::NoEffect,
     }
@@ -111,17 +147,15 @@ fn local(proposed: Result<Bytes, ProposeError>) -> Attempt {
     }
 }
 
-async fn forward(
-    group: &GroupHandle,
-    peers: &Peers,
-    leader: NodeId,
-    command: Bytes,
-    deadline: Instant,
-) -> Attempt {
-    let remaining = deadline
+/// Returns how long one forwarded attempt may take.
+fn timeout(deadline: Instant) -> Duration {
+    deadline
         .saturating_duration_since(Instant::now())
-        .min(FORWARD_TIMEOUT);
-    match peers.propose(leader, group.id(), command, remaining).await {
+        .min(FORWARD_TIMEOUT)
+}
+
+fn forwarded(outcome: ProposeOutcome) -> Attempt {
+    match outcome {
         ProposeOutcome::Reply(reply) => Attempt::Reply(reply),
         ProposeOutcome::Unknown => Attempt::Unknown,
         ProposeOutcome::NotLeader(_) | ProposeOutcome::Overloaded | ProposeOutcome::Unreachable => {

@@ -95,7 +95,7 @@ async fn change_each(
 ) -> ApiResult<Vec<ApiResult<()>>> {
     let groups = running(shared)?;
     let mut changes = Vec::new();
-    for group in groups.all() {
+    for group in groups.local() {
         changes.push(change(shared, group, requested, within));
     }
     let results = join_all(changes).await;
@@ -107,7 +107,7 @@ async fn change_each(
 pub async fn add_to_groups(shared: &NodeContext, row: &NodeRow, is_recovery_holder: bool) -> ApiResult<()> {
     let groups = running(shared)?;
     let mut changes = Vec::new();
-    for group in groups.all() {
+    for group in groups.local() {
         if group.id().is_control() || !is_recovery_holder {
             changes.push(add_learner(shared, group, row));
         }

@@ -28,7 +28,7 @@ pub async fn drain(shared: &Arc<NodeContext>) -> Vec<GroupId> {
     };
     let suspended = suspended(&groups);
     let led: Vec<GroupHandle> = groups
-        .all()
+        .local()
         .filter(|group| group.leadership().is_leader)
         .cloned()
         .collect();
@@ -90,7 +90,7 @@ pub(crate) async fn balance_leaders(shared: Arc<NodeContext>) {
             continue;
         }
         since.retain(|(id, _)| groups.get(*id).is_some_and(|group| group.leadership().is_leader));
-        for group in groups.all().filter(|group| group.leadership().is_leader) {
+        for group in groups.local().filter(|group| group.leadership().is_leader) {
             let led_since = match since.iter().find(|(id, _)| *id == group.id()) {
                 Some((_, led_since)) => *led_since,
                 None => {

@@ -42,7 +42,7 @@ pub(crate) async fn probe_voters(shared: Arc<NodeContext>) -> Result<(), NodeErr
 
 fn voters_of(groups: &Groups) -> BTreeSet<NodeId> {
     groups
-        .all()
+        .local()
         .flat_map(|group| group.leadership().members.voters)
         .collect()
 }
@@ -86,7 +86,7 @@ pub(crate) async fn step_down_while_outranked(shared: Arc<NodeContext>) -> Resul
         // A suspended node cannot lead a data group, and has its own rule for the control group.
         let is_suspended = suspended.contains(&shared.config.node_id);
         let mut transfers = Vec::new();
-        for group in groups.all() {
+        for group in groups.local() {
             let ranking = rank(&shared, group, &suspended);
             if is_suspended || !ranking.is_outranked() {
                 outranked.remove(&group.id());

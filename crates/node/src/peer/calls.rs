@@ -15,6 +15,7 @@ use super::outcome::{
     ApprovalRefusal, ChangeOutcome, GrantError, GrantedLease, GroupChange, PeerState, ProposeOutcome,
     RootMaterial, RootPart,
 };
+use super::replica::ReplicaCalls;
 
 /// A transport-independent handle for calling peers. Clones share the connections.
 pub type Peers = Arc<dyn PeerCalls>;
@@ -28,7 +29,7 @@ pub type Peers = Arc<dyn PeerCalls>;
 /// - A no-effect outcome is returned only if the call was never sent, or the peer reported that it had no
 ///   effect.
 #[async_trait::async_trait]
-pub trait PeerCalls: Send + Sync + 'static {
+pub trait PeerCalls: ReplicaCalls {
     /// Forwards an encrypted command to `to`, the presumed leader of `group`. Completes within `deadline`.
     async fn propose(&self, to: NodeId, group: GroupId, command: Bytes, deadline: Duration)
     -> ProposeOutcome;

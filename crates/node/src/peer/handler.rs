@@ -9,6 +9,7 @@ use super::outcome::{
     ApprovalRefusal, ChangeOutcome, GrantedLease, GroupChange, PeerState, ProposeOutcome, RefusedGrant,
     RootMaterial, RootPart,
 };
+use super::replica::ReplicaHandler;
 
 /// Proves that the recipient of root material is the node itself, not an attacker with its certificate. The
 /// node signs the public keys that the material is encrypted to, using a key on its disk whose public half is
@@ -29,7 +30,7 @@ pub trait TransferSigner: Send + Sync {
 /// - Never return a no-effect outcome once a command may be in a log. A handler that is dropped (the peer
 ///   disconnected, or its deadline passed) may leave the command there.
 #[async_trait::async_trait]
-pub trait PeerHandler: TransferSigner + 'static {
+pub trait PeerHandler: TransferSigner + ReplicaHandler {
     /// Proposes a command to `group`, if this node leads it.
     async fn propose(&self, from: NodeId, group: GroupId, command: Bytes) -> ProposeOutcome;
 

@@ -4,3 +4,4 @@ pub mod calls;
 pub mod handler;
 pub mod inbound;
 pub mod outcome;
+pub mod replica;

@@ -147,7 +147,7 @@ impl ForcedCompaction {
         };
         if self.is_compaction_due(erased, own.clean, Duration::from_millis(age_ms)) {
             let mut removed = erased;
-            for group in groups.data() {
+            for group in groups.replicas() {
                 removed = removed.min(group.with_view(data::purged)??);
             }
             if removed > own.clean {
@@ -169,7 +169,7 @@ impl ForcedCompaction {
             // this process started. Everything that this node wrote itself derives from compacted files.
             // Order matters: a snapshot installed between the two checks is counted before it leaves the
             // receive directory.
-            if has_received_files(groups.all())? {
+            if has_received_files(groups.local())? {
                 return Err(StepError::Receiving);
             }
             if self.compacted != Some(shared.installed()) {
@@ -214,7 +214,7 @@ impl ForcedCompaction {
         let (installed, started) = (shared.installed(), Instant::now());
         // Include the control group: its state held key tree rows that can unwrap erased keys.
         let (mut ranges, mut whole_groups) = (0_usize, 0_usize);
-        for group in shared.groups()?.all() {
+        for group in shared.groups()?.local() {
             let obsolete = group.start_rewrite();
             ranges += rewrite_state(shared, group, &obsolete).await?;
             group.finish_rewrite();
@@ -279,7 +279,7 @@ async fn replace_snapshots(shared: &Arc<NodeContext>, group: &GroupHandle) -> Re
                 .map(drop)
         } else {
             let nothing = data::encode_command(std::iter::empty());
-            groups.propose_data(group, nothing.into()).await.map(drop)
+            groups.with_id(group.id()).propose(nothing.into()).await.map(drop)
         };
         proposed.map_err(|_| StepError::NoLeader)?;
         let at = group.read_barrier(BARRIER_TIMEOUT).await?;

@@ -20,6 +20,7 @@ use crate::clock::keeper;
 use crate::context::NodeContext;
 use crate::env::SystemEntropy;
 use crate::error::NodeError;
+use crate::groups::DataGroup;
 use crate::rights::holds::pins;
 
 /// Interval between rounds. Expiry has a granularity of one day.
@@ -42,7 +43,7 @@ enum Source<'a> {
     /// Buckets, in the control group.
     Buckets(&'a GroupHandle),
     /// Closed conversations, in a data group.
-    Closed(&'a GroupHandle),
+    Closed(&'a DataGroup),
 }
 
 /// An item that eventually expires.
@@ -213,14 +214,11 @@ impl Round {
 
 /// Drops the conversations that were reopened, which this node's copy of the group may not have shown. None can
 /// be reopened later, because that is refused shortly before the period ends.
-async fn forget_reopened(group: &GroupHandle, expired: &mut [Option<ExpiredKey>]) -> Result<(), Fault> {
+async fn forget_reopened(group: &DataGroup, expired: &mut [Option<ExpiredKey>]) -> Result<(), Fault> {
     if expired.iter().all(Option::is_none) {
         return Ok(());
     }
-    let is_current = group
-        .read_barrier(crate::custody::keys::BARRIER_TIMEOUT)
-        .await
-        .is_ok();
+    let is_current = group.barrier(crate::custody::keys::BARRIER_TIMEOUT).await.is_ok();
     for key in expired {
         if let Some((kid, Some((_, time)))) = *key {
             let head = group.with_view(|view| data::head(view, &eunoe_types::ConversationId(kid.0)))??;

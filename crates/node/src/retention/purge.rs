@@ -33,7 +33,7 @@ pub(crate) async fn purge(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     loop {
         changed.mark_unchanged();
         let mut has_more = false;
-        for group in shared.groups()?.data() {
+        for group in shared.groups()?.replicas() {
             let started = Instant::now();
             if group.leadership().is_leader
                 && step(&shared, group, redacted.entry(group.id()).or_default()).await?
@@ -59,13 +59,14 @@ async fn step(shared: &Arc<NodeContext>, group: &GroupHandle, redacted: &mut u64
     if keys.is_empty() {
         return Ok(false);
     }
-    let first = done + 1;
+    let (first, data) = (done + 1, groups.with_id(group.id()));
+    data.remote().map_or(Ok(()), |remote| remote.observe(group))?;
     // The purge deletes the rows that lead from a key to its conversations, so this must come first.
     for (number, kid) in (first..).zip(&keys) {
         let key = control.with_view(|view| control::key_state(view, kid))??;
         if number > *redacted
             && key.is_some_and(|key| key.kind == KeyKind::Subject.tag())
-            && let Err(error) = scope::remove_unkeyed(&groups, group, *kid).await
+            && let Err(error) = scope::remove_unkeyed(&groups, data, *kid).await
         {
             tracing::debug!(group = %group.id(), reason = error.reason, "a redaction got no reply; retrying");
             return error.fault.map_or(Ok(true), |fault| Err(fault.into()));
@@ -74,7 +75,7 @@ async fn step(shared: &Arc<NodeContext>, group: &GroupHandle, redacted: &mut u64
     }
     let operation = data::encode_operation(&Operation::Purge(Purge { first, keys }));
     let command = data::encode_command([&operation[..]].into_iter());
-    if let Err(error) = groups.propose_data(group, command.into()).await {
+    if let Err(error) = data.propose(command.into()).await {
         tracing::debug!(group = %group.id(), %error, "a purge step got no reply; retrying");
     }
     Ok(true)

@@ -32,7 +32,7 @@ pub(crate) async fn drop_stale_uploads(shared: Arc<NodeContext>) -> Result<(), N
 
 /// Drops the uploads whose last chunk arrived at or before `before`.
 async fn scan(groups: &Groups, before: TimeMs) -> Result<(), NodeError> {
-    for group in groups.data() {
+    for group in groups.replicas() {
         let mut last = None;
         while group.leadership().is_leader {
             let page = group.with_view(|view| data::uploads(view, last.as_ref(), PAGE))??;

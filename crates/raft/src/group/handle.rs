@@ -138,6 +138,13 @@ impl GroupHandle {
         }
     }
 
+    /// Returns a log index that no earlier view was newer than. It may be slightly ahead of [`Self::applied`].
+    pub fn visible_index(&self) -> Result<u64, Fault> {
+        Ok(stored_position(&*self.inner.state)?
+            .0
+            .map_or(0, |visible| visible.index))
+    }
+
     /// Waits until the observer has been notified of everything that [`Self::with_view`] currently shows. A
     /// commit is visible in views slightly before the notification.
     pub async fn wait_announced(&self, timeout: Duration) -> Result<(), ReadError> {

@@ -46,7 +46,7 @@ const PING_TIMEOUT: Duration = Duration::from_secs(2);
 /// The gRPC client for peer calls. Clones share the connections.
 #[derive(Clone, Debug)]
 pub struct PeerClient {
-    links: PeerLinks,
+    pub(super) links: PeerLinks,
 }
 
 impl PeerClient {
@@ -55,7 +55,7 @@ impl PeerClient {
         Self { links }
     }
 
-    fn link(&self, to: NodeId) -> Result<Link, TransportError> {
+    pub(super) fn link(&self, to: NodeId) -> Result<Link, TransportError> {
         self.links.link(to, LinkChannel::Requests)
     }
 }
@@ -400,7 +400,7 @@ fn read_trust(reply: &PingResponse) -> Option<Trust> {
     })
 }
 
-fn with_timeout<T>(message: T, timeout: Duration) -> Request<T> {
+pub(super) fn with_timeout<T>(message: T, timeout: Duration) -> Request<T> {
     let mut request = Request::new(message);
     request.set_timeout(timeout);
     if let Some((name, value)) = trace::peer_header() {

@@ -4,12 +4,14 @@
 //! Commands and Raft messages are opaque to this module. Chat message bodies never cross the link in
 //! plaintext.
 
+mod authorise;
 mod changes;
 mod client;
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
 mod links;
 mod outages;
+mod replica;
 mod server;
 mod share_transfers;
 mod status;
@@ -20,6 +22,6 @@ pub(crate) use links::{CONNECTION_WINDOW_BYTES, KEEPALIVE_INTERVAL, KEEPALIVE_TI
 pub use server::PeerServer;
 pub use transport::GrpcTransport;
 
-/// Maximum size of a message on a peer link. An append request holds 1 MiB of entries, or a single entry and
-/// its frame.
-pub const PEER_MESSAGE_BYTES_MAX: usize = 8 << 20;
+/// Maximum size of a message on a peer link. The largest is the answer to a query for a page of messages, which
+/// may read 3 MiB of them twice, and their key sets.
+pub const PEER_MESSAGE_BYTES_MAX: usize = 12 << 20;

@@ -18,26 +18,27 @@ use eunoe_proto::peer::propose_response::Outcome;
 use eunoe_proto::peer::{
     AwaitAppliedRequest, AwaitAppliedResponse, ChangeGroupRequest, ChangeGroupResponse, CosignRequest,
     CosignResponse, DrainRequest, DrainResponse, EchoRequest, EchoResponse, FlushLedgerRequest,
-    FlushLedgerResponse, InstallRootRequest, InstallRootResponse, JudgeNodeRequest, JudgeNodeResponse,
-    OpenHandOverRequest, OpenHandOverResponse, PingRequest, PingResponse, PossessRequest, PossessResponse,
-    ProposeRequest, ProposeResponse, RaftAppendRequest, RaftAppendResponse, RaftCallRequest,
-    RaftCallResponse, RaftSnapshotRequest, RaftSnapshotResponse, RelayTypingRequest, RelayTypingResponse,
-    ReleaseRootRequest, ReleaseRootResponse, RenewLeaseRequest, RenewLeaseResponse, RetireRequest,
-    RetireResponse,
+    FlushLedgerResponse, FollowRequest, FollowResponse, InstallRootRequest, InstallRootResponse,
+    JudgeNodeRequest, JudgeNodeResponse, OpenHandOverRequest, OpenHandOverResponse, PingRequest,
+    PingResponse, PossessRequest, PossessResponse, ProposeRequest, ProposeResponse, QueryRequest,
+    QueryResponse, RaftAppendRequest, RaftAppendResponse, RaftCallRequest, RaftCallResponse,
+    RaftSnapshotRequest, RaftSnapshotResponse, RelayTypingRequest, RelayTypingResponse, ReleaseRootRequest,
+    ReleaseRootResponse, RenewLeaseRequest, RenewLeaseResponse, RetireRequest, RetireResponse,
 };
 use eunoe_raft::CallKind;
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
 use eunoe_vault::Slot;
 use futures::future::{BoxFuture, ready};
 use futures::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
-use tonic::service::Interceptor;
+
 use tonic::service::interceptor::InterceptedService;
 use tonic::{Request, Response, Status, Streaming};
 
+use super::authorise::{AdmittedOnly, authenticated, authorise_group, identity, recovery_holder, suspended};
 use super::changes::read_change;
+use super::replica::serve_changes;
 use super::share_transfers::{PendingTransfers, UNSIGNED};
 use super::{PEER_MESSAGE_BYTES_MAX, status};
-use crate::tls::Authenticated;
 
 /// Maximum number of rows in a proof-of-possession request.
 const POSSESSION_ROWS_MAX: usize = 64;
@@ -53,22 +54,6 @@ pub struct PeerServer<R, H> {
 
 /// [`PeerServer`] wrapped for serving with tonic.
 pub(super) type PeerGrpc<R, H> = InterceptedService<PeerServiceServer<PeerServer<R, H>>, AdmittedOnly>;
-
-/// Rejects callers that are not admitted. It checks every request, because the handshake may have been long
-/// ago.
-#[derive(Clone, Debug)]
-pub struct AdmittedOnly(PeerDirectory);
-
-impl Interceptor for AdmittedOnly {
-    fn call(&mut self, request: Request<()>) -> Result<Request<()>, Status> {
-        let peer = identity(&request)?;
-        if self.0.admits(&peer) {
-            Ok(request)
-        } else {
-            Err(status::not_admitted(self.0.was_removed(&peer)))
-        }
-    }
-}
 
 impl<R: RaftInbound, H: PeerHandler> PeerServer<R, H> {
     /// Creates the service of node `own`, for a listener whose connections carry a [`PeerIdentity`].
@@ -107,25 +92,6 @@ impl<R, H> PeerServer<R, H> {
             return Err(suspended());
         }
         Ok(node)
-    }
-}
-
-fn suspended() -> Status {
-    Status::permission_denied("the node is suspended")
-}
-
-fn recovery_holder() -> Status {
-    Status::permission_denied("the node is a recovery holder")
-}
-
-/// Rejects a suspended node and a recovery holder in every group except the control group.
-fn authorise_group(directory: &PeerDirectory, peer: &PeerIdentity, group: GroupId) -> Result<(), Status> {
-    if directory.admits_to(peer, group) {
-        Ok(())
-    } else if directory.is_recovery_holder(peer.node) {
-        Err(recovery_holder())
-    } else {
-        Err(suspended())
     }
 }
 
@@ -218,6 +184,33 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         Ok(Response::new(ProposeResponse {
             outcome: Some(outcome),
         }))
+    }
+
+    async fn query(&self, request: Request<QueryRequest>) -> Result<Response<QueryResponse>, Status> {
+        authorise_group(
+            &self.directory,
+            &identity(&request)?,
+            GroupId(request.get_ref().group),
+        )?;
+        let response = self.handler.query(request.into_inner()).await;
+        response
+            .map(Response::new)
+            .ok_or_else(|| Status::aborted("this node cannot answer the query"))
+    }
+
+    type FollowStream = BoxStream<'static, Result<FollowResponse, Status>>;
+
+    async fn follow(
+        &self,
+        request: Request<Streaming<FollowRequest>>,
+    ) -> Result<Response<Self::FollowStream>, Status> {
+        let (peer, handler) = (self.full_node(&request)?, Arc::clone(&self.handler));
+        Ok(Response::new(serve_changes(
+            handler,
+            self.directory.clone(),
+            peer,
+            request.into_inner(),
+        )))
     }
 
     async fn change_group(
@@ -504,14 +497,4 @@ fn chunks(
 
 pub(super) fn boot_id(bytes: &[u8]) -> Result<BootId, Status> {
     BootId::try_from(bytes).map_err(|_| Status::invalid_argument("a boot id must be 16 bytes"))
-}
-
-fn identity<T>(request: &Request<T>) -> Result<PeerIdentity, Status> {
-    authenticated(request).map(|authenticated| authenticated.identity)
-}
-
-fn authenticated<T>(request: &Request<T>) -> Result<&Authenticated<PeerIdentity>, Status> {
-    // This is missing only if the service runs on the wrong listener.
-    let authenticated = request.extensions().get();
-    authenticated.ok_or_else(|| Status::unauthenticated("the caller is not a node"))
 }

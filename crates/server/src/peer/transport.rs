@@ -165,7 +165,7 @@ fn pieces(
 
 /// A newtype for a boxed stream. The compiler cannot prove that a generic call holding the bare stream is
 /// `Send`.
-struct Messages<T>(BoxStream<'static, T>);
+pub(super) struct Messages<T>(pub(super) BoxStream<'static, T>);
 
 impl<T> Stream for Messages<T> {
     type Item = T;

@@ -277,7 +277,7 @@ fn of_leaders(
 ) {
     of_node(shared, definition, move |shared, observed| {
         let Ok(groups) = shared.groups() else { return };
-        for group in groups.all() {
+        for group in groups.local() {
             let value = holds(group.node_id(), shared.leader_of(group));
             observed.set(f64::from(u8::from(value)), &[Attribute::Group(group.id())]);
         }
@@ -308,7 +308,7 @@ fn statuses(shared: &NodeContext) -> Vec<GroupStatus> {
     let groups = shared.groups().ok();
     groups
         .iter()
-        .flat_map(|groups| groups.all().map(|group| group.status()))
+        .flat_map(|groups| groups.local().map(|group| group.status()))
         .collect()
 }
 

@@ -17,6 +17,8 @@ use eunoe_node::peer::outcome::{
     ApprovalRefusal, ChangeOutcome, ChangeRefusal, ClockReport, GrantedLease, GroupChange, PeerState,
     ProposeOutcome, RefusedGrant, RootMaterial, RootPart,
 };
+use eunoe_node::peer::replica::ReplicaHandler;
+use eunoe_proto::peer::{FollowRequest, FollowResponse, QueryRequest, QueryResponse};
 use eunoe_raft::{CallKind, Channel, PeerTransport as _, ServeError, Target, TransportError};
 use eunoe_server::peer::{GrpcTransport, PeerClient, PeerLinks, PeerServer};
 use eunoe_server::serve;
@@ -152,6 +154,31 @@ fn key_of(node: NodeId) -> Attester {
 
 fn signed(sender: NodeId, keys: &[u8]) -> Vec<u8> {
     [&[sender.0 as u8], keys].concat()
+}
+
+/// Answers each query with itself, and reports each added conversation.
+#[tonic::async_trait]
+impl ReplicaHandler for Handler {
+    async fn query(&self, request: QueryRequest) -> Option<QueryResponse> {
+        (!request.barrier).then_some(QueryResponse {
+            answers: request.queries,
+            index: request.min_index,
+            leader: 3,
+        })
+    }
+
+    fn follow(
+        &self,
+        group: GroupId,
+        requests: BoxStream<'static, FollowRequest>,
+    ) -> BoxStream<'static, FollowResponse> {
+        requests
+            .map(move |request| FollowResponse {
+                index: group.0.into(),
+                changed: request.added,
+            })
+            .boxed()
+    }
 }
 
 #[tonic::async_trait]

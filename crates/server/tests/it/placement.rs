@@ -9,9 +9,12 @@ use eunoe_node::identity::directory::PeerDirectory;
 use eunoe_node::identity::peer::PeerEntry;
 use eunoe_node::peer::calls::PeerCalls as _;
 use eunoe_node::peer::outcome::{ApprovalRefusal, ChangeOutcome, GroupChange};
+use eunoe_node::peer::replica::ReplicaCalls as _;
+use eunoe_proto::peer::{FollowRequest, QueryRequest};
 use eunoe_raft::TransportError;
 use eunoe_server::tls::{Acceptor, HandshakeLimits, TlsError, TlsMaterial};
 use eunoe_types::GroupId;
+use futures::stream;
 use futures::stream::StreamExt as _;
 use rustls::pki_types::ServerName;
 use rustls::version::TLS13;
@@ -166,6 +169,52 @@ async fn a_suspended_node_cannot_request_changes() {
     assert_eq!(approve().await, Err(ApprovalRefusal::Unresponsive));
     // It still takes part in the control group.
     assert!(pair.call(0).await.is_ok());
+}
+
+#[tokio::test]
+async fn a_suspended_node_gets_no_rows_and_its_stream_of_changes_ends() {
+    let pair = Pair::new().await;
+    let (server, group, rows) = (pair.server.id, GroupId(1), Bytes::from_static(b"rows"));
+    let request = QueryRequest {
+        group: group.0,
+        queries: vec![rows.clone()],
+        ..QueryRequest::default()
+    };
+    let query = async || {
+        pair.client
+            .query(server, request.clone(), CALL_TIMEOUT)
+            .await
+            .map(|it| it.answers)
+    };
+    let follow = async || {
+        let first = FollowRequest {
+            group: group.0,
+            added: rows.clone(),
+            ..FollowRequest::default()
+        };
+        let requests = stream::iter([first]).chain(stream::pending()).boxed();
+        pair.client
+            .follow(server, group, requests, CALL_TIMEOUT)
+            .await
+            .unwrap()
+    };
+    assert_eq!(query().await, Ok(vec![rows.clone()]));
+    let mut changes = follow().await;
+    assert_eq!(changes.next().await.unwrap().unwrap().changed, rows);
+
+    let (id, entry) = pair.caller.entry();
+    let suspended = PeerEntry {
+        suspended: true,
+        ..entry
+    };
+    pair.server_directory
+        .replace([pair.server.entry(), (id, suspended)]);
+    assert_eq!(query().await, Err(TransportError::Refused));
+    assert!(changes.next().await.is_none());
+    assert_eq!(
+        follow().await.next().await.unwrap().err(),
+        Some(TransportError::Refused)
+    );
 }
 
 #[tokio::test]

@@ -13,6 +13,8 @@ use eunoe_node::peer::outcome::{
     ApprovalRefusal, ChangeOutcome, GrantError, GrantedLease, GroupChange, PeerState, ProposeOutcome,
     RefusedGrant, RootMaterial, RootPart,
 };
+use eunoe_node::peer::replica::{Changes, ReplicaCalls, ReplicaHandler as _};
+use eunoe_proto::peer::{FollowRequest, QueryRequest, QueryResponse};
 use eunoe_raft::{CallKind, PeerTransport, Target, TransportError, with_idle_timeout};
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
 use eunoe_vault::Slot;
@@ -27,6 +29,9 @@ use super::net::{Host, Net, Process};
 const INSTALL_TIMEOUT: Duration = Duration::from_secs(10);
 const PING_TIMEOUT: Duration = Duration::from_secs(2);
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A stream of changes breaks before it has delivered this many responses.
+const CHANGES_MAX: usize = 24;
 
 /// The keys that nodes sign to receive root material. They are empty, because the simulation does not encrypt
 /// it in transit.
@@ -165,6 +170,43 @@ impl PeerTransport for Links {
             }
             answer
         })
+    }
+}
+
+#[async_trait::async_trait]
+impl ReplicaCalls for Links {
+    async fn query(
+        &self,
+        to: NodeId,
+        request: QueryRequest,
+        timeout: Duration,
+    ) -> Result<QueryResponse, TransportError> {
+        let serve = move |core: Node| boxed(async move { core.handler().query(request).await });
+        let response = self.call_node(to, timeout, None, serve).await?;
+        response.ok_or(TransportError::Refused)
+    }
+
+    /// Every stream breaks, and loses the changes in transit.
+    async fn follow(
+        &self,
+        to: NodeId,
+        group: GroupId,
+        requests: BoxStream<'static, FollowRequest>,
+        timeout: Duration,
+    ) -> Result<Changes, TransportError> {
+        let serve = move |process: &Process, requests| {
+            let changes = process
+                .core
+                .as_ref()
+                .map(|core| core.handler().follow(group, requests));
+            ready(changes.ok_or(TransportError::Refused))
+        };
+        let changes = open(&self.net, self.route(to), timeout, requests, serve).await??;
+        let broken = stream::iter([Err(TransportError::Broken)]);
+        Ok(changes
+            .take(self.net.random_below(CHANGES_MAX))
+            .chain(broken)
+            .boxed())
     }
 }
 

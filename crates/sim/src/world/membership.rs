@@ -42,7 +42,7 @@ pub(super) fn move_leader(world: &mut World) {
         return;
     };
     let to = world.nodes[world.random.random_range(0..world.nodes.len())].id;
-    let all: Vec<_> = groups.all().cloned().collect();
+    let all: Vec<_> = groups.local().cloned().collect();
     let group = all[world.random.random_range(0..all.len())].clone();
     world.coverage.count(Event::LeaderMoved);
     let _runtime = world.nodes[at].enter();
@@ -169,7 +169,7 @@ async fn shrink(shared: &NodeContext, id: NodeId) -> Option<()> {
 
 /// Applies a change to every group, retrying as an operator would. Retries are safe.
 async fn change_all(groups: &Groups, peers: &Peers, wanted: &GroupChange) -> Option<()> {
-    for group in groups.all() {
+    for group in groups.local() {
         let mut attempts = 0..20;
         loop {
             attempts.next()?;

@@ -151,6 +151,11 @@ impl Net {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Draws a number for a fault of the transport.
+    pub(super) fn random_below(&self, end: usize) -> usize {
+        self.lock().random.random_range(0..end)
+    }
+
     /// Counts a coverage event.
     pub(super) fn count(&self, event: Event) {
         self.lock().coverage.count(event);

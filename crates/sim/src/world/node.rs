@@ -124,6 +124,7 @@ impl Node {
             transport: links.clone(),
             peers: links as Peers,
             blocking: eunoe_raft::Blocking::Inline,
+            reads_remotely: false,
             signing: SigningParts::new(&self.id.0.to_be_bytes(), Box::new(self.disk.cosigned.clone())),
             first_run_marker: claim,
         };

@@ -99,7 +99,7 @@ impl AccessLedger {
                 match self.plan(key, tally, &mut days).await {
                     Ok(Plan::Write(write)) => {
                         let batch = batches
-                            .entry(self.context.records().group(&write.name).id())
+                            .entry(self.context.records().group_id(&write.name))
                             .or_default();
                         batch.0.push(at);
                         batch.1.push(write);

@@ -104,7 +104,7 @@ impl AccessLedger {
                 reader.person.unwrap_or(reader.tenant),
                 id,
             );
-            let group = records.group(&name);
+            let group = self.context.groups.of_shard(name.shard());
             if !batches.contains_key(&group.id()) {
                 self.context.barrier_of(group).await?;
             }

@@ -40,7 +40,7 @@ impl AccountabilityService {
         for id in &request.ids {
             let item = outbox.parse(id)?;
             groups
-                .entry(self.context.records().group(&item.0).id())
+                .entry(self.context.records().group_id(&item.0))
                 .or_default()
                 .insert(item);
         }

@@ -21,7 +21,7 @@ use crate::accountability::ledger::buffer::{Object, Visit};
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::Caller;
 use crate::page_token::{decode_cursor, encode_cursor};
-use crate::records::{Opened, conflict, rows_in};
+use crate::records::{Opened, conflict};
 use crate::rights::family::stored_kid;
 use crate::rights::permit::{self, Refusal};
 use crate::wire::{page_size, timestamp};
@@ -64,7 +64,10 @@ impl AccountabilityService {
         is_caller_blocked: bool,
     ) -> ApiResult<PullNotificationsResponse> {
         caller.check_recipient(&request.recipient)?;
-        let (size, groups) = (page_size(request.page_size)?, self.context.groups.all().count());
+        let (size, groups) = (
+            page_size(request.page_size)?,
+            1 + self.context.groups.data().len(),
+        );
         let start = decode_cursor(&request.page_token, |group, _| group < groups)?;
         let outbox = Outbox::named(self.context.start_call(tenant_id).await?, &request.recipient)?;
         let rules = self.gate.rules(outbox.tenant)?;
@@ -149,13 +152,14 @@ impl Pull<'_> {
     /// Reads the control group and then each data group, and returns the token of the next page.
     async fn fill(&mut self, (first, mut start): (usize, Vec<u8>)) -> ApiResult<String> {
         let groups = &self.accountability.context.groups;
-        for (at, group) in groups.all().enumerate().skip(first) {
+        let data = groups.data().iter().map(Some);
+        for (at, group) in [None].into_iter().chain(data).enumerate().skip(first) {
             let collection = if at == 0 {
                 Collection::Outbox
             } else {
                 Collection::Update
             };
-            if at > 0 {
+            if let Some(group) = group {
                 if !self.may_disclose {
                     break;
                 }
@@ -168,7 +172,12 @@ impl Pull<'_> {
             let prefix = self.outbox.name(collection, &[]);
             let mut after = self.outbox.name(collection, &std::mem::take(&mut start));
             loop {
-                let rows = rows_in(group, &prefix, Some(&after), self.size + 1)?;
+                let rows = self.accountability.context.records().rows_in(
+                    group,
+                    &prefix,
+                    Some(&after),
+                    self.size + 1,
+                )?;
                 if rows.is_empty() {
                     break;
                 }

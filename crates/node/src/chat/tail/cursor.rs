@@ -17,6 +17,7 @@ use crate::chat::Position;
 use crate::chat::decrypt::EncryptedPage;
 use crate::chat::read::ReadLimit;
 use crate::chat::sight::Sight;
+use crate::groups::Following;
 
 /// Limits of what one subscription reads in a round.
 const BATCH: ReadLimit = ReadLimit {
@@ -38,6 +39,7 @@ pub(super) struct Cursor {
     /// Whether rows were read in this round, so that `last` and `revision` have yet to advance.
     pub(super) has_unsent: bool,
     pub(super) _listener: Listener,
+    pub(super) _following: Option<Following>,
 }
 
 /// The stored number of a conversation's newest message, and the reader's.

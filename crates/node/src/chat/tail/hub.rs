@@ -199,6 +199,15 @@ impl Hub {
         }
     }
 
+    /// Makes the subscriptions of these conversations read.
+    pub(super) fn changed(&self, conversations: &[ConversationId]) {
+        let listeners = self.lock();
+        conversations
+            .iter()
+            .flat_map(|id| listeners.of(*id))
+            .for_each(Signal::wake);
+    }
+
     /// Makes all subscriptions read, because a snapshot has replaced a group's state.
     pub(crate) fn replaced(&self) {
         let listeners = self.lock();

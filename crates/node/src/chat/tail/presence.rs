@@ -1,5 +1,4 @@
-//! Keeps the leaders informed that this node has readers who wait for new messages. A leader sends its commits
-//! late to a follower that has not passed a read barrier for a while.
+//! Makes the groups report their changes to this node's subscriptions without delay.
 
 use std::sync::Arc;
 
@@ -13,24 +12,41 @@ use crate::error::NodeError;
 pub(crate) fn run(chat: &Arc<ChatService>) -> impl Future<Output = Result<(), NodeError>> + Send + use<> {
     let (weak, stopping) = (Arc::downgrade(chat), chat.context.stopping.clone());
     let interval = READER_SPAN / 3;
-    let repeat = async move {
-        while let Some(mut groups) = weak.upgrade().map(|chat| {
-            let groups = chat.context.groups.data().iter();
-            let followed = chat.hub.groups(chat.context.groups.data_groups());
-            Vec::from_iter(groups.filter(|group| followed.contains(&group.id())).cloned())
+    // A leader sends its commits late to a follower that has not passed a read barrier for a while.
+    let local = async move {
+        while let Some(mut replicas) = weak.upgrade().map(|chat| {
+            let groups = &chat.context.groups;
+            let mut followed = chat.hub.groups(groups.data_groups());
+            followed.retain(|id| groups.with_id(*id).remote().is_none());
+            Vec::from_iter(followed.into_iter().filter_map(|id| groups.replica(id)).cloned())
         }) {
-            groups.retain(|group| group.remote_leader().is_some());
+            replicas.retain(|replica| replica.remote_leader().is_some());
             // A failure only delays deliveries.
             let barriers = join_all(
-                groups
+                replicas
                     .into_iter()
-                    .map(async |group| group.read_barrier(interval).await),
+                    .map(async |replica| replica.read_barrier(interval).await),
             );
             tokio::join!(barriers, tokio::time::sleep(interval));
         }
     };
+    let remote = chat
+        .context
+        .groups
+        .data()
+        .iter()
+        .filter_map(|group| group.remote())
+        .map(|group| {
+            let (group, hub) = (Arc::clone(group), Arc::clone(&chat.hub));
+            async move { group.report_changes(|ids| hub.changed(ids)).await }
+        });
+    let remote = join_all(remote);
     async move {
-        stopping.run_until_cancelled(repeat).await;
+        // The first ends with the service.
+        let both = async {
+            tokio::select! { biased; () = local => {}, () = async { remote.await; std::future::pending().await } => {} }
+        };
+        stopping.run_until_cancelled(both).await;
         Ok(())
     }
 }

@@ -141,6 +141,12 @@ impl Subscriber {
         let listener = chat
             .hub
             .listen(conversation, read.conversation().tenant(), Arc::clone(&signal));
+        let following = chat
+            .context
+            .groups
+            .of(&conversation)
+            .remote()
+            .map(|it| it.follow(conversation));
         let state = |view: &dyn StateView| {
             Ok::<_, Fault>((
                 data::head(view, &conversation)?,
@@ -150,20 +156,7 @@ impl Subscriber {
         let (head, sight) = chat.context.groups.of(&conversation).with_view(state)??;
         let revisions = head.as_ref().map_or(0, |head| head.revisions);
         let head = sight.shown(head.map_or(Seq(0), |head| head.last_seq));
-        let (last, position) = match request.start {
-            TailStart::Now => (head, None),
-            TailStart::After(seq) if seq > head => {
-                return Err(ApiError::invalid(
-                    "after_seq",
-                    "must not be beyond the last message",
-                ));
-            }
-            TailStart::After(seq) => (seq, None),
-            TailStart::Position(token) => {
-                let resumed = self.resume(&token, &sight, head, revisions)?;
-                (resumed.seq, Some(resumed))
-            }
-        };
+        let (last, position) = self.start(request.start, &sight, head, revisions)?;
         let (watched, checked) = Watched::start(Arc::clone(chat), read)?;
         let mut first = vec![TailEvent::Heartbeat];
         if let Some(at) = position {
@@ -188,6 +181,7 @@ impl Subscriber {
             caught_up: None,
             has_unsent: false,
             _listener: listener,
+            _following: following,
         };
         Ok((cursor, first))
     }
@@ -200,6 +194,27 @@ impl Subscriber {
         let permit = Arc::new(self.chat.context.tails.acquire(&self.tenant, &self.reader)?);
         *shared = Arc::downgrade(&permit);
         Ok(permit)
+    }
+
+    /// Returns the last message that the caller has, and the position that it gave.
+    fn start(
+        &self,
+        start: TailStart,
+        sight: &Sight,
+        head: Seq,
+        revisions: u64,
+    ) -> ApiResult<(Seq, Option<Position>)> {
+        match start {
+            TailStart::Now => Ok((head, None)),
+            TailStart::After(seq) if seq > head => Err(ApiError::invalid(
+                "after_seq",
+                "must not be beyond the last message",
+            )),
+            TailStart::After(seq) => Ok((seq, None)),
+            TailStart::Position(token) => self
+                .resume(&token, sight, head, revisions)
+                .map(|at| (at.seq, Some(at))),
+        }
     }
 
     fn resume(&self, token: &str, sight: &Sight, head: Seq, revisions: u64) -> ApiResult<Position> {

@@ -7,7 +7,7 @@ mod creator;
 mod fences;
 
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::pin::pin;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::api_error::{ApiError, ApiResult};
 use crate::env::{self, SystemEntropy};
-use crate::groups::Groups;
+use crate::groups::{Groups, while_held};
 use creator::Creator;
 use eunoe_raft::Moment;
 use eunoe_types::sabotage::{self, Sabotage};
@@ -32,8 +32,7 @@ pub use fences::FENCE_SPREAD;
 
 /// How long a caller waits for the control group's read index.
 pub const BARRIER_TIMEOUT: Duration = Duration::from_secs(5);
-/// How often a waiting call checks that the node still holds keys.
-const HELD_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
 /// How long key creation is retried. An attempt fails if it races with another node or with a re-key.
 const CREATE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Delay after an attempt that a re-key blocked.
@@ -125,18 +124,9 @@ impl Keys {
         self.fences.with_prefetch(wait).await
     }
 
-    /// Awaits `wait`, but fails if the node had keys and loses them. A waiting call may hold a tenant's keys,
-    /// and none may remain in memory once the lease expires (docs/design/erasure.md#leases-and-unsealing).
+    /// Awaits `wait`, but fails if the node had keys and loses them.
     pub async fn while_held<T>(&self, wait: impl Future<Output = T>) -> ApiResult<T> {
-        let has_keys = self.keyring.unsealed().is_ok();
-        let mut wait = pin!(wait);
-        loop {
-            match tokio::time::timeout(HELD_CHECK_INTERVAL, &mut wait).await {
-                Ok(done) => return Ok(done),
-                Err(_) if has_keys => drop(self.keyring.unsealed()?),
-                Err(_) => {}
-            }
-        }
+        Ok(while_held(&self.keyring, wait).await?)
     }
 
     /// Returns a value from memory, or else looks it up in applied state. Most lookups need no view of the

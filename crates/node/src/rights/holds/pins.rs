@@ -40,13 +40,7 @@ pub(crate) async fn extend(groups: &Groups, tenant: Kid) -> ApiResult<()> {
         return Ok(());
     }
     // A key exists before its data, so the control group's barrier comes second.
-    futures::future::try_join_all(
-        groups
-            .data()
-            .iter()
-            .map(|group| group.read_barrier(BARRIER_TIMEOUT)),
-    )
-    .await?;
+    futures::future::try_join_all(groups.data().iter().map(|group| group.barrier(BARRIER_TIMEOUT))).await?;
     groups.control().read_barrier(BARRIER_TIMEOUT).await?;
     let mut has_pinned = false;
     for (_, id, hold) in holds.into_iter().filter(|(_, _, hold)| !hold.is_released) {

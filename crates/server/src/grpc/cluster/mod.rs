@@ -132,7 +132,7 @@ impl Cluster {
         )?;
         let groups = self
             .groups()
-            .all()
+            .local()
             .map(|handle| groups::group(&self.context.shared, handle, &nodes));
         let groups: Vec<_> = groups.collect::<Result<_, _>>()?;
         Ok(proto::GetStatusResponse {
@@ -208,7 +208,7 @@ impl Cluster {
             suspension: self.suspension(row.id)?,
             leader_of: self
                 .groups()
-                .all()
+                .local()
                 .filter(leads)
                 .map(|group| group.id().0)
                 .collect(),

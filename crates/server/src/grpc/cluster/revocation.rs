@@ -149,7 +149,7 @@ impl Cluster {
                 responding.push(row.id);
             }
         }
-        for group in self.groups().all() {
+        for group in self.groups().local() {
             let members = group.leadership().members;
             let voters = match members.is_changing() {
                 true => members.joint,

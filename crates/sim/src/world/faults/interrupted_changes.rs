@@ -133,7 +133,7 @@ fn start_removal(world: &mut World, request: RemovalRequest, leaves_a_group: boo
             while membership::propose(&groups, &start).await.is_none() {
                 tokio::time::sleep(Duration::from_millis(500)).await;
             }
-            let (group, leave) = (&groups.data()[0], GroupChange::Remove(Removal::of(LEAVING)));
+            let (group, leave) = (&groups.replicas()[0], GroupChange::Remove(Removal::of(LEAVING)));
             while leaves_a_group
                 && change(group, &shared.peers, &leave, Duration::from_secs(5))
                     .await
@@ -165,7 +165,7 @@ fn control_group(world: &World) -> GroupHandle {
 /// The members of each group, the control group first.
 fn members(world: &World) -> Vec<Members> {
     let groups = serving(world).groups().expect("the node serves");
-    groups.all().map(|group| group.leadership().members).collect()
+    groups.local().map(|group| group.leadership().members).collect()
 }
 
 /// Whether the cluster has the newest version, and every node serves and has a share.

@@ -1,0 +1,144 @@
+//! The client of a data group that other nodes store (ADR 0037).
+
+mod changes;
+mod reader;
+mod replicas;
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use eunoe_core::control;
+use eunoe_core::data::Query;
+use eunoe_custody::Keyring;
+use eunoe_raft::{GroupHandle, ReadError};
+use eunoe_types::{Fault, GroupId, NodeId};
+
+use super::held::while_held;
+use super::query_error::{QueryError, RemoteError};
+use crate::identity::directory::PeerDirectory;
+use crate::peer::calls::Peers;
+use crate::peer::outcome::ProposeOutcome;
+use changes::Followed;
+pub(crate) use changes::Following;
+use reader::Reader;
+use replicas::Replicas;
+
+/// How long a query waits for any replica, and for the control barrier that its answer needs.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// What the clients of all remote groups use.
+pub struct RemoteParts {
+    /// The nodes that store the groups.
+    pub directory: PeerDirectory,
+    /// This node's keys.
+    pub keyring: Arc<Keyring>,
+}
+
+/// A data group that this node reaches through its peers.
+pub(crate) struct RemoteGroup {
+    reader: Reader,
+    followed: Followed,
+    peers: Peers,
+    control: GroupHandle,
+    keyring: Arc<Keyring>,
+}
+
+impl RemoteGroup {
+    pub(super) fn new(id: GroupId, control: GroupHandle, peers: Peers, parts: &RemoteParts) -> Self {
+        let directory = parts.directory.clone();
+        let nodes = move || {
+            let may_store = |node: &NodeId| {
+                !directory.is_recovery_holder(*node) && directory.get(*node).is_some_and(|it| it.may_join(id))
+            };
+            directory.nodes().into_iter().filter(may_store).collect()
+        };
+        let replicas = Replicas::new(control.node_id(), Box::new(nodes));
+        Self {
+            reader: Reader::new(id, replicas, peers.clone()),
+            followed: Followed::default(),
+            peers,
+            control,
+            keyring: Arc::clone(&parts.keyring),
+        }
+    }
+
+    pub(super) fn id(&self) -> GroupId {
+        self.reader.group
+    }
+
+    pub(super) fn other_leader(&self) -> Option<NodeId> {
+        let leader = self.reader.replicas.leader();
+        leader.filter(|leader| *leader != self.control.node_id())
+    }
+
+    /// Makes later queries see at least what this replica has applied.
+    pub(crate) fn observe(&self, replica: &GroupHandle) -> Result<(), Fault> {
+        self.reader.observe(replica.visible_index()?);
+        Ok(())
+    }
+
+    pub(super) async fn barrier(&self, timeout: Duration) -> Result<(), ReadError> {
+        self.reader.barrier(timeout).await
+    }
+
+    pub(super) async fn ask<Q: Query>(&self, query: &Q) -> Result<Q::Answer, QueryError> {
+        let answer = self.ask_some(std::slice::from_ref(query), 0).await?.pop();
+        Ok(answer.ok_or(RemoteError::Malformed)?)
+    }
+
+    pub(super) async fn ask_some<Q: Query>(
+        &self,
+        queries: &[Q],
+        bytes_max: usize,
+    ) -> Result<Vec<Q::Answer>, QueryError> {
+        let answered = async {
+            let (answers, kids) = self.reader.ask_some(queries, bytes_max, QUERY_TIMEOUT).await?;
+            let is_behind = self.control.with_view(|view| {
+                let mut states = kids.iter().map(|kid| control::key_state(view, kid));
+                states.find(|state| !matches!(state, Ok(Some(_)))).transpose()
+            })??;
+            // A key is committed before anything is encrypted under it.
+            if is_behind.is_some() {
+                self.control
+                    .read_barrier(QUERY_TIMEOUT)
+                    .await
+                    .map_err(RemoteError::Read)?;
+            }
+            Ok(answers)
+        };
+        while_held(&self.keyring, answered)
+            .await
+            .map_err(|_| RemoteError::Sealed)?
+    }
+
+    pub(super) fn damaged(&self, fault: &Fault) -> QueryError {
+        tracing::error!(group = %self.id(), %fault, "a replica answered with damaged rows");
+        RemoteError::Malformed.into()
+    }
+
+    /// Sends a command to the presumed leader, and then to the leader that it names.
+    pub(super) async fn forward(&self, command: Bytes, timeout: impl Fn() -> Duration) -> ProposeOutcome {
+        let (replicas, mut outcome) = (&self.reader.replicas, ProposeOutcome::Unreachable);
+        for _ in 0..2 {
+            let Some(to) = replicas.leader().or_else(|| replicas.choose(false, &[])) else {
+                break;
+            };
+            outcome = self
+                .peers
+                .propose(to, self.id(), command.clone(), timeout())
+                .await;
+            match outcome {
+                ProposeOutcome::Reply(_) | ProposeOutcome::Overloaded => replicas.note_answer(to, Some(to)),
+                ProposeOutcome::NotLeader(leader) => replicas.note_answer(to, leader),
+                ProposeOutcome::Unreachable | ProposeOutcome::Unknown => replicas.note_failure(to),
+            }
+            if !matches!(outcome, ProposeOutcome::NotLeader(Some(_))) {
+                break;
+            }
+        }
+        outcome
+    }
+}

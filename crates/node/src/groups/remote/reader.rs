@@ -1,0 +1,142 @@
+//! Sends queries to a group's replicas. Each call names the newest log index that this node has seen of the group,
+//! and the replica waits until it has applied that, so reads never go back in time.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use eunoe_core::data::{self, Query};
+use eunoe_proto::peer::{QueryRequest, QueryResponse};
+use eunoe_raft::ReadError;
+use eunoe_types::{GroupId, Kid, NodeId};
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
+use tokio::time::{sleep, timeout};
+
+use super::replicas::Replicas;
+use crate::groups::query_error::RemoteError;
+use crate::peer::replica::{QUERIES_MAX, ReplicaCalls};
+
+/// The wait for an answer after which another replica is asked too.
+const HEDGE: Duration = Duration::from_millis(250);
+/// The delay before a replica is asked again in the same call.
+const RETRY: Duration = Duration::from_millis(50);
+
+pub(super) struct Reader {
+    pub(super) group: GroupId,
+    pub(super) replicas: Replicas,
+    pub(super) calls: Arc<dyn ReplicaCalls>,
+    /// The newest log index of any answer.
+    seen: AtomicU64,
+}
+
+impl Reader {
+    pub(super) fn new(group: GroupId, replicas: Replicas, calls: Arc<dyn ReplicaCalls>) -> Self {
+        let seen = AtomicU64::new(0);
+        Self {
+            group,
+            replicas,
+            calls,
+            seen,
+        }
+    }
+
+    pub(super) fn observe(&self, index: u64) {
+        self.seen.fetch_max(index, Ordering::SeqCst);
+    }
+
+    pub(super) async fn barrier(&self, limit: Duration) -> Result<(), ReadError> {
+        let request = QueryRequest {
+            barrier: true,
+            ..self.request()
+        };
+        let (_, response) = self.call(&request, limit).await?;
+        self.observe(response.index);
+        Ok(())
+    }
+
+    /// Returns the answers to the first queries, at least one, and the keys that they name.
+    pub(super) async fn ask_some<Q: Query>(
+        &self,
+        queries: &[Q],
+        bytes_max: usize,
+        limit: Duration,
+    ) -> Result<(Vec<Q::Answer>, BTreeSet<Kid>), RemoteError> {
+        let queries = &queries[..queries.len().min(QUERIES_MAX)];
+        let request = QueryRequest {
+            queries: queries.iter().map(|query| query.to_bytes().into()).collect(),
+            bytes_max: bytes_max as u64,
+            ..self.request()
+        };
+        let (node, response) = self.call(&request, limit).await?;
+        let (mut answers, mut kids) = (Vec::new(), BTreeSet::new());
+        for (answer, named) in queries
+            .iter()
+            .zip(&response.answers)
+            .map_while(|(query, rows)| data::replay(query, rows))
+        {
+            answers.push(answer);
+            kids.extend(named);
+        }
+        if answers.len() != response.answers.len().max(1) || response.index < request.min_index {
+            tracing::error!(%node, group = %self.group, "a replica's answer is malformed");
+            self.replicas.note_failure(node);
+            return Err(RemoteError::Malformed);
+        }
+        self.observe(response.index);
+        Ok((answers, kids))
+    }
+
+    fn request(&self) -> QueryRequest {
+        let min_index = self.seen.load(Ordering::SeqCst);
+        QueryRequest {
+            group: self.group.0,
+            min_index,
+            // What an earlier process of this node has served is not known.
+            barrier: min_index == 0,
+            ..QueryRequest::default()
+        }
+    }
+
+    /// Asks replicas until one responds. A query has no effect, so several may run it.
+    async fn call(
+        &self,
+        request: &QueryRequest,
+        limit: Duration,
+    ) -> Result<(NodeId, QueryResponse), ReadError> {
+        let attempt = async |node, is_repeated| {
+            if is_repeated {
+                sleep(RETRY).await;
+            }
+            (node, self.calls.query(node, request.clone(), limit).await)
+        };
+        let attempts = async {
+            let (mut in_flight, mut busy, mut failed) =
+                (FuturesUnordered::new(), Vec::new(), BTreeSet::new());
+            loop {
+                if let Some(node) = self.replicas.choose(request.barrier, &busy) {
+                    busy.push(node);
+                    in_flight.push(attempt(node, failed.contains(&node)));
+                }
+                let (node, response) = tokio::select! {
+                    biased;
+                    Some(done) = in_flight.next() => done,
+                    () = sleep(HEDGE) => continue,
+                };
+                let Ok(response) = response else {
+                    self.replicas.note_failure(node);
+                    busy.retain(|other| *other != node);
+                    failed.insert(node);
+                    continue;
+                };
+                let slower = busy.iter().take_while(|other| **other != node);
+                slower.for_each(|other| self.replicas.note_failure(*other));
+                self.replicas
+                    .note_answer(node, (response.leader != 0).then_some(NodeId(response.leader)));
+                return (node, response);
+            }
+        };
+        timeout(limit, attempts).await.map_err(|_| ReadError::Timeout)
+    }
+}

@@ -1,0 +1,88 @@
+//! Both ends of the calls that read a data group on another node.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eunoe_node::identity::directory::PeerDirectory;
+use eunoe_node::identity::peer::PeerIdentity;
+use eunoe_node::peer::replica::{Changes, ReplicaCalls, ReplicaHandler};
+use eunoe_proto::peer::{FollowRequest, FollowResponse, QueryRequest, QueryResponse};
+use eunoe_raft::TransportError;
+use eunoe_types::{GroupId, NodeId};
+use futures::future::ready;
+use futures::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
+use tonic::{Status, Streaming};
+
+use super::authorise::authorise_group;
+use super::client::{PeerClient, with_timeout};
+use super::links::Link;
+use super::status;
+use super::transport::{Messages, within};
+
+impl PeerClient {
+    /// A suspended node does not learn which conversations are read.
+    fn link_to_replica(&self, to: NodeId, group: GroupId) -> Result<Link, TransportError> {
+        Some(self.link(to)?)
+            .filter(|link| link.entry.may_join(group))
+            .ok_or(TransportError::Refused)
+    }
+}
+
+#[tonic::async_trait]
+impl ReplicaCalls for PeerClient {
+    async fn query(
+        &self,
+        to: NodeId,
+        request: QueryRequest,
+        timeout: Duration,
+    ) -> Result<QueryResponse, TransportError> {
+        let mut link = self.link_to_replica(to, GroupId(request.group))?;
+        let response = within(timeout, link.client.query(with_timeout(request, timeout))).await?;
+        Ok(response.into_inner())
+    }
+
+    async fn follow(
+        &self,
+        to: NodeId,
+        group: GroupId,
+        requests: BoxStream<'static, FollowRequest>,
+        timeout: Duration,
+    ) -> Result<Changes, TransportError> {
+        let Link {
+            mut client, entry, ..
+        } = self.link_to_replica(to, group)?;
+        let responses = within(timeout, client.follow(Messages(requests)))
+            .await?
+            .into_inner();
+        // Stop once the node is removed or suspended, has moved or changes its key.
+        let responses = responses.take_until(self.links.directory().changed(to, entry));
+        Ok(responses
+            .map_err(|status| status::transport_error(&status))
+            .boxed())
+    }
+}
+
+/// Serves a stream of changes for as long as the caller may join its group, which the first request names.
+pub(super) fn serve_changes(
+    handler: Arc<impl ReplicaHandler>,
+    directory: PeerDirectory,
+    peer: PeerIdentity,
+    mut requests: Streaming<FollowRequest>,
+) -> BoxStream<'static, Result<FollowResponse, Status>> {
+    let responses = async move {
+        let Some(first) = requests.message().await? else {
+            return Ok(stream::empty().boxed());
+        };
+        let group = GroupId(first.group);
+        authorise_group(&directory, &peer, group)?;
+        let others = requests.scan((), |(), request| ready(request.ok()));
+        let responses = handler.follow(group, stream::once(ready(first)).chain(others).boxed());
+        Ok::<_, Status>(
+            responses
+                .take_until(directory.until_rejected(peer, group))
+                .map(Ok)
+                .boxed(),
+        )
+    };
+    stream::once(responses).try_flatten().boxed()
+}
