@@ -5,19 +5,22 @@
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-use eunoe_core::StateView;
-use eunoe_core::data::{self, Appended, ConversationRow, ParticipantKind, Profile};
+use eunoe_core::data::{
+    Appended, ConversationOf, FirstVisitor, ParticipantKind, ParticipantRow, ParticipantsOf, Profile, Query,
+    RecentKeySets,
+};
 use eunoe_crypto::KeyRefs;
 use eunoe_custody::Tenant;
-use eunoe_types::{ConversationId, Fault, Kid, RetentionClass};
+use eunoe_types::{ConversationId, Kid, RetentionClass, TimeMs};
 
 use super::ConversationName;
 use super::tail::live::RecentRows;
 use crate::api_error::{ApiError, ApiResult};
 use crate::call::CallContext;
+use crate::groups::Groups;
 
 /// Number of most recent key sets cached per conversation.
-const KEY_SETS: usize = 8;
+const KEY_SETS: usize = RecentKeySets::MAX as usize;
 
 /// A cached conversation.
 pub(crate) struct CachedConversation {
@@ -28,9 +31,10 @@ pub(crate) struct CachedConversation {
     pub(crate) is_staff_led: bool,
     pub(crate) purposes: Vec<String>,
     pub(crate) retention: RetentionClass,
+    pub(crate) created: TimeMs,
     tenant: Kid,
     /// The first visitor of a conversation that staff opened, once one has joined.
-    pub(crate) visitor: OnceLock<Kid>,
+    visitor: OnceLock<Kid>,
     numbers: Mutex<Numbers>,
     recent_rows: Mutex<RecentRows>,
 }
@@ -75,6 +79,35 @@ impl CachedConversation {
     /// Whether it is a SUPPORT conversation that was created without a visitor, and is its own principal.
     pub(crate) fn is_own_principal(&self) -> bool {
         self.profile == Profile::Support && self.principal == self.id.kid()
+    }
+
+    /// Returns the person whom a SUPPORT conversation is about. One that staff opened has none until a visitor joins
+    /// and this node has [learnt](Self::learn_visitor) of that.
+    pub(crate) fn served(&self) -> Option<Kid> {
+        let person = self.visitor.get().copied().unwrap_or(self.principal);
+        let is_nobody = self.is_staff_led && person == self.id.kid();
+        (self.profile == Profile::Support && !is_nobody).then_some(person)
+    }
+
+    /// Whether it is a SUPPORT conversation of staff whose first visitor is not known.
+    pub(crate) fn awaits_visitor(&self) -> bool {
+        self.profile == Profile::Support && self.is_staff_led && self.visitor.get().is_none()
+    }
+
+    /// Records the first visitor, if there is one.
+    pub(crate) fn note_visitor(&self, first: Option<Kid>) {
+        if let Some(kid) = first.filter(|_| self.awaits_visitor()) {
+            self.visitor.get_or_init(|| kid);
+        }
+    }
+
+    /// Finds out whether a visitor has joined. The policy check reads no data group, so this precedes it, and follows
+    /// any barrier.
+    pub(crate) async fn learn_visitor(&self, groups: &Groups) -> ApiResult<()> {
+        if self.awaits_visitor() {
+            self.note_visitor(groups.of(&self.id).ask(FirstVisitor(self.id)).await?);
+        }
+        Ok(())
     }
 
     /// Returns the index of a purpose in the conversation's list.
@@ -157,19 +190,26 @@ impl ConversationCache {
     /// Returns a conversation of any tenant.
     pub(crate) async fn cached(&self, id: &ConversationId) -> ApiResult<Option<Arc<CachedConversation>>> {
         if let Some(cached) = self.entries.get(id) {
+            cached.learn_visitor(&self.context.groups).await?;
             return Ok(Some(cached));
         }
+        // Boxed, because most calls find it in the cache.
+        Box::pin(self.load(id)).await
+    }
+
+    async fn load(&self, id: &ConversationId) -> ApiResult<Option<Arc<CachedConversation>>> {
         let group = self.context.groups.of(id);
-        let mut row = group.with_view(|view| load(view, id))??;
-        if row.is_none() {
-            self.context.barrier_of(group).await?;
-            row = group.with_view(|view| load(view, id))??;
+        if let Some(cached) = self.insert(*id, group.ask(query(*id)).await?) {
+            return Ok(Some(cached));
         }
-        let cached = row.map(Arc::new);
-        if let Some(cached) = &cached {
-            self.entries.insert(*id, Arc::clone(cached));
-        }
-        Ok(cached)
+        self.context.barrier_of(group).await?;
+        Ok(self.insert(*id, group.ask(query(*id)).await?))
+    }
+
+    fn insert(&self, id: ConversationId, rows: <Load as Query>::Answer) -> Option<Arc<CachedConversation>> {
+        let cached = Arc::new(from_rows(id, rows)?);
+        self.entries.insert(id, Arc::clone(&cached));
+        Some(cached)
     }
 
     /// Resolves a conversation's name to its id.
@@ -191,44 +231,38 @@ impl ConversationCache {
     }
 }
 
-fn load(view: &dyn StateView, id: &ConversationId) -> Result<Option<CachedConversation>, Fault> {
-    let Some(row) = data::conversation(view, id)? else {
-        return Ok(None);
-    };
-    let ConversationRow {
-        profile,
-        principal,
-        tenant,
-        purposes,
-        retention,
-        ..
-    } = row;
-    let mut numbers = Numbers::default();
-    let participants = data::participants(view, id)?;
-    let is_staff_led = participants
-        .first()
-        .is_some_and(|first| first.kind != ParticipantKind::Visitor);
-    for (number, participant) in (0..).zip(participants) {
-        numbers.participants.insert(participant.kid, number);
+/// The query for what is cached.
+type Load = (ConversationOf, ParticipantsOf, RecentKeySets);
+
+fn query(id: ConversationId) -> Load {
+    (ConversationOf(id), ParticipantsOf(id), RecentKeySets(id))
+}
+
+fn from_rows(
+    id: ConversationId,
+    (row, participants, key_sets): <Load as Query>::Answer,
+) -> Option<CachedConversation> {
+    let (row, mut numbers) = (row?, Numbers::default());
+    numbers
+        .participants
+        .extend(participants.iter().map(|it| it.kid).zip(0..));
+    for (number, set) in key_sets {
+        numbers.cache_key_set(&set.refs, number);
     }
-    if let Some(head) = data::head(view, id)? {
-        let newest = head.key_sets.saturating_sub(KEY_SETS as u32);
-        for number in newest.max(head.usable.from)..head.key_sets {
-            if let Some(set) = data::key_set(view, id, number)? {
-                numbers.cache_key_set(&set.refs, number);
-            }
-        }
-    }
-    Ok(Some(CachedConversation {
-        id: *id,
-        profile,
-        principal,
-        is_staff_led,
-        purposes,
-        retention,
-        tenant,
+    let is_visitor = |it: &&ParticipantRow| it.kind == ParticipantKind::Visitor;
+    let cached = CachedConversation {
+        id,
+        profile: row.profile,
+        principal: row.principal,
+        is_staff_led: participants.first().is_some_and(|first| !is_visitor(&first)),
+        purposes: row.purposes,
+        retention: row.retention,
+        created: row.created,
+        tenant: row.tenant,
         visitor: OnceLock::new(),
         numbers: Mutex::new(numbers),
         recent_rows: Mutex::default(),
-    }))
+    };
+    cached.note_visitor(participants.iter().find(is_visitor).map(|it| it.kid));
+    Some(cached)
 }

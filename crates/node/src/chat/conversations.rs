@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use eunoe_core::control;
+use eunoe_core::data::Viewer;
 use eunoe_core::data::{self, ConversationState, Operation, Profile, Reply};
 use eunoe_proto::record::{ChangeKind, Details};
 use eunoe_types::{ConversationId, Fault, Kid, Seq, TenantId, TimeMs};
@@ -14,7 +15,6 @@ use super::rejection::rejection_error;
 use super::tokens::{decode_conversation, encode_conversation};
 use super::{Caller, ChatService, ConversationName, MaybeErased, ParticipantView, Reader, page_size};
 use crate::api_error::{ApiError, ApiResult};
-use crate::gate::participation::Viewer;
 use crate::gate::permitted::Permitted;
 use crate::gate::permitted_read::PermittedRead;
 use crate::groups::SubmitError;
@@ -155,7 +155,11 @@ impl ChatService {
                 .conversations
                 .conversation(&tenant, &id, "conversation")
                 .await?;
-            if let Some(read) = self.gate.read_if_permitted((&tenant, reader), cached, purpose)? {
+            if let Some(read) = self
+                .gate
+                .read_if_permitted((&tenant, reader), cached, purpose)
+                .await?
+            {
                 let view = self.serve_view(tenant.id(), caller, &read).await?;
                 bytes += view.response_bytes();
                 // The next page starts with this conversation: the cursor is still at the previous one.
@@ -196,11 +200,13 @@ impl ChatService {
             self.context.barriers(&cached.id).await?;
             let keys = self.context.known_tenant(tenant).await?;
             let reader = caller.reader()?;
+            cached.learn_visitor(&self.context.groups).await?;
             let read = self
                 .gate
-                .read_if_permitted((&keys, &reader), Arc::clone(cached), purpose)?;
+                .read_if_permitted((&keys, &reader), Arc::clone(cached), purpose)
+                .await?;
             // Even without content, the view has the assignee and counts the notes.
-            let viewer = self.gate.viewer(&keys, &reader, &cached.id)?;
+            let viewer = self.gate.viewer(&keys, &reader, &cached.id).await?;
             drop(keys);
             match read {
                 Some(read) => self.serve_view(tenant, caller, &read).await,

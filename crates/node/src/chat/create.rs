@@ -349,7 +349,7 @@ impl ChatService {
         if !cached.is_own_principal() {
             return Ok(Some(id));
         }
-        let is_same = match (new.first_visitor(), self.gate.served(&cached)?) {
+        let is_same = match (new.first_visitor(), cached.served()) {
             (Some(visitor), served @ Some(_)) => found.kids[visitor] == served,
             (visitor, _) => {
                 let opener = self

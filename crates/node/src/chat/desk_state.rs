@@ -1,5 +1,6 @@
 //! Adds what a desk has stored about a conversation to its view.
 
+use eunoe_core::data::Viewer;
 use eunoe_core::record::{Collection, RecordName};
 use eunoe_proto::record::{Details, ReadMarker};
 use eunoe_types::{ConversationId, Kid, Seq, limits};
@@ -7,7 +8,6 @@ use eunoe_types::{ConversationId, Kid, Seq, limits};
 use super::decrypt::{EncryptedView, ObsoletePurpose};
 use super::{ChatService, ConversationView, MaybeErased};
 use crate::api_error::ApiResult;
-use crate::gate::participation::Viewer;
 use crate::gate::permitted::Permitted;
 use crate::records::{Opened, Records};
 

@@ -3,6 +3,7 @@
 //! what the original stored. Content that has since been erased, edited or redacted is not compared, and the
 //! retry is answered from the current state.
 
+use eunoe_core::data::Viewer;
 use eunoe_core::data::{self, RevisionState};
 use eunoe_crypto::Entropy;
 use eunoe_custody::Conversation;
@@ -16,7 +17,6 @@ use super::{Ack, ChatService, MaybeErased, MessageInput, Person};
 use crate::api_error::{ApiError, ApiResult};
 use crate::env::SystemEntropy;
 use crate::gate::masking;
-use crate::gate::participation::Viewer;
 use crate::gate::permitted::Permitted;
 use crate::rights::permit::Refusal;
 

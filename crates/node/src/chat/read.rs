@@ -239,7 +239,7 @@ impl ChatService {
         purpose: &str,
     ) -> ApiResult<PermittedRead> {
         let (tenant, cached) = self.locate(tenant, reader, name).await?;
-        self.gate.permit_read((&tenant, reader), cached, purpose)
+        self.gate.permit_read((&tenant, reader), cached, purpose).await
     }
 
     /// Like [`readable`](Self::readable) without the policy check, for calls that neither serve nor add
@@ -252,7 +252,7 @@ impl ChatService {
         purpose: &str,
     ) -> ApiResult<Arc<CachedConversation>> {
         let (tenant, cached) = self.locate(tenant, reader, name).await?;
-        if self.gate.viewer(&tenant, reader, &cached.id)?.is_none() {
+        if self.gate.viewer(&tenant, reader, &cached.id).await?.is_none() {
             return Err(conversation_not_found("conversation"));
         }
         cached.purpose(purpose)?;

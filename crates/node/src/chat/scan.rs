@@ -1,10 +1,11 @@
-//! Scans a key's conversations and their messages in batches, without decrypting anything. A scan sees this
-//! node's applied state.
+//! Scans a key's conversations and their messages in batches, without decrypting anything. A scan passes no
+//! barrier.
 
 use eunoe_core::control;
+use eunoe_core::data::Viewer;
 use eunoe_core::data::{
-    self, ConversationRow, MessageRow, Operation, ParticipantKind, ParticipantRow, Profile, Redact,
-    RedactionReason,
+    self, ConversationRow, ConversationsOf, FirstVisitor, MessageRow, Operation, ParticipantByKey,
+    ParticipantKind, ParticipantRow, Profile, Redact, RedactionReason,
 };
 
 use eunoe_types::{ConversationId, Fault, KeyRefs, Kid, Seq};
@@ -13,13 +14,12 @@ use super::decrypt::EncryptedPage;
 use super::read::ReadLimit;
 use super::sight::Sight;
 use crate::api_error::ApiResult;
-use crate::gate::participation::Viewer;
 use crate::groups::DataGroup;
 use crate::groups::Groups;
 use crate::rights::holds::held::legal_hold;
 
 /// Number of conversations read per batch.
-const CONVERSATIONS: usize = 256;
+const CONVERSATIONS: usize = 64;
 /// Limits of a batch of messages.
 const MESSAGES: ReadLimit = ReadLimit {
     rows: 256,
@@ -33,7 +33,7 @@ pub(crate) struct Conversations<'a> {
     kid: Kid,
     after: Option<ConversationId>,
     /// The rest of the current batch, the next one last.
-    batch: Vec<ConversationId>,
+    batch: Vec<(ConversationId, ConversationRow)>,
 }
 
 impl<'a> Conversations<'a> {
@@ -47,44 +47,34 @@ impl<'a> Conversations<'a> {
     }
 
     /// Returns the next conversation and its row.
-    pub(crate) async fn next(&mut self) -> Result<Option<(ConversationId, ConversationRow)>, Fault> {
-        while let Some((group, later)) = self.groups.split_first() {
-            if let Some(id) = self.batch.pop() {
-                self.after = Some(id);
-                let row = group.with_view(|view| data::conversation(view, &id))??;
-                return Ok(Some((
-                    id,
-                    row.ok_or_else(|| Fault::broken("a key refers to a missing conversation"))?,
-                )));
-            }
+    pub(crate) async fn next(&mut self) -> ApiResult<Option<(ConversationId, ConversationRow)>> {
+        while self.batch.is_empty()
+            && let Some((group, later)) = self.groups.split_first()
+        {
             if self.after.is_some() {
                 tokio::task::yield_now().await;
             }
-            let (kid, after) = (&self.kid, self.after.as_ref());
-            self.batch =
-                group.with_view(|view| data::conversations_of(view, kid, after, CONVERSATIONS))??;
+            self.batch = group
+                .ask(ConversationsOf {
+                    kid: self.kid,
+                    after: self.after,
+                    rows: CONVERSATIONS,
+                })
+                .await?;
+            self.after = self.batch.get(CONVERSATIONS - 1).map(|(last, _)| *last);
             self.batch.reverse();
-            if self.batch.is_empty() {
-                (self.groups, self.after) = (later, None);
+            if self.after.is_none() {
+                self.groups = later;
             }
         }
-        Ok(None)
+        Ok(self.batch.pop())
     }
 }
 
 /// Returns the person whom a SUPPORT conversation is about: its first visitor, who is the principal unless
 /// the conversation was created without a visitor or by an earlier release.
-pub(crate) fn served_person(groups: &Groups, id: &ConversationId, principal: Kid) -> Result<Kid, Fault> {
-    groups.of(id).with_view(|view| {
-        let is_visitor = |row: &ParticipantRow| row.kind == ParticipantKind::Visitor;
-        if data::participant(view, id, 0)?.is_none_or(|first| is_visitor(&first)) {
-            return Ok(principal);
-        }
-        Ok(data::participants(view, id)?
-            .into_iter()
-            .find(is_visitor)
-            .map_or(principal, |row| row.kid))
-    })?
+pub(crate) async fn served_person(groups: &Groups, id: &ConversationId, principal: Kid) -> ApiResult<Kid> {
+    Ok(groups.of(id).ask(FirstVisitor(*id)).await?.unwrap_or(principal))
 }
 
 /// A conversation in which a person takes part.
@@ -96,31 +86,50 @@ pub(crate) struct Participation {
     pub(crate) is_served: bool,
 }
 
-/// Returns whether one of these people takes part in a conversation that is in use and matches.
-pub(crate) async fn takes_part_in_any(
-    groups: &Groups,
-    people: &[Kid],
-    matches: &(dyn Fn(&Participation) -> Result<bool, Fault> + Sync),
-) -> Result<bool, Fault> {
-    for person in people {
-        let mut conversations = Conversations::of(groups.data(), *person);
-        while let Some((id, row)) = conversations.next().await? {
-            let participants = groups.of(&id).with_view(|view| data::participants(view, &id))??;
-            let Some(own) = participants.iter().find(|row| row.kid == *person) else {
-                continue;
-            };
-            let participation = Participation {
-                id,
-                is_owner: own.kind == ParticipantKind::Visitor || row.profile == Profile::Peer,
-                is_served: row.profile == Profile::Support
-                    && served_person(groups, &id, row.principal)? == *person,
-            };
-            if groups.is_in_use(id.kid())? && matches(&participation)? {
-                return Ok(true);
-            }
+/// The conversations in use in which some people take part.
+pub(crate) struct Participations<'a> {
+    groups: &'a Groups,
+    /// The people who are left.
+    people: &'a [Kid],
+    /// Those of the first of them.
+    conversations: Option<Conversations<'a>>,
+}
+
+impl<'a> Participations<'a> {
+    pub(crate) fn of(groups: &'a Groups, people: &'a [Kid]) -> Self {
+        Self {
+            groups,
+            people,
+            conversations: None,
         }
     }
-    Ok(false)
+
+    pub(crate) async fn next(&mut self) -> ApiResult<Option<Participation>> {
+        let groups = self.groups;
+        while let Some((&person, others)) = self.people.split_first() {
+            let conversations = self
+                .conversations
+                .get_or_insert_with(|| Conversations::of(groups.data(), person));
+            let Some((id, row)) = conversations.next().await? else {
+                (self.people, self.conversations) = (others, None);
+                continue;
+            };
+            let (own, visitor) = groups
+                .of(&id)
+                .ask((ParticipantByKey(id, person), FirstVisitor(id)))
+                .await?;
+            if let Some((_, own)) = own
+                && groups.is_in_use(id.kid())?
+            {
+                return Ok(Some(Participation {
+                    id,
+                    is_owner: own.kind == ParticipantKind::Visitor || row.profile == Profile::Peer,
+                    is_served: row.profile == Profile::Support && visitor.unwrap_or(row.principal) == person,
+                }));
+            }
+        }
+        Ok(None)
+    }
 }
 
 /// Returns the batch of the messages that a reader sees after `after`. It is empty after the last one.

@@ -3,6 +3,7 @@
 
 use std::sync::atomic::Ordering;
 
+use eunoe_core::data::Viewer;
 use eunoe_core::data::{self, DeskOf, DeskRow, MessageRow, Query as _};
 use eunoe_core::{StateView, VERSION_7, control};
 use eunoe_types::{ConversationId, Fault, Seq};
@@ -12,7 +13,6 @@ use super::cache::conversation_not_found;
 use super::decrypt::EncryptedPage;
 use super::read::{ReadLimit, page_of};
 use crate::api_error::ApiResult;
-use crate::gate::participation::Viewer;
 use crate::groups::ask;
 
 /// Marks the sequence number in a position as one that visitors see. Any reader can then resume from it.

@@ -229,7 +229,7 @@ impl DeskService {
             .participants
             .iter()
             .any(|row| row.kid == kid && row.kind == ParticipantKind::Visitor);
-        if is_visitor && self.gate.served(&cached)? == Some(kid) {
+        if is_visitor && cached.served() == Some(kid) {
             return Err(ApiError::invalid(
                 "subject",
                 "must not be the person whom the conversation is about",

@@ -97,7 +97,7 @@ impl DeskService {
         )?;
         let old = merged(&stored);
         let new = updated(old.clone(), change)?;
-        if loses_any(&old, &new) && is_held(&self.context.groups, cached.tenant(), &cached.id)? {
+        if loses_any(&old, &new) && is_held(&self.context.groups, cached.tenant(), &cached.id).await? {
             return Err(legal_hold(
                 "a legal hold keeps the conversation's labels and fields; only new ones can be added",
             ));
@@ -137,9 +137,8 @@ impl DeskService {
         if !self.context.records().supports(VERSION_10).await? {
             return Ok((details_name(&cached.id), keys));
         }
-        let key = self
-            .gate
-            .served(cached)?
+        let key = cached
+            .served()
             .map_or(Ok(None), |person| self.gate.purpose_key(rules, person, purpose))?;
         keys.extend(key);
         Ok((
@@ -183,7 +182,8 @@ impl DeskService {
         let last = self.chat.rows(&cached.id)?.head.last_seq;
         let viewer = self
             .gate
-            .viewer(&*self.context.known_tenant(target.0).await?, reader, &cached.id)?;
+            .viewer(&*self.context.known_tenant(target.0).await?, reader, &cached.id)
+            .await?;
         let sight = self.chat.sight(
             &cached.id,
             viewer.ok_or_else(|| conversation_not_found("conversation"))?,

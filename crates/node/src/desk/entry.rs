@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use eunoe_core::data::Viewer;
 use eunoe_core::data::{ConversationState, ParticipantKind};
 use eunoe_custody::Tenant;
 use eunoe_proto::chat::ConversationState as State;
@@ -16,7 +17,6 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::chat::desk_state::marker_name;
 use crate::chat::read::ReadLimit;
 use crate::chat::{Caller, ConversationView, MaybeErased, MessageView, PartContent, ParticipantView, Reader};
-use crate::gate::participation::Viewer;
 use crate::gate::permitted_read::PermittedRead;
 use crate::rights::permit::{Involvement, is_permitted};
 use crate::wire::bounded;
@@ -133,12 +133,14 @@ impl DeskService {
             .await?
             .filter(|cached| cached.tenant() == tenant.key().kid());
         let Some(cached) = cached else { return Ok(None) };
-        for kid in self.gate.served(&cached)?.into_iter().chain([id.kid()]) {
+        for kid in cached.served().into_iter().chain([id.kid()]) {
             if self.context.keys.key(kid)?.is_none() {
                 return Ok(None);
             }
         }
-        self.gate.read_if_permitted((tenant, reader), cached, purpose)
+        self.gate
+            .read_if_permitted((tenant, reader), cached, purpose)
+            .await
     }
 
     /// Returns a conversation's entry from this node's state. Pass the barriers first.

@@ -199,7 +199,7 @@ impl Search<'_> {
             return Ok(());
         }
         let tenant = self.desk.context.known_tenant(self.tenant_id).await?;
-        let Some(viewer) = self.desk.gate.viewer(&tenant, &self.reader, &id)? else {
+        let Some(viewer) = self.desk.gate.viewer(&tenant, &self.reader, &id).await? else {
             return Ok(());
         };
         let (time, bound, seq) = self.range.1;

@@ -10,13 +10,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_core::control::{self, Command, Rejection, Reply, RequestErasure, RightsAction, WriteRecords};
-use eunoe_core::data::{self, ConversationRow, ParticipantKind, Profile};
+use eunoe_core::data::{
+    ConversationRow, FirstVisitor, ParticipantByKey, ParticipantKind, ParticipantsOf, Profile,
+};
 use eunoe_core::record::{Collection, Expected, RecordName};
 use eunoe_proto::erasure::ErasureReason;
 use eunoe_proto::record::ErasureNote;
 
 use eunoe_types::{ConversationId, ErasureId, ErrorCode, Fault, Kid, RequesterMac, limits};
-use futures::future::join_all;
+use futures::future::try_join_all;
 
 use crate::accountability::recipients::Notifier;
 use crate::api_error::{ApiError, ApiResult};
@@ -29,7 +31,7 @@ use crate::records::{self, retry_conflicts};
 use crate::rights::holds::{held, pins};
 
 /// How long an erasure waits for the data groups. A fence needs only the control group, so it then continues
-/// with this node's state.
+/// with the state of any replica, or without the group. The purge catches up with what it missed.
 const DATA_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Maximum conversations that an error names.
@@ -45,23 +47,23 @@ enum Place {
 }
 
 /// Returns a person's place in a conversation that is in use, if they are such a visitor.
-fn place(
+async fn place(
     groups: &Groups,
     person: Kid,
     id: &ConversationId,
     row: &ConversationRow,
-) -> Result<Option<Place>, Fault> {
+) -> ApiResult<Option<Place>> {
     if row.profile != Profile::Support || row.principal == person {
         return Ok(None);
     }
-    let own = groups.of(id).with_view(|view| {
-        let number = data::participant_number(view, id, &person)?;
-        number.map_or(Ok(None), |number| data::participant(view, id, number))
-    })??;
-    if own.is_none_or(|own| own.kind != ParticipantKind::Visitor) || !groups.is_in_use(id.kid())? {
+    let (own, visitor) = groups
+        .of(id)
+        .ask((ParticipantByKey(*id, person), FirstVisitor(*id)))
+        .await?;
+    if own.is_none_or(|(_, own)| own.kind != ParticipantKind::Visitor) || !groups.is_in_use(id.kid())? {
         return Ok(None);
     }
-    let is_served = scan::served_person(groups, id, row.principal)? == person;
+    let is_served = visitor == Some(person);
     Ok(Some(if is_served { Place::First } else { Place::Second }))
 }
 
@@ -105,9 +107,9 @@ pub(crate) async fn erase_unasked(
 pub(crate) async fn remove_unkeyed(groups: &Groups, group: &DataGroup, person: Kid) -> ApiResult<()> {
     let mut conversations = Conversations::of(std::slice::from_ref(group), person);
     while let Some((id, row)) = conversations.next().await? {
-        match place(groups, person, &id, &row)? {
+        match place(groups, person, &id, &row).await? {
             None => {}
-            Some(_) if held::is_held(groups, row.tenant, &id)? => {}
+            Some(_) if held::is_held(groups, row.tenant, &id).await? => {}
             // The erasure missed it, during an upgrade or without a majority of this group.
             Some(Place::First) => {
                 erase_unasked(groups, row.tenant, id.kid(), ErasureReason::SubjectRequest, false).await?;
@@ -164,20 +166,49 @@ pub(crate) struct Survey {
 
 /// Scans the conversations in use of a person's keys.
 pub(crate) async fn survey(groups: &Groups, people: &[Kid]) -> Result<Survey, Fault> {
-    let barriers = join_all(groups.data().iter().map(|it| it.barrier(DATA_TIMEOUT))).await;
-    let (mut survey, mut coverage, mut seen) = (Survey::default(), Coverage::default(), HashSet::new());
+    let scan = async |group: &DataGroup| {
+        let (mut part, is_current) = (Survey::default(), group.barrier(DATA_TIMEOUT).await.is_ok());
+        match survey_group(groups, group, people, &mut part).await {
+            Ok(coverage) => part.coverage = is_current.then_some(coverage),
+            Err(error) => error.fault.map_or(Ok(()), Err)?,
+        }
+        Ok::<_, Fault>(part)
+    };
+    let mut survey = Survey {
+        coverage: Some(Coverage::default()),
+        ..Survey::default()
+    };
+    for part in try_join_all(groups.data().iter().map(scan)).await? {
+        survey.coverage = survey.coverage.zip(part.coverage).map(|(sum, part)| Coverage {
+            conversations: sum.conversations + part.conversations,
+            shared: sum.shared + part.shared,
+        });
+        survey.adoptions.extend(part.adoptions);
+        survey.unkeyed_messages += part.unkeyed_messages;
+        survey.of_others.extend(part.of_others);
+    }
+    Ok(survey)
+}
+
+async fn survey_group(
+    groups: &Groups,
+    group: &DataGroup,
+    people: &[Kid],
+    survey: &mut Survey,
+) -> ApiResult<Coverage> {
+    let (mut coverage, mut seen) = (Coverage::default(), HashSet::new());
     for person in people.iter().copied() {
-        let mut conversations = Conversations::of(groups.data(), person);
+        let mut conversations = Conversations::of(std::slice::from_ref(group), person);
         while let Some((id, row)) = conversations.next().await? {
             if !groups.is_in_use(id.kid())? {
                 continue;
             }
             coverage.conversations += u64::from(seen.insert(id));
-            let place = place(groups, person, &id, &row)?;
+            let place = place(groups, person, &id, &row).await?;
             if row.principal == person || place == Some(Place::First) {
-                let is_shared = has_other_visitor(groups, &id, people)?;
+                let is_shared = has_other_visitor(groups, &id, people).await?;
                 coverage.shared += u64::from(is_shared);
-                if is_shared && !people.contains(&scan::served_person(groups, &id, row.principal)?) {
+                if is_shared && !people.contains(&scan::served_person(groups, &id, row.principal).await?) {
                     survey.of_others.push(id);
                 }
             }
@@ -191,8 +222,7 @@ pub(crate) async fn survey(groups: &Groups, people: &[Kid]) -> Result<Survey, Fa
             }
         }
     }
-    survey.coverage = barriers.iter().all(Result::is_ok).then_some(coverage);
-    Ok(survey)
+    Ok(coverage)
 }
 
 /// The error for an erasure of staff that would destroy their visitors' conversations.
@@ -208,8 +238,8 @@ fn conversations_of_others(ids: &[ConversationId]) -> ApiError {
 }
 
 /// Whether a conversation has a visitor who is not erased, and is none of these people.
-fn has_other_visitor(groups: &Groups, id: &ConversationId, people: &[Kid]) -> Result<bool, Fault> {
-    for row in groups.of(id).with_view(|view| data::participants(view, id))?? {
+async fn has_other_visitor(groups: &Groups, id: &ConversationId, people: &[Kid]) -> ApiResult<bool> {
+    for row in groups.of(id).ask(ParticipantsOf(*id)).await? {
         if row.kind == ParticipantKind::Visitor && !people.contains(&row.kid) && groups.is_in_use(row.kid)? {
             return Ok(true);
         }

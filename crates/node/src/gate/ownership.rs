@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
-use eunoe_core::data::{self, ConversationState, ParticipantKind, Profile};
+use eunoe_core::data::{self, ConversationState, HeadOf, MessageSeq, ParticipantKind, Profile};
 use eunoe_custody::Tenant;
-use eunoe_types::{Fault, KeyRefs, Kid, MessageId, limits};
+use eunoe_types::{KeyRefs, Kid, MessageId, limits};
 
 use super::PolicyGate;
 use super::permitted_read::{Content, ReadFor};
@@ -83,8 +83,8 @@ impl PolicyGate {
             Writer::Stored(_, is_visitor) | Writer::Rectified(_, is_visitor) => is_visitor,
         };
         let author_owns = is_visitor || cached.profile == Profile::Peer;
-        if self.may_lack_visitor(cached)? {
-            Box::pin(self.context.barriers(&cached.id)).await?;
+        if cached.awaits_visitor() {
+            Box::pin(self.await_visitor(cached)).await?;
         }
         let check = || self.check_write(tenant, cached, purpose, (writer, author_owns), about);
         let (rules, mut author, all_have_keys) = match check() {
@@ -93,18 +93,19 @@ impl PolicyGate {
             // Another node may have just recorded a consent, created the keys or stored the message.
             Ok(_) | Err(_) => {
                 Box::pin(self.context.barriers(&cached.id)).await?;
+                Box::pin(cached.learn_visitor(&self.context.groups)).await?;
                 check()?
             }
         };
         if let (Writer::Named(person, message), false) = (writer, all_have_keys) {
             let joins = message.is_some() && author.is_none();
-            self.check_before_new_keys(cached, message, joins)?;
+            Box::pin(self.check_before_new_keys(cached, message, joins)).await?;
             if author.is_none() && (author_owns || joins) {
                 author = Some(self.context.keys.subject(tenant, &person.subject).await?);
             }
         }
         if let (Writer::Stored(..), false) = (writer, all_have_keys) {
-            self.check_before_new_keys(cached, None, false)?;
+            Box::pin(self.check_before_new_keys(cached, None, false)).await?;
         }
         let owning_author = author.filter(|_| author_owns);
         let first = match cached.profile {
@@ -115,7 +116,7 @@ impl PolicyGate {
             Profile::Support => Some(cached.principal),
         };
         Ok(Ownership {
-            served: self.served_apart(&rules, cached)?,
+            served: Self::served_apart(&rules, cached),
             rules,
             purpose,
             first,
@@ -125,19 +126,18 @@ impl PolicyGate {
         })
     }
 
-    /// Returns whether a visitor may have joined a conversation of staff without this node knowing. A follower applies
-    /// late, and would store the next message without the visitor's keys and rules.
-    fn may_lack_visitor(&self, cached: &CachedConversation) -> ApiResult<bool> {
-        if cached.profile != Profile::Support || !cached.is_staff_led {
-            return Ok(false);
+    /// Learns whether a visitor has joined a conversation of staff. A follower applies late, and would store the next
+    /// message without the visitor's keys and rules.
+    async fn await_visitor(&self, cached: &CachedConversation) -> ApiResult<()> {
+        if !self.context.groups.of(&cached.id).is_led_here() {
+            self.context.barriers(&cached.id).await?;
         }
-        let (served, group) = (self.served(cached)?, self.context.groups.of(&cached.id));
-        Ok(served.is_none_or(|kid| kid == cached.principal) && !group.is_led_here())
+        cached.learn_visitor(&self.context.groups).await
     }
 
     /// Returns the visitor who joined a conversation first. Their key may have just been created on another node.
     async fn first_visitor(&self, cached: &CachedConversation) -> ApiResult<Option<Kid>> {
-        let served = self.served(cached)?;
+        let served = cached.served();
         if let Some(kid) = served
             && self.context.keys.key(kid)?.is_none()
         {
@@ -147,11 +147,9 @@ impl PolicyGate {
     }
 
     /// Returns the person served if that is not the principal, and rules depend on it.
-    fn served_apart(&self, rules: &Rules, cached: &CachedConversation) -> ApiResult<Option<Kid>> {
-        match rules.is_active && cached.is_staff_led && !cached.is_own_principal() {
-            true => Ok(self.served(cached)?.filter(|kid| *kid != cached.principal)),
-            false => Ok(None),
-        }
+    fn served_apart(rules: &Rules, cached: &CachedConversation) -> Option<Kid> {
+        let is_apart = rules.is_active && cached.is_staff_led && !cached.is_own_principal();
+        cached.served().filter(|kid| is_apart && *kid != cached.principal)
     }
 
     /// Returns the rules, the author's key, and whether all of the people have keys.
@@ -173,11 +171,7 @@ impl PolicyGate {
             Writer::Rectified(..) => Ok(rules.permit_tenant(purpose)?),
             Writer::Named(..) | Writer::Stored(..) => self.permit(&rules, kid, purpose, involvement),
         };
-        let served = if rules.is_active {
-            self.served(cached)?
-        } else {
-            None
-        };
+        let served = cached.served().filter(|_| rules.is_active);
         if let (Some(person), Writer::Named(..) | Writer::Stored(..)) = (served, writer) {
             self.permit_served(&rules, (cached, person), purpose)?;
         } else if served.is_some() {
@@ -199,22 +193,20 @@ impl PolicyGate {
 
     /// Fails for a write that the data group would not store, so that it leaves no key of a new person
     /// behind.
-    fn check_before_new_keys(
+    async fn check_before_new_keys(
         &self,
         cached: &CachedConversation,
         message: Option<MessageId>,
         joins: bool,
     ) -> ApiResult<()> {
-        let (id, group) = (&cached.id, self.context.groups.of(&cached.id));
-        let (head, stored) = group.with_view(|view| {
-            let stored = message
-                .map(|message| data::message_seq(view, id, &message))
-                .transpose()?;
-            Ok::<_, Fault>((data::head(view, id)?, stored.flatten()))
-        })??;
+        let query = (
+            HeadOf(cached.id),
+            message.map(|message| MessageSeq(cached.id, message)),
+        );
+        let (head, stored) = self.context.groups.of(&cached.id).ask(query).await?;
         match head {
             // The caller handles this error by returning the ack of the stored message.
-            _ if stored.is_some() => Err(ApiError::erased()),
+            _ if stored.flatten().is_some() => Err(ApiError::erased()),
             Some(head) if head.state != ConversationState::Open => {
                 Err(rejection_error(&data::Rejection::ConversationClosed))
             }

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use eunoe_core::data::Viewer;
 use eunoe_types::{KeyRefs, Kid};
 
-use super::participation::Viewer;
 use crate::chat::cache::CachedConversation;
 use crate::rights::permit::Rules;
 

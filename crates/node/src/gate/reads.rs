@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use eunoe_core::control;
-use eunoe_core::data::Profile;
+
 use eunoe_core::record::RecordName;
 use eunoe_custody::Tenant;
 use eunoe_types::Kid;
@@ -13,10 +13,10 @@ use super::permitted::Permitted;
 use super::permitted_read::{PermittedRead, ReadFor, ReadPurpose};
 use crate::api_error::ApiResult;
 use crate::chat::cache::{CachedConversation, conversation_not_found};
-use crate::chat::scan::served_person;
+
 use crate::identity::caller::Reader;
 use crate::rights::cache::CachedStatus;
-use crate::rights::ended::has_ended;
+use crate::rights::ended::{Opening, has_ended};
 use crate::rights::holds::held::is_held;
 use crate::rights::permit::{Involvement, Refusal, Rules, is_permitted, is_restricted};
 
@@ -62,31 +62,13 @@ impl PolicyGate {
         Ok(verdict?)
     }
 
-    /// Returns the person whom a SUPPORT conversation is about. One that staff opened has none until a visitor joins.
-    pub(crate) fn served(&self, cached: &CachedConversation) -> ApiResult<Option<Kid>> {
-        Ok(match cached.profile {
-            Profile::Support if cached.is_staff_led => {
-                if let Some(visitor) = cached.visitor.get() {
-                    return Ok(Some(*visitor));
-                }
-                let person = served_person(&self.context.groups, &cached.id, cached.principal)?;
-                if person != cached.principal {
-                    cached.visitor.get_or_init(|| person);
-                }
-                Some(person).filter(|kid| *kid != cached.id.kid())
-            }
-            Profile::Support => Some(cached.principal),
-            Profile::Peer => None,
-        })
-    }
-
     /// Checks a purpose for a conversation as a whole.
     pub(crate) fn check_purpose(&self, cached: &CachedConversation, purpose: &str) -> ApiResult<()> {
         let rules = self.rules(cached.tenant())?;
         if !rules.is_active {
             return Ok(());
         }
-        match self.served(cached)? {
+        match cached.served() {
             None => Ok(rules.permit_tenant(purpose)?),
             Some(person) => self.permit_served(&rules, (cached, person), purpose),
         }
@@ -107,7 +89,7 @@ impl PolicyGate {
                 &self.context.groups,
                 rules,
                 &known.status,
-                (&cached.id, &cached.purposes))?
+                &Opening { id: cached.id, purposes: &cached.purposes, time: cached.created, is_by_visitor: !cached.is_staff_led })?
             // Once it is erased, it reads as erased.
             && self.context.groups.is_in_use(cached.id.kid())?
         {
@@ -117,17 +99,19 @@ impl PolicyGate {
     }
 
     /// Permits a reader to read a conversation of its tenant for a purpose. Pass the barriers first.
-    pub(crate) fn permit_read(
+    pub(crate) async fn permit_read(
         &self,
         (tenant, reader): (&Tenant, &Reader),
         conversation: Arc<CachedConversation>,
         purpose: &str,
     ) -> ApiResult<PermittedRead> {
-        let viewer = self.viewer(tenant, reader, &conversation.id)?;
+        let viewer = self.viewer(tenant, reader, &conversation.id).await?;
         let read = PermittedRead {
             viewer: viewer.ok_or_else(|| conversation_not_found("conversation"))?,
             purpose: match conversation.purpose(purpose) {
-                Err(_) if self.is_evidence(&conversation, purpose)? => ReadPurpose::Evidence(purpose.into()),
+                Err(_) if Box::pin(self.is_evidence(&conversation, purpose)).await? => {
+                    ReadPurpose::Evidence(purpose.into())
+                }
                 listed => ReadPurpose::Listed(listed?),
             },
             is_named: true,
@@ -139,13 +123,13 @@ impl PolicyGate {
 
     /// Like [`permit_read`](Self::permit_read), for a call that omits what it may not serve. An empty purpose
     /// stands for the conversation's first permitted one, and for none if its person is restricted.
-    pub(crate) fn read_if_permitted(
+    pub(crate) async fn read_if_permitted(
         &self,
         (tenant, reader): (&Tenant, &Reader),
         conversation: Arc<CachedConversation>,
         purpose: &str,
     ) -> ApiResult<Option<PermittedRead>> {
-        let Some(viewer) = self.viewer(tenant, reader, &conversation.id)? else {
+        let Some(viewer) = self.viewer(tenant, reader, &conversation.id).await? else {
             return Ok(None);
         };
         let is_named = !purpose.is_empty();
@@ -158,7 +142,7 @@ impl PolicyGate {
         let mut candidates: Vec<_> = listed
             .map(|(number, name)| (ReadPurpose::Listed(number), name.as_str()))
             .collect();
-        if candidates.is_empty() && self.is_evidence(&conversation, purpose)? {
+        if candidates.is_empty() && Box::pin(self.is_evidence(&conversation, purpose)).await? {
             candidates.push((ReadPurpose::Evidence(purpose.into()), purpose));
         }
         for (purpose, name) in candidates {
@@ -177,15 +161,15 @@ impl PolicyGate {
 
     /// Returns whether a conversation may be read for a purpose that it does not list. Purposes are fixed at
     /// creation, before any claim is known, so a legal hold admits the exempt ones (GDPR Art. 18(2)).
-    fn is_evidence(&self, conversation: &CachedConversation, purpose: &str) -> ApiResult<bool> {
+    async fn is_evidence(&self, conversation: &CachedConversation, purpose: &str) -> ApiResult<bool> {
         Ok(
             ReadFor::named(purpose).is_exempt(&*self.rules(conversation.tenant())?)
-                && is_held(&self.context.groups, conversation.tenant(), &conversation.id)?,
+                && is_held(&self.context.groups, conversation.tenant(), &conversation.id).await?,
         )
     }
 
     fn is_about_restricted_person(&self, conversation: &CachedConversation) -> ApiResult<bool> {
-        let (rules, served) = (self.rules(conversation.tenant())?, self.served(conversation)?);
+        let (rules, served) = (self.rules(conversation.tenant())?, conversation.served());
         let status = served.map_or(Ok(None), |kid| self.status(&rules, kid))?;
         Ok(is_restricted(status.as_ref().map(|cached| &cached.status)))
     }

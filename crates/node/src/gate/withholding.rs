@@ -80,9 +80,7 @@ impl PolicyGate {
         cached: &CachedConversation,
         is_read: bool,
     ) -> ApiResult<Vec<ObsoletePurpose>> {
-        let known = self
-            .served(cached)?
-            .map_or(Ok(None), |kid| self.status(rules, kid))?;
+        let known = cached.served().map_or(Ok(None), |kid| self.status(rules, kid))?;
         let obsolete = (0..).zip(&cached.purposes).filter_map(|(number, name)| {
             let entry = permit::entry(known.as_ref().map(|it| &it.status), name);
             let is_blocked = |it| permit::blocks(permit::state(it)) || rules.is_paused(it);
@@ -147,7 +145,7 @@ impl PolicyGate {
             .removed_purpose(stored_for)
             .map(|_| Refusal::PurposeUndeclared);
         // Older content may lack the key of the person served or of a visitor who wrote it.
-        let served = self.served(cached)?;
+        let served = cached.served();
         let unkeyed = served
             .into_iter()
             .chain(content.is_by_visitor.then_some(content.author));

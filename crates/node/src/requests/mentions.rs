@@ -1,6 +1,7 @@
 //! Finds the people whose messages contain an address. It scans each group's conversations in the order of their
 //! last change, so one that changes meanwhile is scanned again and never missed.
 
+use eunoe_core::data::Viewer;
 use eunoe_core::data::{self, ChangesAfter, ParticipantKind, Profile};
 use eunoe_types::{ConversationId, Kid, Seq, limits};
 
@@ -10,7 +11,6 @@ use super::lookup::{BUDGET, Found, PEOPLE};
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::scan::{messages_after, served_person};
 use crate::desk::entry::texts;
-use crate::gate::participation::Viewer;
 use crate::gate::permitted::Permitted;
 use crate::groups::ask;
 use crate::page_token::{decode_cursor, encode_cursor};
@@ -90,7 +90,7 @@ impl RequestService {
                         }
                         spent += BATCH_COST;
                         tokio::task::coop::consume_budget().await;
-                        let Some(last) = self.scan_batch(tenant, address, (&id, after), found)? else {
+                        let Some(last) = self.scan_batch(tenant, address, (&id, after), found).await? else {
                             break;
                         };
                         (spent, after) = (spent + last.0.saturating_sub(after.0), last);
@@ -104,7 +104,7 @@ impl RequestService {
     }
 
     /// Scans the messages after one, and returns the last of the batch.
-    fn scan_batch(
+    async fn scan_batch(
         &self,
         tenant: Kid,
         address: &Address,
@@ -112,7 +112,7 @@ impl RequestService {
         found: &mut Found,
     ) -> ApiResult<Option<Seq>> {
         let groups = &self.context.groups;
-        let row = groups.of(id).with_view(|view| data::conversation(view, id))??;
+        let row = groups.of(id).ask(data::ConversationOf(*id)).await?;
         let (Some(row), true) = (row, groups.is_in_use(id.kid())?) else {
             return Ok(None);
         };
@@ -126,7 +126,7 @@ impl RequestService {
             let kid = if is_own {
                 author.kid
             } else {
-                served_person(groups, id, row.principal)?
+                served_person(groups, id, row.principal).await?
             };
             // Staff may write before any visitor has joined.
             if kid != id.kid()

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use eunoe_core::control::KeyState;
+use eunoe_core::data::ParticipantsOf;
 use eunoe_core::data::{ParticipantKind, Profile};
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_proto::erasure::ErasureReason;
@@ -12,6 +13,7 @@ use eunoe_proto::rights::Cleanup;
 use eunoe_types::{ConversationId, ErasureId, Fault, KeyRefs, Kid};
 
 use super::RightsService;
+use super::ended::Opening;
 use super::family::{Family, job_name, stored_kid};
 use super::holds::{held, pins};
 use super::inventory::Owner;
@@ -20,6 +22,7 @@ use super::{ended, permit};
 use crate::api_error::ApiResult;
 use crate::chat::scan::{self, Conversations, SealedMessage};
 use crate::erasure::scope::erase_unasked;
+use crate::groups::Groups;
 use crate::records::{conflict, retry_conflicts};
 
 /// How long a call waits for its cleanup. The control group's leader completes the rest.
@@ -135,15 +138,20 @@ impl RightsService {
             let has_ended =
                 |purpose: &String| permit::entry(Some(&status), purpose).is_some_and(|it| it.has_ended);
             let is_own = row.profile == Profile::Support
-                && scan::served_person(groups, &id, row.principal)? == target.kid;
-            let must_go = is_own
-                && (target.job.remove_unheld
-                    || ended::has_ended(groups, &rules, &status, (&id, &row.purposes))?);
+                && scan::served_person(groups, &id, row.principal).await? == target.kid;
+            let opening = Opening {
+                id,
+                purposes: &row.purposes,
+                time: row.created,
+                is_by_visitor: is_own && is_opened_by_visitor(groups, id).await?,
+            };
+            let must_go =
+                is_own && (target.job.remove_unheld || ended::has_ended(groups, &rules, &status, &opening)?);
             let has_obsolete = row.purposes.iter().any(has_ended);
             if !(must_go || has_obsolete) || self.key_state(id.kid())? != Some(KeyState::Active) {
                 continue;
             }
-            if held::is_held(groups, target.tenant, &id)? {
+            if held::is_held(groups, target.tenant, &id).await? {
                 is_clean &= !has_obsolete;
             } else if must_go {
                 let erasure = self.erase_key(target, id.kid()).await?;
@@ -259,4 +267,11 @@ impl RightsService {
         let row = self.context.groups.key_state(&kid)?;
         Ok(row.map(|row| row.state))
     }
+}
+
+async fn is_opened_by_visitor(groups: &Groups, id: ConversationId) -> ApiResult<bool> {
+    let participants = groups.of(&id).ask(ParticipantsOf(id)).await?;
+    Ok(participants
+        .first()
+        .is_some_and(|first| first.kind == ParticipantKind::Visitor))
 }

@@ -2,7 +2,7 @@
 
 use eunoe_core::VERSION_10;
 use eunoe_core::control::{self, Command, Rejection, Reply, RequestErasure};
-use eunoe_core::data;
+use eunoe_core::data::HeadOf;
 use eunoe_core::record::{Collection, RecordName};
 use eunoe_proto::record::Job;
 use eunoe_proto::rights::{DeferredErasure, ListDeferredErasuresRequest, ListDeferredErasuresResponse};
@@ -14,7 +14,7 @@ use super::holds::held::is_held;
 use super::holds::pins;
 use crate::api_error::ApiResult;
 use crate::chat::idempotency::random_id;
-use crate::chat::scan::{Participation, takes_part_in_any};
+use crate::chat::scan::Participations;
 use crate::erasure::scope::survey;
 use crate::page_token::{decode_token, encode_token};
 use crate::records::retry_conflicts;
@@ -126,15 +126,18 @@ impl RightsService {
         if !Box::pin(survey(groups, &people)).await?.of_others.is_empty() {
             return Ok(true);
         }
-        let is_newer = |part: &Participation| {
+        let mut participations = Participations::of(groups, &people);
+        while job.lifted_ms > 0
+            && let Some(part) = participations.next().await?
+        {
             // An import can date a conversation back, but all older ones of their own were erased on deferral.
             let is_own = part.is_served && request.hold_s == 0;
-            let head = groups
-                .of(&part.id)
-                .with_view(|view| data::head(view, &part.id))??;
-            Ok(is_own || head.is_some_and(|head| head.last_time.0 >= job.lifted_ms))
-        };
-        Ok(job.lifted_ms > 0 && takes_part_in_any(groups, &people, &is_newer).await?)
+            let head = groups.of(&part.id).ask(HeadOf(part.id)).await?;
+            if is_own || head.is_some_and(|head| head.last_time.0 >= job.lifted_ms) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Returns the number of a tenant's deferred erasures that only a DPO's decision keeps from starting.
@@ -201,8 +204,13 @@ impl RightsService {
             }
         }
         self.context.barrier_of_all().await?;
-        let is_held_owner = |part: &Participation| Ok(part.is_owner && is_held(groups, tenant, &part.id)?);
-        Ok(!takes_part_in_any(groups, people, &is_held_owner).await?)
+        let mut participations = Participations::of(groups, people);
+        while let Some(part) = participations.next().await? {
+            if part.is_owner && is_held(groups, tenant, &part.id).await? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Returns the id of a key's deferred erasure, from this node's state.

@@ -1,7 +1,6 @@
 //! Whether a conversation has ended, because a moment came at which none of its purposes was left for its person.
 //! A consent that was never given counts as ended, provided that another purpose really has.
 
-use eunoe_core::data::{self, ParticipantKind};
 use eunoe_proto::record::Status;
 use eunoe_proto::rights::PurposeState;
 use eunoe_types::{ConversationId, Fault, TimeMs};
@@ -54,28 +53,35 @@ fn last_end(rules: &Rules, status: &Status, purposes: &[String]) -> Option<LastE
     })
 }
 
-/// Returns whether a conversation with these purposes has ended for the person whom it is about.
+/// How a conversation was created.
+pub(crate) struct Opening<'a> {
+    pub(crate) id: ConversationId,
+    pub(crate) purposes: &'a [String],
+    pub(crate) time: TimeMs,
+    /// Whether its first participant is a visitor.
+    pub(crate) is_by_visitor: bool,
+}
+
+/// Returns whether a conversation has ended for the person whom it is about.
 pub(crate) fn has_ended(
     groups: &Groups,
     rules: &Rules,
     status: &Status,
-    (id, purposes): (&ConversationId, &[String]),
+    opening: &Opening<'_>,
 ) -> Result<bool, Fault> {
-    let Some(end) = last_end(rules, status, purposes) else {
+    let Some(end) = last_end(rules, status, opening.purposes) else {
         return Ok(false);
     };
-    let (row, first) = groups.of(id).with_view(|view| {
-        Ok::<_, Fault>((data::conversation(view, id)?, data::participant(view, id, 0)?))
-    })??;
+
     // A newer conversation belongs to a new start of a purpose.
-    if row.is_none_or(|row| row.created > end.time) {
+    if opening.time > end.time {
         return Ok(false);
     }
     // After a new start, an import may state an early time, and the person may join an older conversation of staff.
     Ok(!end.has_restarted
-        || (first.is_some_and(|it| it.kind == ParticipantKind::Visitor)
+        || (opening.is_by_visitor
             && groups
-                .key_state(&id.kid())?
+                .key_state(&opening.id.kid())?
                 .is_some_and(|key| key.created_leaf < end.log_size)))
 }
 

@@ -123,7 +123,7 @@ impl AccessLedger {
     }
 
     fn owners(&self, cached: &CachedConversation, keys: impl Iterator<Item = Kid>) -> ApiResult<Vec<Kid>> {
-        let served = self.gate.served(cached)?;
+        let served = cached.served();
         let others = keys.filter(|kid| served.is_none() || *kid != cached.principal);
         let mut owners: Vec<Kid> = others.chain(served).collect();
         owners.sort_unstable();

@@ -189,7 +189,7 @@ impl Notifier {
             let author = message.map_or(Ok(None), |row| data::participant(view, &id, row.participant))?;
             Ok::<_, Fault>(author.map(|row| row.kid))
         })??;
-        let mut people: Vec<Kid> = self.gate.served(&cached)?.or(author).into_iter().collect();
+        let mut people: Vec<Kid> = cached.served().or(author).into_iter().collect();
         people.retain(|kid| self.context.groups.is_in_use(*kid).unwrap_or(true));
         if events.is_empty() || people.is_empty() {
             return Ok(());

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use eunoe_core::data::Viewer;
 use eunoe_core::data::{self, ParticipantKind};
 use eunoe_types::{AttachmentId, ConversationId, Fault, TenantId};
 use futures::stream::{self, BoxStream};
@@ -10,7 +11,6 @@ use super::send::{CHUNK_BYTES, StoredAttachment, attachment_gone, stored};
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::tail::guard::ErasureGuard;
 use crate::chat::{Caller, ChatService, ConversationName};
-use crate::gate::participation::Viewer;
 use crate::gate::permitted::Permitted;
 use crate::gate::permitted_read::PermittedRead;
 

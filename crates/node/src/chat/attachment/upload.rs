@@ -255,6 +255,7 @@ impl Upload {
         let (groups, asked) = (&self.chat.context.groups, Instant::now());
         let turn = groups.pacer.admit().await;
         let deadline = deadline + asked.elapsed();
+        self.purpose.0.learn_visitor(groups).await?;
         self.chat.gate.check_purpose(&self.purpose.0, &self.purpose.1)?;
         let operation = self.operation()?;
         let submitted = groups

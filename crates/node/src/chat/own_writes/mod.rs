@@ -6,6 +6,7 @@ pub(crate) mod allowance;
 use std::sync::Arc;
 
 use eunoe_core::control::DEFAULT_CLASS;
+use eunoe_core::data::Viewer;
 use eunoe_core::data::{
     self, ConversationState, DeskAction, NewParticipant, Operation, ParticipantKind, Profile, Reply,
 };
@@ -19,7 +20,6 @@ use super::{
     Upload, UploadInput,
 };
 use crate::api_error::{ApiError, ApiResult};
-use crate::gate::participation::Viewer;
 use allowance::{Allowance, Kind};
 
 /// A person whose tenant lets them write, for one call.
@@ -141,7 +141,7 @@ impl ChatService {
             .await?
             .id;
         let tenant = self.context.known_tenant(&writer.tenant).await?;
-        let viewer = self.gate.viewer(&tenant, &writer.reader, &id)?;
+        let viewer = self.gate.viewer(&tenant, &writer.reader, &id).await?;
         Ok((id, viewer.ok_or_else(|| conversation_not_found("conversation"))?))
     }
 

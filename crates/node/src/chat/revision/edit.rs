@@ -153,7 +153,8 @@ impl ChatService {
             if let Some(applied_edit) = self.applied_edit(&cached.id, &target, &id, &input)? {
                 return Ok(applied_edit);
             }
-            self.may_edit(&tenant, &cached, &target, input.author.as_ref())?;
+            self.may_edit(&tenant, &cached, &target, input.author.as_ref())
+                .await?;
             let (sections, attachments) = self
                 .encrypt_edit(&tenant, &cached, &keys, &target, &input)
                 .await?;
@@ -377,7 +378,7 @@ impl ChatService {
         Ok(true)
     }
 
-    fn may_edit(
+    async fn may_edit(
         &self,
         tenant: &Tenant,
         cached: &CachedConversation,
@@ -390,7 +391,7 @@ impl ChatService {
         if !self.is_fully_readable(edit_target)? {
             return Err(ApiError::erased());
         }
-        held::require_not_held(&self.context.groups, cached.tenant(), &cached.id)?;
+        held::require_not_held(&self.context.groups, cached.tenant(), &cached.id).await?;
         let (rules, purpose) = (
             self.gate.rules(cached.tenant())?,
             cached.purpose_name(edit_target.row.purpose),

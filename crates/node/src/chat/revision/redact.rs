@@ -44,7 +44,7 @@ impl ChatService {
         if self.gate.awaits_confirmation(cached.tenant())? {
             return Err(Refusal::RestoreUnconfirmed.into());
         }
-        held::require_not_held(&self.context.groups, cached.tenant(), &cached.id)?;
+        held::require_not_held(&self.context.groups, cached.tenant(), &cached.id).await?;
         if !matches!(target.row.revision_state, RevisionState::Redacted { .. }) {
             self.ledger
                 .note_message_change(tenant, caller, ChangeKind::Redaction, &cached, target.owners())

@@ -255,6 +255,9 @@ impl Watched {
             .ledger
             .visit_conversation(tenant, caller, &self.read)
             .await?;
+        self.conversation()
+            .learn_visitor(&self.chat.context.groups)
+            .await?;
         self.check_purpose()?;
         let page = self.chat.gate.permit_page(&self.read, page)?;
         self.chat

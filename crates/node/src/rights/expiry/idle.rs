@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use eunoe_core::data::{self, ConversationState, Operation};
-use eunoe_types::{ConversationId, Fault, Kid, Seq, TimeMs};
+use eunoe_core::data::{
+    self, ConversationOf, ConversationRow, ConversationState, HeadOf, HeadRow, HeadsAfter, Operation,
+};
+use eunoe_types::{ConversationId, Kid, Seq, TimeMs};
 use futures::future::join_all;
 
 use super::{PAGE, has_passed, unless_fault};
@@ -27,14 +29,14 @@ impl RightsService {
         for group in self.context.groups.data() {
             let mut after = None;
             loop {
-                let page = group.with_view(|view| data::conversation_heads(view, after.as_ref(), PAGE))??;
+                let page = group.ask(HeadsAfter { after, rows: PAGE }).await?;
                 let Some((last, _)) = page.last() else { break };
                 after = Some(*last);
-                for (id, seq) in page {
-                    if self.is_idle(&id, seq, now, |tenant| {
-                        Ok(days.get(&tenant).copied().unwrap_or_default())
-                    })? {
-                        found.push((id, seq));
+                let queries = Vec::from_iter(page.iter().map(|(id, _)| (HeadOf(*id), ConversationOf(*id))));
+                let days = |tenant| Ok(days.get(&tenant).copied().unwrap_or_default());
+                for (conversation, rows) in page.into_iter().zip(group.ask_all(&queries).await?) {
+                    if self.is_idle(conversation, rows, now, days).await? {
+                        found.push(conversation);
                     }
                 }
                 if found.len() >= BATCH {
@@ -47,26 +49,21 @@ impl RightsService {
     }
 
     /// Returns whether a conversation is open, idle since the message `seq`, and neither erased nor held.
-    fn is_idle(
+    async fn is_idle(
         &self,
-        id: &ConversationId,
-        seq: Seq,
+        (id, seq): (ConversationId, Seq),
+        (head, row): (Option<HeadRow>, Option<ConversationRow>),
         now: TimeMs,
         days: impl Fn(Kid) -> ApiResult<u32>,
     ) -> ApiResult<bool> {
         let groups = &self.context.groups;
-        let rows = groups.of(id).with_view(|view| match data::head(view, id)? {
-            Some(head) if head.state == ConversationState::Open && head.last_seq == seq => {
-                Ok::<_, Fault>(data::conversation(view, id)?.map(|row| (row.tenant, head.last_time)))
-            }
-            Some(_) | None => Ok(None),
-        })??;
-        let Some((tenant, last)) = rows else {
+        let head = head.filter(|head| head.state == ConversationState::Open && head.last_seq == seq);
+        let Some((head, row)) = head.zip(row) else {
             return Ok(false);
         };
-        Ok(has_passed(last, days(tenant)?, now)
+        Ok(has_passed(head.last_time, days(row.tenant)?, now)
             && groups.is_in_use(id.kid())?
-            && !is_held(groups, tenant, id)?)
+            && !is_held(groups, row.tenant, &id).await?)
     }
 
     async fn close_all(&self, found: Vec<(ConversationId, Seq)>, now: TimeMs) -> ApiResult<()> {
@@ -86,7 +83,14 @@ impl RightsService {
     }
 
     async fn close_if_idle(&self, id: &ConversationId, seq: Seq, now: TimeMs) -> ApiResult<()> {
-        if !self.is_idle(id, seq, now, |tenant| Ok(self.expiry_at(tenant, now)?.idle_days))? {
+        let rows = self
+            .context
+            .groups
+            .of(id)
+            .ask((HeadOf(*id), ConversationOf(*id)))
+            .await?;
+        let days = |tenant| Ok(self.expiry_at(tenant, now)?.idle_days);
+        if !self.is_idle((*id, seq), rows, now, days).await? {
             return Ok(());
         }
         let close = Operation::Close {

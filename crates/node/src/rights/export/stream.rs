@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use eunoe_core::data::Viewer;
 use eunoe_proto::policy::LegalBasis;
 use eunoe_proto::rights::export_subject_response::Item;
 use eunoe_proto::rights::{CaseStepKind, ExportHeader, ExportSubjectRequest, ExportSummary};
@@ -12,7 +13,6 @@ use tokio::sync::mpsc;
 use crate::accountability::ledger::buffer::Object;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::{ConversationView, MessageView};
-use crate::gate::participation::Viewer;
 use crate::gate::subject::Subject;
 use crate::identity::caller::{Caller, Reader};
 use crate::records::retry_conflicts;

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use eunoe_core::{StateView, control, data};
-use eunoe_types::{ConversationId, Fault, Kid};
+use eunoe_core::control;
+use eunoe_core::data::{KeyCounts, KeysAfter};
+use eunoe_types::{ConversationId, Kid};
 
 use crate::api_error::{ApiError, ApiResult};
 use crate::groups::Groups;
@@ -14,7 +15,7 @@ pub(crate) fn legal_hold(message: &'static str) -> ApiError {
 }
 
 /// Returns whether a hold covers a conversation, including one of a held person that is not pinned yet.
-pub(crate) fn is_held(groups: &Groups, tenant: Kid, id: &ConversationId) -> Result<bool, Fault> {
+pub(crate) async fn is_held(groups: &Groups, tenant: Kid, id: &ConversationId) -> ApiResult<bool> {
     let is_pinned = |kid: Kid| {
         groups
             .control()
@@ -26,7 +27,7 @@ pub(crate) fn is_held(groups: &Groups, tenant: Kid, id: &ConversationId) -> Resu
     if is_pinned(id.kid())? {
         return Ok(true);
     }
-    for kid in groups.of(id).with_view(|view| keys_of(view, id))?? {
+    for kid in Box::pin(keys_of(groups, id)).await? {
         if !groups
             .control()
             .with_view(|view| control::holds_of_person(view, &kid))??
@@ -39,8 +40,8 @@ pub(crate) fn is_held(groups: &Groups, tenant: Kid, id: &ConversationId) -> Resu
 }
 
 /// Fails if a hold keeps a conversation's messages from being changed.
-pub(crate) fn require_not_held(groups: &Groups, tenant: Kid, id: &ConversationId) -> ApiResult<()> {
-    match is_held(groups, tenant, id)? {
+pub(crate) async fn require_not_held(groups: &Groups, tenant: Kid, id: &ConversationId) -> ApiResult<()> {
+    match is_held(groups, tenant, id).await? {
         true => Err(legal_hold(
             "a legal hold keeps the conversation's messages from being changed",
         )),
@@ -49,13 +50,14 @@ pub(crate) fn require_not_held(groups: &Groups, tenant: Kid, id: &ConversationId
 }
 
 /// Returns a conversation's own key, its participants' and those of its content.
-pub(super) fn keys_of(view: &dyn StateView, id: &ConversationId) -> Result<BTreeSet<Kid>, Fault> {
-    let mut keys: BTreeSet<Kid> = data::participants(view, id)?.iter().map(|row| row.kid).collect();
-    keys.insert(id.kid());
-    for number in 0..data::head(view, id)?.map_or(0, |head| head.key_sets) {
-        if let Some(set) = data::key_set(view, id, number)?.filter(|set| !set.erased) {
-            keys.extend(set.refs.as_slice().iter().map(|key| key.kid));
-        }
+pub(super) async fn keys_of(groups: &Groups, id: &ConversationId) -> ApiResult<BTreeSet<Kid>> {
+    let (mut kids, mut known) = (BTreeSet::from([id.kid()]), Some(KeyCounts::default()));
+    while let Some(counts) = known {
+        let keys = groups.of(id).ask(KeysAfter(*id, counts)).await?;
+        kids.extend(keys.participants.iter().map(|(kid, _)| *kid));
+        let sets = keys.key_sets.iter().filter(|set| !set.erased);
+        kids.extend(sets.flat_map(|set| set.refs.as_slice()).map(|key| key.kid));
+        known = keys.has_more.then_some(keys.next);
     }
-    Ok(keys)
+    Ok(kids)
 }

@@ -67,27 +67,33 @@ pub(crate) async fn extend(groups: &Groups, tenant: Kid) -> ApiResult<()> {
 /// Returns the erasures that have fenced a key which a hold on `target` would pin. No pin can stop them.
 pub(super) async fn erasures_in_progress(groups: &Groups, target: Kid) -> ApiResult<BTreeSet<ErasureId>> {
     let mut erasures = BTreeSet::new();
-    let mut add = |id: &ConversationId| {
-        for kid in groups.of(id).with_view(|view| keys_of(view, id))?? {
-            if let Some(KeyState::Fenced { erasure, .. }) = groups.key_state(&kid)?.map(|key| key.state)
-                && erasures.len() < ERASURES_MAX
-            {
-                erasures.insert(erasure);
-            }
-        }
-        Ok::<_, Fault>(())
-    };
+
     let people = groups.control().with_view(|view| people(view, target))??;
     if people.is_empty() {
-        add(&ConversationId(target.0))?;
+        add_erasures(groups, &ConversationId(target.0), &mut erasures).await?;
     }
     for person in people {
         let mut conversations = Conversations::of(groups.data(), person);
         while let Some((id, _)) = conversations.next().await? {
-            add(&id)?;
+            add_erasures(groups, &id, &mut erasures).await?;
         }
     }
     Ok(erasures)
+}
+
+async fn add_erasures(
+    groups: &Groups,
+    id: &ConversationId,
+    erasures: &mut BTreeSet<ErasureId>,
+) -> ApiResult<()> {
+    for kid in keys_of(groups, id).await? {
+        if let Some(KeyState::Fenced { erasure, .. }) = groups.key_state(&kid)?.map(|key| key.state)
+            && erasures.len() < ERASURES_MAX
+        {
+            erasures.insert(erasure);
+        }
+    }
+    Ok(())
 }
 
 /// Collects the keys that one hold has yet to pin.
@@ -130,10 +136,7 @@ impl Pins<'_> {
         if !self.groups.is_in_use(conversation.kid())? {
             return Ok(());
         }
-        let keys = self
-            .groups
-            .of(conversation)
-            .with_view(|view| keys_of(view, conversation))??;
+        let keys = keys_of(self.groups, conversation).await?;
         control.with_view(|view| {
             for kid in keys {
                 if !control::is_pinned_by(view, &kid, &self.id)? && control::is_in_use(view, kid)? {

@@ -185,7 +185,7 @@ impl Replay<'_> {
                 return Ok(());
             }
             RevisionState::Original | RevisionState::Edited { .. } => {
-                !is_held(&self.rights.context.groups, self.tenant, id)?
+                !is_held(&self.rights.context.groups, self.tenant, id).await?
                     && self.redact(id, seq, RedactionReason::Other).await?
             }
         };
