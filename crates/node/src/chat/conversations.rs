@@ -5,8 +5,10 @@ use std::sync::Arc;
 use eunoe_core::control;
 use eunoe_core::data::Viewer;
 use eunoe_core::data::{self, ConversationState, Operation, Profile, Reply};
+use eunoe_core::data::{ConversationIdsOf, ConversationOf, HeadOf, ParticipantsOf};
 use eunoe_proto::record::{ChangeKind, Details};
-use eunoe_types::{ConversationId, Fault, Kid, Seq, TenantId, TimeMs};
+use eunoe_types::{ConversationId, Kid, Seq, TenantId, TimeMs};
+use futures::future::try_join_all;
 
 use super::cache::{CachedConversation, conversation_not_found};
 use super::content::Naming;
@@ -79,7 +81,7 @@ impl ChatService {
     ) -> ApiResult<ConversationView> {
         let read = self.readable(tenant, &caller.reader()?, name, purpose).await?;
         let mut view = self.serve_view(tenant, caller, &read).await?;
-        self.add_read_markers(&mut view, read.viewer())?;
+        self.add_read_markers(&mut view, read.viewer()).await?;
         Ok(view)
     }
 
@@ -145,7 +147,7 @@ impl ChatService {
         let (mut page, mut bytes) = (Vec::new(), 0);
         let mut cursor = after;
         for _ in 0..SCAN_MAX {
-            let Some(id) = self.next_conversation(&kid, cursor.as_ref())? else {
+            let Some(id) = self.next_conversation(&kid, cursor.as_ref()).await? else {
                 return Ok((page, None));
             };
             if page.len() == size {
@@ -174,17 +176,19 @@ impl ChatService {
     }
 
     /// Returns the subject's smallest conversation id after `after`. The ids are spread over all data groups.
-    pub(crate) fn next_conversation(
+    pub(crate) async fn next_conversation(
         &self,
         kid: &Kid,
         after: Option<&ConversationId>,
     ) -> ApiResult<Option<ConversationId>> {
-        let mut next: Option<ConversationId> = None;
-        for group in self.context.groups.data() {
-            let found = group.with_view(|view| data::conversations_of(view, kid, after, 1))??;
-            next = next.into_iter().chain(found).min();
-        }
-        Ok(next)
+        let (kid, after) = (*kid, after.copied());
+        let first = self
+            .context
+            .groups
+            .data()
+            .iter()
+            .map(|group| group.ask(ConversationIdsOf { kid, after, rows: 1 }));
+        Ok(try_join_all(first).await?.into_iter().flatten().min())
     }
 
     /// Returns a conversation's current state, for the response to the caller that changed it. That is a read,
@@ -210,10 +214,13 @@ impl ChatService {
             drop(keys);
             match read {
                 Some(read) => self.serve_view(tenant, caller, &read).await,
-                None => self.decrypt_view(
-                    &Permitted::without_content(self.rows(&cached.id)?),
-                    viewer.unwrap_or(Viewer::SUBJECT),
-                ),
+                None => {
+                    self.decrypt_view(
+                        &Permitted::without_content(self.rows(&cached.id).await?),
+                        viewer.unwrap_or(Viewer::SUBJECT),
+                    )
+                    .await
+                }
             }
         };
         view.await.map_err(ApiError::after_the_effect)
@@ -227,18 +234,20 @@ impl ChatService {
         read: &PermittedRead,
     ) -> ApiResult<ConversationView> {
         let visit = self.ledger.visit_conversation(tenant, caller, read).await?;
-        let permitted = self.gate.permit_view(read, self.rows(&read.conversation().id)?)?;
+        let permitted = self
+            .gate
+            .permit_view(read, self.rows(&read.conversation().id).await?)?;
         self.ledger.note_view(visit.as_ref(), &permitted);
-        self.decrypt_view(&permitted, read.viewer())
+        self.decrypt_view(&permitted, read.viewer()).await
     }
 
-    /// Reads a conversation from this node's state.
-    pub(crate) fn rows(&self, id: &ConversationId) -> ApiResult<EncryptedView> {
-        let (rows, participants) = self.context.groups.of(id).with_view(|view| {
-            let (row, head) = (data::conversation(view, id)?, data::head(view, id)?);
-            Ok::<_, Fault>((row.zip(head), data::participants(view, id)?))
-        })??;
-        let (row, head) = rows.ok_or_else(|| conversation_not_found("conversation"))?;
+    /// Reads a conversation, without a barrier.
+    pub(crate) async fn rows(&self, id: &ConversationId) -> ApiResult<EncryptedView> {
+        let query = (ConversationOf(*id), HeadOf(*id), ParticipantsOf(*id));
+        let (row, head, participants) = self.context.groups.of(id).ask(query).await?;
+        let (row, head) = row
+            .zip(head)
+            .ok_or_else(|| conversation_not_found("conversation"))?;
         Ok(EncryptedView {
             id: *id,
             row,
@@ -251,7 +260,7 @@ impl ChatService {
     }
 
     /// Decrypts a conversation, with as much of what a desk has stored as the viewer may see.
-    pub(crate) fn decrypt_view(
+    pub(crate) async fn decrypt_view(
         &self,
         permitted: &Permitted<EncryptedView>,
         viewer: Viewer,
@@ -270,7 +279,7 @@ impl ChatService {
             withheld,
             desk: DeskView::default(),
         };
-        self.add_desk(&mut view, permitted, viewer)?;
+        self.add_desk(&mut view, permitted, viewer).await?;
         Ok(view)
     }
 }

@@ -353,7 +353,8 @@ impl ChatService {
             (Some(visitor), served @ Some(_)) => found.kids[visitor] == served,
             (visitor, _) => {
                 let opener = self
-                    .rows(&id)?
+                    .rows(&id)
+                    .await?
                     .participants
                     .first()
                     .map(|row| row.kid)

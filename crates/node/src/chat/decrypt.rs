@@ -2,10 +2,11 @@
 //! erased keeps its index and has no content.
 
 use std::collections::BTreeMap;
+use std::ops::Deref;
 use std::sync::Arc;
 
 use eunoe_core::data::{
-    ConversationRow, HeadRow, KeySetRow, MessageRow, ParticipantKind, ParticipantRow, RevisionState,
+    ConversationRow, HeadRow, KeySetRow, MessageRow, Page, ParticipantKind, ParticipantRow, RevisionState,
     StoredSection,
 };
 use eunoe_crypto::{ContentKey, EditAad, MessageAad, SecretBytes, open};
@@ -13,7 +14,7 @@ use eunoe_types::{ConversationId, Day, Fault, Kid, MessageId, Realm, Seq, TimeMs
 
 use super::Cipher;
 use super::content::{self, Naming, PartContent, ROW_CONVERSATION, ROW_PARTICIPANT};
-use crate::api_error::ApiResult;
+use crate::api_error::{ApiError, ApiResult};
 use crate::gate::permitted::Permitted;
 
 /// A value that may have been erased.
@@ -106,19 +107,31 @@ impl SectionKind {
     }
 }
 
-/// Rows read from a group's state, still encrypted. A page has few authors and key sets and looks them up for
-/// each message, so B-tree maps are faster than hash maps.
-#[derive(Default)]
+/// A page, and what must not be served of it.
 pub(crate) struct EncryptedPage {
-    pub(crate) messages: Vec<(Seq, MessageRow)>,
-    pub(crate) participants: BTreeMap<u32, ParticipantRow>,
-    pub(crate) key_sets: BTreeMap<u32, KeySetRow>,
+    pub(crate) rows: Page,
     /// The sections that must not be decrypted.
     pub(crate) withheld: Vec<SectionKind>,
     /// The participants whose references must not be served.
     pub(crate) concealed: Vec<u32>,
-    /// The messages that are private notes.
-    pub(crate) notes: Vec<Seq>,
+}
+
+impl From<Page> for EncryptedPage {
+    fn from(rows: Page) -> Self {
+        Self {
+            rows,
+            withheld: Vec::new(),
+            concealed: Vec::new(),
+        }
+    }
+}
+
+impl Deref for EncryptedPage {
+    type Target = Page;
+
+    fn deref(&self) -> &Page {
+        &self.rows
+    }
 }
 
 /// The rows of a conversation apart from its messages, still encrypted.
@@ -171,7 +184,7 @@ impl Cipher {
         };
         let decryptors = page.key_sets.iter().map(decryptor);
         let decryptors: BTreeMap<u32, SectionDecryptor> = decryptors.collect::<ApiResult<_>>()?;
-        let decrypt_message = |(seq, row): &(Seq, MessageRow)| -> ApiResult<MessageView> {
+        let decrypt_message = |(seq, row): &(Seq, MessageRow)| -> Result<MessageView, Fault> {
             let author = authors.get(&row.participant).cloned();
             let author = author.ok_or_else(|| Fault::broken("a message's author is missing"))?;
             // An earlier release did not encrypt a second visitor's messages under that visitor's key.
@@ -196,7 +209,7 @@ impl Cipher {
         };
         let mut messages = Vec::with_capacity(page.messages.len());
         for message in &page.messages {
-            messages.push(decrypt_message(message)?);
+            messages.push(decrypt_message(message).map_err(|fault| self.damaged(id, fault))?);
         }
         Ok(messages)
     }
@@ -264,6 +277,11 @@ impl Cipher {
         Ok(encrypted.is_empty() || self.unless_erased(encrypted, ())? == MaybeErased::Erased)
     }
 
+    /// Returns the error for damaged rows of a conversation.
+    pub(crate) fn damaged(&self, id: &ConversationId, fault: Fault) -> ApiError {
+        self.context.groups.of(id).damaged(fault).into()
+    }
+
     /// Decrypts a conversation row.
     fn decrypt_row(
         &self,
@@ -275,12 +293,14 @@ impl Cipher {
             // The row was purged, as a message's envelope can be.
             return Ok(MaybeErased::Erased);
         }
-        let (refs, envelope) = content::split_row(encrypted).map_err(Fault::from)?;
+        let (refs, envelope) =
+            content::split_row(encrypted).map_err(|error| self.damaged(id, error.into()))?;
         let Some(key) = self.context.keys.content_key(&refs)? else {
             return Ok(MaybeErased::Erased);
         };
         Ok(MaybeErased::Ok(
-            open(&key, &self.row_aad(id, row)?, envelope).map_err(decryption_fault)?,
+            open(&key, &self.row_aad(id, row)?, envelope)
+                .map_err(|error| self.damaged(id, decryption_fault(error)))?,
         ))
     }
 }
@@ -293,7 +313,7 @@ fn decrypt_parts(
     row: &MessageRow,
     decryptors: &BTreeMap<u32, SectionDecryptor>,
     withheld: &[SectionKind],
-) -> ApiResult<(Vec<PartView>, bool)> {
+) -> Result<(Vec<PartView>, bool), Fault> {
     let mut parts: Vec<Option<PartView>> = Vec::with_capacity(row.sections.len());
     let (mut some_erased, mut some_withheld) = (false, false);
     for (number, section) in (0u8..).zip(&row.sections) {
@@ -326,7 +346,7 @@ fn decrypt_parts(
             number => open(key, &EditAad { message: aad, number }, &section.envelope),
         };
         let content = content.map_err(decryption_fault)?;
-        for (at, part) in content::decode_section(&content).map_err(Fault::from)? {
+        for (at, part) in content::decode_section(&content)? {
             let at = usize::from(at);
             if parts.len() <= at {
                 parts.resize_with(at + 1, || None);

@@ -67,13 +67,13 @@ pub(crate) fn marker_name(id: &ConversationId, participant: u32) -> RecordName {
 
 impl ChatService {
     /// Adds what a desk has stored to a view, as far as the viewer may see it.
-    pub(super) fn add_desk(
+    pub(super) async fn add_desk(
         &self,
         view: &mut ConversationView,
         permitted: &Permitted<EncryptedView>,
         viewer: Viewer,
     ) -> ApiResult<()> {
-        let sight = self.sight(&view.id, viewer)?;
+        let sight = self.sight(&view.id, viewer).await?;
         view.head = sight.shown(view.head);
         view.desk.removed = sight.desk.removed.iter().map(|number| *number as usize).collect();
         if viewer.is_visitor {
@@ -103,8 +103,12 @@ impl ChatService {
     }
 
     /// Adds the read markers of the participants whose references the view has.
-    pub(crate) fn add_read_markers(&self, view: &mut ConversationView, viewer: Viewer) -> ApiResult<()> {
-        let sight = self.sight(&view.id, viewer)?;
+    pub(crate) async fn add_read_markers(
+        &self,
+        view: &mut ConversationView,
+        viewer: Viewer,
+    ) -> ApiResult<()> {
+        let sight = self.sight(&view.id, viewer).await?;
         for (number, person) in (0..).zip(&view.participants).filter(|_| sight.desk.has_records) {
             if let Some(marker) = self
                 .context

@@ -5,6 +5,7 @@
 
 use eunoe_core::data::Viewer;
 use eunoe_core::data::{self, RevisionState};
+use eunoe_core::data::{MessageAt, MessageRef};
 use eunoe_crypto::Entropy;
 use eunoe_custody::Conversation;
 use eunoe_types::{ConversationId, Fault, MessageId};
@@ -12,7 +13,7 @@ use eunoe_types::{ConversationId, Fault, MessageId};
 use super::content::{PartContent, PartInput};
 use super::decrypt::{EncryptedPage, MessageView, PartView};
 use super::rejection::rejection_error;
-use super::sight::Sight;
+
 use super::{Ack, ChatService, MaybeErased, MessageInput, Person};
 use crate::api_error::{ApiError, ApiResult};
 use crate::env::SystemEntropy;
@@ -64,39 +65,26 @@ impl ChatService {
     pub(crate) async fn replayed_ack(&self, message: &MessageInput, id: &MessageId) -> ApiResult<Ack> {
         let found = self.find_replayed_ack(message, id).await;
         let found = found.map_err(ApiError::after_the_effect)?;
-        found.ok_or_else(|| missing().into())
+        found.ok_or_else(|| self.cipher.damaged(&message.conversation, missing()))
     }
 
     async fn find_replayed_ack(&self, message: &MessageInput, id: &MessageId) -> ApiResult<Option<Ack>> {
         let conversation = message.conversation;
         self.context.barriers(&conversation).await?;
-        let found = self.context.groups.of(&conversation).with_view(|view| {
-            let Some(seq) = data::message_seq(view, &conversation, id)? else {
-                return Ok(None);
-            };
-            let row = data::message(view, &conversation, seq)?.ok_or_else(missing)?;
-            let purposes = data::conversation(view, &conversation)?.map(|row| row.purposes);
-            let purpose = purposes.and_then(|all| all.get(usize::from(row.purpose)).cloned());
-            Ok::<_, Fault>(Some((
-                Sight::read(view, &conversation, Viewer::TENANT)?.page_of(
-                    view,
-                    &conversation,
-                    vec![(seq, row)],
-                )?,
-                purpose,
-            )))
-        })??;
-        let Some((page, purpose)) = found else {
+        let query = MessageAt {
+            id: conversation,
+            viewer: Viewer::TENANT,
+            message: MessageRef::Id(*id),
+        };
+        let page = self.context.groups.of(&conversation).ask(query).await?;
+        let Some(purpose) = page.messages.first().map(|(_, row)| row.purpose) else {
             return Ok(None);
         };
-        let cached = self
-            .conversations
-            .cached(&conversation)
-            .await?
-            .ok_or_else(missing)?;
+        let cached = self.conversations.cached(&conversation).await?;
+        let cached = cached.ok_or_else(|| self.cipher.damaged(&conversation, missing()))?;
         let page = self.gate.permit_comparison(&cached, &message.purpose, page)?;
         let first = self.original_result(&conversation, &page)?;
-        let is_same = purpose.as_ref() == Some(&message.purpose)
+        let is_same = cached.purposes.get(usize::from(purpose)) == Some(&message.purpose)
             && first.is_by(&message.author)
             && first.view.is_private == message.is_private
             && (first.view.revision_state != RevisionState::Original || first.has_parts(&message.parts));

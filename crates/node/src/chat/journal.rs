@@ -4,14 +4,14 @@
 //! An entry is written after its change and before the response. It is only an id, and ends with its conversation.
 
 use eunoe_core::VERSION_10;
-use eunoe_core::data::{self, RedactionReason};
+use eunoe_core::data::RedactionReason;
+use eunoe_core::data::{DeskOf, ParticipantsOf};
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_types::{ConversationId, DecodeError, Decoder, Kid, MessageId, limits};
 
 use super::ChatService;
 use super::cache::CachedConversation;
 use crate::api_error::{ApiError, ApiResult};
-use crate::groups::ask;
 
 /// A change that a restore must not undo.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,9 +87,14 @@ impl ChatService {
         let (id, records) = (&cached.id, self.context.records());
         while self.has_journal(cached).await? {
             self.context.barriers(id).await?;
-            let group = self.context.groups.of(id);
-            let (removed, mut writes) = (ask(group, &data::DeskOf(*id))?.removed, Vec::new());
-            for (number, row) in (0..).zip(group.with_view(|view| data::participants(view, id))??) {
+            let (desk, participants) = self
+                .context
+                .groups
+                .of(id)
+                .ask((DeskOf(*id), ParticipantsOf(*id)))
+                .await?;
+            let (removed, mut writes) = (desk.removed, Vec::new());
+            for (number, row) in (0..).zip(participants) {
                 let entry = Entry::Removal(row.kid);
                 let is_recorded = || ApiResult::Ok(!records.rows(&entry.name(id), None, 1)?.is_empty());
                 if removed.contains(&number) {

@@ -2,12 +2,20 @@
 //!
 //! Stored rows do not predict that size: for example, a response repeats the author in every message.
 
+use eunoe_core::data::ReadLimit;
+
 use super::content::PartContent;
 use super::conversations::ConversationView;
 use super::decrypt::{MaybeErased, MessageView, PartView, ParticipantView};
 
 /// Maximum encoded size of a page's items. Any single item is far smaller.
 pub(crate) const RESPONSE_BYTES_MAX: usize = 3 << 20;
+
+/// Returns the limit for reading a page of messages.
+pub(crate) fn limit(rows: usize) -> ReadLimit {
+    let bytes = RESPONSE_BYTES_MAX;
+    ReadLimit { rows, bytes }
+}
 /// Upper bound on the ids, numbers, times and framing of a message or conversation.
 const ITEM_OVERHEAD: usize = 256;
 /// Upper bound on the id, numbers and framing of a part.

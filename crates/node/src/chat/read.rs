@@ -1,31 +1,22 @@
 //! Linearizable message reads. Content is decrypted after the control barrier.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use eunoe_core::data::{self, MessageRow};
-use eunoe_core::{StateView, VERSION_6, control};
+use eunoe_core::data::{MessageAt, MessageRef, MessagesFrom, Page, Start};
+use eunoe_core::{VERSION_6, control};
 use eunoe_custody::Tenant;
-use eunoe_types::{ConversationId, Fault, MessageId, Seq, TenantId, TimeMs};
+use eunoe_types::{ConversationId, Seq, TenantId, TimeMs};
 
 use super::cache::{CachedConversation, conversation_not_found};
-use super::decrypt::EncryptedPage;
+
 use super::rejection::no_such_message;
-use super::sight::Sight;
+
 use super::tokens::MessagesPage;
 use super::{Caller, ChatService, ConversationName, MessageView, Position, Reader, page_size};
 use crate::accountability::ledger::buffer::Visit;
 use crate::api_error::{ApiError, ApiResult};
 use crate::gate::permitted_read::PermittedRead;
-
-/// How a caller identifies a message.
-pub enum MessageRef {
-    /// By its id.
-    Id(MessageId),
-    /// By its sequence number.
-    Seq(Seq),
-}
 
 /// Where the first page starts.
 pub enum PageStart {
@@ -75,15 +66,13 @@ impl ChatService {
         let read = self.readable(tenant, reader, name, purpose).await?;
         let visit = self.ledger.visit_conversation(tenant, caller, &read).await?;
         let id = read.conversation().id;
-        let page = self.context.groups.of(&id).with_view(|view| {
-            let sight = Sight::read(view, &id, read.viewer())?;
-            let seq = match message {
-                MessageRef::Seq(seq) => Some(sight.stored(*seq)),
-                MessageRef::Id(message) => data::message_seq(view, &id, message)?,
-            };
-            let row = seq.map_or(Ok(None), |seq| data::message(view, &id, seq))?;
-            sight.page_of(view, &id, Vec::from_iter(seq.zip(row)))
-        })??;
+        let (viewer, message) = (read.viewer(), *message);
+        let page = self
+            .context
+            .groups
+            .of(&id)
+            .ask(MessageAt { id, viewer, message })
+            .await?;
         if page.messages.is_empty() {
             return Err(no_such_message());
         }
@@ -119,37 +108,25 @@ impl ChatService {
         }
         let control_index = token.and_then(|token| token.control_index);
         let control_index = control_index.unwrap_or_else(|| self.context.control_index());
-        let (end, encrypted) = self.context.groups.of(&id).with_view(|view| {
-            let head = data::head(view, &id)?;
-            let revisions = head.as_ref().map_or(0, |head| head.revisions);
-            let (sight, last) = (
-                Sight::read(view, &id, read.viewer())?,
-                head.map_or(Seq(0), |head| head.last_seq),
-            );
-            let head = sight.shown(last);
-            let start = match (&request.start, token) {
-                (_, Some(token)) => token.from,
-                (PageStart::Seq(seq), None) => *seq,
-                (PageStart::Time(time), None) => {
-                    start_at(view, (&id, &sight), *time, last, request.backward)?
-                }
-                (PageStart::End | PageStart::Token(_), None) if request.backward => head,
-                (PageStart::End | PageStart::Token(_), None) => Seq(1),
-            };
-            let range = if request.backward {
-                (Seq(1), start.min(head))
-            } else {
-                (start.max(Seq(1)), head)
-            };
-            let page = sight.page(view, &id, range, request.backward, ReadLimit::page(request.size))?;
-            let end = End {
-                head,
-                revision: token.map_or(revisions, |token| token.revision),
-                control_index,
-            };
-            Ok::<_, Fault>((end, page))
-        })??;
-        let messages = self.serve_page(&read, visit.as_ref(), encrypted)?;
+        let query = MessagesFrom {
+            id,
+            viewer: read.viewer(),
+            start: match (&request.start, token) {
+                (_, Some(token)) => Start::Seq(token.from),
+                (PageStart::Seq(seq), None) => Start::Seq(*seq),
+                (PageStart::Time(time), None) => Start::Time(*time),
+                (PageStart::End | PageStart::Token(_), None) => Start::End,
+            },
+            backward: request.backward,
+            limit: page_size::limit(request.size),
+        };
+        let found = self.context.groups.of(&id).ask(query).await?;
+        let end = End {
+            head: found.head,
+            revision: token.map_or(found.revisions, |token| token.revision),
+            control_index,
+        };
+        let messages = self.serve_page(&read, visit.as_ref(), found.page)?;
         let mut page = self.page(&id, end, messages, request.backward)?;
         page.position.seq = self.position_seq(read.viewer(), page.position.seq)?;
         Ok(page)
@@ -160,7 +137,7 @@ impl ChatService {
         &self,
         read: &PermittedRead,
         visit: Option<&Arc<Visit>>,
-        page: EncryptedPage,
+        page: Page,
     ) -> ApiResult<Vec<MessageView>> {
         let page = self.gate.permit_page(read, page)?;
         self.ledger.note_page(visit, read.conversation(), &page)?;
@@ -297,62 +274,4 @@ struct End {
     revision: u64,
     /// The control group's applied index.
     control_index: u64,
-}
-
-/// Returns the reader's number of the message at which a page starts. `last` is the last stored one.
-fn start_at(
-    view: &dyn StateView,
-    (id, sight): (&ConversationId, &Sight),
-    time: TimeMs,
-    last: Seq,
-    backward: bool,
-) -> Result<Seq, Fault> {
-    // The last message at or before a time immediately precedes the first one after it.
-    let time = TimeMs(time.0.saturating_add(backward.into()));
-    let before = sight.shown(Seq(data::seq_at_time(view, id, time, last)?.0 - 1));
-    Ok(Seq(before.0 + u64::from(!backward)))
-}
-
-/// Limits of one read. At least one message is read, whatever its size.
-#[derive(Clone, Copy)]
-pub(crate) struct ReadLimit {
-    /// Maximum number of messages.
-    pub(crate) rows: usize,
-    /// Maximum total size of their rows in bytes.
-    pub(crate) bytes: usize,
-}
-
-impl ReadLimit {
-    pub(crate) fn page(rows: usize) -> Self {
-        Self {
-            rows,
-            bytes: page_size::RESPONSE_BYTES_MAX,
-        }
-    }
-}
-
-/// Builds a page from messages and the rows that they refer to.
-pub(super) fn page_of(
-    view: &dyn StateView,
-    id: &ConversationId,
-    messages: Vec<(Seq, MessageRow)>,
-) -> Result<EncryptedPage, Fault> {
-    let mut page = EncryptedPage {
-        messages,
-        ..EncryptedPage::default()
-    };
-    let authors: BTreeSet<u32> = page.messages.iter().map(|(_, row)| row.participant).collect();
-    for number in authors {
-        if let Some(row) = data::participant(view, id, number)? {
-            page.participants.insert(number, row);
-        }
-    }
-    let sections = page.messages.iter().flat_map(|(_, row)| &row.sections);
-    let sets: BTreeSet<u32> = sections.map(|section| section.key_set).collect();
-    for number in sets {
-        if let Some(row) = data::key_set(view, id, number)? {
-            page.key_sets.insert(number, row);
-        }
-    }
-    Ok(page)
 }

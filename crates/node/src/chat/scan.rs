@@ -4,15 +4,13 @@
 use eunoe_core::control;
 use eunoe_core::data::Viewer;
 use eunoe_core::data::{
-    self, ConversationRow, ConversationsOf, FirstVisitor, MessageRow, Operation, ParticipantByKey,
-    ParticipantKind, ParticipantRow, Profile, Redact, RedactionReason,
+    self, AttachmentOf, ConversationRow, ConversationsOf, FirstVisitor, MessageRow, MessagesFrom, Operation,
+    Page, ParticipantByKey, ParticipantKind, ParticipantRow, Profile, ReadLimit, Redact, RedactionReason,
+    Start,
 };
 
 use eunoe_types::{ConversationId, Fault, KeyRefs, Kid, Seq};
 
-use super::decrypt::EncryptedPage;
-use super::read::ReadLimit;
-use super::sight::Sight;
 use crate::api_error::ApiResult;
 use crate::groups::DataGroup;
 use crate::groups::Groups;
@@ -133,16 +131,20 @@ impl<'a> Participations<'a> {
 }
 
 /// Returns the batch of the messages that a reader sees after `after`. It is empty after the last one.
-pub(crate) fn messages_after(
+pub(crate) async fn messages_after(
     groups: &Groups,
     id: &ConversationId,
     viewer: Viewer,
     after: Seq,
-) -> Result<EncryptedPage, Fault> {
-    let range = (Seq(after.0 + 1), Seq(u64::MAX / 2));
-    groups
-        .of(id)
-        .with_view(|view| Sight::read(view, id, viewer)?.page(view, id, range, false, MESSAGES))?
+) -> ApiResult<Page> {
+    let query = MessagesFrom {
+        id: *id,
+        viewer,
+        start: Start::Seq(Seq(after.0.saturating_add(1))),
+        backward: false,
+        limit: MESSAGES,
+    };
+    Ok(groups.of(id).ask(query).await?.page)
 }
 
 /// A message that still has content.
@@ -157,24 +159,29 @@ pub(crate) struct SealedMessage<'a> {
 pub(crate) type Filter<'a> = &'a (dyn Fn(&SealedMessage<'_>) -> Result<bool, Fault> + Sync);
 
 /// Returns the selected messages of the batch after `after`, and the batch's last message.
-fn select(
+async fn select(
     groups: &Groups,
     id: &ConversationId,
     after: Seq,
     filter: Filter<'_>,
-) -> Result<Option<(Vec<Seq>, Seq)>, Fault> {
-    let page = messages_after(groups, id, Viewer::TENANT, after)?;
-    let missing = || Fault::broken("a message's author, key set or attachment is missing");
+) -> ApiResult<Option<(Vec<Seq>, Seq)>> {
+    let page = messages_after(groups, id, Viewer::TENANT, after).await?;
+    let missing = || {
+        groups
+            .of(id)
+            .damaged(Fault::broken("a message's author or key set is missing"))
+    };
     let mut selected = Vec::new();
     for (seq, row) in &page.messages {
         let sections = row.sections.iter().filter(|section| !section.envelope.is_empty());
         let sets = sections.map(|section| page.key_sets.get(&section.key_set).map(|set| set.refs.clone()));
         let mut keys = sets.collect::<Option<Vec<_>>>().ok_or_else(missing)?;
         for attachment in &row.attachments {
-            let set = groups.of(id).with_view(|view| {
-                let row = data::attachment(view, id, attachment)?;
-                row.map_or(Ok(None), |row| data::key_set(view, id, row.key_set))
-            })??;
+            let set = groups
+                .of(id)
+                .ask(AttachmentOf(*id, *attachment))
+                .await?
+                .map(|(_, set)| set);
             keys.extend(set.filter(|set| !set.erased).map(|set| set.refs));
         }
         let author = page.participants.get(&row.participant).ok_or_else(missing)?;
@@ -186,9 +193,9 @@ fn select(
 }
 
 /// Counts the selected messages of a conversation.
-pub(crate) async fn count(groups: &Groups, id: &ConversationId, filter: Filter<'_>) -> Result<u64, Fault> {
+pub(crate) async fn count(groups: &Groups, id: &ConversationId, filter: Filter<'_>) -> ApiResult<u64> {
     let (mut after, mut count) = (Seq(0), 0);
-    while let Some((selected, last)) = select(groups, id, after, filter)? {
+    while let Some((selected, last)) = select(groups, id, after, filter).await? {
         (after, count) = (last, count + selected.len() as u64);
         tokio::task::yield_now().await;
     }
@@ -199,7 +206,7 @@ pub(crate) async fn count(groups: &Groups, id: &ConversationId, filter: Filter<'
 /// it.
 pub(crate) async fn redact(groups: &Groups, id: &ConversationId, filter: Filter<'_>) -> ApiResult<u64> {
     let (mut after, mut count) = (Seq(0), 0);
-    while let Some((selected, last)) = select(groups, id, after, filter)? {
+    while let Some((selected, last)) = select(groups, id, after, filter).await? {
         (after, count) = (last, count + selected.len() as u64);
         let redaction = |seq| {
             data::encode_operation(&Operation::Redact(Redact {

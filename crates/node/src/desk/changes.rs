@@ -15,7 +15,6 @@ use crate::chat::cache::CachedConversation;
 use crate::chat::conversations::reply_error;
 use crate::chat::dating::already_expired;
 use crate::chat::{Caller, ConversationName, ConversationView, Person, Reader};
-use crate::groups::ask;
 use crate::records::retry_conflicts;
 use crate::rights::permit::Involvement;
 
@@ -68,7 +67,7 @@ impl DeskService {
         let attempt = || async {
             let group = self.context.groups.of(id);
             self.context.barrier_of(group).await?;
-            let version = ask(group, &data::DeskOf(*id))?.version;
+            let version = group.ask(data::DeskOf(*id)).await?.version;
             self.apply_action(id, DeskAction::AtVersion(version, Box::new(action.clone())))
                 .await
         };
@@ -94,7 +93,7 @@ impl DeskService {
 
     async fn try_reopen(&self, target: Target<'_>, caller: &Caller) -> ApiResult<ConversationView> {
         let cached = self.changeable(target, &Reader::Tenant, false).await?;
-        let ConversationState::Closed(closed) = self.chat.rows(&cached.id)?.head.state else {
+        let ConversationState::Closed(closed) = self.chat.rows(&cached.id).await?.head.state else {
             return self.chat.changed_view(target.0, caller, &cached, target.2).await;
         };
         let (now, control) = (self.context.groups.clock().date()?, self.context.groups.control());
@@ -183,7 +182,7 @@ impl DeskService {
         );
         self.gate.respell(&tenant, &rules, field, &mut person.subject)?;
         let known = self.context.keys.present_subject(&tenant, &person.subject)?;
-        let participants = self.chat.rows(&cached.id)?.participants;
+        let participants = self.chat.rows(&cached.id).await?.participants;
         match participants.iter().find(|row| Some(row.kid) == known) {
             Some(row) if row.kind != person.kind => {
                 return Err(ApiError::invalid(
@@ -225,7 +224,8 @@ impl DeskService {
         let (_, kid) = self.participant_named(target.0, &cached.id, subject).await?;
         let is_visitor = self
             .chat
-            .rows(&cached.id)?
+            .rows(&cached.id)
+            .await?
             .participants
             .iter()
             .any(|row| row.kid == kid && row.kind == ParticipantKind::Visitor);
@@ -250,7 +250,7 @@ impl DeskService {
             .gate
             .find_subject(&*self.context.known_tenant(tenant).await?, subject)?;
         let mut participants = (0..)
-            .zip(self.chat.rows(id)?.participants)
+            .zip(self.chat.rows(id).await?.participants)
             .map(|(number, row)| (number, row.kid));
         let found = participants.find(|(_, own)| Some(*own) == kid);
         found.ok_or_else(|| ApiError::not_found("subject", "no such participant"))

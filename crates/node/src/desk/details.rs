@@ -179,15 +179,18 @@ impl DeskService {
             target.2,
             Involvement::Mentioned,
         )?;
-        let last = self.chat.rows(&cached.id)?.head.last_seq;
+        let last = self.chat.rows(&cached.id).await?.head.last_seq;
         let viewer = self
             .gate
             .viewer(&*self.context.known_tenant(target.0).await?, reader, &cached.id)
             .await?;
-        let sight = self.chat.sight(
-            &cached.id,
-            viewer.ok_or_else(|| conversation_not_found("conversation"))?,
-        )?;
+        let sight = self
+            .chat
+            .sight(
+                &cached.id,
+                viewer.ok_or_else(|| conversation_not_found("conversation"))?,
+            )
+            .await?;
         if seq > sight.shown(last) {
             return Err(ApiError::invalid("seq", "must not be beyond the last message"));
         }

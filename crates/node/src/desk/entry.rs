@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use eunoe_core::data::OlderMessages;
 use eunoe_core::data::Viewer;
 use eunoe_core::data::{ConversationState, ParticipantKind};
 use eunoe_custody::Tenant;
@@ -15,7 +16,7 @@ use super::details::NAME_BYTES_MAX;
 use crate::accountability::ledger::buffer::Visit;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::desk_state::marker_name;
-use crate::chat::read::ReadLimit;
+use crate::chat::page_size;
 use crate::chat::{Caller, ConversationView, MaybeErased, MessageView, PartContent, ParticipantView, Reader};
 use crate::gate::permitted_read::PermittedRead;
 use crate::rights::permit::{Involvement, is_permitted};
@@ -151,8 +152,8 @@ impl DeskService {
     ) -> ApiResult<Option<InboxEntry>> {
         let (filter, rows, sight) = (
             &inbox.filter,
-            self.chat.rows(id)?,
-            self.chat.sight(id, Viewer::TENANT)?,
+            self.chat.rows(id).await?,
+            self.chat.sight(id, Viewer::TENANT).await?,
         );
         let tenant = self.context.known_tenant(&inbox.tenant_id).await?;
         let mut assignee = sight
@@ -187,7 +188,7 @@ impl DeskService {
         }
         drop(tenant);
         let permitted = self.gate.permit_view(&read, rows)?;
-        let conversation = self.chat.decrypt_view(&permitted, read.viewer())?;
+        let conversation = self.chat.decrypt_view(&permitted, read.viewer()).await?;
         let is_assignee_concealed = assignee.is_some_and(|(number, _)| permitted.concealed.contains(&number));
         if (!filter.label.is_empty() && !conversation.desk.details.labels.contains(&filter.label))
             || (!filter.assignee.is_empty() && is_assignee_concealed)
@@ -206,7 +207,8 @@ impl DeskService {
             unread: 0,
         };
         let viewer = read.viewer().member.or(assignee.map(|(number, _)| number));
-        self.add_latest(&mut entry, (&read, visit.as_ref()), viewer)?;
+        self.add_latest(&mut entry, (&read, visit.as_ref()), viewer)
+            .await?;
         Ok(Some(entry))
     }
 
@@ -221,23 +223,27 @@ impl DeskService {
     }
 
     /// Adds the preview, and the number of messages that a participant, or else any agent, has not read.
-    fn add_latest(
+    async fn add_latest(
         &self,
         entry: &mut InboxEntry,
         (read, visit): (&PermittedRead, Option<&Arc<Visit>>),
         viewer: Option<u32>,
     ) -> ApiResult<()> {
         let id = &read.conversation().id;
-        let sight = self.chat.sight(id, read.viewer())?;
+        let sight = self.chat.sight(id, read.viewer()).await?;
         let marker = viewer
             .filter(|_| sight.desk.has_records)
             .map(|number| self.context.records().get::<ReadMarker>(&marker_name(id, number)));
         let marker = Seq(marker.transpose()?.flatten().map_or(0, |it| it.value.seq));
         let (mut next, mut is_counting) = (entry.conversation.head, true);
         for rows in BATCHES {
-            let group = self.context.groups.of(id);
-            let page = group
-                .with_view(|view| sight.page(view, id, (Seq(1), next), true, ReadLimit::page(rows)))??;
+            let query = OlderMessages {
+                id: *id,
+                viewer: read.viewer(),
+                newest: next,
+                limit: page_size::limit(rows),
+            };
+            let (page, _) = self.context.groups.of(id).ask(query).await?;
             let page = self.gate.permit_page(read, page)?;
             if entry.preview.is_none() && !page.messages.is_empty() {
                 self.ledger.note_page(visit, read.conversation(), &page)?;

@@ -6,10 +6,12 @@
 
 use std::collections::{BTreeSet, BinaryHeap, HashSet};
 
-use eunoe_core::data::{self, Activity, ChangesAfter};
+use eunoe_core::data::{
+    Activity, ChangesAfter, MessageAt, MessageRef, OlderMessages, ReadLimit, SearchStart,
+};
 use eunoe_proto::desk::SearchMessagesRequest;
 use eunoe_types::words::Words;
-use eunoe_types::{ConversationId, ErrorCode, Fault, Kid, Seq, TenantId, TimeMs, limits};
+use eunoe_types::{ConversationId, ErrorCode, Kid, Seq, TenantId, TimeMs, limits};
 use zeroize::Zeroizing;
 
 use super::DeskService;
@@ -18,9 +20,9 @@ use super::inbox::{PAGE_MAX, Place, decode_place, encode_place};
 use super::index::Activities;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::page_size::RESPONSE_BYTES_MAX;
-use crate::chat::read::ReadLimit;
+
 use crate::chat::scan::Conversations;
-use crate::chat::sight::Sight;
+
 use crate::chat::{Caller, ConversationName, MessageView, Reader};
 use crate::gate::permitted_read::PermittedRead;
 use crate::groups::ask;
@@ -202,26 +204,12 @@ impl Search<'_> {
         let Some(viewer) = self.desk.gate.viewer(&tenant, &self.reader, &id).await? else {
             return Ok(());
         };
-        let (time, bound, seq) = self.range.1;
-        let first = self.desk.context.groups.of(&id).with_view(|view| {
-            let Some(head) = data::head(view, &id)? else {
-                return Ok(None);
-            };
-            let sight = Sight::read(view, &id, viewer)?;
-            let after = |time| {
-                Ok::<_, Fault>(sight.shown(Seq(data::seq_at_time(view, &id, time, head.last_seq)?.0 - 1)))
-            };
-            let newest = match head.last_time < time {
-                true => sight.shown(head.last_seq),
-                false if id < bound => after(TimeMs(time.0.saturating_add(1)))?,
-                false if id == bound => after(TimeMs(time.0.saturating_add(1)))?
-                    .min(Seq(seq.saturating_sub(1)))
-                    .max(after(time)?),
-                false => after(time)?,
-            };
-            let row = data::message(view, &id, sight.stored(newest))?;
-            Ok::<_, Fault>(row.map(|row| (row.time, id, newest.0)))
-        })??;
+        let query = SearchStart {
+            id,
+            viewer,
+            before: self.range.1,
+        };
+        let first = self.desk.context.groups.of(&id).ask(query).await?;
         self.cursors.extend(first.filter(|place| place.0 >= self.range.0));
         Ok(())
     }
@@ -307,15 +295,13 @@ impl Search<'_> {
         let Some(read) = self.admit(&id).await? else {
             return Ok(());
         };
-        let (mut page, next) = desk.context.groups.of(&id).with_view(|view| {
-            let sight = Sight::read(view, &id, read.viewer())?;
-            let page = sight.page(view, &id, (Seq(1), Seq(seq)), true, BATCH)?;
-            let next = Seq(page.messages.last().map_or(0, |(oldest, _)| oldest.0 - 1));
-            let row = (next > Seq(0))
-                .then(|| data::message(view, &id, sight.stored(next)))
-                .transpose()?;
-            Ok::<_, Fault>((page, row.flatten().map(|row| (row.time, id, next.0))))
-        })??;
+        let query = OlderMessages {
+            id,
+            viewer: read.viewer(),
+            newest: Seq(seq),
+            limit: BATCH,
+        };
+        let (mut page, next) = desk.context.groups.of(&id).ask(query).await?;
         self.cursors.extend(next.filter(|place| place.0 >= self.range.0));
         self.spent += page.messages.len();
         page.messages.retain(|(_, row)| row.time >= self.range.0);
@@ -357,17 +343,19 @@ impl Search<'_> {
                 .ledger
                 .visit_conversation(self.tenant_id, caller, &read)
                 .await?;
-            let (range, group) = ((Seq(seq), Seq(seq)), desk.context.groups.of(&id));
-            let page = group.with_view(|view| {
-                Sight::read(view, &id, read.viewer())?.page(view, &id, range, false, BATCH)
-            })??;
+            let query = MessageAt {
+                id,
+                viewer: read.viewer(),
+                message: MessageRef::Seq(Seq(seq)),
+            };
+            let page = desk.context.groups.of(&id).ask(query).await?;
             let message = desk.chat.serve_page(&read, visit.as_ref(), page)?.pop();
             let Some(message) = message.filter(|it| self.words.match_all(texts(it), &mut self.buffer)) else {
                 continue;
             };
             let (naming, _) = desk
                 .cipher
-                .decrypt_naming(&desk.gate.permit_view(&read, desk.chat.rows(&id)?)?)?;
+                .decrypt_naming(&desk.gate.permit_view(&read, desk.chat.rows(&id).await?)?)?;
             bytes += message.response_bytes();
             hits.push(Hit {
                 conversation: id,

@@ -265,7 +265,8 @@ impl Watch {
                 .find_subject(&*desk.context.known_tenant(&self.inbox.tenant_id).await?, name)?;
             if desk
                 .chat
-                .rows(&id)?
+                .rows(&id)
+                .await?
                 .participants
                 .iter()
                 .all(|row| Some(row.kid) != own || row.kind == ParticipantKind::Visitor)

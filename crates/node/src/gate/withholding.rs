@@ -1,6 +1,7 @@
 //! Decides which pieces of a readable conversation are served. A refusal for one of its other owners withholds
 //! that owner's parts.
 
+use eunoe_core::data::Page;
 use eunoe_core::data::{MessageRow, ParticipantKind, ParticipantRow, Profile};
 use eunoe_core::record::RecordName;
 use eunoe_types::Kid;
@@ -34,9 +35,9 @@ impl PolicyGate {
     pub(crate) fn permit_page(
         &self,
         read: &PermittedRead,
-        page: EncryptedPage,
+        page: Page,
     ) -> ApiResult<Permitted<EncryptedPage>> {
-        self.withhold(read.conversation(), read.read_for(), page)
+        self.withhold(read.conversation(), read.read_for(), page.into())
     }
 
     /// Permits comparing a stored message with a retry of it. Withheld content is not compared, because the
@@ -45,9 +46,9 @@ impl PolicyGate {
         &self,
         cached: &CachedConversation,
         purpose: &str,
-        page: EncryptedPage,
+        page: Page,
     ) -> ApiResult<Permitted<EncryptedPage>> {
-        self.withhold(cached, ReadFor::named(purpose), page)
+        self.withhold(cached, ReadFor::named(purpose), page.into())
     }
 
     /// Permits a conversation's title and participants, without those that must not be served.
@@ -222,14 +223,14 @@ impl PolicyGate {
         if !rules.is_active {
             return Ok(Permitted(page));
         }
-        for (number, row) in &page.participants {
+        for (number, row) in &page.rows.participants {
             if self.is_concealed(&rules, (cached, row), read)? {
                 page.concealed.push(*number);
             }
         }
         // A page has few kinds of section, so each is checked once.
         let mut checked: Vec<SectionKind> = Vec::new();
-        for (_, row) in &page.messages {
+        for (_, row) in &page.rows.messages {
             for section in &row.sections {
                 let kind = SectionKind::of(row, section);
                 if checked.iter().rev().any(|known| *known == kind) {
@@ -237,8 +238,8 @@ impl PolicyGate {
                 }
                 checked.push(kind);
                 let (set, author) = (
-                    page.key_sets.get(&section.key_set),
-                    page.participants.get(&row.participant),
+                    page.rows.key_sets.get(&section.key_set),
+                    page.rows.participants.get(&row.participant),
                 );
                 let Some((set, author)) = set.zip(author) else {
                     continue;

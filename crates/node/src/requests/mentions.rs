@@ -116,7 +116,7 @@ impl RequestService {
         let (Some(row), true) = (row, groups.is_in_use(id.kid())?) else {
             return Ok(None);
         };
-        let page = Permitted::for_lookup(messages_after(groups, id, Viewer::TENANT, after)?);
+        let page = Permitted::for_lookup(messages_after(groups, id, Viewer::TENANT, after).await?.into());
         for (message, (_, stored)) in self.cipher.decrypt_page(id, &page)?.iter().zip(&page.messages) {
             let author = page.participants.get(&stored.participant);
             let Some(author) = author.filter(|_| texts(message).any(|text| address.is_in(text))) else {

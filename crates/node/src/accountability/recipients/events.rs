@@ -3,13 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use eunoe_core::data;
+use eunoe_core::data::{MessageAt, MessageRef, Viewer};
 use eunoe_core::record::{Collection, Expected, RecordWrite};
 use eunoe_proto::accountability::NotificationKind as Kind;
 use eunoe_proto::policy::Purpose;
 use eunoe_proto::record::{OutboxItem, Status};
 use eunoe_proto::rights::PurposeState;
-use eunoe_types::{Fault, Kid, Seq, TenantId};
+use eunoe_types::{Kid, Seq, TenantId};
 
 use super::Notifier;
 use super::audience::Audience;
@@ -184,11 +184,13 @@ impl Notifier {
         for purpose in &cached.purposes {
             add(&mut events, &audience, Kind::Rectification, purpose);
         }
-        let author = self.context.groups.of(&id).with_view(|view| {
-            let message = data::message(view, &id, seq)?;
-            let author = message.map_or(Ok(None), |row| data::participant(view, &id, row.participant))?;
-            Ok::<_, Fault>(author.map(|row| row.kid))
-        })??;
+        let query = MessageAt {
+            id,
+            viewer: Viewer::TENANT,
+            message: MessageRef::Seq(seq),
+        };
+        let page = self.context.groups.of(&id).ask(query).await?;
+        let author = page.participants.into_values().next().map(|row| row.kid);
         let mut people: Vec<Kid> = cached.served().or(author).into_iter().collect();
         people.retain(|kid| self.context.groups.is_in_use(*kid).unwrap_or(true));
         if events.is_empty() || people.is_empty() {

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use eunoe_core::data::Viewer;
-use eunoe_core::data::{self, ParticipantKind};
-use eunoe_types::{AttachmentId, ConversationId, Fault, TenantId};
+use eunoe_core::data::{MessageAt, MessageRef, ParticipantKind};
+use eunoe_types::{AttachmentId, ConversationId, TenantId};
 use futures::stream::{self, BoxStream};
 
 use super::send::{CHUNK_BYTES, StoredAttachment, attachment_gone, stored};
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::tail::guard::ErasureGuard;
-use crate::chat::{Caller, ChatService, ConversationName};
+use crate::chat::{Caller, ChatService, ConversationName, sight};
 use crate::gate::permitted::Permitted;
 use crate::gate::permitted_read::PermittedRead;
 
@@ -53,9 +53,8 @@ impl ChatService {
         let (conversation, viewer) = (read.conversation().id, read.viewer());
         // Create the guard before decrypting anything.
         let guard = ErasureGuard::new(Arc::clone(self), read)?;
-        let group = self.context.groups.of(&conversation);
-        let stored = group.with_view(|view| stored(view, &conversation, &id))??;
-        let sight = self.sight(&conversation, viewer)?;
+        let stored = stored(&self.context.groups, &conversation, &id).await?;
+        let sight = self.sight(&conversation, viewer).await?;
         let stored = stored.filter(|stored| stored.row.message.is_some_and(|seq| !sight.hides(seq)));
         let stored = stored.ok_or_else(|| {
             ApiError::not_found(
@@ -63,8 +62,8 @@ impl ChatService {
                 "no message in this conversation has this attachment",
             )
         })?;
-        let stored = self.permit_attachment(guard.read(), stored)?;
-        let size = self.size(&conversation, &id, &stored)?;
+        let stored = self.permit_attachment(guard.read(), stored).await?;
+        let size = self.size(&conversation, &id, &stored).await?;
         if offset > size {
             return Err(ApiError::invalid("offset", "must not be beyond the end"));
         }
@@ -94,23 +93,24 @@ impl ChatService {
     }
 
     /// Fails if an attachment's message is withheld, or is that of an erased visitor.
-    fn permit_attachment(
+    async fn permit_attachment(
         &self,
         read: &PermittedRead,
         stored: StoredAttachment,
     ) -> ApiResult<Permitted<StoredAttachment>> {
-        let id = &read.conversation().id;
-        let rows = self.context.groups.of(id).with_view(|view| {
-            let message = stored
-                .row
-                .message
-                .map_or(Ok(None), |seq| data::message(view, id, seq))?;
-            let author = message
-                .as_ref()
-                .map_or(Ok(None), |row| data::participant(view, id, row.participant))?;
-            Ok::<_, Fault>(message.zip(author))
-        })??;
-        let (message, author) = rows.ok_or_else(attachment_gone)?;
+        let (id, viewer) = (read.conversation().id, Viewer::TENANT);
+        let message = MessageRef::Seq(stored.row.message.ok_or_else(attachment_gone)?);
+        let mut page = self
+            .context
+            .groups
+            .of(&id)
+            .ask(MessageAt { id, viewer, message })
+            .await?;
+        let ((_, message), (_, author)) = page
+            .messages
+            .pop()
+            .zip(page.participants.pop_first())
+            .ok_or_else(attachment_gone)?;
         if author.kind == ParticipantKind::Visitor && self.cipher.is_erased(&author.sealed)? {
             return Err(ApiError::erased());
         }
@@ -130,11 +130,12 @@ impl Download {
         if offset < self.size {
             // Pass the barrier so that all current fences apply to this chunk.
             self.chat.context.keys.barrier().await?;
-            self.chat.sight(&self.conversation, self.viewer)?.admit()?;
+            sight::admit(&self.chat.sight(&self.conversation, self.viewer).await?)?;
             let number = u32::try_from(offset / CHUNK_BYTES).map_err(|_| attachment_gone())?;
             let content = self
                 .chat
-                .decrypt_chunk(&self.conversation, &self.id, number, &self.stored)?;
+                .decrypt_chunk(&self.conversation, &self.id, number, &self.stored)
+                .await?;
             let skipped = usize::try_from(offset % CHUNK_BYTES).unwrap_or(usize::MAX);
             let content = content.expose().get(skipped..).unwrap_or_default();
             bytes = bytes::Bytes::copy_from_slice(content);

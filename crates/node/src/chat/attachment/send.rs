@@ -1,10 +1,9 @@
 //! Stored attachments: their chunks, the keys that encrypt them, and the message that claims them.
 
-use eunoe_core::StateView;
-use eunoe_core::data::{self, AttachmentLink, AttachmentRow};
+use eunoe_core::data::{AttachmentLink, AttachmentOf, AttachmentRow, ChunkOf};
 use eunoe_crypto::{ChunkAad, KeyKind, KeyRefs, SecretBytes, open};
 use eunoe_custody::Tenant;
-use eunoe_types::{AttachmentId, ConversationId, Day, Fault, Kid, Seq, limits};
+use eunoe_types::{AttachmentId, ConversationId, Day, Kid, Seq, limits};
 
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::ChatService;
@@ -13,6 +12,7 @@ use crate::chat::content::{PartContent, PartInput};
 use crate::chat::decrypt::decryption_fault;
 use crate::gate::ownership::Ownership;
 use crate::gate::permitted::Permitted;
+use crate::groups::Groups;
 
 /// Size in bytes of every chunk except the last.
 pub(crate) const CHUNK_BYTES: u64 = limits::CHUNK_BYTES_MAX as u64;
@@ -26,7 +26,7 @@ pub(crate) struct ChunkKeys {
     pub(crate) number: Option<u32>,
 }
 
-/// An attachment as stored on this node.
+/// A stored attachment.
 pub(crate) struct StoredAttachment {
     pub(crate) row: AttachmentRow,
     pub(crate) keys: ChunkKeys,
@@ -47,16 +47,18 @@ impl ChunkKeys {
 }
 
 /// Loads an attachment, complete or not.
-pub(crate) fn stored(
-    view: &dyn StateView,
+pub(crate) async fn stored(
+    groups: &Groups,
     conversation: &ConversationId,
     id: &AttachmentId,
-) -> Result<Option<StoredAttachment>, Fault> {
-    let Some(row) = data::attachment(view, conversation, id)? else {
+) -> ApiResult<Option<StoredAttachment>> {
+    let Some((row, set)) = groups
+        .of(conversation)
+        .ask(AttachmentOf(*conversation, *id))
+        .await?
+    else {
         return Ok(None);
     };
-    let set = data::key_set(view, conversation, row.key_set)?;
-    let set = set.ok_or_else(|| Fault::broken("an attachment's key set is missing"))?;
     let keys = ChunkKeys {
         refs: set.refs,
         day: set.day,
@@ -90,7 +92,7 @@ impl ChatService {
             };
             // Decrypt first: the owners of an erased attachment cannot be determined.
             let stored = Permitted::for_write(stored);
-            *size = self.size(&cached.id, id, &stored)?;
+            *size = self.size(&cached.id, id, &stored).await?;
             let owners = self.gate.owners(tenant, ownership, &part.about).await?;
             if !owners.admit(ownership, &stored.keys.owners(), stored.row.message.is_some()) {
                 let rule = "must be the same as when the attachment was uploaded, and so must the author \
@@ -120,30 +122,29 @@ impl ChatService {
         conversation: &ConversationId,
         id: &AttachmentId,
     ) -> ApiResult<Option<StoredAttachment>> {
-        let group = self.context.groups.of(conversation);
-        let lookup = || group.with_view(|view| stored(view, conversation, id));
-        let mut found = lookup()??.filter(|stored| stored.row.complete);
+        let lookup = || stored(&self.context.groups, conversation, id);
+        let mut found = lookup().await?.filter(|stored| stored.row.complete);
         if found.is_none() {
             self.context.barriers(conversation).await?;
-            found = lookup()??.filter(|stored| stored.row.complete);
+            found = lookup().await?.filter(|stored| stored.row.complete);
         }
         Ok(found)
     }
 
     /// Returns an attachment's size in bytes. All chunks except the last are full.
-    pub(crate) fn size(
+    pub(crate) async fn size(
         &self,
         conversation: &ConversationId,
         id: &AttachmentId,
         stored: &Permitted<StoredAttachment>,
     ) -> ApiResult<u64> {
         let last = stored.row.chunks.saturating_sub(1);
-        let content = self.decrypt_chunk(conversation, id, last, stored)?;
+        let content = self.decrypt_chunk(conversation, id, last, stored).await?;
         Ok(u64::from(last) * CHUNK_BYTES + content.len() as u64)
     }
 
     /// Decrypts a chunk.
-    pub(crate) fn decrypt_chunk(
+    pub(crate) async fn decrypt_chunk(
         &self,
         conversation: &ConversationId,
         id: &AttachmentId,
@@ -151,7 +152,7 @@ impl ChatService {
         stored: &Permitted<StoredAttachment>,
     ) -> ApiResult<SecretBytes> {
         let group = self.context.groups.of(conversation);
-        let chunk = group.with_view(|view| data::chunk(view, conversation, id, number))??;
+        let chunk = group.ask(ChunkOf(*conversation, *id, number)).await?;
         let chunk = chunk.ok_or_else(attachment_gone)?;
         if chunk.envelope.is_empty() {
             // The chunk was purged because one of its keys is erased. This node may apply the purge before
@@ -171,7 +172,7 @@ impl ChatService {
             last: stored.row.is_last(number),
             day: stored.keys.day,
         };
-        Ok(open(&key, &aad, &chunk.envelope).map_err(decryption_fault)?)
+        Ok(open(&key, &aad, &chunk.envelope).map_err(|error| group.damaged(decryption_fault(error)))?)
     }
 }
 

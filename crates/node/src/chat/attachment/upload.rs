@@ -91,11 +91,11 @@ impl ChatService {
         let id = AttachmentId(request_id(&conversation, input.request_id.as_deref())?.0);
         let owners = self.upload_owners(&tenant, &cached, &mut input).await?;
         let edited = match input.edited {
-            Some(message) => Some(self.bucket_of_edited(&cached.id, message)?),
+            Some(message) => Some(self.bucket_of_edited(&cached.id, message).await?),
             None => None,
         };
-        let group = self.context.groups.of(&cached.id);
-        let (stored_chunks, keys) = match group.with_view(|view| stored(view, &cached.id, &id))?? {
+
+        let (stored_chunks, keys) = match stored(&self.context.groups, &cached.id, &id).await? {
             Some(stored) if self.context.keys.content_key(&stored.keys.refs)?.is_none() => {
                 return Err(ApiError::erased());
             }
@@ -173,8 +173,12 @@ impl ChatService {
 
     /// Returns the day and retention bucket of a message to be edited. Content added by an edit expires with
     /// them.
-    fn bucket_of_edited(&self, conversation: &ConversationId, message: MessageId) -> ApiResult<(Day, Kid)> {
-        let target = self.edit_target(conversation, &MessageRef::Id(message));
+    async fn bucket_of_edited(
+        &self,
+        conversation: &ConversationId,
+        message: MessageId,
+    ) -> ApiResult<(Day, Kid)> {
+        let target = self.edit_target(conversation, &MessageRef::Id(message)).await;
         let target = target.map_err(|error| ApiError {
             field: error.field.as_ref().map(|_| "edited_message_id".into()),
             ..error
@@ -216,7 +220,7 @@ impl Upload {
     /// Stores the current chunk, unless an earlier attempt stored it.
     async fn store(&mut self) -> ApiResult<()> {
         if self.number < self.stored_chunks || self.propose().await? {
-            self.compare()?;
+            self.compare().await?;
         }
         self.chunk.zeroize();
         self.number += 1;
@@ -229,14 +233,14 @@ impl Upload {
     }
 
     /// Fails if the current chunk differs from the stored one.
-    fn compare(&self) -> ApiResult<()> {
+    async fn compare(&self) -> ApiResult<()> {
         let (conversation, id) = (&self.conversation, &self.id);
-        let group = self.chat.context.groups.of(conversation);
-        let existing = group.with_view(|view| stored(view, conversation, id))??;
+        let existing = stored(&self.chat.context.groups, conversation, id).await?;
         let existing = Permitted::for_write(existing.ok_or_else(upload_gone)?);
         let content = self
             .chat
-            .decrypt_chunk(conversation, id, self.number, &existing)?;
+            .decrypt_chunk(conversation, id, self.number, &existing)
+            .await?;
         let is_same =
             content.expose() == self.chunk.as_slice() && existing.row.is_last(self.number) == self.is_last();
         match is_same {

@@ -252,7 +252,7 @@ impl ChatService {
             return Ok(());
         };
         self.context.barriers(&id).await?;
-        let (rows, desk) = (self.rows(&id)?, self.sight(&id, Viewer::TENANT)?.desk);
+        let (rows, desk) = (self.rows(&id).await?, self.sight(&id, Viewer::TENANT).await?.desk);
         let is_unchanged = rows.head.last_seq == Seq(0)
             && rows.head.state == ConversationState::Open
             && desk.assignee.is_none()
@@ -315,12 +315,12 @@ impl ChatService {
 
     async fn without_notes(&self, mut ack: Ack, viewer: Viewer) -> ApiResult<Ack> {
         let group = self.context.groups.of(&ack.conversation);
-        let head = group.with_view(|view| data::head(view, &ack.conversation))??;
+        let head = group.ask(data::HeadOf(ack.conversation)).await?;
         if head.is_none_or(|head| head.last_seq < ack.seq) {
             // This node may lack a note that precedes the message.
             self.context.barrier_of(group).await?;
         }
-        ack.seq = self.sight(&ack.conversation, viewer)?.shown(ack.seq);
+        ack.seq = self.sight(&ack.conversation, viewer).await?.shown(ack.seq);
         ack.position.seq = self.position_seq(viewer, ack.seq)?;
         Ok(ack)
     }

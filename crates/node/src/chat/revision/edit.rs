@@ -3,6 +3,7 @@
 use eunoe_core::data::{
     self, AttachmentLink, Edit, KeySetRow, MessageRow, Operation, ParticipantKind, Reply, RevisionState,
 };
+use eunoe_core::data::{AppliedEdit, MessageAt, Page, Viewer};
 use eunoe_crypto::{EditAad, KeyKind, KeyRefs, MessageAad};
 use eunoe_custody::{Conversation, Tenant};
 use eunoe_proto::record::ChangeKind;
@@ -15,7 +16,7 @@ use crate::chat::content::PartInput;
 use crate::chat::conversations::reply_error;
 use crate::chat::encrypt::EncryptedSection;
 use crate::chat::idempotency::request_id;
-use crate::chat::read::page_of;
+
 use crate::chat::rejection::{no_such_message, rejection_error};
 use crate::chat::{Caller, ChatService, ConversationName, MessageRef, Person, Reader};
 use crate::gate::masking;
@@ -145,12 +146,14 @@ impl ChatService {
             if given.author.is_some() {
                 self.gate.check_purpose(&cached, purpose)?;
             }
-            let target = self.edit_target(&cached.id, message)?;
+            let target = self.edit_target(&cached.id, message).await?;
             let tenant = self.context.known_tenant(tenant_id).await?;
             let keys = self.cipher.keys_of_conversation(&cached.id).await?;
             let id = request_id(&keys, given.request_id.as_deref())?;
-            let input = self.complete_revision(&tenant, &cached, &target, given.clone())?;
-            if let Some(applied_edit) = self.applied_edit(&cached.id, &target, &id, &input)? {
+            let input = self
+                .complete_revision(&tenant, &cached, &target, given.clone())
+                .await?;
+            if let Some(applied_edit) = self.applied_edit(&cached.id, &target, &id, &input).await? {
                 return Ok(applied_edit);
             }
             self.may_edit(&tenant, &cached, &target, input.author.as_ref())
@@ -198,7 +201,7 @@ impl ChatService {
     }
 
     /// Spells the references of a revision as they are stored, masks it, and adds the people whom the message is about.
-    fn complete_revision(
+    async fn complete_revision(
         &self,
         tenant: &Tenant,
         cached: &CachedConversation,
@@ -213,14 +216,12 @@ impl ChatService {
                 .respell(tenant, &rules, "author.subject", &mut author.subject)?;
         }
         if !input.drops_about {
-            let message = vec![(target.seq, target.row.clone())];
-            let page = self
-                .context
-                .groups
-                .of(id)
-                .with_view(|view| page_of(view, id, message))??;
+            let page = self.message_page(id, &MessageRef::Seq(target.seq)).await?;
             about::inherit(
-                &self.original_result(id, &Permitted::for_write(page))?.view.parts,
+                &self
+                    .original_result(id, &Permitted::for_write(page.into()))?
+                    .view
+                    .parts,
                 &mut input.parts,
             );
         }
@@ -272,29 +273,35 @@ impl ChatService {
         }))
     }
 
-    /// Reads a message from this node's state. Pass the barriers first.
-    fn find_message(&self, id: &ConversationId, message: &MessageRef) -> ApiResult<(Seq, MessageRow)> {
-        let entry = self.context.groups.of(id).with_view(|view| {
-            let seq = match message {
-                MessageRef::Seq(seq) => Some(*seq),
-                MessageRef::Id(message) => data::message_seq(view, id, message)?,
-            };
-            let Some(seq) = seq else { return Ok(None) };
-            Ok::<_, Fault>(data::message(view, id, seq)?.map(|row| (seq, row)))
-        })??;
-        entry.ok_or_else(no_such_message)
+    /// Reads a message under its stored number. Pass the barriers first.
+    async fn message_page(&self, id: &ConversationId, message: &MessageRef) -> ApiResult<Page> {
+        let query = MessageAt {
+            id: *id,
+            viewer: Viewer::TENANT,
+            message: *message,
+        };
+        let page = self.context.groups.of(id).ask(query).await?;
+        Some(page)
+            .filter(|page| !page.messages.is_empty())
+            .ok_or_else(no_such_message)
     }
 
-    pub(crate) fn edit_target(&self, id: &ConversationId, message: &MessageRef) -> ApiResult<EditTarget> {
-        let (seq, row) = self.find_message(id, message)?;
-        let (author, sets) = self.context.groups.of(id).with_view(|view| {
-            let author = data::participant(view, id, row.participant)?;
-            let sets = row.sections.iter();
-            let sets = sets.map(|section| data::key_set(view, id, section.key_set));
-            Ok::<_, Fault>((author, sets.collect::<Result<Option<Vec<KeySetRow>>, Fault>>()?))
-        })??;
-        let (Some(author), Some(sets)) = (author, sets) else {
-            return Err(Fault::broken("a message's author or key set is missing").into());
+    pub(crate) async fn edit_target(
+        &self,
+        id: &ConversationId,
+        message: &MessageRef,
+    ) -> ApiResult<EditTarget> {
+        let mut page = self.message_page(id, message).await?;
+        let (seq, row) = page.messages.pop().ok_or_else(no_such_message)?;
+        let sets = row
+            .sections
+            .iter()
+            .map(|section| page.key_sets.get(&section.key_set).cloned());
+        let sets: Option<Vec<KeySetRow>> = sets.collect();
+        let Some((author, sets)) = page.participants.get(&row.participant).zip(sets) else {
+            return Err(self
+                .cipher
+                .damaged(id, Fault::broken("a message's author or key set is missing")));
         };
         Ok(EditTarget {
             seq,
@@ -310,7 +317,7 @@ impl ChatService {
 
     /// Returns the result of an edit that has already taken effect, regardless of later changes to the
     /// message.
-    fn applied_edit(
+    async fn applied_edit(
         &self,
         conversation: &ConversationId,
         edit_target: &EditTarget,
@@ -318,22 +325,15 @@ impl ChatService {
         input: &Revision,
     ) -> ApiResult<Option<EditAck>> {
         let group = self.context.groups.of(conversation);
-        let entry = group.with_view(|view| {
-            let Some(applied_edit) = data::edit(view, conversation, id)? else {
-                return Ok(None);
-            };
-            let row = data::message(view, conversation, edit_target.seq)?.into_iter();
-            let page = page_of(
-                view,
-                conversation,
-                row.map(|row| (edit_target.seq, row)).collect(),
-            )?;
-            Ok::<_, Fault>(Some((applied_edit, page)))
-        })??;
-        let Some((applied_edit, page)) = entry else {
+        let message = MessageAt {
+            id: *conversation,
+            viewer: Viewer::TENANT,
+            message: MessageRef::Seq(edit_target.seq),
+        };
+        let (Some(applied_edit), page) = group.ask((AppliedEdit(*conversation, *id), message)).await? else {
             return Ok(None);
         };
-        let now = self.original_result(conversation, &Permitted::for_write(page))?;
+        let now = self.original_result(conversation, &Permitted::for_write(page.into()))?;
         let is_last = now.view.revision_state.edits() == applied_edit.number;
         let is_same = applied_edit.seq == edit_target.seq
             && input.author.iter().all(|author| now.is_by(author))
@@ -363,8 +363,8 @@ impl ChatService {
         input: &Revision,
     ) -> ApiResult<EditAck> {
         self.context.barriers(conversation).await?;
-        let edit_target = self.edit_target(conversation, message)?;
-        let applied_edit = self.applied_edit(conversation, &edit_target, id, input)?;
+        let edit_target = self.edit_target(conversation, message).await?;
+        let applied_edit = self.applied_edit(conversation, &edit_target, id, input).await?;
         applied_edit.ok_or_else(|| Fault::broken("an edit is missing from the state").into())
     }
 

@@ -39,7 +39,7 @@ impl ChatService {
     ) -> ApiResult<RedactionAck> {
         self.context.quota.take(tenant, 1)?;
         let cached = self.accessible(tenant, &Reader::Tenant, name, purpose).await?;
-        let target = self.edit_target(&cached.id, message)?;
+        let target = self.edit_target(&cached.id, message).await?;
         let seq = target.seq;
         if self.gate.awaits_confirmation(cached.tenant())? {
             return Err(Refusal::RestoreUnconfirmed.into());

@@ -1,12 +1,14 @@
-//! A subscription's place in its conversation. It takes what is new from apply or from this node's applied state,
+//! A subscription's place in its conversation. It takes what is new from apply or from a query,
 //! and turns it into events once the control barrier has passed.
 
 use std::sync::Arc;
 
-use eunoe_core::StateView;
-use eunoe_core::data::{self, ConversationState, MessageRow, ParticipantRow, RevisionState};
+use eunoe_core::data::{
+    ConversationState, DeskOf, MessageRow, News, NewsAfter, Page, ParticipantRow, ParticipantsOf, ReadLimit,
+    RevisionState, Sight,
+};
 use eunoe_raft::Moment;
-use eunoe_types::{ConversationId, Fault, Seq, TimeMs};
+use eunoe_types::{Seq, TimeMs};
 
 use super::guard::Watched;
 use super::hub::{Listener, TypingNotice};
@@ -14,9 +16,8 @@ use super::live::LiveMessage;
 use super::subscription::{Subscriber, Subscription, TailEvent};
 use crate::api_error::ApiResult;
 use crate::chat::Position;
-use crate::chat::decrypt::EncryptedPage;
-use crate::chat::read::ReadLimit;
-use crate::chat::sight::Sight;
+use crate::chat::cache::conversation_not_found;
+use crate::chat::sight::admit;
 use crate::groups::Following;
 
 /// Limits of what one subscription reads in a round.
@@ -36,7 +37,7 @@ pub(super) struct Cursor {
     pub(super) revision: u64,
     /// The conversation's newest message, if nothing else is left to read.
     pub(super) caught_up: Option<Newest>,
-    /// Whether rows were read in this round, so that `last` and `revision` have yet to advance.
+    /// Whether it reads in this round, so that `last` and `revision` have yet to advance.
     pub(super) has_unsent: bool,
     pub(super) _listener: Listener,
     pub(super) _following: Option<Following>,
@@ -52,11 +53,11 @@ pub(super) struct Newest {
 /// Rows that are read and not yet decrypted.
 pub(super) enum Unsent {
     /// New messages, and whether the conversation has more to report after them.
-    Messages(EncryptedPage, bool),
+    Messages(Page, bool),
     /// A message from apply, and a moment after it was submitted.
-    Live(EncryptedPage, Moment),
+    Live(Page, Moment),
     /// Changed messages with their revision numbers, and the last revision that was scanned.
-    Revisions(EncryptedPage, Vec<u64>, u64),
+    Revisions(Page, Vec<u64>, u64),
     Typing(ParticipantRow, bool),
     Closed(TimeMs),
 }
@@ -65,9 +66,7 @@ impl Unsent {
     /// Returns an upper bound on the size of its events. Plaintext is never longer than its envelopes.
     pub(super) fn bytes(&self) -> usize {
         match self {
-            Self::Messages(page, _) | Self::Live(page, _) | Self::Revisions(page, ..) => {
-                page.messages.iter().map(|(_, row)| size(row)).sum()
-            }
+            Self::Messages(page, _) | Self::Live(page, _) | Self::Revisions(page, ..) => page_bytes(page),
             Self::Typing(..) | Self::Closed(_) => FRAME_BYTES,
         }
     }
@@ -85,6 +84,14 @@ impl Unsent {
     }
 }
 
+/// What a subscription does in a round.
+pub(super) enum Step {
+    Nothing,
+    Send(Unsent),
+    /// It needs the answer to this query.
+    Ask(NewsAfter),
+}
+
 /// A greater one also serves for a lesser.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum NeededBarrier {
@@ -100,91 +107,93 @@ impl Cursor {
     }
 
     /// Takes a new message without a read, if it directly follows what has been read.
-    pub(super) fn follow(
-        &mut self,
-        subscriber: &Subscriber,
-        live: &LiveMessage,
-    ) -> ApiResult<Option<Unsent>> {
+    pub(super) fn follow(&mut self, live: &LiveMessage) -> Step {
         if let Some(Newest { stored, shown }) = self.caught_up {
             if live.seq <= stored {
-                return Ok(None);
+                return Step::Nothing;
             }
             let shown = Seq(shown.0 + 1);
             let page = self.watched().conversation().recent_rows().page(shown, &live.row);
             if let Some(page) = page.filter(|_| live.seq.0 == stored.0 + 1) {
-                (self.caught_up, self.has_unsent) = (
-                    Some(Newest {
-                        stored: live.seq,
-                        shown,
-                    }),
-                    true,
-                );
-                return Ok(Some(Unsent::Live(page, live.logged)));
+                let stored = live.seq;
+                (self.caught_up, self.has_unsent) = (Some(Newest { stored, shown }), true);
+                return Step::Send(Unsent::Live(page, live.logged));
             }
         }
-        self.read(subscriber)
+        self.read()
     }
 
-    /// Reads one batch of what is new, at most once in a round.
-    pub(super) fn read(&mut self, subscriber: &Subscriber) -> ApiResult<Option<Unsent>> {
+    /// Starts to read one batch of what is new, at most once in a round.
+    pub(super) fn read(&mut self) -> Step {
         self.caught_up = None;
-        if self.has_unsent {
+        if std::mem::replace(&mut self.has_unsent, true) {
             self.subscription.signal.wake();
-            return Ok(None);
+            return Step::Nothing;
         }
-        let (unsent, caught_up) = self.read_state(subscriber)?;
-        if let Some(Unsent::Messages(page, false)) = &unsent {
-            self.watched().conversation().recent_rows().remember(page);
-        }
-        (self.caught_up, self.has_unsent) = (caught_up, unsent.is_some());
+        Step::Ask(NewsAfter {
+            id: self.watched().conversation().id,
+            viewer: self.watched().read.viewer(),
+            last: self.last,
+            revision: self.revision,
+            limit: BATCH,
+        })
+    }
+
+    /// Leaves the read that was started to a later round.
+    pub(super) fn postpone(&mut self) {
+        self.has_unsent = false;
+        self.subscription.signal.wake();
+    }
+
+    /// Takes the answer of the read that was started.
+    pub(super) fn take(&mut self, news: News) -> ApiResult<Option<Unsent>> {
+        let unsent = match news {
+            News::Missing => None,
+            News::Removed => return Err(conversation_not_found("conversation")),
+            News::Revisions {
+                page,
+                revisions,
+                last,
+            } => Some(Unsent::Revisions(page, revisions, last)),
+            News::Messages {
+                page,
+                stored,
+                shown,
+                state,
+            } => {
+                let reached = page.messages.last().map_or(self.last, |(seq, _)| *seq);
+                let has_more = reached != shown || state != ConversationState::Open;
+                if !has_more {
+                    self.caught_up = Some(Newest { stored, shown });
+                    self.watched().conversation().recent_rows().remember(&page);
+                }
+                match state {
+                    _ if !page.messages.is_empty() => Some(Unsent::Messages(page, has_more)),
+                    ConversationState::Closed(time) => Some(Unsent::Closed(time)),
+                    ConversationState::Open => None,
+                }
+            }
+        };
+        self.has_unsent = unsent.is_some();
         Ok(unsent)
     }
 
-    /// Revisions precede new messages and the close event.
-    fn read_state(&self, subscriber: &Subscriber) -> ApiResult<(Option<Unsent>, Option<Newest>)> {
-        let id = &self.watched().conversation().id;
-        subscriber.chat.context.groups.of(id).with_view(|view| {
-            let Some(head) = data::head(view, id)? else {
-                return Ok((None, None));
-            };
-            let sight = Sight::read(view, id, self.watched().read.viewer())?;
-            sight.admit()?;
-            if head.revisions > self.revision {
-                return Ok((Some(revised(view, (id, &sight), self.revision, self.last)?), None));
-            }
-            let newest = sight.shown(head.last_seq);
-            let page = sight.page(view, id, (Seq(self.last.0 + 1), newest), false, BATCH)?;
-            let reached = page.messages.last().map(|(seq, _)| *seq);
-            let caught_up = Newest {
-                stored: head.last_seq,
-                shown: newest,
-            };
-            Ok(match (reached, head.state) {
-                (None, ConversationState::Open) => (None, Some(caught_up).filter(|_| self.last == newest)),
-                (None, ConversationState::Closed(time)) => (Some(Unsent::Closed(time)), None),
-                (Some(reached), state) => {
-                    let has_more = reached < newest || state != ConversationState::Open;
-                    (
-                        Some(Unsent::Messages(page, has_more)),
-                        Some(caught_up).filter(|_| !has_more),
-                    )
-                }
-            })
-        })?
-    }
-
-    /// Reads the participant of a typing notice. If this node does not know them yet, the notice is dropped.
-    pub(super) fn read_typing(
+    /// Reads the participant of a typing notice. If the group does not show them yet, the notice is dropped.
+    pub(super) async fn read_typing(
         &self,
         subscriber: &Subscriber,
         notice: TypingNotice,
     ) -> ApiResult<Option<Unsent>> {
-        let id = &self.watched().conversation().id;
-        let group = subscriber.chat.context.groups.of(id);
-        let row = group.with_view(|view| {
-            Sight::read(view, id, self.watched().read.viewer())?.admit()?;
-            ApiResult::Ok(data::participant(view, id, notice.participant)?)
-        })??;
+        let (id, viewer) = (self.watched().conversation().id, self.watched().read.viewer());
+        let (desk, participants) = subscriber
+            .chat
+            .context
+            .groups
+            .of(&id)
+            .ask((DeskOf(id), ParticipantsOf(id)))
+            .await?;
+        admit(&Sight { desk, viewer })?;
+        let row = participants.into_iter().nth(notice.participant as usize);
         Ok(row.map(|row| Unsent::Typing(row, notice.active)))
     }
 
@@ -241,34 +250,16 @@ impl Cursor {
     }
 }
 
-/// Reads one batch of messages up to `last_sent` whose last revision is after `after`.
-fn revised(
-    view: &dyn StateView,
-    (id, sight): (&ConversationId, &Sight),
-    after: u64,
-    last_sent: Seq,
-) -> Result<Unsent, Fault> {
-    let (mut revisions, mut messages, mut bytes, mut last) = (Vec::new(), Vec::new(), 0, None);
-    for (revision, seq) in data::revised(view, id, after, BATCH.rows)? {
-        if bytes > BATCH.bytes {
-            break;
-        }
-        last = Some(revision);
-        if sight.hides(seq) || sight.shown(seq) > last_sent {
-            continue;
-        }
-        let row = data::message(view, id, seq)?;
-        let row = row.ok_or_else(|| Fault::broken("a changed message is missing"))?;
-        bytes += size(&row);
-        revisions.push(revision);
-        messages.push((seq, row));
+/// Returns an upper bound on the size of the events of an answer.
+pub(super) fn news_bytes(news: &News) -> usize {
+    match news {
+        News::Revisions { page, .. } | News::Messages { page, .. } => page_bytes(page),
+        News::Missing | News::Removed => 0,
     }
-    let last = last.ok_or_else(|| Fault::broken("a message revision is missing from the index"))?;
-    Ok(Unsent::Revisions(
-        sight.page_of(view, id, messages)?,
-        revisions,
-        last,
-    ))
+}
+
+fn page_bytes(page: &Page) -> usize {
+    page.messages.iter().map(|(_, row)| size(row)).sum()
 }
 
 fn size(row: &MessageRow) -> usize {

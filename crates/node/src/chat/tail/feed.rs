@@ -11,9 +11,10 @@ use futures::stream::{self, BoxStream, Stream, StreamExt as _};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 
-use super::cursor::{Cursor, FRAME_BYTES, NeededBarrier, Unsent};
+use super::cursor::{Cursor, FRAME_BYTES, NeededBarrier, Step, Unsent};
 use super::inbox::Due;
 use super::outbox::{Outbox, outbox};
+use super::reads::{Answer, Reads};
 use super::subscription::{Opened, Subscriber, Subscription, TailEvent, TailRequest, TailStart, Verdict};
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::{Caller, ChatService, ConversationName, Position};
@@ -297,7 +298,7 @@ impl Feed {
     /// Queues the events of the subscriptions that are due, and returns their size in bytes.
     async fn round(&mut self) -> ApiResult<usize> {
         self.subscriber.chat.hub.await_screen().await;
-        let (unsent, bytes) = self.read_due();
+        let (unsent, bytes) = self.read_due().await?;
         // After the reads and before any decryption, so that all current fences apply.
         let keys = &self.subscriber.chat.context.keys;
         match unsent.iter().map(|(_, rows)| rows.barrier()).max() {
@@ -327,8 +328,8 @@ impl Feed {
         Ok(bytes)
     }
 
-    fn read_due(&mut self) -> (Vec<(u64, Unsent)>, usize) {
-        let (mut unsent, mut bytes) = (Vec::new(), 0);
+    async fn read_due(&mut self) -> ApiResult<(Vec<(u64, Unsent)>, usize)> {
+        let (mut unsent, mut bytes, mut reads) = (Vec::new(), 0, Reads::default());
         let mut due = self.subscriber.inbox.take(ROUND_SUBSCRIPTIONS).into_iter();
         while bytes < ROUND_BYTES
             && let Some((id, need)) = due.next()
@@ -336,28 +337,59 @@ impl Feed {
             let Some(cursor) = self.cursors.get_mut(&id) else {
                 continue;
             };
-            let read = match need {
+            let step = match need {
                 _ if cursor.subscription.has_ended() => {
                     let ended = self.cursors.remove(&id);
                     self.queued.extend(ended.map(|it| Queued::Ended(it.subscription)));
                     continue;
                 }
                 Due::Check => continue,
-                Due::Read => cursor.read(&self.subscriber),
-                Due::Live(message) => cursor.follow(&self.subscriber, &message),
-                Due::Typing(notice) => cursor.read_typing(&self.subscriber, notice),
+                Due::Read => cursor.read(),
+                Due::Live(message) => cursor.follow(&message),
+                Due::Typing(notice) => match Box::pin(cursor.read_typing(&self.subscriber, notice)).await {
+                    Ok(rows) => rows.map_or(Step::Nothing, Step::Send),
+                    Err(error) => {
+                        self.fail(id, error);
+                        continue;
+                    }
+                },
             };
-            match read {
-                Ok(rows) => {
-                    bytes += rows.as_ref().map_or(0, Unsent::bytes);
-                    unsent.extend(rows.map(|rows| (id, rows)));
+            match step {
+                Step::Nothing => {}
+                Step::Send(rows) => {
+                    bytes += rows.bytes();
+                    unsent.push((id, rows));
                 }
-                Err(error) => self.fail(id, error),
+                Step::Ask(query) => reads.add(&self.subscriber.chat.context.groups, id, query),
             }
         }
         let postponed = due.filter_map(|(id, _)| self.cursors.get(&id));
         postponed.for_each(|cursor| cursor.subscription.signal.wake());
-        (unsent, bytes)
+        if !reads.is_empty() {
+            let answers = reads.ask(
+                &self.subscriber.chat.context.groups,
+                ROUND_BYTES.saturating_sub(bytes),
+            );
+            for (id, answer) in Box::pin(answers).await? {
+                let rows = self.take_answer(id, answer);
+                bytes += rows.as_ref().map_or(0, Unsent::bytes);
+                unsent.extend(rows.map(|rows| (id, rows)));
+            }
+        }
+        Ok((unsent, bytes))
+    }
+
+    fn take_answer(&mut self, id: u64, answer: Answer) -> Option<Unsent> {
+        let cursor = self.cursors.get_mut(&id)?;
+        let taken = match answer {
+            Answer::News(news) => cursor.take(news),
+            Answer::Postponed => {
+                cursor.postpone();
+                Ok(None)
+            }
+            Answer::Failed(error) => Err(error.into()),
+        };
+        taken.map_err(|error| self.fail(id, error)).ok()?
     }
 
     fn fail(&mut self, id: u64, error: ApiError) {

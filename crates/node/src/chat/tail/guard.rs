@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use eunoe_core::control::{self, FencedKey, KeyState, KeyStateRow};
+use eunoe_core::data::Page;
 use eunoe_core::{StateView, data};
 use eunoe_types::{ConversationId, ErrorCode, Fault, Kid, Retry, TenantId};
 use futures::stream::{BoxStream, Stream, StreamExt as _};
@@ -16,7 +17,7 @@ use super::inbox::Signal;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::ChatService;
 use crate::chat::cache::CachedConversation;
-use crate::chat::decrypt::{EncryptedPage, MessageView};
+use crate::chat::decrypt::MessageView;
 use crate::gate::permitted_read::PermittedRead;
 use crate::groups::Groups;
 use crate::identity::caller::Caller;
@@ -246,7 +247,7 @@ impl Watched {
     /// Decrypts what the policy permits of a page. Pass the control barrier first.
     pub(super) async fn decrypt(
         &self,
-        page: EncryptedPage,
+        page: Page,
         tenant: &TenantId,
         caller: &Caller,
     ) -> ApiResult<Vec<MessageView>> {

@@ -1,10 +1,8 @@
 //! What a subscription needs to deliver a message from apply, without a read of the state.
 
-use eunoe_core::data::{KeySetRow, MessageRow, ParticipantRow};
+use eunoe_core::data::{KeySetRow, MessageRow, Page, ParticipantRow};
 use eunoe_raft::Moment;
 use eunoe_types::Seq;
-
-use crate::chat::decrypt::EncryptedPage;
 
 /// The most authors, and the most key sets, that are kept for one conversation.
 const ROWS_MAX: usize = 4;
@@ -29,7 +27,7 @@ pub(crate) struct RecentRows {
 
 impl RecentRows {
     /// Keeps the rows that the last message of a page refers to.
-    pub(super) fn remember(&mut self, page: &EncryptedPage) {
+    pub(super) fn remember(&mut self, page: &Page) {
         let Some((_, last)) = page.messages.last() else {
             return;
         };
@@ -43,16 +41,16 @@ impl RecentRows {
     }
 
     /// Builds the page of one message, if all rows that it refers to are kept.
-    pub(super) fn page(&self, seq: Seq, row: &MessageRow) -> Option<EncryptedPage> {
+    pub(super) fn page(&self, seq: Seq, row: &MessageRow) -> Option<Page> {
         let sets = row
             .sections
             .iter()
             .map(|section| find(&self.key_sets, section.key_set));
-        Some(EncryptedPage {
+        Some(Page {
             participants: [find(&self.participants, row.participant)?].into(),
             key_sets: sets.collect::<Option<_>>()?,
             messages: vec![(seq, row.clone())],
-            ..EncryptedPage::default()
+            ..Page::default()
         })
     }
 }

@@ -12,6 +12,7 @@ mod inbox;
 pub(super) mod live;
 mod outbox;
 pub(crate) mod presence;
+mod reads;
 pub(crate) mod screen;
 pub(crate) mod subscription;
 mod typing;

@@ -3,8 +3,8 @@
 
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
-use eunoe_core::{StateView, data};
-use eunoe_types::{Fault, Seq, TenantId, TimeMs};
+use eunoe_core::data::{DeskOf, HeadOf, Sight};
+use eunoe_types::{Seq, TenantId, TimeMs};
 
 use super::cursor::Cursor;
 use super::guard::{Checked, Watched};
@@ -12,7 +12,7 @@ use super::inbox::{Inbox, Signal};
 use crate::api_error::{ApiError, ApiResult};
 use crate::call::permits::CallPermit;
 use crate::chat::decrypt::ParticipantView;
-use crate::chat::sight::Sight;
+use crate::chat::sight::resumed;
 use crate::chat::{Caller, ChatService, ConversationName, MessageView, Position, Reader};
 
 /// Where a tail starts.
@@ -147,13 +147,13 @@ impl Subscriber {
             .of(&conversation)
             .remote()
             .map(|it| it.follow(conversation));
-        let state = |view: &dyn StateView| {
-            Ok::<_, Fault>((
-                data::head(view, &conversation)?,
-                Sight::read(view, &conversation, viewer)?,
-            ))
-        };
-        let (head, sight) = chat.context.groups.of(&conversation).with_view(state)??;
+        let (head, desk) = chat
+            .context
+            .groups
+            .of(&conversation)
+            .ask((HeadOf(conversation), DeskOf(conversation)))
+            .await?;
+        let sight = Sight { desk, viewer };
         let revisions = head.as_ref().map_or(0, |head| head.revisions);
         let head = sight.shown(head.map_or(Seq(0), |head| head.last_seq));
         let (last, position) = self.start(request.start, &sight, head, revisions)?;
@@ -219,7 +219,7 @@ impl Subscriber {
 
     fn resume(&self, token: &str, sight: &Sight, head: Seq, revisions: u64) -> ApiResult<Position> {
         let mut position = Position::decode(token, "position")?;
-        position.seq = sight.resumed(position.seq);
+        position.seq = resumed(sight, position.seq);
         self.chat.context.check_incarnation(position.incarnation)?;
         if position.seq > head || position.revision > revisions {
             return Err(ApiError::invalid("position", "must belong to this conversation"));

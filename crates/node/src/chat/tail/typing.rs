@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use eunoe_core::control;
-use eunoe_core::data::{self, DeskOf, Query as _};
+use eunoe_core::data::{DeskOf, ParticipantByKey};
 use eunoe_custody::Tenant;
-use eunoe_types::{ConversationId, Fault, TenantId};
+use eunoe_types::{ConversationId, TenantId};
 
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::cache::conversation_not_found;
@@ -27,11 +27,11 @@ impl ChatService {
         self.conversations
             .conversation(&tenant, id, "conversation_id")
             .await?;
-        let mut number = self.current_participant(&tenant, id, person)?;
+        let mut number = self.current_participant(&tenant, id, person).await?;
         if number.is_none() {
             // This node may not have applied the person's key or their first message yet.
             self.context.barriers(id).await?;
-            number = self.current_participant(&tenant, id, person)?;
+            number = self.current_participant(&tenant, id, person).await?;
         }
         let participant = number.ok_or_else(|| match reader {
             Reader::Tenant => {
@@ -43,8 +43,8 @@ impl ChatService {
         self.relay(id, TypingNotice { participant, active })
     }
 
-    /// Returns a person's number in a conversation according to this node's state, unless they were removed.
-    fn current_participant(
+    /// Returns a person's number in a conversation , unless they were removed.
+    async fn current_participant(
         &self,
         tenant: &Tenant,
         id: &ConversationId,
@@ -53,11 +53,15 @@ impl ChatService {
         let Some(kid) = self.gate.find_subject(tenant, &person.subject)? else {
             return Ok(None);
         };
-        Ok(self.context.groups.of(id).with_view(|view| {
-            let removed = DeskOf(*id).run(view)?.removed;
-            let number = data::participant_number(view, id, &kid)?;
-            Ok::<_, Fault>(number.filter(|it| !removed.contains(it)))
-        })??)
+        let (participant, desk) = self
+            .context
+            .groups
+            .of(id)
+            .ask((ParticipantByKey(*id, kid), DeskOf(*id)))
+            .await?;
+        Ok(participant
+            .map(|(number, _)| number)
+            .filter(|it| !desk.removed.contains(it)))
     }
 
     fn relay(&self, id: &ConversationId, notice: TypingNotice) -> ApiResult<()> {

@@ -36,11 +36,11 @@ impl Export {
     pub(super) async fn send_conversations(&mut self) -> ApiResult<()> {
         let mut after = None;
         loop {
-            let next = self
-                .own
-                .iter()
-                .map(|kid| self.rights.chat.next_conversation(kid, after.as_ref()));
-            let next = next.collect::<ApiResult<Vec<_>>>()?.into_iter().flatten().min();
+            let mut next = None;
+            for kid in self.own.iter() {
+                let first = self.rights.chat.next_conversation(kid, after.as_ref()).await?;
+                next = next.into_iter().chain(first).min();
+            }
             let Some(id) = next else { return Ok(()) };
             self.rights.context.keys.barrier().await?;
             if self.rights.context.keys.key(id.kid())?.is_some() {
@@ -51,7 +51,7 @@ impl Export {
     }
 
     async fn send_conversation(&mut self, id: &ConversationId) -> ApiResult<()> {
-        let (mut rows, own) = (self.rights.chat.rows(id)?, Arc::clone(&self.own));
+        let (mut rows, own) = (self.rights.chat.rows(id).await?, Arc::clone(&self.own));
         let (row, people) = (
             rows.row.clone(),
             rows.participants.iter().map(|row| row.kid).collect::<Vec<_>>(),
@@ -62,16 +62,17 @@ impl Export {
             is_whole: Scope::is_about(&own, row.profile, &rows.participants),
             is_portable: self.is_portable,
         };
-        if !people.iter().any(|kid| own.contains(kid)) && !self.is_named_visibly(id)? {
+        if !people.iter().any(|kid| own.contains(kid)) && !self.is_named_visibly(id).await? {
             return Ok(());
         }
         rows.is_withheld = !scope.is_whole;
         let mut view = self
             .rights
             .chat
-            .decrypt_view(&Permitted::for_subject_export(rows), self.viewer)?;
+            .decrypt_view(&Permitted::for_subject_export(rows), self.viewer)
+            .await?;
         view.withheld = !scope.is_whole;
-        self.rights.chat.add_read_markers(&mut view, self.viewer)?;
+        self.rights.chat.add_read_markers(&mut view, self.viewer).await?;
         let is_own = |at: &usize| people.get(*at).is_some_and(|kid| own.contains(kid));
         view.desk.read_markers.retain(|(at, _)| is_own(at));
         view.desk.assignee = view.desk.assignee.filter(|at| scope.is_whole || is_own(at));
@@ -96,13 +97,13 @@ impl Export {
     }
 
     /// Whether the reader may learn that a conversation is about the person. A visitor may not if only notes are.
-    fn is_named_visibly(&self, id: &ConversationId) -> ApiResult<bool> {
+    async fn is_named_visibly(&self, id: &ConversationId) -> ApiResult<bool> {
         if !self.viewer.is_visitor {
             return Ok(true);
         }
         let mut after = Seq(0);
         loop {
-            let page = scan::messages_after(&self.rights.context.groups, id, self.viewer, after)?;
+            let page = scan::messages_after(&self.rights.context.groups, id, self.viewer, after).await?;
             let Some((last, _)) = page.messages.last() else {
                 return Ok(false);
             };
@@ -126,7 +127,7 @@ impl Export {
         after: Seq,
     ) -> ApiResult<Option<Seq>> {
         let rights = Arc::clone(&self.rights);
-        let page = scan::messages_after(&rights.context.groups, id, self.viewer, after)?;
+        let page = scan::messages_after(&rights.context.groups, id, self.viewer, after).await?;
         let Some((last, _)) = page.messages.last() else {
             return Ok(None);
         };
@@ -157,13 +158,15 @@ impl Export {
         let (keys, sent): (Arc<[Kid]>, u64) = (keys.into_iter().collect(), self.summary.messages);
         for (mut message, (number, is_covered, is_blocked)) in rights
             .cipher
-            .decrypt_page(id, &Permitted::for_subject_export(page))?
+            .decrypt_page(id, &Permitted::for_subject_export(page.into()))?
             .into_iter()
             .zip(facts)
         {
-            let author = authors
-                .get(&number)
-                .ok_or_else(|| Fault::broken("a message's author is missing"))?;
+            let author = authors.get(&number).ok_or_else(|| {
+                rights
+                    .cipher
+                    .damaged(id, Fault::broken("a message's author is missing"))
+            })?;
             if !is_covered
                 || !self
                     .select_parts(scope, (author, is_blocked), &mut message)
@@ -172,7 +175,7 @@ impl Export {
                 continue;
             }
             anonymise(&mut message.author, scope.own, (number as usize, author.kid));
-            self.drop_expired_attachments(id, &mut message)?;
+            self.drop_expired_attachments(id, &mut message).await?;
             let attachments = attachments_of(&message);
             self.summary.messages += 1;
             self.send(ExportItem::Message(Box::new(message)), &keys).await?;
@@ -202,7 +205,7 @@ impl Export {
 
     /// Marks the parts whose attachment is gone as erased. An attachment expires with the day of its upload,
     /// which may be before its message's.
-    fn drop_expired_attachments(
+    async fn drop_expired_attachments(
         &self,
         conversation: &ConversationId,
         message: &mut MessageView,
@@ -211,8 +214,7 @@ impl Export {
             let MaybeErased::Ok(PartContent::Attachment { id, .. }) = &part.content else {
                 continue;
             };
-            let group = self.rights.context.groups.of(conversation);
-            let stored = group.with_view(|view| send::stored(view, conversation, id))??;
+            let stored = send::stored(&self.rights.context.groups, conversation, id).await?;
             let key = stored.map_or(Ok(None), |stored| {
                 self.rights.context.keys.content_key(&stored.keys.refs)
             })?;
@@ -264,14 +266,16 @@ impl Export {
         loop {
             let page = groups
                 .of(id)
-                .with_view(|view| data::uploads(view, Some(&after), UPLOADS))??;
+                .ask(data::UploadsAfter {
+                    after: Some(after),
+                    rows: UPLOADS,
+                })
+                .await?;
             for (name, _) in page
                 .iter()
                 .take_while(|((conversation, _), _)| conversation == id)
             {
-                let stored = groups
-                    .of(id)
-                    .with_view(|view| send::stored(view, id, &name.1))??;
+                let stored = send::stored(groups, id, &name.1).await?;
                 let Some(stored) = stored.filter(|stored| stored.row.complete) else {
                     continue;
                 };
@@ -305,17 +309,13 @@ impl Export {
         described: Attachment,
     ) -> ApiResult<()> {
         let rights = Arc::clone(&self.rights);
-        let stored = rights
-            .context
-            .groups
-            .of(conversation)
-            .with_view(|view| send::stored(view, conversation, &id))??;
+        let stored = send::stored(&rights.context.groups, conversation, &id).await?;
         let stored = Permitted::for_subject_export(stored.ok_or_else(ApiError::erased)?);
         let keys = stored.keys.refs.as_slice().iter().map(|key| key.kid).collect();
         rights.context.keys.barrier().await?;
         let attachment = Attachment {
             id: id.to_string(),
-            size: rights.chat.size(conversation, &id, &stored)?,
+            size: rights.chat.size(conversation, &id, &stored).await?,
             ..described
         };
         for number in 0..stored.row.chunks {
@@ -327,7 +327,8 @@ impl Export {
                 offset: u64::from(number) * CHUNK_BYTES,
                 chunk: rights
                     .chat
-                    .decrypt_chunk(conversation, &id, number, &stored)?
+                    .decrypt_chunk(conversation, &id, number, &stored)
+                    .await?
                     .expose()
                     .to_vec()
                     .into(),

@@ -1,6 +1,7 @@
 //! Repeats the changes of a tenant's [journal](crate::chat::journal) that the restored data lacks.
 
 use eunoe_core::data::{self, DeskAction, Operation, Redact, RedactionReason, Reply, RevisionState};
+use eunoe_core::data::{MessageAt, MessageRef, Viewer};
 use eunoe_core::record::Collection;
 use eunoe_proto::policy::{ConfirmRestoreResponse, LostRectification};
 use eunoe_types::{ConversationId, Fault, Kid, MessageId, Seq, TimeMs};
@@ -8,7 +9,6 @@ use eunoe_types::{ConversationId, Fault, Kid, MessageId, Seq, TimeMs};
 use crate::api_error::ApiResult;
 use crate::chat::conversations::reply_error;
 use crate::chat::journal::Entry;
-use crate::groups::ask;
 use crate::records::retry_conflicts;
 use crate::rights::RightsService;
 use crate::rights::holds::held::is_held;
@@ -102,9 +102,10 @@ impl RightsService {
     async fn remove_again(&self, id: &ConversationId, kid: Kid) -> ApiResult<bool> {
         let group = self.context.groups.of(id);
         self.context.barrier_of(group).await?;
-        let desk = ask(group, &data::DeskOf(*id))?;
-        let number = group.with_view(|view| data::participant_number(view, id, &kid))??;
-        if number.is_none_or(|number| desk.removed.contains(&number)) {
+        let (desk, participant) = group
+            .ask((data::DeskOf(*id), data::ParticipantByKey(*id, kid)))
+            .await?;
+        if participant.is_none_or(|(number, _)| desk.removed.contains(&number)) {
             return Ok(false);
         }
         self.repeat(
@@ -131,13 +132,14 @@ impl RightsService {
 
 impl Replay<'_> {
     /// Returns a message's position and state, unless the restored data is older than the message.
-    fn find(&self, id: &ConversationId, message: MessageId) -> Result<Option<(Seq, RevisionState)>, Fault> {
-        self.rights.context.groups.of(id).with_view(|view| {
-            let Some(seq) = data::message_seq(view, id, &message)? else {
-                return Ok(None);
-            };
-            Ok(data::message(view, id, seq)?.map(|row| (seq, row.revision_state)))
-        })?
+    async fn find(&self, id: &ConversationId, message: MessageId) -> ApiResult<Option<(Seq, RevisionState)>> {
+        let query = MessageAt {
+            id: *id,
+            viewer: Viewer::TENANT,
+            message: MessageRef::Id(message),
+        };
+        let page = self.rights.context.groups.of(id).ask(query).await?;
+        Ok(page.messages.first().map(|(seq, row)| (*seq, row.revision_state)))
     }
 
     async fn redact(&self, id: &ConversationId, seq: Seq, reason: RedactionReason) -> ApiResult<bool> {
@@ -166,7 +168,9 @@ impl Replay<'_> {
         reason: RedactionReason,
     ) -> ApiResult<()> {
         self.done.push(message);
-        if let Some((seq, RevisionState::Original | RevisionState::Edited { .. })) = self.find(id, message)? {
+        if let Some((seq, RevisionState::Original | RevisionState::Edited { .. })) =
+            self.find(id, message).await?
+        {
             self.report.repeated_redactions += u64::from(self.redact(id, seq, reason).await?);
         }
         Ok(())
@@ -174,7 +178,11 @@ impl Replay<'_> {
 
     /// Redacts and reports content that is older than its rectification. The corrected content is lost.
     async fn rectification(&mut self, id: &ConversationId, message: MessageId, number: u32) -> ApiResult<()> {
-        let Some((seq, state)) = self.find(id, message)?.filter(|_| !self.done.contains(&message)) else {
+        let Some((seq, state)) = self
+            .find(id, message)
+            .await?
+            .filter(|_| !self.done.contains(&message))
+        else {
             return Ok(());
         };
         let redacted = match state {

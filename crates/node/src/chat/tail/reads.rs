@@ -1,0 +1,57 @@
+//! The reads of one round of a feed. Those of one group go to a replica in one call.
+
+use std::collections::BTreeMap;
+
+use eunoe_core::data::{News, NewsAfter};
+use eunoe_types::{Fault, GroupId};
+use futures::future::join_all;
+
+use super::cursor::news_bytes;
+use crate::groups::{Groups, QueryError, RemoteError};
+
+/// For each group, the ids of subscriptions and their queries.
+#[derive(Default)]
+pub(super) struct Reads(BTreeMap<GroupId, (Vec<u64>, Vec<NewsAfter>)>);
+
+/// The result of one subscription's read.
+pub(super) enum Answer {
+    News(News),
+    /// The round was full.
+    Postponed,
+    /// Its group did not answer. The subscriptions in other groups continue.
+    Failed(RemoteError),
+}
+
+impl Reads {
+    pub(super) fn add(&mut self, groups: &Groups, id: u64, query: NewsAfter) {
+        let (ids, queries) = self.0.entry(groups.of(&query.id).id()).or_default();
+        ids.push(id);
+        queries.push(query);
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Reads about `bytes_max`, and at least one batch in each group.
+    pub(super) async fn ask(self, groups: &Groups, bytes_max: usize) -> Result<Vec<(u64, Answer)>, Fault> {
+        let share = bytes_max / self.0.len().max(1);
+        let asked = self
+            .0
+            .iter()
+            .map(|(group, (_, queries))| groups.with_id(*group).ask_some(queries, share, news_bytes));
+        let (results, mut answers) = (join_all(asked).await, Vec::new());
+        for ((ids, _), result) in self.0.into_values().zip(results) {
+            let ids = ids.into_iter();
+            match result {
+                Ok(news) => {
+                    let mut news = news.into_iter();
+                    answers.extend(ids.map(|id| (id, news.next().map_or(Answer::Postponed, Answer::News))));
+                }
+                Err(QueryError::Remote(error)) => answers.extend(ids.map(|id| (id, Answer::Failed(error)))),
+                Err(QueryError::Fault(fault)) => return Err(fault),
+            }
+        }
+        Ok(answers)
+    }
+}
