@@ -51,8 +51,7 @@ impl ChatService {
         let read = self.readable(tenant, reader, name, purpose).await?;
         let visit = self.ledger.visit_conversation(tenant, caller, &read).await?;
         let (conversation, viewer) = (read.conversation().id, read.viewer());
-        // Create the guard before decrypting anything.
-        let guard = ErasureGuard::new(Arc::clone(self), read)?;
+
         let stored = stored(&self.context.groups, &conversation, &id).await?;
         let sight = self.sight(&conversation, viewer).await?;
         let stored = stored.filter(|stored| stored.row.message.is_some_and(|seq| !sight.hides(seq)));
@@ -62,6 +61,8 @@ impl ChatService {
                 "no message in this conversation has this attachment",
             )
         })?;
+        // The guard then knows the keys of the attachment, and precedes any decryption.
+        let guard = ErasureGuard::new(Arc::clone(self), read).await?;
         let stored = self.permit_attachment(guard.read(), stored).await?;
         let size = self.size(&conversation, &id, &stored).await?;
         if offset > size {

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use eunoe_core::data::{
-    ConversationState, DeskOf, MessageRow, News, NewsAfter, Page, ParticipantRow, ParticipantsOf, ReadLimit,
-    RevisionState, Sight,
+    ConversationKeys, ConversationState, DeskOf, KeysAfter, MessageRow, News, NewsAfter, Page,
+    ParticipantRow, ParticipantsOf, ReadLimit, RevisionState, Sight,
 };
 use eunoe_raft::Moment;
 use eunoe_types::{Seq, TimeMs};
@@ -39,7 +39,7 @@ pub(super) struct Cursor {
     pub(super) caught_up: Option<Newest>,
     /// Whether it reads in this round, so that `last` and `revision` have yet to advance.
     pub(super) has_unsent: bool,
-    pub(super) _listener: Listener,
+    pub(super) listener: Listener,
     pub(super) _following: Option<Following>,
 }
 
@@ -89,7 +89,7 @@ pub(super) enum Step {
     Nothing,
     Send(Unsent),
     /// It needs the answer to this query.
-    Ask(NewsAfter),
+    Ask((NewsAfter, KeysAfter)),
 }
 
 /// A greater one also serves for a lesser.
@@ -130,13 +130,14 @@ impl Cursor {
             self.subscription.signal.wake();
             return Step::Nothing;
         }
-        Step::Ask(NewsAfter {
+        let news = NewsAfter {
             id: self.watched().conversation().id,
             viewer: self.watched().read.viewer(),
             last: self.last,
             revision: self.revision,
             limit: BATCH,
-        })
+        };
+        Step::Ask((news, self.watched().keys_query()))
     }
 
     /// Leaves the read that was started to a later round.
@@ -146,7 +147,14 @@ impl Cursor {
     }
 
     /// Takes the answer of the read that was started.
-    pub(super) fn take(&mut self, news: News) -> ApiResult<Option<Unsent>> {
+    pub(super) fn take(&mut self, (news, keys): (News, ConversationKeys)) -> ApiResult<Option<Unsent>> {
+        self.listener.learn(&keys);
+        self.watched().note_visitor();
+        if keys.has_more {
+            // The page may need a key that is not known yet.
+            self.postpone();
+            return Ok(None);
+        }
         let unsent = match news {
             News::Missing => None,
             News::Removed => return Err(conversation_not_found("conversation")),
@@ -185,13 +193,10 @@ impl Cursor {
         notice: TypingNotice,
     ) -> ApiResult<Option<Unsent>> {
         let (id, viewer) = (self.watched().conversation().id, self.watched().read.viewer());
-        let (desk, participants) = subscriber
-            .chat
-            .context
-            .groups
-            .of(&id)
-            .ask((DeskOf(id), ParticipantsOf(id)))
-            .await?;
+        let query = (DeskOf(id), ParticipantsOf(id), self.watched().keys_query());
+        let (desk, participants, keys) = subscriber.chat.context.groups.of(&id).ask(query).await?;
+        self.listener.learn(&keys);
+        self.watched().note_visitor();
         admit(&Sight { desk, viewer })?;
         let row = participants.into_iter().nth(notice.participant as usize);
         Ok(row.map(|row| Unsent::Typing(row, notice.active)))
@@ -251,7 +256,7 @@ impl Cursor {
 }
 
 /// Returns an upper bound on the size of the events of an answer.
-pub(super) fn news_bytes(news: &News) -> usize {
+pub(super) fn news_bytes((news, _): &(News, ConversationKeys)) -> usize {
     match news {
         News::Revisions { page, .. } | News::Messages { page, .. } => page_bytes(page),
         News::Missing | News::Removed => 0,

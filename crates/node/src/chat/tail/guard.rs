@@ -3,17 +3,19 @@
 //! R5). The caller resumes after the fence. A restriction or the end of a purpose ends the stream in the same
 //! way.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use eunoe_core::StateView;
 use eunoe_core::control::{self, FencedKey, KeyState, KeyStateRow};
 use eunoe_core::data::Page;
-use eunoe_core::{StateView, data};
-use eunoe_types::{ConversationId, ErrorCode, Fault, Kid, Retry, TenantId};
+use eunoe_core::data::{ConversationKeys, KeysAfter};
+use eunoe_raft::GroupHandle;
+use eunoe_types::{ErrorCode, Fault, Kid, Retry, TenantId};
 use futures::stream::{BoxStream, Stream, StreamExt as _};
 
 use super::hub::Hub;
 use super::inbox::Signal;
+use super::known_keys::KnownKeys;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::ChatService;
 use crate::chat::cache::CachedConversation;
@@ -28,8 +30,6 @@ use crate::rights::permit;
 const RESUME_AFTER_MS: u64 = 10;
 /// Number of fences checked per batch.
 pub(super) const FENCES: usize = 1_024;
-/// Maximum key sets searched for an erased key. A conversation with more is assumed to have used the key.
-const KEY_SETS_MAX: u32 = 4_096;
 
 /// Beyond this many changes, listing a conversation's keys is cheaper than looking up each change. An idle
 /// subscription can be thousands of changes behind.
@@ -51,13 +51,9 @@ impl Checked {
     pub(super) fn now(hub: &Hub, groups: &Groups, rules: &RuleCache) -> Result<Self, Fault> {
         // Read this first: a fence in between then counts as a new alert.
         let alerts = hub.alerts();
-        let index = groups.control().applied().map_or(0, |at| at.index);
         Ok(Self {
             alerts,
-            fence: FencedKey {
-                index,
-                kid: Kid([u8::MAX; 16]),
-            },
+            fence: last_applied(groups.control()),
             epoch: groups.control().with_view(epoch_of)??,
             rule_change: *rules.last_change(),
         })
@@ -77,15 +73,20 @@ impl Checked {
 pub(super) struct Watched {
     chat: Arc<ChatService>,
     pub(super) read: PermittedRead,
+    keys: Arc<KnownKeys>,
 }
 
 /// Watches the keys of one conversation for a download.
 pub(crate) struct ErasureGuard(Watched, Checked);
 
 impl ErasureGuard {
-    /// Starts watching from now. Call this before decrypting anything for the stream.
-    pub(crate) fn new(chat: Arc<ChatService>, read: PermittedRead) -> ApiResult<Self> {
-        Watched::start(chat, read).map(|(watched, checked)| Self(watched, checked))
+    /// Starts watching from now. Call this after reading the keys of what the stream serves, and before decrypting.
+    pub(crate) async fn new(chat: Arc<ChatService>, read: PermittedRead) -> ApiResult<Self> {
+        let (watched, checked) = Watched::start(chat, read, Arc::default())?;
+        watched
+            .learn_all(|answer| drop(watched.keys.extend(answer)))
+            .await?;
+        Ok(Self(watched, checked))
     }
 
     /// The read that the stream serves.
@@ -112,9 +113,37 @@ impl ErasureGuard {
 
 impl Watched {
     /// Starts watching from now. Call this before decrypting anything for the stream.
-    pub(super) fn start(chat: Arc<ChatService>, read: PermittedRead) -> ApiResult<(Self, Checked)> {
+    pub(super) fn start(
+        chat: Arc<ChatService>,
+        read: PermittedRead,
+        keys: Arc<KnownKeys>,
+    ) -> ApiResult<(Self, Checked)> {
         let checked = Checked::now(&chat.hub, &chat.context.groups, &chat.gate.cache)?;
-        Ok((Self { chat, read }, checked))
+        Ok((Self { chat, read, keys }, checked))
+    }
+
+    /// Returns the query for the conversation's keys that are not known yet.
+    pub(super) fn keys_query(&self) -> KeysAfter {
+        self.keys.query(self.conversation().id)
+    }
+
+    /// Reads those keys, and passes each part to `learn`, which adds it to the known ones.
+    pub(super) async fn learn_all(&self, learn: impl Fn(&ConversationKeys)) -> ApiResult<()> {
+        let group = self.chat.context.groups.of(&self.conversation().id);
+        loop {
+            let answer = group.ask(self.keys_query()).await?;
+            learn(&answer);
+            if !answer.has_more {
+                self.note_visitor();
+                return Ok(());
+            }
+            tokio::task::coop::consume_budget().await;
+        }
+    }
+
+    /// Makes the policy check follow a visitor who is among the known keys.
+    pub(super) fn note_visitor(&self) {
+        self.conversation().note_visitor(self.keys.first_visitor());
     }
 
     pub(super) fn conversation(&self) -> &CachedConversation {
@@ -173,23 +202,11 @@ impl Watched {
         if last.saturating_sub(before) > LOOKUPS_MAX as u64 && !self.any_key_withholds(0)? {
             return Ok(());
         }
-        let (id, groups) = (self.conversation().id, &self.chat.context.groups);
-        let is_affected = match groups
-            .control()
-            .with_view(|view| control::rule_changes(view, before))??
-        {
-            Some(owners) => {
-                let tenant = self.conversation().tenant();
-                let involved = |view: &dyn StateView| {
-                    let involves = |kid: Kid| {
-                        data::involves(view, &id, &kid).map(|it| (it || kid == tenant).then_some(kid))
-                    };
-                    owners
-                        .into_iter()
-                        .filter_map(|kid| involves(kid).transpose())
-                        .collect::<Result<Vec<_>, _>>()
-                };
-                self.any_withholds(groups.of(&id).with_view(involved)??, 0)?
+        let control = self.chat.context.groups.control();
+        let is_affected = match control.with_view(|view| control::rule_changes(view, before))?? {
+            Some(mut owners) => {
+                owners.retain(|kid| *kid == self.conversation().tenant() || self.keys.may_use(kid));
+                self.any_withholds(owners, 0)?
             }
             None => self.withheld_after(0)?,
         };
@@ -234,14 +251,8 @@ impl Watched {
 
     /// Like [`Self::any_withholds`], for all people of the conversation. True if they cannot be listed.
     fn any_key_withholds(&self, control_index: u64) -> ApiResult<bool> {
-        let id = self.conversation().id;
-        let kids = self
-            .chat
-            .context
-            .groups
-            .of(&id)
-            .with_view(|view| conversation_keys(view, &id))??;
-        kids.map_or(Ok(true), |kids| self.any_withholds(kids, control_index))
+        let kids = self.keys.kids().into_iter().chain([self.conversation().tenant()]);
+        Ok(self.keys.is_incomplete() || self.any_withholds(kids, control_index)?)
     }
 
     /// Decrypts what the policy permits of a page. Pass the control barrier first.
@@ -256,9 +267,7 @@ impl Watched {
             .ledger
             .visit_conversation(tenant, caller, &self.read)
             .await?;
-        self.conversation()
-            .learn_visitor(&self.chat.context.groups)
-            .await?;
+
         self.check_purpose()?;
         let page = self.chat.gate.permit_page(&self.read, page)?;
         self.chat
@@ -270,11 +279,18 @@ impl Watched {
     /// Returns whether a key that encrypts any of the conversation was fenced since the last call.
     fn is_affected(&self, checked: &mut Checked) -> ApiResult<bool> {
         let control = self.chat.context.groups.control();
+        // Later fences are read again next time: until the keyring has them, a key may still be learnt and used.
+        let (mut after, applied) = (checked.fence, last_applied(control));
+        checked.fence = checked.fence.max(applied);
         loop {
-            let fences = control.with_view(|view| control::fenced(view, Some(&checked.fence), FENCES))??;
+            let fences = control.with_view(|view| control::fenced(view, Some(&after), FENCES))??;
             let Some(last) = fences.last() else { break };
-            checked.fence = *last;
-            if self.uses_any_key(&fences)? {
+            after = *last;
+            let common_keys = self.common_keys();
+            if fences
+                .iter()
+                .any(|fence| common_keys.contains(&fence.kid) || self.keys.may_use(&fence.kid))
+            {
                 return Ok(true);
             }
         }
@@ -285,27 +301,6 @@ impl Watched {
             && self.has_key_where(
                 |key| matches!(key.state, KeyState::Erased { epoch: erased_after } if erased_after >= before),
             )?)
-    }
-
-    fn uses_any_key(&self, fences: &[FencedKey]) -> ApiResult<bool> {
-        let (id, common_keys) = (self.conversation().id, self.common_keys());
-        if fences.iter().any(|fence| common_keys.contains(&fence.kid)) {
-            return Ok(true);
-        }
-        let group = self.chat.context.groups.of(&id);
-        Ok(group.with_view(|view| {
-            if fences.len() > LOOKUPS_MAX
-                && let Some(kids) = conversation_keys(view, &id)?
-            {
-                return Ok(fences.iter().any(|fence| kids.contains(&fence.kid)));
-            }
-            for fence in fences {
-                if data::involves(view, &id, &fence.kid)? {
-                    return Ok(true);
-                }
-            }
-            Ok::<_, Fault>(false)
-        })??)
     }
 
     /// Returns the keys that all of the conversation's content needs, regardless of author.
@@ -320,11 +315,10 @@ impl Watched {
     /// Returns whether any of the conversation was, or may have been, encrypted under a key whose state
     /// matches.
     fn has_key_where(&self, predicate: impl Fn(&KeyStateRow) -> bool) -> ApiResult<bool> {
-        let id = self.conversation().id;
-        let group = self.chat.context.groups.of(&id);
-        let Some(mut kids) = group.with_view(|view| conversation_keys(view, &id))?? else {
+        if self.keys.is_incomplete() {
             return Ok(true);
-        };
+        }
+        let mut kids = self.keys.kids();
         kids.extend(self.common_keys());
         let control = self.chat.context.groups.control();
         Ok(control.with_view(|view| {
@@ -354,21 +348,12 @@ pub(super) fn epoch_of(view: &dyn StateView) -> Result<u64, Fault> {
     Ok(control::epoch(view)?.map_or(0, |epoch| epoch.epoch))
 }
 
-/// Returns the keys of all participants and all keys that encrypt any of the conversation. `None` if there
-/// are too many key sets to scan.
-fn conversation_keys(view: &dyn StateView, id: &ConversationId) -> Result<Option<BTreeSet<Kid>>, Fault> {
-    let participants = data::participants(view, id)?.into_iter();
-    let mut kids: BTreeSet<Kid> = participants.map(|row| row.kid).collect();
-    let sets = data::head(view, id)?.map_or(0, |head| head.key_sets);
-    if sets > KEY_SETS_MAX {
-        return Ok(None);
+/// Returns the position after all fences that the keyring has.
+fn last_applied(control: &GroupHandle) -> FencedKey {
+    FencedKey {
+        index: control.applied().map_or(0, |at| at.index),
+        kid: Kid([u8::MAX; 16]),
     }
-    for number in 0..sets {
-        let set = data::key_set(view, id, number)?
-            .ok_or_else(|| Fault::broken("a conversation's key set is missing"))?;
-        kids.extend(set.refs.as_slice().iter().map(|key| key.kid));
-    }
-    Ok(Some(kids))
 }
 
 fn resumable(error: ApiError) -> ApiError {

@@ -5,11 +5,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use eunoe_core::Effect;
+use eunoe_core::data::ConversationKeys;
 use eunoe_raft::{Moment, watch};
 use eunoe_types::{ConversationId, GroupId, Kid};
 
 use super::guard::Checked;
 use super::inbox::Signal;
+use super::known_keys::KnownKeys;
 use super::live::LiveMessage;
 
 /// The longest that a feed waits for the screen.
@@ -31,6 +33,12 @@ struct Listeners {
     last_serial: u64,
     /// The number of listeners of each tenant.
     tenants: BTreeMap<Kid, usize>,
+    /// The keys of each conversation that has a listener.
+    keys: BTreeMap<ConversationId, Arc<KnownKeys>>,
+    /// Those conversations by key.
+    users: BTreeSet<(Kid, ConversationId)>,
+    /// Those whose keys are not all in `users`.
+    incomplete: BTreeSet<ConversationId>,
 }
 
 impl Listeners {
@@ -54,6 +62,25 @@ pub struct Hub {
 pub(super) struct Listener {
     hub: Arc<Hub>,
     key: (ConversationId, u64),
+    /// The keys of its conversation, which its other listeners share.
+    pub(super) keys: Arc<KnownKeys>,
+}
+
+impl Listener {
+    /// Adds keys of its conversation, so that their fences find it.
+    pub(super) fn learn(&self, answer: &ConversationKeys) {
+        if answer.participants.is_empty() && answer.key_sets.is_empty() {
+            return;
+        }
+        // Under the lock, so that no other listener finds a key known before it is in the index.
+        let (mut listeners, id) = (self.hub.lock(), self.key.0);
+        listeners
+            .users
+            .extend(self.keys.extend(answer).into_iter().map(|kid| (kid, id)));
+        listeners
+            .incomplete
+            .extend(self.keys.is_incomplete().then_some(id));
+    }
 }
 
 impl Drop for Listener {
@@ -64,6 +91,14 @@ impl Drop for Listener {
         };
         // Under the lock, so that the screen either finds the signal or leaves it like this.
         signal.unlist();
+        let id = self.key.0;
+        if listeners.of(id).next().is_none() {
+            listeners.keys.remove(&id);
+            listeners.incomplete.remove(&id);
+            for kid in self.keys.kids() {
+                listeners.users.remove(&(kid, id));
+            }
+        }
         let count = listeners.tenants.entry(tenant).or_insert(1);
         *count -= 1;
         if *count == 0 {
@@ -87,6 +122,7 @@ impl Hub {
         Listener {
             hub: Arc::clone(self),
             key,
+            keys: Arc::clone(listeners.keys.entry(id).or_default()),
         }
     }
 
@@ -148,19 +184,17 @@ impl Hub {
         }
     }
 
-    /// Marks the subscriptions of these conversations as suspect.
-    pub(super) fn suspect(&self, conversations: &[ConversationId]) {
+    /// Marks as suspect the subscriptions whose conversations use a key, or may use it.
+    pub(super) fn suspect(&self, kid: Kid) {
         let listeners = self.lock();
-        let signals = conversations.iter().flat_map(|id| listeners.of(*id));
-        signals.for_each(|signal| signal.suspect());
-    }
-
-    /// Marks as suspect the subscriptions that need a key for all of their content: those of the tenant or
-    /// the conversation whose key it is.
-    pub(super) fn suspect_below(&self, kid: Kid) {
-        let listeners = self.lock();
-        listeners
-            .of(ConversationId(kid.0))
+        let users = listeners
+            .users
+            .range((kid, ConversationId([0; 16]))..=(kid, ConversationId([u8::MAX; 16])));
+        let ids = users
+            .map(|(_, id)| *id)
+            .chain([ConversationId(kid.0)])
+            .chain(listeners.incomplete.iter().copied());
+        ids.flat_map(|id| listeners.of(id))
             .for_each(|signal| signal.suspect());
         if listeners.tenants.contains_key(&kid) {
             let own = listeners.signals.values().filter(|(tenant, _)| *tenant == kid);
@@ -217,6 +251,8 @@ impl Hub {
 
 #[cfg(test)]
 mod tests {
+    use eunoe_core::data::ParticipantKind;
+
     use super::super::inbox::{Due, Inbox};
     use super::*;
 
@@ -267,22 +303,30 @@ mod tests {
     }
 
     #[test]
-    fn change_of_a_key_concerns_only_the_listeners_below_it() {
+    fn change_of_a_key_concerns_only_the_listeners_that_use_it() {
         let (hub, inbox) = (Arc::new(Hub::default()), Arc::new(Inbox::default()));
         let signals = [inbox.signal(1), inbox.signal(2)];
-        let _listeners = [
+        let listeners = [
             hub.listen(ONE, ACME, Arc::clone(&signals[0])),
             hub.listen(TWO, OTHER, Arc::clone(&signals[1])),
         ];
+        let person = Kid([6; 16]);
+        listeners[1].learn(&ConversationKeys {
+            participants: vec![(person, ParticipantKind::Visitor)],
+            ..ConversationKeys::default()
+        });
         hub.keys_changed();
         assert_eq!(inbox.take(8), [], "an alert alone wakes no subscription");
         for (kid, suspects) in [
             (ACME, [true, false]),
             (TWO.kid(), [false, true]),
+            (person, [false, true]),
             (Kid([5; 16]), [false, false]),
         ] {
-            hub.suspect_below(kid);
+            hub.suspect(kid);
             assert_eq!(signals.each_ref().map(|it| it.take_suspicion()), suspects);
         }
+        drop(listeners);
+        assert!(hub.lock().users.is_empty() && hub.lock().keys.is_empty());
     }
 }

@@ -166,6 +166,11 @@ impl Signal {
         }
     }
 
+    /// Makes the next check of the subscription a full one, without queueing it.
+    pub(super) fn recheck(&self) {
+        self.is_suspect.store(true, Ordering::SeqCst);
+    }
+
     pub(super) fn unlist(&self) {
         self.is_unlisted.store(true, Ordering::SeqCst);
     }

@@ -9,6 +9,7 @@ pub(crate) mod feed;
 pub(crate) mod guard;
 pub(crate) mod hub;
 mod inbox;
+mod known_keys;
 pub(super) mod live;
 mod outbox;
 pub(crate) mod presence;

@@ -2,20 +2,23 @@
 
 use std::collections::BTreeMap;
 
-use eunoe_core::data::{News, NewsAfter};
+use eunoe_core::data::{ConversationKeys, KeysAfter, News, NewsAfter};
 use eunoe_types::{Fault, GroupId};
 use futures::future::join_all;
 
 use super::cursor::news_bytes;
 use crate::groups::{Groups, QueryError, RemoteError};
 
+/// The query of one subscription.
+type Read = (NewsAfter, KeysAfter);
+
 /// For each group, the ids of subscriptions and their queries.
 #[derive(Default)]
-pub(super) struct Reads(BTreeMap<GroupId, (Vec<u64>, Vec<NewsAfter>)>);
+pub(super) struct Reads(BTreeMap<GroupId, (Vec<u64>, Vec<Read>)>);
 
 /// The result of one subscription's read.
 pub(super) enum Answer {
-    News(News),
+    News((News, ConversationKeys)),
     /// The round was full.
     Postponed,
     /// Its group did not answer. The subscriptions in other groups continue.
@@ -23,8 +26,8 @@ pub(super) enum Answer {
 }
 
 impl Reads {
-    pub(super) fn add(&mut self, groups: &Groups, id: u64, query: NewsAfter) {
-        let (ids, queries) = self.0.entry(groups.of(&query.id).id()).or_default();
+    pub(super) fn add(&mut self, groups: &Groups, id: u64, query: Read) {
+        let (ids, queries) = self.0.entry(groups.of(&query.0.id).id()).or_default();
         ids.push(id);
         queries.push(query);
     }

@@ -4,8 +4,9 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
-use eunoe_core::{StateView, control, data};
+use eunoe_core::{StateView, control};
 use eunoe_types::{Fault, Kid};
 
 use super::guard::{Checked, FENCES, epoch_of};
@@ -15,10 +16,10 @@ use crate::error::NodeError;
 use crate::groups::Groups;
 use crate::rights::cache::RuleCache;
 
-/// Maximum conversations of one key and group that are looked up. A retention day or an agent may have more.
-const CONVERSATIONS_MAX: usize = 4_096;
 /// Maximum erased keys that are looked up in one pass.
 const ERASED_MAX: usize = 4_096;
+/// The longest wait for the keyring to follow the control group.
+const ANNOUNCE_MAX: Duration = Duration::from_secs(5);
 
 /// How far the control group's changes have been screened.
 struct Screen {
@@ -29,7 +30,7 @@ struct Screen {
 }
 
 /// The keys whose fences have been screened. No subscription has decrypted anything with them since, so their
-/// epoch concerns none. A lookup at that time would race with the purge, and mark all if it lost.
+/// epoch concerns none.
 #[derive(Default)]
 struct ScreenedFences {
     kids: BTreeSet<Kid>,
@@ -77,7 +78,7 @@ pub(crate) fn run(chat: &Arc<ChatService>) -> impl Future<Output = Result<(), No
             // Test again, so that a subscription that starts after the test is newer than `now`.
             match now.filter(|_| !hub.has_listeners()) {
                 Some(now) => screen = now?,
-                None => screen.pass(hub, groups, rules)?,
+                None => screen.pass(hub, groups, rules).await?,
             }
             hub.set_screened(screen.checked);
         }
@@ -94,19 +95,19 @@ impl Screen {
         })
     }
 
-    fn pass(&mut self, hub: &Hub, groups: &Groups, rules: &RuleCache) -> Result<(), Fault> {
+    async fn pass(&mut self, hub: &Hub, groups: &Groups, rules: &RuleCache) -> Result<(), Fault> {
         // Read these first, so that the view is at least as new.
         self.checked.alerts = hub.alerts();
         let rule_change = *rules.last_change();
         let changed = groups
             .control()
             .with_view(|view| self.advance(view, rule_change))??;
-        let is_complete = match changed {
-            Some(kids) => suspect_users(hub, groups, &kids)?,
-            None => false,
-        };
-        if !is_complete {
-            hub.suspect_all();
+        // A view shows a fence before the keyring has it. A subscription that learns one of these keys after the
+        // lookup must already be unable to decrypt with it.
+        let is_announced = groups.control().wait_announced(ANNOUNCE_MAX).await.is_ok();
+        match changed.filter(|_| is_announced) {
+            Some(kids) => kids.into_iter().for_each(|kid| hub.suspect(kid)),
+            None => hub.suspect_all(),
         }
         Ok(())
     }
@@ -142,28 +143,6 @@ impl Screen {
         }
         Ok(is_complete.then_some(kids))
     }
-}
-
-/// Marks the subscriptions whose conversations use one of these keys. Returns whether it found all.
-fn suspect_users(hub: &Hub, groups: &Groups, kids: &[Kid]) -> Result<bool, Fault> {
-    kids.iter().for_each(|kid| hub.suspect_below(*kid));
-    for group in groups.data().iter().filter(|_| !kids.is_empty()) {
-        let is_complete = group.with_view(|view| {
-            for kid in kids {
-                let conversations = data::conversations_of(view, kid, None, CONVERSATIONS_MAX)?;
-                // A purge removes the index rows of a key, and this node may apply it before the erasure.
-                if conversations.len() == CONVERSATIONS_MAX || data::is_purge_started(view, kid)? {
-                    return Ok(false);
-                }
-                hub.suspect(&conversations);
-            }
-            Ok::<_, Fault>(true)
-        })??;
-        if !is_complete {
-            return Ok(false);
-        }
-    }
-    Ok(true)
 }
 
 #[cfg(test)]

@@ -157,7 +157,10 @@ impl Subscriber {
         let revisions = head.as_ref().map_or(0, |head| head.revisions);
         let head = sight.shown(head.map_or(Seq(0), |head| head.last_seq));
         let (last, position) = self.start(request.start, &sight, head, revisions)?;
-        let (watched, checked) = Watched::start(Arc::clone(chat), read)?;
+        let (watched, checked) = Watched::start(Arc::clone(chat), read, Arc::clone(&listener.keys))?;
+        watched.learn_all(|answer| listener.learn(answer)).await?;
+        // The screen may have passed a fence before the hub knew its key.
+        signal.recheck();
         let mut first = vec![TailEvent::Heartbeat];
         if let Some(at) = position {
             if watched.erased_after(at.control_index)? {
@@ -180,7 +183,7 @@ impl Subscriber {
             revision: position.map_or(revisions, |at| at.revision),
             caught_up: None,
             has_unsent: false,
-            _listener: listener,
+            listener,
             _following: following,
         };
         Ok((cursor, first))
