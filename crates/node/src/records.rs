@@ -1,13 +1,14 @@
 //! Reads and writes encrypted records (docs/design/rights.md#records). The content of each is a protocol
 //! message.
 //!
-//! Reads use this node's applied state. Pass the barriers before returning anything to a caller.
+//! A read passes no barrier. Those of the control group are synchronous, and the `fetch` methods read either kind of
+//! group. Pass the barriers before returning anything to a caller.
 
 use std::time::Duration;
 
 use eunoe_core::VERSION_7;
 use eunoe_core::control::{self, Command, RightsAction, RightsCommand, WriteRecords};
-use eunoe_core::data::{self, Operation};
+use eunoe_core::data::{self, Operation, RecordOf, RecordsUnder};
 use eunoe_core::record::{self, Expected, RecordName, RecordWrite, Sealed, StoredRecord, Written};
 use eunoe_crypto::{Entropy as _, KeyRefs, RecordAad, open, seal};
 
@@ -33,15 +34,26 @@ const WAIT_MAX: Duration = Duration::from_secs(6);
 /// fields and automated decisions are content, and are read only under a [`Permitted`] name.
 pub(crate) trait Ungated: Message + Default {}
 
-macro_rules! ungated {
-    ($($module:ident::{$($record:ident),*}),*) => {$($(impl Ungated for eunoe_proto::$module::$record {})*)*};
+/// A kind of record that only the control group stores.
+pub(crate) trait InControl: Message + Default {}
+
+macro_rules! mark {
+    ($trait:ident: $($module:ident::{$($record:ident),*}),*) => {
+        $($(impl $trait for eunoe_proto::$module::$record {})*)*
+    };
 }
 
-ungated! {
+mark! { InControl:
     policy::{ProcessingPolicy},
-    record::{CaseFacts, Deliveries, ErasureNote, ImportedLine, Job, LedgerEntry, OutboxItem, ReadMarker},
-    record::{ReaderProfile, Reference, Settings, Status, StoredBreach, StoredDocument, TenantName, Unused},
-    rights::{Case, Hold, NoticeShown, PurposeDecision}
+    record::{CaseFacts, Deliveries, ErasureNote, Job, Settings, Status, StoredBreach, StoredDocument, TenantName},
+    rights::{Case, Hold}
+}
+
+impl<T: InControl> Ungated for T {}
+
+mark! { Ungated:
+    record::{ImportedLine, LedgerEntry, OutboxItem, ReadMarker, ReaderProfile, Reference, Unused},
+    rights::{NoticeShown, PurposeDecision}
 }
 
 /// A decrypted record.
@@ -121,44 +133,19 @@ impl<'a> Records<'a> {
         Ok(())
     }
 
-    /// Returns a record, unless it does not exist or one of its keys is fenced or erased.
-    pub(crate) fn get<T: Ungated>(self, name: &RecordName) -> ApiResult<Option<Opened<T>>> {
-        self.read(name)
-    }
-
-    /// Like [`get`](Self::get), for a record with content.
-    pub(crate) fn get_permitted<T: Message + Default>(
-        self,
-        name: &Permitted<RecordName>,
-    ) -> ApiResult<Option<Opened<T>>> {
-        self.read(name)
-    }
-
-    fn read<T: Message + Default>(self, name: &RecordName) -> ApiResult<Option<Opened<T>>> {
-        let stored = match self.group(name) {
-            Some(group) => group.with_view(|view| record::get(view, name))??,
-            None => self
-                .groups
-                .control()
-                .with_view(|view| record::get(view, name))??,
-        };
+    /// Returns a record of the control group, unless it does not exist or one of its keys is fenced or erased.
+    pub(crate) fn get<T: InControl>(self, name: &RecordName) -> ApiResult<Option<Opened<T>>> {
+        let stored = self
+            .groups
+            .control()
+            .with_view(|view| record::get(view, name))??;
         stored.map_or(Ok(None), |stored| self.decrypt(name.clone(), stored))
     }
 
-    /// Returns a page of the records whose names start with `prefix`.
-    pub(crate) fn page<T: Ungated>(
+    /// Returns a page of the control group's records whose names start with `prefix`.
+    pub(crate) fn page<T: InControl>(
         self,
         prefix: &RecordName,
-        after: Option<&RecordName>,
-        size: usize,
-    ) -> ApiResult<Page<T>> {
-        self.open_all(self.rows(prefix, after, size)?)
-    }
-
-    /// Like [`page`](Self::page), for records with content.
-    pub(crate) fn page_permitted<T: Message + Default>(
-        self,
-        prefix: &Permitted<RecordName>,
         after: Option<&RecordName>,
         size: usize,
     ) -> ApiResult<Page<T>> {
@@ -172,26 +159,19 @@ impl<'a> Records<'a> {
         after: Option<&RecordName>,
         size: usize,
     ) -> ApiResult<Vec<(RecordName, StoredRecord)>> {
-        self.rows_in(self.group(prefix), prefix, after, size)
+        if !prefix.collection.is_control() {
+            return Err(ApiError::internal(
+                "the control group does not store this collection",
+            ));
+        }
+        Ok(self
+            .groups
+            .control()
+            .with_view(|view| record::scan(view, prefix, after, size))??)
     }
 
-    /// Like [`rows`](Self::rows), in one data group or else in the control group.
-    pub(crate) fn rows_in(
-        self,
-        group: Option<&DataGroup>,
-        prefix: &RecordName,
-        after: Option<&RecordName>,
-        size: usize,
-    ) -> ApiResult<Vec<(RecordName, StoredRecord)>> {
-        let scan = |view: &dyn eunoe_core::StateView| record::scan(view, prefix, after, size);
-        Ok(match group {
-            Some(group) => group.with_view(scan),
-            None => self.groups.control().with_view(scan),
-        }??)
-    }
-
-    /// Returns all records whose names start with `prefix`, in a collection whose size is limited.
-    pub(crate) fn all<T: Ungated>(self, prefix: &RecordName) -> ApiResult<Vec<Opened<T>>> {
+    /// Returns all such records, in a collection whose size is limited.
+    pub(crate) fn all<T: InControl>(self, prefix: &RecordName) -> ApiResult<Vec<Opened<T>>> {
         let (mut found, mut after) = (Vec::new(), None);
         loop {
             let (page, last) = self.page(prefix, after.as_ref(), limits::PAGE_MAX)?;
@@ -201,6 +181,75 @@ impl<'a> Records<'a> {
                 return Ok(found);
             }
         }
+    }
+
+    /// Like [`get`](Self::get), in any group.
+    pub(crate) async fn fetch<T: Ungated>(self, name: &RecordName) -> ApiResult<Option<Opened<T>>> {
+        self.read(name).await
+    }
+
+    /// Like [`fetch`](Self::fetch), for a record with content.
+    pub(crate) async fn fetch_permitted<T: Message + Default>(
+        self,
+        name: &Permitted<RecordName>,
+    ) -> ApiResult<Option<Opened<T>>> {
+        self.read(name).await
+    }
+
+    async fn read<T: Message + Default>(self, name: &RecordName) -> ApiResult<Option<Opened<T>>> {
+        let stored = match self.group(name) {
+            Some(group) => group.ask(RecordOf(name.clone())).await?,
+            None => self
+                .groups
+                .control()
+                .with_view(|view| record::get(view, name))??,
+        };
+        stored.map_or(Ok(None), |stored| self.decrypt(name.clone(), stored))
+    }
+
+    /// Like [`page`](Self::page), in any group.
+    pub(crate) async fn fetch_page<T: Ungated>(
+        self,
+        prefix: &RecordName,
+        after: Option<&RecordName>,
+        size: usize,
+    ) -> ApiResult<Page<T>> {
+        self.open_all(self.fetch_rows(prefix, after, size).await?)
+    }
+
+    /// Like [`fetch_page`](Self::fetch_page), for records with content.
+    pub(crate) async fn fetch_page_permitted<T: Message + Default>(
+        self,
+        prefix: &Permitted<RecordName>,
+        after: Option<&RecordName>,
+        size: usize,
+    ) -> ApiResult<Page<T>> {
+        self.open_all(self.fetch_rows(prefix, after, size).await?)
+    }
+
+    /// Like [`rows`](Self::rows), in any group.
+    pub(crate) async fn fetch_rows(
+        self,
+        prefix: &RecordName,
+        after: Option<&RecordName>,
+        size: usize,
+    ) -> ApiResult<Vec<(RecordName, StoredRecord)>> {
+        self.fetch_rows_in(self.group(prefix), prefix, after, size).await
+    }
+
+    /// Like [`rows`](Self::rows), in one data group or else in the control group.
+    pub(crate) async fn fetch_rows_in(
+        self,
+        group: Option<&DataGroup>,
+        prefix: &RecordName,
+        after: Option<&RecordName>,
+        rows: usize,
+    ) -> ApiResult<Vec<(RecordName, StoredRecord)>> {
+        let Some(group) = group else {
+            return self.rows(prefix, after, rows);
+        };
+        let (prefix, after) = (prefix.clone(), after.cloned());
+        Ok(group.ask(RecordsUnder { prefix, after, rows }).await?)
     }
 
     fn open_all<T: Message + Default>(self, rows: Vec<(RecordName, StoredRecord)>) -> ApiResult<Page<T>> {
@@ -220,6 +269,15 @@ impl<'a> Records<'a> {
         self.decrypt(name, stored)
     }
 
+    /// Like [`open`](Self::open), for a record with content.
+    pub(crate) fn open_permitted<T: Message + Default>(
+        self,
+        name: &Permitted<RecordName>,
+        stored: StoredRecord,
+    ) -> ApiResult<Option<Opened<T>>> {
+        self.decrypt(RecordName::clone(name), stored)
+    }
+
     fn decrypt<T: Message + Default>(
         self,
         name: RecordName,
@@ -233,9 +291,12 @@ impl<'a> Records<'a> {
             name: &name.key(),
             version: sealed.version,
         };
-        let content =
-            open(&key, &aad, &sealed.envelope).map_err(|_| Fault::broken("a record does not decrypt"))?;
-        let value = T::decode(content.expose()).map_err(|_| Fault::broken("a record does not decode"))?;
+        let damaged = |what| match self.group(&name) {
+            Some(group) => ApiError::from(group.damaged(Fault::broken(what))),
+            None => Fault::broken(what).into(),
+        };
+        let content = open(&key, &aad, &sealed.envelope).map_err(|_| damaged("a record does not decrypt"))?;
+        let value = T::decode(content.expose()).map_err(|_| damaged("a record does not decode"))?;
         Ok(Some(Opened {
             name,
             value,

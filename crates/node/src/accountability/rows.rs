@@ -1,6 +1,7 @@
 //! Scans a tenant's records of one collection in all data groups.
 
-use eunoe_core::record::{self, Collection, RecordName, StoredRecord};
+use eunoe_core::data::RecordsIn;
+use eunoe_core::record::{Collection, RecordName, StoredRecord};
 use eunoe_types::{Kid, limits};
 
 use crate::api_error::ApiResult;
@@ -28,7 +29,7 @@ impl Rows {
         }
     }
 
-    /// Returns the next batch from this node's state, which may be empty, or `None` after the last.
+    /// Returns the next batch , which may be empty, or `None` after the last.
     pub(crate) async fn next(
         &mut self,
         groups: &Groups,
@@ -37,9 +38,12 @@ impl Rows {
             return Ok(None);
         };
         tokio::task::yield_now().await;
-        let (collection, after) = (self.collection, self.after.as_ref());
-        let mut rows =
-            group.with_view(|view| record::scan_all(view, collection, after, limits::PAGE_MAX))??;
+        let query = RecordsIn {
+            collection: self.collection,
+            after: self.after.clone(),
+            rows: limits::PAGE_MAX,
+        };
+        let mut rows = group.ask(query).await?;
         self.scanned += rows.len() as u64;
         self.after = rows.last().map(|(name, _)| name.clone());
         self.group += usize::from(rows.is_empty());

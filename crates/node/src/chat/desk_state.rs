@@ -28,14 +28,16 @@ pub(crate) fn purpose_details_name(id: &ConversationId, purpose: u8, key: Option
 }
 
 /// Returns the records of a conversation's labels and fields, without those of obsolete purposes.
-pub(crate) fn stored_details(
+pub(crate) async fn stored_details(
     records: Records<'_>,
     prefix: &Permitted<RecordName>,
     obsolete: &[ObsoletePurpose],
 ) -> ApiResult<Vec<Opened<Details>>> {
     let (mut found, mut after) = (Vec::new(), None);
     loop {
-        let (page, last) = records.page_permitted::<Details>(prefix, after.as_ref(), limits::PAGE_MAX)?;
+        let (page, last) = records
+            .fetch_page_permitted::<Details>(prefix, after.as_ref(), limits::PAGE_MAX)
+            .await?;
         found.extend(page.into_iter().filter(|record| {
             let purpose = obsolete
                 .iter()
@@ -93,11 +95,8 @@ impl ChatService {
             .details()
             .filter(|_| sight.desk.has_records && matches!(view.naming, MaybeErased::Ok(_)))
         {
-            view.desk.details = merged(&stored_details(
-                self.context.records(),
-                &name,
-                &permitted.obsolete,
-            )?);
+            view.desk.details =
+                merged(&stored_details(self.context.records(), &name, &permitted.obsolete).await?);
         }
         Ok(())
     }
@@ -113,7 +112,8 @@ impl ChatService {
             if let Some(marker) = self
                 .context
                 .records()
-                .get::<ReadMarker>(&marker_name(&view.id, number))?
+                .fetch::<ReadMarker>(&marker_name(&view.id, number))
+                .await?
                 && person.subject != MaybeErased::Erased
             {
                 view.desk

@@ -26,11 +26,16 @@ impl ChatService {
         let id = tenant.lookup().message_id(&[b"\xfforigin", origin].concat());
         let name = RecordName::new(Collection::ImportedLine, tenant.key().kid(), id.0);
         records.barriers(&name).await?;
-        let Some(line) = records.get::<ImportedLine>(&name)? else {
+        let Some(line) = records.fetch::<ImportedLine>(&name).await? else {
             return Ok(Some(name));
         };
         let kid = Kid::try_from(&line.value.conversation[..]);
-        let kid = kid.map_err(|_| Fault::broken("an imported line names no conversation"))?;
+        let kid = kid.map_err(|_| {
+            self.context
+                .groups
+                .of_shard(name.shard())
+                .damaged(Fault::broken("an imported line names no conversation"))
+        })?;
         if self.context.groups.is_in_use(kid)? {
             return Ok(None);
         }

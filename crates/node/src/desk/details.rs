@@ -86,7 +86,7 @@ impl DeskService {
             self.context.records(),
             Permitted::for_write(details_name(&cached.id)),
         );
-        if change.only_if_unset && !records.rows(&prefix, None, 1)?.is_empty() {
+        if change.only_if_unset && !records.fetch_rows(&prefix, None, 1).await?.is_empty() {
             return Ok(cached);
         }
         let rules = self.gate.rules(cached.tenant())?;
@@ -94,7 +94,8 @@ impl DeskService {
             records,
             &prefix,
             &self.gate.obsolete_purposes(&rules, &cached, false)?,
-        )?;
+        )
+        .await?;
         let old = merged(&stored);
         let new = updated(old.clone(), change)?;
         if loses_any(&old, &new) && is_held(&self.context.groups, cached.tenant(), &cached.id).await? {
@@ -198,7 +199,7 @@ impl DeskService {
             .stored(if seq == Seq(0) { sight.shown(last) } else { seq })
             .0;
         let name = marker_name(&cached.id, number);
-        let read = self.context.records().get::<ReadMarker>(&name)?;
+        let read = self.context.records().fetch::<ReadMarker>(&name).await?;
         if read.as_ref().map_or(0, |it| it.value.seq) >= seq {
             return Ok(());
         }

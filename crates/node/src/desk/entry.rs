@@ -231,10 +231,16 @@ impl DeskService {
     ) -> ApiResult<()> {
         let id = &read.conversation().id;
         let sight = self.chat.sight(id, read.viewer()).await?;
-        let marker = viewer
-            .filter(|_| sight.desk.has_records)
-            .map(|number| self.context.records().get::<ReadMarker>(&marker_name(id, number)));
-        let marker = Seq(marker.transpose()?.flatten().map_or(0, |it| it.value.seq));
+        let marker = match viewer.filter(|_| sight.desk.has_records) {
+            Some(number) => {
+                self.context
+                    .records()
+                    .fetch::<ReadMarker>(&marker_name(id, number))
+                    .await?
+            }
+            None => None,
+        };
+        let marker = Seq(marker.map_or(0, |it| it.value.seq));
         let (mut next, mut is_counting) = (entry.conversation.head, true);
         for rows in BATCHES {
             let query = OlderMessages {

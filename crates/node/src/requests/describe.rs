@@ -60,7 +60,7 @@ impl RequestService {
         };
         if caller.role != Role::Subject {
             let holds = self.rights.holds_on(tenant, &own)?;
-            (response.stored, response.cases) = (Some(stored), self.cases_of(tenant, &own)?);
+            (response.stored, response.cases) = (Some(stored), self.cases_of(tenant, &own).await?);
             response.held = !holds.is_empty();
             response
                 .holds
@@ -80,18 +80,18 @@ impl RequestService {
         for kid in own {
             let mut conversations = Conversations::of(groups.data(), *kid);
             while let Some((id, row)) = conversations.next().await? {
-                let head = groups.of(&id).with_view(|view| data::head(view, &id))??;
+                let head = groups.of(&id).ask(data::HeadOf(id)).await?;
                 if let (Some(head), true) = (head, groups.is_in_use(id.kid())?) {
                     let (first, last) = period.unwrap_or((row.created, head.last_time));
                     period = Some((first.min(row.created), last.max(head.last_time)));
                 }
             }
-            for id in self.readable_ids(Collection::Attribute, *kid)? {
+            for id in self.readable_ids(Collection::Attribute, *kid).await? {
                 let name = id.splitn(2, |byte| *byte == 0).last().unwrap_or_default();
                 names.insert(String::from_utf8_lossy(name).into_owned());
             }
             for collection in OWN_RECORDS {
-                has_records |= !self.readable_ids(collection, *kid)?.is_empty();
+                has_records |= !self.readable_ids(collection, *kid).await?.is_empty();
             }
         }
         let has_data = has_records || coverage.conversations > 0 || !names.is_empty();
@@ -106,12 +106,13 @@ impl RequestService {
     }
 
     /// Returns the ids of a key's first records in a collection, without those that have expired.
-    fn readable_ids(&self, collection: Collection, kid: Kid) -> ApiResult<Vec<Vec<u8>>> {
+    async fn readable_ids(&self, collection: Collection, kid: Kid) -> ApiResult<Vec<Vec<u8>>> {
         let mut ids = Vec::new();
-        for (name, row) in
-            self.context
-                .records()
-                .rows(&RecordName::new(collection, kid, []), None, limits::PAGE_MAX)?
+        for (name, row) in self
+            .context
+            .records()
+            .fetch_rows(&RecordName::new(collection, kid, []), None, limits::PAGE_MAX)
+            .await?
         {
             ids.extend(self.context.keys.content_key(&row.sealed.refs)?.map(|_| name.id));
         }
@@ -119,10 +120,10 @@ impl RequestService {
     }
 
     /// Returns the open cases, and then the newest closed ones.
-    fn cases_of(&self, tenant: Kid, own: &[Kid]) -> ApiResult<Vec<Case>> {
+    async fn cases_of(&self, tenant: Kid, own: &[Kid]) -> ApiResult<Vec<Case>> {
         let mut cases = Vec::new();
         for kid in own {
-            for id in self.readable_ids(Collection::CaseText, *kid)? {
+            for id in self.readable_ids(Collection::CaseText, *kid).await? {
                 cases.extend(self.rights.case_with_id(tenant, &id)?);
             }
         }

@@ -135,9 +135,9 @@ impl RequestService {
             .map(|kid| RecordName::new(Collection::Attribute, kid, []));
         let first = rows.after.as_ref().map(|name| name.owner);
         while let Some(batch) = rows.next(groups).await? {
-            for (name, _) in batch.into_iter().filter(|(name, _)| ids.contains(&name.id)) {
+            for (name, row) in batch.into_iter().filter(|(name, _)| ids.contains(&name.id)) {
                 let name = Permitted::for_lookup(name);
-                let stored = self.context.records().get_permitted::<Attribute>(&name)?;
+                let stored = self.context.records().open_permitted::<Attribute>(&name, row)?;
                 if let Some(attribute) = stored.map(|it| it.value).filter(|it| address.is(&it.value))
                     && let Some(entry) = self.entry(tenant, name.owner, found)?
                     && !entry.attributes.contains(&attribute.name)

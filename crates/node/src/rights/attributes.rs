@@ -179,15 +179,17 @@ impl RightsService {
             .records()
             .barriers(&subject.record(Collection::Attribute, [])?)
             .await?;
-        let attributes = self.permitted_attributes(subject.tenant, subject.kid()?, &purpose)?;
+        let attributes = self
+            .permitted_attributes(subject.tenant, subject.kid()?, &purpose)
+            .await?;
         if let Some(visit) = visit.filter(|_| !attributes.is_empty()) {
             self.ledger.note_reads(&visit, [subject.kid()?], &[purpose.name]);
         }
         Ok(GetAttributesResponse { attributes })
     }
 
-    /// Returns a person's attributes for a purpose from this node's state, if the policy check passes.
-    pub(crate) fn permitted_attributes(
+    /// Returns a person's attributes for a purpose , if the policy check passes.
+    pub(crate) async fn permitted_attributes(
         &self,
         tenant: Kid,
         kid: Kid,
@@ -198,10 +200,11 @@ impl RightsService {
         let prefix = self.gate.permit_records(&rules, prefix, &purpose.name)?;
         let cached = self.gate.status(&rules, kid)?;
         let status = cached.as_ref().map(|cached| &cached.status);
-        let (mut page, _) =
-            self.context
-                .records()
-                .page_permitted::<Attribute>(&prefix, None, limits::PAGE_MAX)?;
+        let (mut page, _) = self
+            .context
+            .records()
+            .fetch_page_permitted::<Attribute>(&prefix, None, limits::PAGE_MAX)
+            .await?;
         page.retain(|it| {
             purpose.attributes.contains(&it.value.name)
                 && !permit::is_obsolete(status, &purpose.name, &it.refs)

@@ -260,7 +260,8 @@ impl RightsService {
         let (page, last) = self
             .context
             .records()
-            .page::<PurposeDecision>(&prefix, after.as_ref(), size)?;
+            .fetch_page::<PurposeDecision>(&prefix, after.as_ref(), size)
+            .await?;
         Ok(ListConsentsResponse {
             decisions: self.subject_status(subject.tenant, subject.kid()?)?.decisions,
             next_page_token: encode_token(last.as_ref().filter(|_| page.len() == size)),

@@ -55,7 +55,7 @@ impl RightsService {
         {
             let name = self.decision_name(tenant_id, *kid, decision).await?;
             records.barriers(&name).await?;
-            if let Some(stored) = records.get::<PurposeDecision>(&name)? {
+            if let Some(stored) = records.fetch::<PurposeDecision>(&name).await? {
                 self.put_decision(
                     family.tenant,
                     RecordName {
@@ -83,7 +83,7 @@ impl RightsService {
             self.context.records(),
             shown_name(person, &shown.notice, shown.version)?,
         );
-        if records.get::<NoticeShown>(&name)?.is_some() {
+        if records.fetch::<NoticeShown>(&name).await?.is_some() {
             return Ok(());
         }
         let write = records.put(name, &[tenant], Expected::Absent, shown)?;

@@ -102,7 +102,7 @@ impl RightsService {
 
     async fn first_showing(&self, tenant: Kid, name: &RecordName, notice: &Notice) -> ApiResult<NoticeShown> {
         let records = self.context.records();
-        if let Some(earlier) = records.get(name)? {
+        if let Some(earlier) = records.fetch(name).await? {
             return Ok(earlier.value);
         }
         let shown = NoticeShown {
@@ -127,7 +127,12 @@ impl RightsService {
         for kid in kids {
             // The record of a version never changes, so one that this node has needs no barrier.
 
-            if let Some(shown) = self.context.records().get(&shown_name(*kid, notice, version)?)? {
+            if let Some(shown) = self
+                .context
+                .records()
+                .fetch(&shown_name(*kid, notice, version)?)
+                .await?
+            {
                 return Ok(Some(shown.value));
             }
             let prefix = RecordName::new(Collection::NoticeShown, *kid, id_prefix(notice)?);
@@ -136,7 +141,8 @@ impl RightsService {
             let (page, _) = self
                 .context
                 .records()
-                .page::<NoticeShown>(&prefix, None, limits::PAGE_MAX)?;
+                .fetch_page::<NoticeShown>(&prefix, None, limits::PAGE_MAX)
+                .await?;
             let shown = page.into_iter().map(|shown| shown.value);
             let wanted =
                 shown.filter(|shown| shown.notice == notice && (version == 0 || shown.version == version));

@@ -41,13 +41,15 @@ impl RightsService {
             };
             let (prefix, mut after) = (RecordName::new(collection, kid, []), None);
             loop {
-                let page = records.rows(&prefix, after.as_ref(), limits::RECORD_WRITES_MAX)?;
+                let page = records
+                    .fetch_rows(&prefix, after.as_ref(), limits::RECORD_WRITES_MAX)
+                    .await?;
                 let Some((last, _)) = page.last() else { break };
                 after = Some(last.clone());
                 let (is_attribute, mut writes) = (collection == Collection::Attribute, Vec::new());
                 for (name, row) in page {
                     if (is_attribute && sweep.all_attributes)
-                        || self.is_obsolete(sweep, named_by, (&name, &row))?
+                        || self.is_obsolete(sweep, named_by, (&name, &row)).await?
                     {
                         writes.push(RecordWrite::delete(name, Expected::Version(row.sealed.version)));
                     }
@@ -64,7 +66,7 @@ impl RightsService {
         Ok(is_clean)
     }
 
-    fn is_obsolete(
+    async fn is_obsolete(
         &self,
         sweep: Sweep<'_>,
         named_by: NamedBy,
@@ -89,7 +91,8 @@ impl RightsService {
                 let stored = self
                     .context
                     .records()
-                    .get_permitted::<AutomatedDecision>(&Permitted::for_write(name.clone()))?;
+                    .fetch_permitted::<AutomatedDecision>(&Permitted::for_write(name.clone()))
+                    .await?;
                 stored.map(|it| it.value.purpose.into_bytes()).unwrap_or_default()
             }
         };

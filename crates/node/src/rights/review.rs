@@ -64,7 +64,8 @@ impl RightsService {
         let name = subject.record(Collection::AutomatedDecision, id)?;
         records.barriers(&name).await?;
         if let Some(known) = records
-            .get_permitted::<AutomatedDecision>(&Permitted::for_write(name.clone()))?
+            .fetch_permitted::<AutomatedDecision>(&Permitted::for_write(name.clone()))
+            .await?
             .map(|known| known.value)
         {
             let is_retry = (&known.purpose, &known.outcome, &known.logic)

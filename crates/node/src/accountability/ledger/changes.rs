@@ -60,7 +60,7 @@ impl AccessLedger {
             return Ok(());
         };
         let group = self.context.groups.of(&cached.id);
-        let mut people = group.with_view(|view| data::participants(view, &cached.id))??;
+        let mut people = group.ask(data::ParticipantsOf(cached.id)).await?;
         people.retain(|row| row.kind == ParticipantKind::Visitor || cached.profile == Profile::Peer);
         self.note_content(Some(&Arc::new(visit)), cached, people.iter().map(|row| row.kid))
     }

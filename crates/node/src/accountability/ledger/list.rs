@@ -24,7 +24,7 @@ impl AccessLedger {
         size: usize,
         with_names: bool,
     ) -> ApiResult<(Vec<Access>, Option<RecordName>)> {
-        let (mut entries, last) = self.summed_entries(owner, after.cloned(), size)?;
+        let (mut entries, last) = self.summed_entries(owner, after.cloned(), size).await?;
         entries.sort_by_key(|entry| entry.first_ms);
         let tenant = self.context.known_tenant(&subject.tenant_id).await?;
         let (mut names, mut page) = (BTreeMap::new(), Vec::new());
@@ -56,7 +56,7 @@ impl AccessLedger {
     }
 
     /// Adds up the entries of each access.
-    fn summed_entries(
+    async fn summed_entries(
         &self,
         owner: Kid,
         mut after: Option<RecordName>,
@@ -65,10 +65,11 @@ impl AccessLedger {
         let prefix = RecordName::new(Collection::Access, owner, []);
         let (mut sums, mut previous) = (Vec::<LedgerEntry>::new(), None::<RecordName>);
         loop {
-            let (page, last) =
-                self.context
-                    .records()
-                    .page::<LedgerEntry>(&prefix, after.as_ref(), size + 1)?;
+            let (page, last) = self
+                .context
+                .records()
+                .fetch_page::<LedgerEntry>(&prefix, after.as_ref(), size + 1)
+                .await?;
             for entry in page.into_iter().filter(|entry| !is_change(&entry.value)) {
                 let continues = previous
                     .as_ref()

@@ -5,6 +5,7 @@ use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_custody::Tenant;
 use eunoe_proto::accountability::Accessor;
 use eunoe_proto::record::Reference;
+use eunoe_types::limits;
 use eunoe_types::{Kid, Role};
 
 use super::AccessLedger;
@@ -36,7 +37,7 @@ impl AccessLedger {
             .respell(tenant, &*self.gate.rules(tenant_kid)?, "token", &mut subject)?;
         let kid = keys.subject(tenant, &subject).await?;
         let name = RecordName::new(Collection::Reference, kid, []);
-        if self.context.records().get::<Reference>(&name)?.is_none() {
+        if self.context.records().fetch::<Reference>(&name).await?.is_none() {
             let write =
                 self.context
                     .records()
@@ -68,14 +69,22 @@ impl AccessLedger {
             .map(Some)
     }
 
-    /// Returns a key's reference from this node's state. Empty if none is stored, or the person is erased.
+    /// Returns a key's reference , without a barrier. Empty if none is stored, or the person is erased.
     pub(crate) async fn reference_of(&self, kid: Kid) -> ApiResult<String> {
-        let stored =
-            self.context
-                .records()
-                .all::<Reference>(&RecordName::new(Collection::Reference, kid, []))?;
-        if let Some(stored) = stored.into_iter().next() {
-            return Ok(stored.value.subject);
+        let (prefix, mut after) = (RecordName::new(Collection::Reference, kid, []), None);
+        loop {
+            let page =
+                self.context
+                    .records()
+                    .fetch_page::<Reference>(&prefix, after.as_ref(), limits::PAGE_MAX);
+            let (stored, last) = page.await?;
+            if let Some(stored) = stored.into_iter().next() {
+                return Ok(stored.value.subject);
+            }
+            after = last;
+            if after.is_none() {
+                break;
+            }
         }
         let groups = &self.context.groups;
         let mut conversations = Conversations::of(groups.data(), kid);
@@ -83,12 +92,9 @@ impl AccessLedger {
             let Some((id, _)) = conversations.next().await? else {
                 break;
             };
-            let row = groups.of(&id).with_view(|view| {
-                let number = data::participant_number(view, &id, &kid)?;
-                number.map_or(Ok(None), |number| data::participant(view, &id, number))
-            })??;
+            let row = groups.of(&id).ask(data::ParticipantByKey(id, kid)).await?;
             let person = row
-                .map(|row| {
+                .map(|(_, row)| {
                     self.cipher
                         .decrypt_participant(&id, &Permitted::for_accountability(row))
                 })

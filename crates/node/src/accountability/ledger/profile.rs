@@ -111,7 +111,8 @@ impl AccessLedger {
             if !self.context.groups.is_in_use(name.owner)? {
                 continue;
             }
-            let mut profile: ReaderProfile = records.get(&name)?.map(|it| it.value).unwrap_or_default();
+            let mut profile: ReaderProfile =
+                records.fetch(&name).await?.map(|it| it.value).unwrap_or_default();
             reader.role.name().clone_into(&mut profile.role);
             for (hour, activity) in hours {
                 if advance(&mut profile, hour, &activity, reader.person.is_some()) {

@@ -75,7 +75,7 @@ impl AccountabilityService {
         self.context.records().barriers(first).await?;
         let (mut batch, mut count) = (WriteRecords::default(), 0);
         for (name, version) in items {
-            let read = self.context.records().get::<OutboxItem>(name)?;
+            let read = self.context.records().fetch::<OutboxItem>(name).await?;
             let Some(item) = read
                 .filter(|read| read.version == *version)
                 .map(|read| read.value)

@@ -172,12 +172,12 @@ impl Pull<'_> {
             let prefix = self.outbox.name(collection, &[]);
             let mut after = self.outbox.name(collection, &std::mem::take(&mut start));
             loop {
-                let rows = self.accountability.context.records().rows_in(
-                    group,
-                    &prefix,
-                    Some(&after),
-                    self.size + 1,
-                )?;
+                let rows = self
+                    .accountability
+                    .context
+                    .records()
+                    .fetch_rows_in(group, &prefix, Some(&after), self.size + 1)
+                    .await?;
                 if rows.is_empty() {
                     break;
                 }
@@ -253,6 +253,7 @@ impl Pull<'_> {
         let attributes = match accountability
             .rights
             .permitted_attributes(tenant, person, purpose)
+            .await
         {
             Err(error) if Refusal::caused(&error) => return Ok(false),
             attributes => attributes?,

@@ -56,10 +56,11 @@ impl AccountabilityService {
         let (prefix, mut after) = (outbox.name(Collection::Outbox, &[]), None);
         let (mut pending, mut oldest) = (0, None);
         for _ in 0..PAGES_MAX {
-            let (page, last) =
-                self.context
-                    .records()
-                    .page::<OutboxItem>(&prefix, after.as_ref(), limits::PAGE_MAX)?;
+            let (page, last) = self
+                .context
+                .records()
+                .fetch_page::<OutboxItem>(&prefix, after.as_ref(), limits::PAGE_MAX)
+                .await?;
             for item in page.iter().map(|it| &it.value) {
                 let readiness = match item.kind() == NotificationKind::Erasure {
                     true => self.notifier.readiness(item)?,

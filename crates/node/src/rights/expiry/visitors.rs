@@ -52,7 +52,7 @@ impl RightsService {
         );
         let write = match (
             self.activity_if_unused(tenant, kid).await?,
-            records.get::<Unused>(&name)?,
+            records.fetch::<Unused>(&name).await?,
         ) {
             (None, None) => return Ok(()),
             (None, Some(_)) => RecordWrite::delete(name, Expected::Any),
@@ -98,7 +98,7 @@ impl RightsService {
                 return Ok(None);
             }
         }
-        if self.must_keep(tenant, kid)? {
+        if self.must_keep(tenant, kid).await? {
             return Ok(None);
         }
         let mut digest = 0;
@@ -108,7 +108,7 @@ impl RightsService {
         for (collection, _) in own {
             let (prefix, mut after) = (RecordName::new(collection, kid, []), None);
             loop {
-                let page = records.rows(&prefix, after.as_ref(), PAGE)?;
+                let page = records.fetch_rows(&prefix, after.as_ref(), PAGE).await?;
                 // Every write gives a record a random version.
                 digest = page
                     .iter()
@@ -123,7 +123,7 @@ impl RightsService {
     }
 
     /// Whether erasing a person would end a right, a case, a hold or a link, or lose a name in the access ledger.
-    fn must_keep(&self, tenant: Kid, kid: Kid) -> ApiResult<bool> {
+    async fn must_keep(&self, tenant: Kid, kid: Kid) -> ApiResult<bool> {
         let records = self.context.records();
         let status = records
             .get::<Status>(&RecordName::new(Collection::Status, kid, []))?
@@ -140,7 +140,8 @@ impl RightsService {
                 .with_view(|view| control::is_pinned(view, &kid))??
             || records.get::<Job>(&job_name(tenant, kid))?.is_some()
             || records
-                .get::<Reference>(&RecordName::new(Collection::Reference, kid, []))?
+                .fetch::<Reference>(&RecordName::new(Collection::Reference, kid, []))
+                .await?
                 .is_some();
         for visitor in &status.visitors {
             must_keep |= !self.is_erased(stored_kid(visitor)?)?;

@@ -8,17 +8,15 @@ use prost::Message;
 use super::stream::{Export, ExportItem};
 use crate::api_error::ApiResult;
 use crate::gate::permitted::Permitted;
-use crate::records::{Opened, Ungated};
+use crate::records::Opened;
 
 /// Number of records read per batch.
 const PAGE: usize = 64;
 
 impl Export {
     pub(super) async fn send_records(&mut self) -> ApiResult<()> {
-        self.send_all(Collection::Decision, |it| {
-            Ok(self.unless_copied(it)?.map(Item::Decision))
-        })
-        .await?;
+        self.send_all(Collection::Decision, |it| Ok(Some(Item::Decision(it.value))))
+            .await?;
         let attribute = |it: Opened<Attribute>| {
             Ok(self
                 .covers(&it.value.purpose)
@@ -29,7 +27,7 @@ impl Export {
             return Ok(());
         }
         self.send_all(Collection::NoticeShown, |it| {
-            Ok(self.unless_copied(it)?.map(Item::NoticeShown))
+            Ok(Some(Item::NoticeShown(it.value)))
         })
         .await?;
         self.send_all(Collection::Restriction, |it| {
@@ -50,18 +48,22 @@ impl Export {
         .await
     }
 
-    /// Returns a record, unless it is a visitor's and their person has a copy.
-    fn unless_copied<T: Ungated + PartialEq>(&self, record: Opened<T>) -> ApiResult<Option<T>> {
+    /// Whether a record is a visitor's, and their person has a copy.
+    async fn is_copied<T: Message + Default + PartialEq>(&self, record: &Opened<T>) -> ApiResult<bool> {
         let owner = self.subject.kid()?;
-        let copy = match owner == record.name.owner {
-            true => None,
-            false => self
-                .rights
-                .context
-                .records()
-                .get::<T>(&RecordName { owner, ..record.name })?,
-        };
-        Ok(Some(record.value).filter(|value| copy.is_none_or(|copy| copy.value != *value)))
+        let is_evidence = matches!(
+            record.name.collection,
+            Collection::Decision | Collection::NoticeShown
+        );
+        if !is_evidence || owner == record.name.owner {
+            return Ok(false);
+        }
+        let name = Permitted::for_subject_export(RecordName {
+            owner,
+            ..record.name.clone()
+        });
+        let copy = self.rights.context.records().fetch_permitted::<T>(&name).await?;
+        Ok(copy.is_some_and(|copy| copy.value == record.value))
     }
 
     /// Sends the person's access ledger, without the readers' names.
@@ -93,7 +95,7 @@ impl Export {
     }
 
     /// Sends the records of all of the person's keys in one collection.
-    async fn send_all<T: Message + Default>(
+    async fn send_all<T: Message + Default + PartialEq>(
         &self,
         collection: Collection,
         item: impl Fn(Opened<T>) -> ApiResult<Option<Item>>,
@@ -107,18 +109,22 @@ impl Export {
                 .rights
                 .context
                 .records()
-                .rows(&prefix, after.as_ref(), 1)?
+                .fetch_rows(&prefix, after.as_ref(), 1)
+                .await?
                 .is_empty()
             {
                 self.rights.context.keys.barrier().await?;
-                let (page, last) =
-                    self.rights
-                        .context
-                        .records()
-                        .page_permitted::<T>(&prefix, after.as_ref(), PAGE)?;
+                let (page, last) = self
+                    .rights
+                    .context
+                    .records()
+                    .fetch_page_permitted::<T>(&prefix, after.as_ref(), PAGE)
+                    .await?;
                 for record in page {
                     let keys = record.refs.as_slice().iter().map(|key| key.kid).collect();
-                    if let Some(item) = item(record)? {
+                    if !self.is_copied(&record).await?
+                        && let Some(item) = item(record)?
+                    {
                         self.send(ExportItem::Record(Box::new(item)), &keys).await?;
                     }
                 }

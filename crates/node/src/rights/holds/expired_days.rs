@@ -3,7 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use eunoe_core::record::{self, Expected, RecordWrite};
+use eunoe_core::data::VersionsUnderKey;
+use eunoe_core::record::{Expected, RecordWrite};
 use eunoe_core::{StateView, control};
 use eunoe_types::{Fault, Kid, limits};
 
@@ -74,17 +75,14 @@ async fn delete_attributes(records: Records<'_>, day: &Kid) -> ApiResult<()> {
     for group in records.groups.data() {
         let mut after = None;
         loop {
-            let (writes, last) = group.with_view(|view| {
-                let names = record::names_under_key(view, day, after.as_ref(), limits::RECORD_WRITES_MAX)?;
-                let mut writes = Vec::new();
-                for name in &names {
-                    let version = record::get(view, name)?.map(|row| Expected::Version(row.sealed.version));
-                    writes.extend(version.map(|version| RecordWrite::delete(name.clone(), version)));
-                }
-                Ok::<_, Fault>((writes, names.last().cloned()))
-            })??;
-            records.write_data(writes).await?;
-            after = last;
+            let page = group.ask(VersionsUnderKey { kid: *day, after }).await?;
+            after = page.last().map(|(name, _)| name.clone());
+            let delete = |(name, version): (_, Option<u64>)| {
+                Some(RecordWrite::delete(name, Expected::Version(version?)))
+            };
+            records
+                .write_data(page.into_iter().filter_map(delete).collect())
+                .await?;
             if after.is_none() {
                 break;
             }
