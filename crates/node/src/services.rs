@@ -80,7 +80,9 @@ impl Services {
         let rights = connect!(RightsService[
             context, gate, cipher, conversations, ledger, retention, notifier, eraser, chat
         ]);
-        let desk = connect!(DeskService[context, gate, cipher, conversations, ledger, chat, rights]);
+        let desk = connect!(DeskService[context, gate, cipher, conversations, ledger, chat, rights] {
+            polls: Default::default(),
+        });
         let erasure =
             connect!(ErasureService[context, gate, conversations, ledger, notifier, eraser, rights]);
         let requests = connect!(RequestService[context, gate, cipher, ledger, rights, desk, erasure]);

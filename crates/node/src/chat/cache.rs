@@ -17,7 +17,7 @@ use super::ConversationName;
 use super::tail::live::RecentRows;
 use crate::api_error::{ApiError, ApiResult};
 use crate::call::CallContext;
-use crate::groups::Groups;
+use crate::groups::{DataGroup, Groups};
 
 /// Number of most recent key sets cached per conversation.
 const KEY_SETS: usize = RecentKeySets::MAX as usize;
@@ -195,6 +195,20 @@ impl ConversationCache {
         }
         // Boxed, because most calls find it in the cache.
         Box::pin(self.load(id)).await
+    }
+
+    /// Caches conversations of one group, with as few calls to a replica as possible.
+    pub(crate) async fn preload(
+        &self,
+        group: &DataGroup,
+        ids: impl Iterator<Item = ConversationId>,
+    ) -> ApiResult<()> {
+        let missing = Vec::from_iter(ids.filter(|id| !self.entries.contains_key(id)));
+        let queries = Vec::from_iter(missing.iter().copied().map(query));
+        for (id, rows) in missing.into_iter().zip(group.ask_all(&queries).await?) {
+            self.insert(id, rows);
+        }
+        Ok(())
     }
 
     async fn load(&self, id: &ConversationId) -> ApiResult<Option<Arc<CachedConversation>>> {

@@ -15,6 +15,7 @@ use super::DeskService;
 use super::details::NAME_BYTES_MAX;
 use crate::accountability::ledger::buffer::Visit;
 use crate::api_error::{ApiError, ApiResult};
+use crate::chat::cache::CachedConversation;
 use crate::chat::desk_state::marker_name;
 use crate::chat::page_size;
 use crate::chat::{Caller, ConversationView, MaybeErased, MessageView, PartContent, ParticipantView, Reader};
@@ -128,6 +129,22 @@ impl DeskService {
         id: &ConversationId,
         purpose: &str,
     ) -> ApiResult<Option<PermittedRead>> {
+        match self.in_use(tenant, id).await? {
+            Some(cached) => {
+                self.gate
+                    .read_if_permitted((tenant, reader), cached, purpose)
+                    .await
+            }
+            None => Ok(None),
+        }
+    }
+
+    /// Returns a conversation of a tenant, unless it is erased.
+    pub(super) async fn in_use(
+        &self,
+        tenant: &Tenant,
+        id: &ConversationId,
+    ) -> ApiResult<Option<Arc<CachedConversation>>> {
         let cached = self
             .conversations
             .cached(id)
@@ -139,12 +156,10 @@ impl DeskService {
                 return Ok(None);
             }
         }
-        self.gate
-            .read_if_permitted((tenant, reader), cached, purpose)
-            .await
+        Ok(Some(cached))
     }
 
-    /// Returns a conversation's entry from this node's state. Pass the barriers first.
+    /// Returns a conversation's entry. Pass the barriers first.
     pub(super) async fn inbox_entry(
         &self,
         inbox: &Inbox,

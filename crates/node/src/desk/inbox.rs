@@ -106,7 +106,7 @@ impl DeskService {
             0,
         );
         for scanned in 1.. {
-            let Some(activity) = activities.next(groups)? else {
+            let Some(activity) = activities.next(groups).await? else {
                 break;
             };
             if let Some(entry) = self.inbox_entry(&inbox, &activity.id).await? {
@@ -114,7 +114,7 @@ impl DeskService {
                 page.entries.push(entry);
             }
             if page.entries.len() == size || scanned == SCAN_MAX || bytes > RESPONSE_BYTES_MAX / 2 {
-                if activities.peek(groups)?.is_some() {
+                if activities.peek(groups).await?.is_some() {
                     page.next_token = encode_place((activity.time, activity.id, 0));
                 }
                 break;

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use eunoe_core::data::{self, Activity, ActivityBefore, IndexStatus, Operation};
 
-use eunoe_types::{ConversationId, Fault, Kid, TimeMs};
+use eunoe_types::{ConversationId, Kid, TimeMs};
 use futures::future::try_join_all;
 use tokio::time::Instant;
 
 use super::DeskService;
 use crate::api_error::{ApiError, ApiResult};
 use crate::groups::DataGroup;
-use crate::groups::{Groups, ask};
+use crate::groups::Groups;
 
 /// How long a call, or a round of the control group's leader, builds the index.
 const BUILD_TIME: Duration = Duration::from_secs(2);
@@ -23,7 +23,7 @@ impl DeskService {
     /// complete.
     pub(crate) async fn indexed(&self) -> ApiResult<Vec<u64>> {
         self.context.barrier_of_all().await?;
-        if let Some(changes) = self.last_changes()? {
+        if let Some(changes) = self.last_changes().await? {
             return Ok(changes);
         }
         self.context.records().require_support().await?;
@@ -36,23 +36,34 @@ impl DeskService {
         )
         .await?;
         let message = "the index of conversations is being built; try again shortly";
-        self.last_changes()?
+        self.last_changes()
+            .await?
             .ok_or_else(|| ApiError::unavailable("INDEX_BUILDING", message))
     }
 
-    fn last_changes(&self) -> Result<Option<Vec<u64>>, Fault> {
-        let last = |group| {
-            Ok(ask(group, &IndexStatus)?
-                .filter(|it| it.is_complete)
-                .map(|it| it.changes))
-        };
-        self.context.groups.data().iter().map(last).collect()
+    async fn last_changes(&self) -> ApiResult<Option<Vec<u64>>> {
+        let statuses = try_join_all(
+            self.context
+                .groups
+                .data()
+                .iter()
+                .map(|group| group.ask(IndexStatus)),
+        )
+        .await?;
+        Ok(statuses
+            .into_iter()
+            .map(|it| it.filter(|it| it.is_complete).map(|it| it.changes))
+            .collect())
     }
 
     /// Continues an index that a call has started.
     pub(crate) async fn continue_index(&self) -> ApiResult<()> {
         for group in self.context.groups.data() {
-            if ask(group, &IndexStatus)?.is_some_and(|index| !index.is_complete) {
+            if group
+                .ask(IndexStatus)
+                .await?
+                .is_some_and(|index| !index.is_complete)
+            {
                 self.build_index(group).await?;
             }
         }
@@ -65,7 +76,12 @@ impl DeskService {
         let route = routes.find(|id| self.context.groups.of(id).id() == group.id());
         let route = route.ok_or_else(|| ApiError::internal("a data group has no shard"))?;
         let end = Instant::now() + BUILD_TIME;
-        while Instant::now() < end && ask(group, &IndexStatus)?.is_none_or(|index| !index.is_complete) {
+        while Instant::now() < end
+            && group
+                .ask(IndexStatus)
+                .await?
+                .is_none_or(|index| !index.is_complete)
+        {
             self.chat
                 .execute(&route, data::encode_operation(&Operation::BuildIndex))
                 .await?;
@@ -77,8 +93,23 @@ impl DeskService {
 
 /// The conversations of a tenant or an agent in all groups, newest activity first.
 pub(super) struct Activities {
-    /// For each group: the query for its next batch, unless it has no more, and the rest of the current one.
-    groups: Vec<(Option<ActivityBefore>, Vec<Activity>)>,
+    groups: Vec<Batch>,
+}
+
+/// The query for a group's next batch, unless it has no more, and the rest of the current one.
+type Batch = (Option<ActivityBefore>, Vec<Activity>);
+
+async fn refill((next, batch): &mut Batch, group: &DataGroup) -> ApiResult<()> {
+    if let Some(query @ ActivityBefore { owner, rows, .. }) = next.take_if(|_| batch.is_empty()) {
+        *batch = group.ask(query).await?;
+        *next = batch.get(rows - 1).map(|last| ActivityBefore {
+            owner,
+            before: Some((last.time, last.id)),
+            rows: (2 * rows).min(BATCH.1),
+        });
+        batch.reverse();
+    }
+    Ok(())
 }
 
 impl Activities {
@@ -98,21 +129,25 @@ impl Activities {
         }
     }
 
+    /// Returns the conversations that have been read and not yet returned.
+    pub(super) fn ahead(&self) -> impl Iterator<Item = &Activity> {
+        self.groups.iter().flat_map(|(_, batch)| batch)
+    }
+
     /// Returns the next conversation without advancing.
-    pub(super) fn peek(&mut self, groups: &Groups) -> Result<Option<Activity>, Fault> {
-        for ((next, batch), group) in self.groups.iter_mut().zip(groups.data()) {
-            if let Some(query) = next.take_if(|_| batch.is_empty()) {
-                *batch = ask(group, &query)?;
-                *next = batch
-                    .last()
-                    .filter(|_| batch.len() == query.rows)
-                    .map(|last| ActivityBefore {
-                        before: Some((last.time, last.id)),
-                        rows: (2 * query.rows).min(BATCH.1),
-                        ..query
-                    });
-                batch.reverse();
-            }
+    pub(super) async fn peek(&mut self, groups: &Groups) -> ApiResult<Option<Activity>> {
+        if self
+            .groups
+            .iter()
+            .any(|(next, batch)| next.is_some() && batch.is_empty())
+        {
+            try_join_all(
+                self.groups
+                    .iter_mut()
+                    .zip(groups.data())
+                    .map(|(own, group)| refill(own, group)),
+            )
+            .await?;
         }
         Ok(self
             .groups
@@ -121,8 +156,8 @@ impl Activities {
             .max())
     }
 
-    pub(super) fn next(&mut self, groups: &Groups) -> Result<Option<Activity>, Fault> {
-        let next = self.peek(groups)?;
+    pub(super) async fn next(&mut self, groups: &Groups) -> ApiResult<Option<Activity>> {
+        let next = self.peek(groups).await?;
         for (_, batch) in &mut self.groups {
             batch.pop_if(|last| Some(*last) == next);
         }

@@ -5,6 +5,7 @@ mod details;
 pub mod entry;
 pub mod inbox;
 mod index;
+mod polls;
 pub mod search;
 pub mod watch;
 
@@ -26,4 +27,5 @@ pub struct DeskService {
     pub(crate) ledger: Arc<AccessLedger>,
     pub(crate) chat: Arc<ChatService>,
     pub(crate) rights: Arc<RightsService>,
+    pub(crate) polls: polls::Polls,
 }

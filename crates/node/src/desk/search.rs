@@ -4,10 +4,11 @@
 //! Each conversation has a cursor at its newest unscanned message, and the newest cursor is scanned next. A
 //! conversation gets its cursor when the scan reaches its last activity.
 
-use std::collections::{BTreeSet, BinaryHeap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap, HashMap};
 
 use eunoe_core::data::{
-    Activity, ChangesAfter, MessageAt, MessageRef, OlderMessages, ReadLimit, SearchStart,
+    Activity, ChangesAfter, ConversationIdsOf, MessageAt, MessageRef, OlderMessages, Page, ReadLimit,
+    SearchStart, Viewer,
 };
 use eunoe_proto::desk::SearchMessagesRequest;
 use eunoe_types::words::Words;
@@ -21,11 +22,8 @@ use super::index::Activities;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::page_size::RESPONSE_BYTES_MAX;
 
-use crate::chat::scan::Conversations;
-
 use crate::chat::{Caller, ConversationName, MessageView, Reader};
 use crate::gate::permitted_read::PermittedRead;
-use crate::groups::ask;
 use crate::wire::{bounded, optional_time, page_size};
 
 /// The work after which a page ends. A message costs 1.
@@ -36,6 +34,10 @@ const RESERVE: usize = 25_000;
 const OPEN_COST: usize = 2;
 /// The cost of each batch, for the keys and rows of its conversation.
 const BATCH_COST: usize = 10;
+/// The cost of each round of calls to the replicas of remote groups.
+const ROUND_TRIP_COST: usize = 200;
+/// The conversations that are opened together, and those whose next batches are read together from remote groups.
+const AHEAD: usize = 256;
 /// The messages of one conversation that are scanned together.
 const BATCH: ReadLimit = ReadLimit {
     rows: 256,
@@ -70,7 +72,10 @@ struct Search<'a> {
     size: usize,
     /// The conversations that have no cursor yet, if the search covers an index.
     unopened: Option<Activities>,
-    opened: HashSet<ConversationId>,
+    /// Each with the reader's place in it, if it has one.
+    opened: HashMap<ConversationId, Option<Viewer>>,
+    /// The batches that were read ahead for the newest cursors.
+    ahead: BTreeMap<Place, (Page, Option<Place>)>,
     cursors: BinaryHeap<Place>,
     /// The places of the newest matches so far.
     matches: BTreeSet<Place>,
@@ -114,7 +119,8 @@ impl DeskService {
             ),
             size: page_size(request.page_size)?.min(PAGE_MAX),
             unopened: None,
-            opened: HashSet::new(),
+            opened: HashMap::new(),
+            ahead: BTreeMap::new(),
             cursors: BinaryHeap::new(),
             matches: BTreeSet::new(),
             spent: 0,
@@ -146,7 +152,7 @@ impl Search<'_> {
                 .chat
                 .readable(self.tenant_id, &reader, &name, self.purpose)
                 .await?;
-            self.open(read.conversation().id).await?;
+            self.open(&[read.conversation().id]).await?;
             return Ok(None);
         }
         let (name, is_indexed) = match (&reader, subject) {
@@ -179,17 +185,50 @@ impl Search<'_> {
             Reader::Tenant | Reader::Participant(_) => desk.rights.own_keys(tenant, &[owner])?,
         };
         for kid in keys {
-            let mut conversations = Conversations::of(desk.context.groups.data(), kid);
-            while let Some((id, _)) = conversations.next().await? {
-                self.open(id).await?;
+            for group in desk.context.groups.data() {
+                let mut after = None;
+                loop {
+                    let ids = group
+                        .ask(ConversationIdsOf {
+                            kid,
+                            after,
+                            rows: AHEAD,
+                        })
+                        .await?;
+                    self.open(&ids).await?;
+                    after = ids.get(AHEAD - 1).copied();
+                    if after.is_none() {
+                        break;
+                    }
+                    tokio::task::yield_now().await;
+                }
             }
         }
         Ok(None)
     }
 
-    /// Gives a conversation a cursor at its newest message in the range.
-    async fn open(&mut self, id: ConversationId) -> ApiResult<()> {
-        if self.opened.len() == CONVERSATIONS_MAX {
+    /// Gives each new one of these conversations a cursor at its newest message in the range.
+    async fn open(&mut self, ids: &[ConversationId]) -> ApiResult<()> {
+        let (desk, before) = (self.desk, self.range.1);
+        let tenant = desk.context.known_tenant(self.tenant_id).await?;
+        let new = ids.iter().copied().filter(|id| !self.opened.contains_key(id));
+        for (group, ids) in desk.context.groups.by_group(new, |id| *id) {
+            let viewers = desk.gate.viewers(&tenant, &self.reader, group, &ids).await?;
+            self.opened
+                .extend(ids.iter().copied().zip(viewers.iter().copied()));
+            let start = |(id, viewer): (_, Option<Viewer>)| {
+                Some(SearchStart {
+                    id,
+                    viewer: viewer?,
+                    before,
+                })
+            };
+            let queries = Vec::from_iter(ids.into_iter().zip(viewers).filter_map(start));
+            let places = group.ask_all(&queries).await?.into_iter().flatten();
+            self.cursors
+                .extend(places.filter(|place| place.0 >= self.range.0));
+        }
+        if self.opened.len() > CONVERSATIONS_MAX {
             let message = "the search spans more than 500,000 conversations; narrow it";
             return Err(ApiError::new(
                 ErrorCode::ResourceExhausted,
@@ -197,21 +236,20 @@ impl Search<'_> {
                 message,
             ));
         }
-        if !self.opened.insert(id) {
-            return Ok(());
-        }
-        let tenant = self.desk.context.known_tenant(self.tenant_id).await?;
-        let Some(viewer) = self.desk.gate.viewer(&tenant, &self.reader, &id).await? else {
-            return Ok(());
-        };
-        let query = SearchStart {
-            id,
-            viewer,
-            before: self.range.1,
-        };
-        let first = self.desk.context.groups.of(&id).ask(query).await?;
-        self.cursors.extend(first.filter(|place| place.0 >= self.range.0));
         Ok(())
+    }
+
+    /// Opens a conversation of the index. A remote group is asked for the following ones too. Returns the cost.
+    async fn open_listed(&mut self, id: ConversationId) -> ApiResult<usize> {
+        let groups = &self.desk.context.groups;
+        if self.opened.contains_key(&id) || groups.of(&id).remote().is_none() {
+            return self.open(&[id]).await.map(|()| 0);
+        }
+        let following = self.unopened.iter().flat_map(Activities::ahead);
+        let following =
+            following.filter(|it| it.created <= self.range.1.0 && groups.of(&it.id).remote().is_some());
+        let ids = Vec::from_iter(following.map(|it| it.id).chain([id]));
+        self.open(&ids).await.map(|()| ROUND_TRIP_COST)
     }
 
     /// Opens the conversations that have changed since the last call, and returns whether one of them may have
@@ -223,18 +261,14 @@ impl Search<'_> {
         let newest = self.cursors.peek().copied();
         for (group, after) in self.desk.context.groups.data().iter().zip(changes) {
             loop {
-                let batch = ask(
-                    group,
-                    &ChangesAfter {
-                        tenant: *tenant,
-                        after: *after,
-                        rows: limits::PAGE_MAX,
-                    },
-                )?;
-                for (number, id) in &batch {
-                    *after = *number;
-                    self.open(*id).await?;
-                }
+                let query = ChangesAfter {
+                    tenant: *tenant,
+                    after: *after,
+                    rows: limits::PAGE_MAX,
+                };
+                let (numbers, batch): (Vec<_>, Vec<_>) = group.ask(query).await?.into_iter().unzip();
+                *after = numbers.last().copied().unwrap_or(*after);
+                self.open(&batch).await?;
                 if batch.len() < limits::PAGE_MAX {
                     break;
                 }
@@ -252,7 +286,7 @@ impl Search<'_> {
             let last = self.matches.first().filter(|_| self.matches.len() == self.size);
             let ends_at = |place| self.spent >= budget || last.is_some_and(|last| *last > place);
             if let Some(index) = &mut self.unopened
-                && let Some(Activity { time, id, created }) = index.peek(&desk.context.groups)?
+                && let Some(Activity { time, id, created }) = index.peek(&desk.context.groups).await?
                 && time >= cursor.map_or(self.range.0, |place| place.0)
             {
                 // Conversations that were active after the start are free, so that every page advances.
@@ -263,9 +297,10 @@ impl Search<'_> {
                     }
                     self.spent += OPEN_COST;
                 }
-                index.next(&desk.context.groups)?;
+                index.next(&desk.context.groups).await?;
                 if created <= start.0 {
-                    self.open(id).await?;
+                    let cost = self.open_listed(id).await?;
+                    self.spent += if time < start.0 { cost } else { 0 };
                 }
             } else if let Some(cursor) = cursor {
                 // A page token must not name a conversation that the reader may not read.
@@ -289,19 +324,67 @@ impl Search<'_> {
             .await
     }
 
-    async fn scan_batch(&mut self, (_, id, seq): Place) -> ApiResult<()> {
-        let desk = self.desk;
-        self.spent += BATCH_COST;
-        let Some(read) = self.admit(&id).await? else {
-            return Ok(());
-        };
-        let query = OlderMessages {
+    /// Returns the query for the batch at a cursor.
+    fn batch_at(&self, (_, id, seq): Place) -> Option<OlderMessages> {
+        let viewer = (*self.opened.get(&id)?)?;
+        Some(OlderMessages {
             id,
-            viewer: read.viewer(),
+            viewer,
             newest: Seq(seq),
             limit: BATCH,
+        })
+    }
+
+    /// Reads the batches at a cursor and at the next ones from remote groups, and caches their conversations.
+    async fn read_ahead(&mut self, cursor: Place) -> ApiResult<()> {
+        let (desk, mut earlier) = (self.desk, std::mem::take(&mut self.ahead));
+        let next = Vec::from_iter(std::iter::from_fn(|| self.cursors.pop()).take(AHEAD));
+        self.cursors.extend(&next);
+        self.ahead
+            .extend(next.iter().filter_map(|place| earlier.remove_entry(place)));
+        // What is not scanned yet stays in memory, so the others wait once that is much.
+        let others = next.into_iter().filter(|place| !self.ahead.contains_key(place));
+        let unscanned: usize = self.ahead.values().map(|(page, _)| page.messages.len()).sum();
+        let others = others.take(if unscanned < AHEAD { AHEAD } else { 0 });
+        let places = Vec::from_iter([cursor].into_iter().chain(others));
+        for (group, places) in desk.context.groups.by_group(places, |place| place.1) {
+            if group.remote().is_some() {
+                let queries = Vec::from_iter(places.iter().filter_map(|place| self.batch_at(*place)));
+                let batches = group.ask_some(&queries, BATCH.bytes, |_| 0).await?;
+                desk.conversations
+                    .preload(group, places.iter().take(batches.len()).map(|place| place.1))
+                    .await?;
+                self.ahead.extend(places.into_iter().zip(batches));
+            }
+        }
+        self.spent += ROUND_TRIP_COST;
+        Ok(())
+    }
+
+    /// The reader's place is that at the start of the scan. Each match is permitted again before it is returned.
+    async fn scan_batch(&mut self, cursor: Place) -> ApiResult<()> {
+        let (desk, id) = (self.desk, cursor.1);
+        let (Some(query), group) = (self.batch_at(cursor), desk.context.groups.of(&id)) else {
+            return Ok(());
         };
-        let (mut page, next) = desk.context.groups.of(&id).ask(query).await?;
+        self.spent += BATCH_COST;
+        if group.remote().is_some() && !self.ahead.contains_key(&cursor) {
+            self.read_ahead(cursor).await?;
+        }
+        let (tenant, batch) = (
+            desk.context.known_tenant(self.tenant_id).await?,
+            self.ahead.remove(&cursor),
+        );
+        let Some(cached) = desk.in_use(&tenant, &id).await? else {
+            return Ok(());
+        };
+        let Some(read) = desk.gate.read_as(query.viewer, cached, self.purpose).await? else {
+            return Ok(());
+        };
+        let (mut page, next) = match batch {
+            Some(batch) => batch,
+            None => group.ask(query).await?,
+        };
         self.cursors.extend(next.filter(|place| place.0 >= self.range.0));
         self.spent += page.messages.len();
         page.messages.retain(|(_, row)| row.time >= self.range.0);

@@ -8,7 +8,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use eunoe_core::control;
-use eunoe_core::data::{self, ChangesAfter, ParticipantKind};
+use eunoe_core::data::{ChangesAfter, ConversationIdsOf, ParticipantKind};
 use eunoe_crypto::KeyKind;
 use eunoe_proto::desk::WatchInboxRequest;
 use eunoe_types::{ConversationId, DecodeError, Decoder, Encoder, Fault, Incarnation, Kid, TenantId, limits};
@@ -19,9 +19,8 @@ use super::DeskService;
 use super::entry::{Inbox, InboxEntry};
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::{Caller, Reader};
-use crate::groups::ask;
 
-/// Interval at which a stream looks for changes in this node's state.
+/// Interval at which a stream looks for changes.
 const INTERVAL: Duration = Duration::from_millis(100);
 /// Idle time after which an empty response is sent.
 const HEARTBEAT: Duration = Duration::from_secs(10);
@@ -96,6 +95,8 @@ struct Watch {
     inbox: Inbox,
     tenant: Kid,
     position: Position,
+    /// For each remote group, a change of any tenant up to which all of this one are read.
+    drained: Vec<u64>,
     /// When the next response is due even without changes.
     due: Instant,
     /// The conversations that were reported to an agent as removed. Repeating that would reveal their activity.
@@ -147,6 +148,7 @@ impl DeskService {
             desk: Arc::clone(self),
             inbox,
             tenant,
+            drained: position.changes.clone(),
             position,
             due: Instant::now(),
             dropped: HashSet::new(),
@@ -169,8 +171,8 @@ impl Watch {
                 // A node that is cut off fails here, so that the caller resumes elsewhere.
                 self.desk.context.barrier_of_all().await?;
             }
-            let mut ids = self.changed()?;
-            ids.extend(self.affected(&mut changes)?);
+            let mut ids = self.changed(is_due).await?;
+            ids.extend(self.affected(&mut changes).await?);
             if !is_due && ids.is_empty() && !changes.reload {
                 tokio::time::sleep(INTERVAL).await;
                 continue;
@@ -192,15 +194,29 @@ impl Watch {
     }
 
     /// Advances through the data groups' changes, and returns their conversations.
-    fn changed(&mut self) -> ApiResult<BTreeSet<ConversationId>> {
+    async fn changed(&mut self, is_due: bool) -> ApiResult<BTreeSet<ConversationId>> {
         let (mut ids, groups) = (BTreeSet::new(), self.desk.context.groups.data());
-        for (group, after) in groups.iter().zip(&mut self.position.changes) {
-            let query = ChangesAfter {
-                tenant: self.tenant,
-                after: *after,
-                rows: BATCH.div_ceil(groups.len()),
-            };
-            for (number, id) in ask(group, &query)? {
+        let rows = BATCH.div_ceil(groups.len());
+        for ((group, after), drained) in groups
+            .iter()
+            .zip(&mut self.position.changes)
+            .zip(&mut self.drained)
+        {
+            let last = self.desk.polls.last_change(group, INTERVAL).await?;
+            if last.is_some_and(|last| last <= *drained) && !is_due {
+                continue;
+            }
+            let changes = group
+                .ask(ChangesAfter {
+                    tenant: self.tenant,
+                    after: *after,
+                    rows,
+                })
+                .await?;
+            if changes.len() < rows {
+                *drained = last.unwrap_or_default();
+            }
+            for (number, id) in changes {
                 *after = number;
                 ids.insert(id);
             }
@@ -210,7 +226,7 @@ impl Watch {
 
     /// Advances through the erasures and changes of status, and returns the conversations that they affect. If
     /// those are not all known, it asks for a reload.
-    fn affected(&mut self, changes: &mut InboxChanges) -> ApiResult<Vec<ConversationId>> {
+    async fn affected(&mut self, changes: &mut InboxChanges) -> ApiResult<Vec<ConversationId>> {
         let (groups, tenant) = (&self.desk.context.groups, self.tenant);
         let now = self.desk.watch_position(tenant, self.position.changes.clone())?;
         let old = std::mem::replace(&mut self.position, now.clone());
@@ -241,10 +257,14 @@ impl Watch {
             );
         }
         changes.reload |= people.len() > BATCH;
-        for kid in people.into_iter().take(BATCH) {
-            for group in groups.data() {
-                ids.extend(group.with_view(|view| data::conversations_of(view, &kid, None, BATCH + 1))??);
-            }
+        let of_person = |kid| ConversationIdsOf {
+            kid,
+            after: None,
+            rows: BATCH + 1,
+        };
+        let queries = Vec::from_iter(people.into_iter().take(BATCH).map(of_person));
+        for group in groups.data() {
+            ids.extend(group.ask_all(&queries).await?.into_iter().flatten());
         }
         changes.reload |= ids.len() > BATCH;
         ids.truncate(BATCH);

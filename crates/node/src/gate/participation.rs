@@ -6,6 +6,7 @@ use eunoe_types::ConversationId;
 
 use super::PolicyGate;
 use crate::api_error::ApiResult;
+use crate::groups::DataGroup;
 use crate::identity::caller::Reader;
 
 impl PolicyGate {
@@ -31,14 +32,31 @@ impl PolicyGate {
             .await?;
         Ok(place_of(reader, participant, &desk))
     }
+
+    /// Like [`viewer`](Self::viewer), for several conversations of one group.
+    pub(crate) async fn viewers(
+        &self,
+        tenant: &Tenant,
+        reader: &Reader,
+        group: &DataGroup,
+        ids: &[ConversationId],
+    ) -> ApiResult<Vec<Option<Viewer>>> {
+        let (Reader::Participant(subject) | Reader::Visitor(subject)) = reader else {
+            return Ok(vec![Some(Viewer::TENANT); ids.len()]);
+        };
+        let Some(kid) = self.find_subject(tenant, subject)? else {
+            return Ok(vec![None; ids.len()]);
+        };
+        let queries = Vec::from_iter(ids.iter().map(|id| (ParticipantByKey(*id, kid), DeskOf(*id))));
+        let rows = group.ask_all(&queries).await?.into_iter();
+        Ok(rows
+            .map(|(participant, desk)| place_of(reader, participant, &desk))
+            .collect())
+    }
 }
 
 /// Returns the place of a reader who is a person, from their participant row.
-pub(crate) fn place_of(
-    reader: &Reader,
-    participant: Option<(u32, ParticipantRow)>,
-    desk: &DeskRow,
-) -> Option<Viewer> {
+fn place_of(reader: &Reader, participant: Option<(u32, ParticipantRow)>, desk: &DeskRow) -> Option<Viewer> {
     let (number, row) = participant?;
     let is_visitor = row.kind == ParticipantKind::Visitor;
     let may_read = (is_visitor || !matches!(reader, Reader::Visitor(_))) && !desk.removed.contains(&number);

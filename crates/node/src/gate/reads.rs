@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use eunoe_core::control;
+use eunoe_core::data::Viewer;
 
 use eunoe_core::record::RecordName;
 use eunoe_custody::Tenant;
@@ -129,9 +130,19 @@ impl PolicyGate {
         conversation: Arc<CachedConversation>,
         purpose: &str,
     ) -> ApiResult<Option<PermittedRead>> {
-        let Some(viewer) = self.viewer(tenant, reader, &conversation.id).await? else {
-            return Ok(None);
-        };
+        match self.viewer(tenant, reader, &conversation.id).await? {
+            Some(viewer) => self.read_as(viewer, conversation, purpose).await,
+            None => Ok(None),
+        }
+    }
+
+    /// Like [`read_if_permitted`](Self::read_if_permitted), for a reader whose place in the conversation is known.
+    pub(crate) async fn read_as(
+        &self,
+        viewer: Viewer,
+        conversation: Arc<CachedConversation>,
+        purpose: &str,
+    ) -> ApiResult<Option<PermittedRead>> {
         let is_named = !purpose.is_empty();
         if !is_named && self.is_about_restricted_person(&conversation)? {
             return Ok(None);

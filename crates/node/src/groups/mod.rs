@@ -14,6 +14,7 @@ mod remote;
 pub(crate) mod serve;
 mod traffic;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -197,6 +198,25 @@ impl Groups {
         &self.data[id.0 as usize - 1]
     }
 
+    /// Sorts items into the groups of their conversations, and keeps their order in each.
+    pub(crate) fn by_group<T>(
+        &self,
+        items: impl IntoIterator<Item = T>,
+        conversation: impl Fn(&T) -> ConversationId,
+    ) -> Vec<(&DataGroup, Vec<T>)> {
+        let mut sorted = BTreeMap::<GroupId, Vec<T>>::new();
+        for item in items {
+            sorted
+                .entry(self.of(&conversation(&item)).id())
+                .or_default()
+                .push(item);
+        }
+        sorted
+            .into_iter()
+            .map(|(id, items)| (self.with_id(id), items))
+            .collect()
+    }
+
     /// Submits an operation. A conversation's operations take effect in submission order. Waits for queue
     /// capacity until `deadline`.
     pub async fn submit(
@@ -266,9 +286,4 @@ impl Groups {
         )
         .await
     }
-}
-
-/// Answers a query from this node's copy of a data group.
-pub(crate) fn ask<Q: data::Query>(group: &DataGroup, query: &Q) -> Result<Q::Answer, Fault> {
-    group.with_view(|view| query.run(view))?
 }

@@ -12,7 +12,6 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::chat::scan::{messages_after, served_person};
 use crate::desk::entry::texts;
 use crate::gate::permitted::Permitted;
-use crate::groups::ask;
 use crate::page_token::{decode_cursor, encode_cursor};
 use crate::wire::{stored_time, timestamp};
 
@@ -70,14 +69,13 @@ impl RequestService {
         let (mut at, mut spent) = (Position::decode(&at).unwrap_or_default(), 0);
         for (number, group) in groups.iter().enumerate().skip(first) {
             loop {
-                let batch = ask(
-                    group,
-                    &ChangesAfter {
+                let batch = group
+                    .ask(ChangesAfter {
                         tenant,
                         after: at.change,
                         rows: limits::PAGE_MAX,
-                    },
-                )?;
+                    })
+                    .await?;
                 if batch.is_empty() {
                     break;
                 }
