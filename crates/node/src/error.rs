@@ -7,6 +7,7 @@ use eunoe_raft::{MembershipError, StartError};
 use eunoe_types::{Fault, NodeId};
 use eunoe_vault::VaultError;
 
+use crate::groups::{QueryError, RemoteError};
 use crate::residency::policy::PlacementViolation;
 
 /// Why a node fails to start or shuts down.
@@ -129,10 +130,22 @@ pub enum NodeError {
     /// A service ended.
     #[error("a service ended: {0}")]
     Serve(#[source] Box<dyn std::error::Error + Send + Sync>),
+    /// A call to a data group's replicas failed. A task that gets it tries again.
+    #[error(transparent)]
+    Remote(RemoteError),
     /// An operation faulted.
     #[error(transparent)]
     Fault(#[from] Fault),
     /// The running node detected a fault.
     #[error("the node has faulted: {0}")]
     Faulted(String),
+}
+
+impl From<QueryError> for NodeError {
+    fn from(error: QueryError) -> Self {
+        match error {
+            QueryError::Fault(fault) => Self::Fault(fault),
+            QueryError::Remote(error) => Self::Remote(error),
+        }
+    }
 }

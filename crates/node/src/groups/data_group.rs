@@ -53,7 +53,7 @@ impl DataGroup {
     }
 
     /// Answers a query. It sees at least what every earlier query and barrier on this node saw.
-    pub async fn ask<Q: Query>(&self, query: Q) -> Result<Q::Answer, QueryError> {
+    pub(crate) async fn ask<Q: Query>(&self, query: Q) -> Result<Q::Answer, QueryError> {
         match &self.route {
             Route::Local(group) => Ok(group.with_view(|view| query.run(view))??),
             // Boxed, so that a local read does not reserve the memory.
@@ -63,7 +63,7 @@ impl DataGroup {
 
     /// Answers the first of these queries, and as many more as fit into about `bytes_max`. `size` returns the bytes
     /// of an answer. A replica gets all in one call.
-    pub async fn ask_some<Q: Query>(
+    pub(crate) async fn ask_some<Q: Query>(
         &self,
         queries: &[Q],
         bytes_max: usize,
@@ -86,7 +86,7 @@ impl DataGroup {
     }
 
     /// Answers queries with small answers, in as few calls as possible.
-    pub async fn ask_all<Q: Query>(&self, queries: &[Q]) -> Result<Vec<Q::Answer>, QueryError> {
+    pub(crate) async fn ask_all<Q: Query>(&self, queries: &[Q]) -> Result<Vec<Q::Answer>, QueryError> {
         let mut answers = Vec::with_capacity(queries.len());
         while answers.len() < queries.len() {
             answers.extend(
@@ -127,20 +127,10 @@ impl DataGroup {
 
     /// Returns the error for rows of this group that contradict each other or do not decrypt. Only damage to its
     /// own state stops a node.
-    pub fn damaged(&self, fault: Fault) -> QueryError {
+    pub(crate) fn damaged(&self, fault: Fault) -> QueryError {
         match &self.route {
             Route::Local(_) => fault.into(),
             Route::Remote(group) => group.damaged(&fault),
-        }
-    }
-
-    pub(crate) fn with_view<T>(
-        &self,
-        read: impl FnOnce(&dyn eunoe_core::StateView) -> T,
-    ) -> Result<T, Fault> {
-        match &self.route {
-            Route::Local(group) => group.with_view(read),
-            Route::Remote(_) => Err(Fault::broken("this read needs a replica on this node")),
         }
     }
 }

@@ -13,14 +13,16 @@ use eunoe_core::control::{self, BucketKey, Command, Expire, KeyState, KeyToExpir
 use eunoe_core::data::{self, ClosedConversation};
 use eunoe_crypto::Entropy as _;
 use eunoe_raft::GroupHandle;
+use eunoe_types::ConversationId;
 use eunoe_types::{ErasureId, Fault, Kid, NodeId, RetentionClass, TimeMs, limits};
 use tokio::time::sleep;
 
 use crate::clock::keeper;
 use crate::context::NodeContext;
+use crate::custody::keys::BARRIER_TIMEOUT;
 use crate::env::SystemEntropy;
 use crate::error::NodeError;
-use crate::groups::DataGroup;
+use crate::groups::{DataGroup, QueryError};
 use crate::rights::holds::pins;
 
 /// Interval between rounds. Expiry has a granularity of one day.
@@ -104,12 +106,27 @@ impl Round {
         }
         let closed = groups.data().iter().map(Source::Closed);
         for source in [Source::Buckets(groups.control())].into_iter().chain(closed) {
-            let mut class = None;
-            while let Some(next) = source.next_class(class)? {
-                self.expire_class(shared, &source, next).await?;
-                class = Some(next);
-                tokio::task::yield_now().await;
+            match self.expire_source(shared, &source).await {
+                // A group that does not answer must not hold up the others.
+                Err(NodeError::Remote(error)) => {
+                    tracing::warn!(%error, "failed to scan a group for expired conversations; retrying")
+                }
+                scanned => scanned?,
             }
+        }
+        Ok(())
+    }
+
+    async fn expire_source(
+        &mut self,
+        shared: &Arc<NodeContext>,
+        source: &Source<'_>,
+    ) -> Result<(), NodeError> {
+        let mut class = None;
+        while let Some(next) = source.next_class(class).await? {
+            self.expire_class(shared, source, next).await?;
+            class = Some(next);
+            tokio::task::yield_now().await;
         }
         Ok(())
     }
@@ -154,7 +171,7 @@ impl Round {
         let control = shared.groups()?.control().clone();
         let mut after = None;
         loop {
-            let page = source.page(class, after.as_ref())?;
+            let page = source.page(class, after.as_ref()).await?;
             let mut expired_keys = control.with_view(|view| self.expired_keys(view, class, &page))??;
             if let Source::Closed(group) = source {
                 forget_reopened(group, &mut expired_keys).await?;
@@ -212,33 +229,43 @@ impl Round {
     }
 }
 
-/// Drops the conversations that were reopened, which this node's copy of the group may not have shown. None can
+/// Drops the conversations that were reopened, which the scan may not have shown. None can
 /// be reopened later, because that is refused shortly before the period ends.
-async fn forget_reopened(group: &DataGroup, expired: &mut [Option<ExpiredKey>]) -> Result<(), Fault> {
+async fn forget_reopened(group: &DataGroup, expired: &mut [Option<ExpiredKey>]) -> Result<(), QueryError> {
     if expired.iter().all(Option::is_none) {
         return Ok(());
     }
-    let is_current = group.barrier(crate::custody::keys::BARRIER_TIMEOUT).await.is_ok();
-    for key in expired {
-        if let Some((kid, Some((_, time)))) = *key {
-            let head = group.with_view(|view| data::head(view, &eunoe_types::ConversationId(kid.0)))??;
-            if !is_current || head.is_none_or(|head| head.state != data::ConversationState::Closed(time)) {
-                *key = None;
-            }
-        }
+    if group.barrier(BARRIER_TIMEOUT).await.is_err() {
+        expired.fill(None);
+    }
+    let heads = Vec::from_iter(
+        expired
+            .iter()
+            .flatten()
+            .map(|(kid, _)| data::HeadOf(ConversationId(kid.0))),
+    );
+    let heads = group.ask_all(&heads).await?;
+    for (key, head) in expired.iter_mut().filter(|key| key.is_some()).zip(heads) {
+        let is_closed_at =
+            |time| head.is_some_and(|head| head.state == data::ConversationState::Closed(time));
+        *key = key.filter(|(_, closed)| closed.map(|(_, time)| time).is_some_and(is_closed_at));
     }
     Ok(())
 }
 
 impl Source<'_> {
-    fn next_class(&self, after: Option<Class>) -> Result<Option<Class>, Fault> {
+    async fn next_class(&self, after: Option<Class>) -> Result<Option<Class>, QueryError> {
         match self {
-            Self::Buckets(group) => group.with_view(|view| control::next_bucket_class(view, after))?,
-            Self::Closed(group) => group.with_view(|view| data::next_closed_class(view, after))?,
+            Self::Buckets(group) => Ok(group.with_view(|view| control::next_bucket_class(view, after))??),
+            Self::Closed(group) => group.ask(data::ClosedClassAfter(after)).await,
         }
     }
 
-    fn page(&self, class: Class, after: Option<&ExpiringItem>) -> Result<Vec<ExpiringItem>, Fault> {
+    async fn page(
+        &self,
+        class: Class,
+        after: Option<&ExpiringItem>,
+    ) -> Result<Vec<ExpiringItem>, QueryError> {
         match self {
             Self::Buckets(group) => {
                 let after = after.and_then(|last| match last {
@@ -250,10 +277,16 @@ impl Source<'_> {
             }
             Self::Closed(group) => {
                 let after = after.and_then(|last| match last {
-                    ExpiringItem::Closed(closed) => Some(closed),
+                    ExpiringItem::Closed(closed) => Some(*closed),
                     ExpiringItem::Bucket(_) => None,
                 });
-                let page = group.with_view(|view| data::closed(view, class, after, PAGE))??;
+                let page = group
+                    .ask(data::ClosedAfter {
+                        class,
+                        after,
+                        rows: PAGE,
+                    })
+                    .await?;
                 Ok(page.into_iter().map(ExpiringItem::Closed).collect())
             }
         }
