@@ -36,6 +36,12 @@ fn simulated() -> Option<Rc<dyn Environment>> {
     SIMULATED.with_borrow(Clone::clone)
 }
 
+/// Returns whether the test switch is on that makes the services reach every data group through their peers
+/// (docs/contributing/testing.md#remote-groups).
+pub fn tests_remote_groups() -> bool {
+    std::env::var_os("EUNOE_TEST_REMOTE_GROUPS").is_some_and(|value| value == "1")
+}
+
 /// The wall-clock time in UTC. It may jump, so timestamps that must be monotonic are adjusted where they are
 /// applied.
 pub fn now() -> TimeMs {

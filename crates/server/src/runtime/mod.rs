@@ -129,7 +129,7 @@ fn parts(config: Config, disk: Disk, network: &NetworkStack) -> NodeComponents<S
             trust: Box::new(move || described.trust()),
         },
         blocking: Blocking::Pool,
-        reads_remotely: false,
+        reads_remotely: eunoe_node::env::tests_remote_groups(),
         signing: disk.signing,
         first_run_marker: disk
             .is_new

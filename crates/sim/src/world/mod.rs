@@ -79,6 +79,8 @@ struct World {
     directory: TempDir,
     faulted: Vec<(NodeId, String)>,
     bug: Option<InjectedBug>,
+    /// Whether nodes reach every data group through their peers.
+    remote: bool,
     /// Since when each node has been cut off from all others, by direction.
     isolated: BTreeMap<(NodeId, usize), Micros>,
     roots: checks::roots::Roots,
@@ -154,7 +156,7 @@ impl World {
             return;
         }
         self.clocks.select_host(node.host(), self.now);
-        node.start(&self.net, &self.machines);
+        node.start(&self.net, &self.machines, self.remote);
         self.trace.note(self.now, format_args!("node {} starts", node.id));
     }
 

@@ -98,7 +98,7 @@ impl Node {
     }
 
     /// Starts a process. If start-up fails, [`Node::fault`] returns the reason.
-    pub(super) fn start(&mut self, net: &Net, machines: &Machines) {
+    pub(super) fn start(&mut self, net: &Net, machines: &Machines, reads_remotely: bool) {
         let runtime = settings::runtime();
         let links = Arc::new(Links::new(net.clone(), self.id));
         let initialised = Arc::clone(&self.disk.initialised);
@@ -124,7 +124,7 @@ impl Node {
             transport: links.clone(),
             peers: links as Peers,
             blocking: eunoe_raft::Blocking::Inline,
-            reads_remotely: false,
+            reads_remotely,
             signing: SigningParts::new(&self.id.0.to_be_bytes(), Box::new(self.disk.cosigned.clone())),
             first_run_marker: claim,
         };

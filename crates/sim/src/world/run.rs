@@ -53,6 +53,8 @@ pub struct Options {
     /// Whether attachments, day jumps, rights, the desk, an uncallable node and directed absences may occur.
     /// Regression seeds recorded without them need this off.
     pub wide: bool,
+    /// Whether nodes reach every data group through their peers, on streams that break.
+    pub remote: bool,
     /// A bug to inject into the nodes' code.
     #[cfg(feature = "sabotage")]
     pub sabotage: Option<eunoe_types::sabotage::Sabotage>,
@@ -67,6 +69,7 @@ impl Default for Options {
             safety_ms: 12_000,
             keeps_trace: false,
             bug: None,
+            remote: eunoe_node::env::tests_remote_groups(),
             wide: true,
             #[cfg(feature = "sabotage")]
             sabotage: None,
@@ -158,6 +161,7 @@ impl World {
             directory: directory.expect("a directory for snapshots"),
             faulted: Vec::new(),
             bug: options.bug,
+            remote: options.remote,
             isolated: BTreeMap::new(),
             roots: super::checks::roots::Roots::default(),
             traced_root: None,
