@@ -19,6 +19,7 @@ use crate::custody::attester::{Signer, SigningParts};
 use crate::custody::granted_leases::GrantedLeases;
 use crate::env::{BootClock, SystemEntropy};
 use crate::error::NodeError;
+use crate::gate::rule_cache::RuleCache;
 use crate::groups::{Groups, Reachability, Traffic};
 use crate::health::{Faults, Health};
 use crate::identity::candidate::Authorities;
@@ -28,7 +29,6 @@ use crate::peer::calls::Peers;
 use crate::peer::outcome::Load;
 use crate::readiness::Quorums;
 use crate::residency::transfers::TransferPolicy;
-use crate::rights::cache::RuleCache;
 
 /// Maximum keys in memory apart from the caches: key tree pages and keys in use.
 const UNCACHED_KEYS_MAX: usize = 1 << 20;

@@ -10,23 +10,22 @@ use std::sync::atomic::AtomicBool;
 use tokio::sync::Semaphore;
 
 use crate::accountability::AccountabilityService;
-use crate::accountability::ledger::AccessLedger;
-use crate::accountability::ledger::flush;
+use crate::accountability::ledger::{AccessLedger, flush};
 use crate::accountability::recipients::Notifier;
 use crate::api_error::ApiResult;
 use crate::call::CallContext;
-use crate::chat::cache::ConversationCache;
 use crate::chat::service::RELAYS_MAX;
-use crate::chat::{ChatService, Cipher, presence, screen};
+use crate::chat::{ChatService, presence, screen};
+use crate::cipher::Cipher;
 use crate::context::NodeContext;
+use crate::conversations::cache::ConversationCache;
 use crate::desk::DeskService;
 use crate::erasure::ErasureService;
 use crate::erasure::scope::Eraser;
 use crate::gate::PolicyGate;
 use crate::requests::RequestService;
 use crate::retention::rules::RetentionService;
-use crate::rights::RightsService;
-use crate::rights::jobs;
+use crate::rights::{RightsService, jobs};
 
 /// Creates a shared value from what it depends on, and from the fields of its own state.
 macro_rules! connect {

@@ -15,7 +15,7 @@ use eunoe_types::{ErrorCode, Kid, TenantId, TimeMs};
 use super::AccountabilityService;
 use super::recipients::transfer::is_instrument;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::idempotency::random_id;
+use crate::call::random_id;
 use crate::records::{self, retry_conflicts, unchanged};
 use crate::wire::{bounded, id16, optional_time, required, stored_time};
 

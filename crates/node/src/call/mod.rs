@@ -3,6 +3,8 @@
 mod context;
 pub(crate) mod permits;
 mod quota;
+mod random_id;
 mod tenants;
 
 pub(crate) use context::CallContext;
+pub(crate) use random_id::random_id;

@@ -10,17 +10,20 @@ use eunoe_proto::record::{ChangeKind, Details};
 use eunoe_types::{ConversationId, Kid, Seq, TenantId, TimeMs};
 use futures::future::try_join_all;
 
-use super::cache::{CachedConversation, conversation_not_found};
-use super::content::Naming;
-use super::decrypt::EncryptedView;
-use super::rejection::rejection_error;
 use super::tokens::{decode_conversation, encode_conversation};
-use super::{Caller, ChatService, ConversationName, MaybeErased, ParticipantView, Reader, page_size};
+use super::{ChatService, page_size};
 use crate::api_error::{ApiError, ApiResult};
+use crate::cipher::decrypt::{MaybeErased, ParticipantView};
+use crate::conversations::cache::{CachedConversation, conversation_not_found};
+use crate::conversations::content::Naming;
+use crate::conversations::encrypted::EncryptedView;
+use crate::conversations::naming::ConversationName;
+use crate::conversations::rejection::rejection_error;
+use crate::gate::permit::{Involvement, is_permitted};
 use crate::gate::permitted::Permitted;
 use crate::gate::permitted_read::PermittedRead;
 use crate::groups::SubmitError;
-use crate::rights::permit::{Involvement, is_permitted};
+use crate::identity::caller::{Caller, Reader};
 
 /// Maximum conversations scanned for one page, including those filtered out.
 const SCAN_MAX: usize = 4_000;

@@ -12,16 +12,19 @@ use eunoe_proto::record::Status;
 use eunoe_types::{ConversationId, Kid, RetentionClass, Seq, TenantId, TimeMs};
 use tokio::time::Instant;
 
-use super::cache::by_external_ref;
-use super::content::{Naming, ROW_CONVERSATION};
+use super::ChatService;
 use super::conversations::{ConversationView, reply_error};
-use super::rejection::rejection_error;
 use super::service::CAPACITY_TIMEOUT;
-use super::{Caller, ChatService, ParticipantView, Person};
 use crate::api_error::{ApiError, ApiResult};
+use crate::cipher::decrypt::ParticipantView;
+use crate::conversations::cache::by_external_ref;
+use crate::conversations::content::{Naming, ROW_CONVERSATION};
+use crate::conversations::naming::Person;
+use crate::conversations::rejection::rejection_error;
+use crate::gate::permit::{Involvement, Refusal};
 use crate::groups::SubmitError;
+use crate::identity::caller::Caller;
 use crate::records::conflict;
-use crate::rights::permit::{Involvement, Refusal};
 
 /// A conversation to create, already validated against the limits.
 #[derive(Clone)]

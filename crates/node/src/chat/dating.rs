@@ -4,8 +4,8 @@ use eunoe_core::control;
 use eunoe_types::TimeMs;
 
 use super::ChatService;
-use super::cache::CachedConversation;
 use crate::api_error::{ApiError, ApiResult};
+use crate::conversations::cache::CachedConversation;
 
 /// How far a caller's clock may be ahead. Such a time becomes the present.
 const SKEW_MS: u64 = 5 * 60_000;

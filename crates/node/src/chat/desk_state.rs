@@ -1,31 +1,17 @@
 //! Adds what a desk has stored about a conversation to its view.
 
 use eunoe_core::data::Viewer;
-use eunoe_core::record::{Collection, RecordName};
+use eunoe_core::record::RecordName;
 use eunoe_proto::record::{Details, ReadMarker};
-use eunoe_types::{ConversationId, Kid, Seq, limits};
+use eunoe_types::{Seq, limits};
 
-use super::decrypt::{EncryptedView, ObsoletePurpose};
-use super::{ChatService, ConversationView, MaybeErased};
+use super::{ChatService, ConversationView};
 use crate::api_error::ApiResult;
+use crate::cipher::decrypt::MaybeErased;
+use crate::conversations::encrypted::{EncryptedView, ObsoletePurpose};
+use crate::conversations::naming::marker_name;
 use crate::gate::permitted::Permitted;
 use crate::records::{Opened, Records};
-
-/// Returns the prefix of the names of a conversation's labels and fields. Before cluster version 10, it named their
-/// only record.
-pub(crate) fn details_name(id: &ConversationId) -> RecordName {
-    RecordName::new(Collection::Details, id.kid(), [])
-}
-
-/// Returns the name of the labels and fields for a purpose. Each purpose key has its own record, so that a new start
-/// overwrites nothing that a hold keeps.
-pub(crate) fn purpose_details_name(id: &ConversationId, purpose: u8, key: Option<Kid>) -> RecordName {
-    RecordName::new(
-        Collection::Details,
-        id.kid(),
-        Vec::from_iter([purpose].into_iter().chain(key.into_iter().flat_map(|key| key.0))),
-    )
-}
 
 /// Returns the records of a conversation's labels and fields, without those of obsolete purposes.
 pub(crate) async fn stored_details(
@@ -61,10 +47,6 @@ pub(crate) fn merged(records: &[Opened<Details>]) -> Details {
     all.labels.sort_unstable();
     all.labels.dedup();
     all
-}
-
-pub(crate) fn marker_name(id: &ConversationId, participant: u32) -> RecordName {
-    RecordName::new(Collection::ReadMarker, id.kid(), participant.to_be_bytes())
 }
 
 impl ChatService {

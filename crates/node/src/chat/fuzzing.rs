@@ -4,11 +4,13 @@ use eunoe_crypto::SecretBytes;
 use eunoe_types::fuzzing::{Bytes, Form, text};
 use eunoe_types::{DecodeError, Encoder};
 
-use super::content::{Naming, decode_reference, decode_section, encode_reference, encode_section, split_row};
 use super::tokens::{
     MessagesPage, Position, decode_conversation, decode_number, encode_conversation, encode_number,
 };
 use crate::api_error::{ApiError, ApiResult};
+use crate::conversations::content::{
+    Naming, decode_reference, decode_section, encode_reference, encode_section, split_row,
+};
 
 /// Tokens that callers hold.
 pub const TOKENS: &[Form] = &[

@@ -6,20 +6,20 @@
 use eunoe_core::data::Viewer;
 use eunoe_core::data::{self, RevisionState};
 use eunoe_core::data::{MessageAt, MessageRef};
-use eunoe_crypto::Entropy;
 use eunoe_custody::Conversation;
 use eunoe_types::{ConversationId, Fault, MessageId};
 
-use super::content::{PartContent, PartInput};
-use super::decrypt::{EncryptedPage, MessageView, PartView};
-use super::rejection::rejection_error;
-
-use super::{Ack, ChatService, MaybeErased, MessageInput, Person};
+use super::{Ack, ChatService, MessageInput};
 use crate::api_error::{ApiError, ApiResult};
-use crate::env::SystemEntropy;
+use crate::call::random_id;
+use crate::cipher::decrypt::{MaybeErased, MessageView, PartView};
+use crate::conversations::content::{PartContent, PartInput};
+use crate::conversations::encrypted::EncryptedPage;
+use crate::conversations::naming::Person;
+use crate::conversations::rejection::rejection_error;
 use crate::gate::masking;
+use crate::gate::permit::Refusal;
 use crate::gate::permitted::Permitted;
-use crate::rights::permit::Refusal;
 
 /// Returns the id by which a retry of the request is recognised.
 pub(super) fn request_id(keys: &Conversation, given: Option<&str>) -> ApiResult<MessageId> {
@@ -27,15 +27,6 @@ pub(super) fn request_id(keys: &Conversation, given: Option<&str>) -> ApiResult<
         Some(given) => Ok(keys.lookup.message_id(given.as_bytes())),
         None => Ok(MessageId(random_id()?)),
     }
-}
-
-/// Generates an id for a caller that supplied none.
-pub(crate) fn random_id() -> ApiResult<[u8; 16]> {
-    let mut id = [0; 16];
-    SystemEntropy
-        .fill(&mut id)
-        .map_err(|_| ApiError::internal("the entropy source failed"))?;
-    Ok(id)
 }
 
 impl ChatService {

@@ -10,8 +10,8 @@ use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_types::{ConversationId, DecodeError, Decoder, Kid, MessageId, limits};
 
 use super::ChatService;
-use super::cache::CachedConversation;
 use crate::api_error::{ApiError, ApiResult};
+use crate::conversations::cache::CachedConversation;
 
 /// A change that a restore must not undo.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,9 +4,9 @@
 
 use eunoe_core::data::ReadLimit;
 
-use super::content::PartContent;
 use super::conversations::ConversationView;
-use super::decrypt::{MaybeErased, MessageView, PartView, ParticipantView};
+use crate::cipher::decrypt::{MaybeErased, MessageView, PartView, ParticipantView};
+use crate::conversations::content::PartContent;
 
 /// Maximum encoded size of a page's items. Any single item is far smaller.
 pub(crate) const RESPONSE_BYTES_MAX: usize = 3 << 20;

@@ -8,15 +8,16 @@ use eunoe_core::{VERSION_6, control};
 use eunoe_custody::Tenant;
 use eunoe_types::{ConversationId, Seq, TenantId, TimeMs};
 
-use super::cache::{CachedConversation, conversation_not_found};
-
-use super::rejection::no_such_message;
-
 use super::tokens::MessagesPage;
-use super::{Caller, ChatService, ConversationName, MessageView, Position, Reader, page_size};
+use super::{ChatService, Position, page_size};
 use crate::accountability::ledger::buffer::Visit;
 use crate::api_error::{ApiError, ApiResult};
+use crate::cipher::decrypt::MessageView;
+use crate::conversations::cache::{CachedConversation, conversation_not_found};
+use crate::conversations::naming::ConversationName;
+use crate::conversations::rejection::no_such_message;
 use crate::gate::permitted_read::PermittedRead;
+use crate::identity::caller::{Caller, Reader};
 
 /// Where the first page starts.
 pub enum PageStart {

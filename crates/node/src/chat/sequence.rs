@@ -10,9 +10,9 @@ use futures::future::{BoxFuture, FutureExt};
 use tokio::sync::SetOnce;
 
 use super::append::EncryptedMessage;
-use super::rejection::{predecessor_refused, rejection_error};
 use super::{Ack, ChatService, MessageInput};
 use crate::api_error::{ApiError, ApiResult};
+use crate::conversations::rejection::{predecessor_refused, rejection_error};
 use crate::groups::Submitted;
 
 /// Maximum attempts to store a message that overtook its predecessor.

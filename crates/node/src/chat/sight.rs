@@ -7,8 +7,8 @@ use eunoe_core::{VERSION_7, control};
 use eunoe_types::{ConversationId, Seq};
 
 use super::ChatService;
-use super::cache::conversation_not_found;
 use crate::api_error::ApiResult;
+use crate::conversations::cache::conversation_not_found;
 
 /// Marks the sequence number in a position as one that visitors see. Any reader can then resume from it.
 const PUBLIC: u64 = 1 << 62;

@@ -11,12 +11,14 @@ use eunoe_types::{ConversationId, Kid, TenantId, TimeMs, limits};
 
 use super::DeskService;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::cache::CachedConversation;
+use crate::chat::ConversationView;
 use crate::chat::conversations::reply_error;
 use crate::chat::dating::already_expired;
-use crate::chat::{Caller, ConversationName, ConversationView, Person, Reader};
+use crate::conversations::cache::CachedConversation;
+use crate::conversations::naming::{ConversationName, Person};
+use crate::gate::permit::Involvement;
+use crate::identity::caller::{Caller, Reader};
 use crate::records::retry_conflicts;
-use crate::rights::permit::Involvement;
 
 /// How long before its expiry a conversation can no longer be reopened, so that the two never race.
 const REOPEN_MARGIN_MS: u64 = 60_000;

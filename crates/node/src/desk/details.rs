@@ -13,13 +13,15 @@ use eunoe_types::{Kid, Seq};
 use super::DeskService;
 use super::changes::Target;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::cache::{CachedConversation, conversation_not_found};
-use crate::chat::desk_state::{details_name, marker_name, merged, purpose_details_name, stored_details};
-use crate::chat::{Caller, ConversationView, Reader};
+use crate::chat::ConversationView;
+use crate::chat::desk_state::{merged, stored_details};
+use crate::conversations::cache::{CachedConversation, conversation_not_found};
+use crate::conversations::held::{is_held, legal_hold};
+use crate::conversations::naming::{details_name, marker_name, purpose_details_name};
+use crate::gate::permit::{Involvement, Rules};
 use crate::gate::permitted::Permitted;
+use crate::identity::caller::{Caller, Reader};
 use crate::records::{retry_conflicts, unchanged};
-use crate::rights::holds::held::{is_held, legal_hold};
-use crate::rights::permit::{Involvement, Rules};
 use crate::wire::{bounded, required};
 
 /// Maximum labels, and maximum fields.

@@ -15,12 +15,14 @@ use super::DeskService;
 use super::details::NAME_BYTES_MAX;
 use crate::accountability::ledger::buffer::Visit;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::cache::CachedConversation;
-use crate::chat::desk_state::marker_name;
-use crate::chat::page_size;
-use crate::chat::{Caller, ConversationView, MaybeErased, MessageView, PartContent, ParticipantView, Reader};
+use crate::chat::{ConversationView, page_size};
+use crate::cipher::decrypt::{MaybeErased, MessageView, ParticipantView};
+use crate::conversations::cache::CachedConversation;
+use crate::conversations::content::PartContent;
+use crate::conversations::naming::marker_name;
+use crate::gate::permit::{Involvement, is_permitted};
 use crate::gate::permitted_read::PermittedRead;
-use crate::rights::permit::{Involvement, is_permitted};
+use crate::identity::caller::{Caller, Reader};
 use crate::wire::bounded;
 
 /// Characters of a preview.

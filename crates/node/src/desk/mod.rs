@@ -13,8 +13,9 @@ use std::sync::Arc;
 
 use crate::accountability::ledger::AccessLedger;
 use crate::call::CallContext;
-use crate::chat::cache::ConversationCache;
-use crate::chat::{ChatService, Cipher};
+use crate::chat::ChatService;
+use crate::cipher::Cipher;
+use crate::conversations::cache::ConversationCache;
 use crate::gate::PolicyGate;
 use crate::rights::RightsService;
 

@@ -21,9 +21,10 @@ use super::inbox::{PAGE_MAX, Place, decode_place, encode_place};
 use super::index::Activities;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::page_size::RESPONSE_BYTES_MAX;
-
-use crate::chat::{Caller, ConversationName, MessageView, Reader};
+use crate::cipher::decrypt::MessageView;
+use crate::conversations::naming::ConversationName;
 use crate::gate::permitted_read::PermittedRead;
+use crate::identity::caller::{Caller, Reader};
 use crate::wire::{bounded, optional_time, page_size};
 
 /// The work after which a page ends. A message costs 1.

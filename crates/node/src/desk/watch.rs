@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use super::DeskService;
 use super::entry::{Inbox, InboxEntry};
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::{Caller, Reader};
+use crate::identity::caller::{Caller, Reader};
 
 /// Interval at which a stream looks for changes.
 const INTERVAL: Duration = Duration::from_millis(100);

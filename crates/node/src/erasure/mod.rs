@@ -25,7 +25,7 @@ use std::sync::Arc;
 use crate::accountability::ledger::AccessLedger;
 use crate::accountability::recipients::Notifier;
 use crate::call::CallContext;
-use crate::chat::cache::ConversationCache;
+use crate::conversations::cache::ConversationCache;
 use crate::erasure::scope::Eraser;
 use crate::gate::PolicyGate;
 use crate::rights::RightsService;

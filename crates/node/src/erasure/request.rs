@@ -11,12 +11,12 @@ use tokio::time::Instant;
 use super::ErasureService;
 pub use super::scope::Coverage;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::ConversationName;
+use crate::conversations::held::legal_hold;
+use crate::conversations::naming::ConversationName;
+use crate::gate::permit::Refusal;
 use crate::identity::caller::Caller;
 use crate::identity::requester::RequesterIdentity;
 use crate::records::conflict;
-use crate::rights::holds::held::legal_hold;
-use crate::rights::permit::Refusal;
 use crate::telemetry::metrics;
 
 /// Maximum attempts of a request that races with cancellations of other erasures of its target.

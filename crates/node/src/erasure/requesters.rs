@@ -11,8 +11,8 @@ use eunoe_types::{ErasureId, Kid, RequesterMac, TenantId};
 use super::ErasureService;
 use super::request::{ErasureRequest, ErasureTarget};
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::ConversationName;
-use crate::chat::idempotency::random_id;
+use crate::call::random_id;
+use crate::conversations::naming::ConversationName;
 use crate::identity::requester::RequesterIdentity;
 
 impl ErasureService {

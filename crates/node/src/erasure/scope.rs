@@ -22,13 +22,11 @@ use futures::future::try_join_all;
 
 use crate::accountability::recipients::Notifier;
 use crate::api_error::{ApiError, ApiResult};
-use crate::call::CallContext;
-use crate::chat::idempotency::random_id;
-use crate::chat::scan::{self, Conversations, SealedMessage};
-use crate::groups::DataGroup;
-use crate::groups::Groups;
+use crate::call::{CallContext, random_id};
+use crate::conversations::scan::{self, Conversations, SealedMessage};
+use crate::conversations::{held, pins};
+use crate::groups::{DataGroup, Groups};
 use crate::records::{self, retry_conflicts};
-use crate::rights::holds::{held, pins};
 
 /// How long an erasure waits for the data groups. A fence needs only the control group, so it then continues
 /// with the state of any replica, or without the group. The purge catches up with what it missed.

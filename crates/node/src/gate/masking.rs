@@ -5,8 +5,8 @@ use std::ops::{Range, RangeInclusive};
 use iban::Iban;
 use zeroize::Zeroizing;
 
-use crate::chat::{PartContent, PartInput};
-use crate::rights::permit::Rules;
+use super::permit::Rules;
+use crate::conversations::content::{PartContent, PartInput};
 
 /// How many characters stay readable at the end of a number.
 const KEPT: usize = 4;

@@ -8,12 +8,12 @@ use eunoe_custody::Tenant;
 use eunoe_types::{KeyRefs, Kid, MessageId, limits};
 
 use super::PolicyGate;
+use super::permit::{self, Involvement, Refusal, Rules};
 use super::permitted_read::{Content, ReadFor};
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Person;
-use crate::chat::cache::CachedConversation;
-use crate::chat::rejection::rejection_error;
-use crate::rights::permit::{self, Involvement, Refusal, Rules};
+use crate::conversations::cache::CachedConversation;
+use crate::conversations::naming::Person;
+use crate::conversations::rejection::rejection_error;
 
 /// The author of new content.
 #[derive(Clone, Copy)]
@@ -259,7 +259,7 @@ impl PolicyGate {
     }
 
     /// Returns whether a change that overtook stored sections withholds them. Call this after
-    /// [`is_erased_meanwhile`](crate::chat::Cipher::is_erased_meanwhile), which waits for all acknowledged changes.
+    /// [`is_erased_meanwhile`](crate::cipher::Cipher::is_erased_meanwhile), which waits for all acknowledged changes.
     pub(crate) fn is_withheld_meanwhile<'a>(
         &self,
         cached: &CachedConversation,

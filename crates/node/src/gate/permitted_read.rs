@@ -5,8 +5,8 @@ use std::sync::Arc;
 use eunoe_core::data::Viewer;
 use eunoe_types::{KeyRefs, Kid};
 
-use crate::chat::cache::CachedConversation;
-use crate::rights::permit::Rules;
+use super::permit::Rules;
+use crate::conversations::cache::CachedConversation;
 
 /// A reader may read a conversation for a purpose. The gate exchanges it for each [`Permitted`](super::permitted::Permitted) piece of that
 /// conversation, according to the rules at that time.

@@ -10,16 +10,15 @@ use eunoe_custody::Tenant;
 use eunoe_types::Kid;
 
 use super::PolicyGate;
+use super::ended::{Opening, has_ended};
+use super::permit::{Involvement, Refusal, Rules, is_permitted, is_restricted};
 use super::permitted::Permitted;
 use super::permitted_read::{PermittedRead, ReadFor, ReadPurpose};
+use super::rule_cache::CachedStatus;
 use crate::api_error::ApiResult;
-use crate::chat::cache::{CachedConversation, conversation_not_found};
-
+use crate::conversations::cache::{CachedConversation, conversation_not_found};
+use crate::conversations::held::is_held;
 use crate::identity::caller::Reader;
-use crate::rights::cache::CachedStatus;
-use crate::rights::ended::{Opening, has_ended};
-use crate::rights::holds::held::is_held;
-use crate::rights::permit::{Involvement, Refusal, Rules, is_permitted, is_restricted};
 
 impl PolicyGate {
     /// Returns a tenant's rules, according to this node's state.

@@ -5,9 +5,9 @@ use eunoe_proto::policy::{ProcessingPolicy, Purpose};
 use eunoe_types::{Kid, TenantId, limits};
 
 use super::PolicyGate;
+use super::permit::Refusal;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::idempotency::random_id;
-use crate::rights::permit::Refusal;
+use crate::call::random_id;
 use crate::wire::bounded;
 
 /// Maximum bytes of a note, reason or other free text.

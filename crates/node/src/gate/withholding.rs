@@ -7,14 +7,14 @@ use eunoe_core::record::RecordName;
 use eunoe_types::Kid;
 
 use super::PolicyGate;
+use super::permit::{self, Involvement, Refusal, Rules, is_permitted};
 use super::permitted::Permitted;
 use super::permitted_read::{Content, PermittedRead, ReadFor};
 use crate::api_error::ApiResult;
-use crate::chat::attachment::send::StoredAttachment;
-use crate::chat::cache::CachedConversation;
-use crate::chat::decrypt::{EncryptedPage, EncryptedView, ObsoletePurpose, SectionKind};
-use crate::chat::desk_state::details_name;
-use crate::rights::permit::{self, Involvement, Refusal, Rules, is_permitted};
+use crate::conversations::attachment::StoredAttachment;
+use crate::conversations::cache::CachedConversation;
+use crate::conversations::encrypted::{EncryptedPage, EncryptedView, ObsoletePurpose, SectionKind};
+use crate::conversations::naming::details_name;
 
 impl Permitted<EncryptedView> {
     /// Withholds all content, which leaves what is stored unencrypted.

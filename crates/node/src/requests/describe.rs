@@ -10,7 +10,7 @@ use eunoe_types::{Kid, Role, TenantId, TimeMs, limits};
 use super::RequestService;
 use crate::accountability::ledger::buffer::Object;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::scan::Conversations;
+use crate::conversations::scan::Conversations;
 use crate::erasure::scope::survey;
 use crate::identity::caller::Caller;
 use crate::wire::{stored_time, timestamp};

@@ -9,7 +9,7 @@ use super::RequestService;
 use super::address::Address;
 use super::lookup::{BUDGET, Found, PEOPLE};
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::scan::{messages_after, served_person};
+use crate::conversations::scan::{messages_after, served_person};
 use crate::desk::entry::texts;
 use crate::gate::permitted::Permitted;
 use crate::page_token::{decode_cursor, encode_cursor};

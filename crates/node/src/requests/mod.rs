@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use crate::accountability::ledger::AccessLedger;
 use crate::call::CallContext;
-use crate::chat::Cipher;
+use crate::cipher::Cipher;
 use crate::desk::DeskService;
 use crate::erasure::ErasureService;
 use crate::gate::PolicyGate;

@@ -13,15 +13,15 @@ use eunoe_proto::rights::Cleanup;
 use eunoe_types::{ConversationId, ErasureId, Fault, KeyRefs, Kid};
 
 use super::RightsService;
-use super::ended::Opening;
 use super::family::{Family, job_name, stored_kid};
-use super::holds::{held, pins};
 use super::inventory::Owner;
 use super::obsolete::Sweep;
-use super::{ended, permit};
 use crate::api_error::ApiResult;
-use crate::chat::scan::{self, Conversations, SealedMessage};
+use crate::conversations::scan::{self, Conversations, SealedMessage};
+use crate::conversations::{held, pins};
 use crate::erasure::scope::erase_unasked;
+use crate::gate::ended::{self, Opening};
+use crate::gate::permit;
 use crate::groups::Groups;
 use crate::records::{conflict, retry_conflicts};
 

@@ -10,11 +10,11 @@ use eunoe_types::{ErasureId, Fault, Kid, TenantId};
 
 use super::RightsService;
 use super::family::{Family, job_name};
-use super::holds::held::is_held;
-use super::holds::pins;
 use crate::api_error::ApiResult;
-use crate::chat::idempotency::random_id;
-use crate::chat::scan::Participations;
+use crate::call::random_id;
+use crate::conversations::held::is_held;
+use crate::conversations::pins;
+use crate::conversations::scan::Participations;
 use crate::erasure::scope::survey;
 use crate::page_token::{decode_token, encode_token};
 use crate::records::retry_conflicts;

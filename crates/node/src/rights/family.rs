@@ -8,8 +8,8 @@ use eunoe_proto::rights::{PurposeDecision, PurposeState, Restriction, SubjectSta
 use eunoe_types::{Fault, Kid, TenantId, TimeMs};
 
 use super::RightsService;
-use super::permit::{self, purpose_of};
 use crate::api_error::{ApiError, ApiResult};
+use crate::gate::permit::{self, purpose_of};
 use crate::records::{self, unchanged};
 use crate::wire::stored_time;
 

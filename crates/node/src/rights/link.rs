@@ -9,9 +9,9 @@ use prost_types::Timestamp;
 
 use super::RightsService;
 use super::family::{Family, stored_kid, strictness};
-use super::holds::pins;
-use super::permit::{self, Involvement};
 use crate::api_error::{ApiError, ApiResult};
+use crate::conversations::pins;
+use crate::gate::permit::{self, Involvement};
 use crate::gate::subject::Subject;
 use crate::identity::caller::Caller;
 use crate::records::retry_conflicts;

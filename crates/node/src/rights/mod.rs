@@ -1,15 +1,13 @@
 //! Purposes, consent and the rights of data subjects (docs/design/rights.md).
 //!
-//! Two mechanisms carry every feature: encrypted records and the policy check in [`permit`]. The records hold
+//! Two mechanisms carry every feature: encrypted records and the policy check in `gate/`. The records hold
 //! protocol messages, so the calls here take and return those, and validate them themselves.
 
 pub(crate) mod attributes;
-pub mod cache;
 pub mod cases;
 mod cleanup;
 mod consent;
 mod deferred;
-pub(crate) mod ended;
 mod evidence;
 mod expiry;
 pub mod export;
@@ -22,7 +20,6 @@ mod minimise;
 mod notices;
 mod objection;
 mod obsolete;
-pub mod permit;
 mod policy;
 pub mod rectify;
 mod reinstate;
@@ -36,8 +33,9 @@ use std::sync::Arc;
 use crate::accountability::ledger::AccessLedger;
 use crate::accountability::recipients::Notifier;
 use crate::call::CallContext;
-use crate::chat::cache::ConversationCache;
-use crate::chat::{ChatService, Cipher};
+use crate::chat::ChatService;
+use crate::cipher::Cipher;
+use crate::conversations::cache::ConversationCache;
 use crate::erasure::scope::Eraser;
 use crate::gate::PolicyGate;
 use crate::retention::rules::RetentionService;

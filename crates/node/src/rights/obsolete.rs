@@ -8,8 +8,8 @@ use eunoe_types::{Kid, limits};
 
 use super::RightsService;
 use super::inventory::{self, End, NamedBy, Owner, Purpose};
-use super::permit;
 use crate::api_error::ApiResult;
+use crate::gate::permit;
 use crate::gate::permitted::Permitted;
 
 /// The records of one person, or of one of their conversations.

@@ -6,7 +6,10 @@ use super::RightsService;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::journal::Entry;
 use crate::chat::revision::edit::Revision;
-use crate::chat::{Caller, ConversationName, EditAck, MessageRef, PartInput};
+use crate::chat::{EditAck, MessageRef};
+use crate::conversations::content::PartInput;
+use crate::conversations::naming::ConversationName;
+use crate::identity::caller::Caller;
 use crate::records::retry_conflicts;
 use crate::wire::bounded;
 

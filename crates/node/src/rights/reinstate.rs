@@ -12,8 +12,8 @@ use prost_types::Timestamp;
 use super::RightsService;
 use super::deferred::deferred_request;
 use super::family::{Member, job_name, strictness};
-use super::permit;
 use crate::api_error::ApiResult;
+use crate::gate::permit;
 use crate::records::{Opened, retry_conflicts};
 
 /// Gives a visitor what has been decided for their person since the fence with this index.

@@ -8,8 +8,8 @@ use eunoe_proto::rights::{
 use eunoe_types::TenantId;
 
 use super::RightsService;
-use super::permit::Involvement;
 use crate::api_error::{ApiError, ApiResult};
+use crate::gate::permit::Involvement;
 use crate::gate::permitted::Permitted;
 use crate::gate::subject::TEXT_BYTES_MAX;
 use crate::records::retry_conflicts;

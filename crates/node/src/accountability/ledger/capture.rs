@@ -8,10 +8,10 @@ use eunoe_types::{Kid, Role, TenantId};
 use super::AccessLedger;
 use super::buffer::{HOUR_MS, Key, Object, ReaderId, Visit};
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Caller;
-use crate::chat::cache::CachedConversation;
-use crate::chat::decrypt::{EncryptedPage, EncryptedView, SectionKind};
+use crate::conversations::cache::CachedConversation;
+use crate::conversations::encrypted::{EncryptedPage, EncryptedView, SectionKind};
 use crate::gate::permitted_read::PermittedRead;
+use crate::identity::caller::Caller;
 
 fn unavailable() -> ApiError {
     let message = "the access ledger cannot be written, so nothing is served; try again";

@@ -12,7 +12,7 @@ pub(super) mod profile;
 use std::sync::Arc;
 
 use crate::call::CallContext;
-use crate::chat::Cipher;
+use crate::cipher::Cipher;
 use crate::gate::PolicyGate;
 use buffer::Ledger;
 

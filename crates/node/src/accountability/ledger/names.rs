@@ -11,7 +11,7 @@ use eunoe_types::{Kid, Role};
 use super::AccessLedger;
 use crate::accountability::keyed::keyed;
 use crate::api_error::ApiResult;
-use crate::chat::scan::Conversations;
+use crate::conversations::scan::Conversations;
 use crate::gate::permitted::Permitted;
 use crate::gate::subject::Subject;
 

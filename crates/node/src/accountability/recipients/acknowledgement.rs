@@ -16,7 +16,7 @@ use super::item::Outbox;
 use super::pull::PAGE_MAX;
 use crate::accountability::AccountabilityService;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Caller;
+use crate::identity::caller::Caller;
 use crate::records::{self, retry_conflicts};
 use crate::wire::id16;
 

@@ -6,7 +6,7 @@ use eunoe_types::Kid;
 
 use super::Notifier;
 use crate::api_error::ApiResult;
-use crate::rights::permit::Rules;
+use crate::gate::permit::Rules;
 
 /// The purposes whose data each recipient may hold, by the recipient's name.
 pub(super) type Audience = BTreeMap<String, BTreeSet<String>>;

@@ -14,7 +14,7 @@ use eunoe_types::{ErasureId, Fault, Kid, TimeMs};
 use super::Notifier;
 use super::item::Outbox;
 use crate::api_error::ApiResult;
-use crate::chat::idempotency::random_id;
+use crate::call::random_id;
 use crate::records::{self, unchanged};
 
 /// How long an item waits for an erasure that was never proposed, or was refused.

@@ -16,10 +16,10 @@ use super::audience::Audience;
 use super::item::Outbox;
 use crate::accountability::keyed::keyed;
 use crate::api_error::ApiResult;
-use crate::chat::ConversationName;
-use crate::chat::idempotency::random_id;
+use crate::call::random_id;
+use crate::conversations::naming::ConversationName;
+use crate::gate::permit::{self, Rules};
 use crate::gate::subject::Subject;
-use crate::rights::permit::{self, Rules};
 
 /// The notifications of one change: the purposes for each recipient and kind.
 type Events<'a> = BTreeMap<(&'a str, Kind), Vec<String>>;

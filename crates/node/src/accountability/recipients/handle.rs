@@ -12,9 +12,9 @@ use eunoe_types::{Kid, TenantId};
 use crate::accountability::AccountabilityService;
 use crate::accountability::keyed::keyed;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Caller;
 use crate::gate::subject::Subject;
 use crate::hex_bytes::parse_hex;
+use crate::identity::caller::Caller;
 use crate::rights::attributes::check_count;
 
 fn masked(tenant: &Tenant, tag: &[u8], bytes: &[u8]) -> [u8; 16] {

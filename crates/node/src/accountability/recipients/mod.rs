@@ -13,7 +13,7 @@ pub(super) mod transfer;
 use std::sync::Arc;
 
 use crate::call::CallContext;
-use crate::chat::cache::ConversationCache;
+use crate::conversations::cache::ConversationCache;
 use crate::gate::PolicyGate;
 
 /// Prepares the notifications that a change owes to recipients.

@@ -19,11 +19,11 @@ use super::transfer;
 use crate::accountability::AccountabilityService;
 use crate::accountability::ledger::buffer::{Object, Visit};
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::Caller;
+use crate::gate::permit::{self, Refusal};
+use crate::identity::caller::Caller;
 use crate::page_token::{decode_cursor, encode_cursor};
 use crate::records::{Opened, conflict};
 use crate::rights::family::stored_kid;
-use crate::rights::permit::{self, Refusal};
 use crate::wire::{page_size, timestamp};
 
 /// Maximum notifications per page or acknowledgement.

@@ -7,12 +7,15 @@ use eunoe_core::data::{MessageAt, MessageRef, ParticipantKind};
 use eunoe_types::{AttachmentId, ConversationId, TenantId};
 use futures::stream::{self, BoxStream};
 
-use super::send::{CHUNK_BYTES, StoredAttachment, attachment_gone, stored};
+use super::send::{CHUNK_BYTES, attachment_gone};
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::tail::guard::ErasureGuard;
-use crate::chat::{Caller, ChatService, ConversationName, sight};
+use crate::chat::{ChatService, sight};
+use crate::conversations::attachment::{StoredAttachment, stored};
+use crate::conversations::naming::ConversationName;
 use crate::gate::permitted::Permitted;
 use crate::gate::permitted_read::PermittedRead;
+use crate::identity::caller::Caller;
 
 /// A piece of an attachment.
 pub struct Piece {

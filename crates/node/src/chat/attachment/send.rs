@@ -1,71 +1,21 @@
-//! Stored attachments: their chunks, the keys that encrypt them, and the message that claims them.
+//! The chunks of stored attachments, and the message that claims them.
 
-use eunoe_core::data::{AttachmentLink, AttachmentOf, AttachmentRow, ChunkOf};
-use eunoe_crypto::{ChunkAad, KeyKind, KeyRefs, SecretBytes, open};
+use eunoe_core::data::{AttachmentLink, ChunkOf};
+use eunoe_crypto::{ChunkAad, SecretBytes, open};
 use eunoe_custody::Tenant;
-use eunoe_types::{AttachmentId, ConversationId, Day, Kid, Seq, limits};
+use eunoe_types::{AttachmentId, ConversationId, Kid, Seq, limits};
 
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::ChatService;
-use crate::chat::cache::CachedConversation;
-use crate::chat::content::{PartContent, PartInput};
-use crate::chat::decrypt::decryption_fault;
+use crate::cipher::decrypt::decryption_fault;
+use crate::conversations::attachment::{StoredAttachment, stored};
+use crate::conversations::cache::CachedConversation;
+use crate::conversations::content::{PartContent, PartInput};
 use crate::gate::ownership::Ownership;
 use crate::gate::permitted::Permitted;
-use crate::groups::Groups;
 
 /// Size in bytes of every chunk except the last.
 pub(crate) const CHUNK_BYTES: u64 = limits::CHUNK_BYTES_MAX as u64;
-
-/// References to the keys that encrypt all chunks of an attachment.
-pub(crate) struct ChunkKeys {
-    pub(crate) refs: KeyRefs,
-    /// The day of the retention bucket.
-    pub(crate) day: Day,
-    /// The key set's number in the conversation, once one is assigned.
-    pub(crate) number: Option<u32>,
-}
-
-/// A stored attachment.
-pub(crate) struct StoredAttachment {
-    pub(crate) row: AttachmentRow,
-    pub(crate) keys: ChunkKeys,
-}
-
-impl ChunkKeys {
-    /// Returns the subjects whose erasure also erases the attachment, sorted.
-    pub(crate) fn owners(&self) -> Vec<Kid> {
-        let subjects = self
-            .refs
-            .as_slice()
-            .iter()
-            .filter(|key| key.kind == KeyKind::Subject);
-        let mut owners: Vec<Kid> = subjects.map(|key| key.kid).collect();
-        owners.sort_unstable();
-        owners
-    }
-}
-
-/// Loads an attachment, complete or not.
-pub(crate) async fn stored(
-    groups: &Groups,
-    conversation: &ConversationId,
-    id: &AttachmentId,
-) -> ApiResult<Option<StoredAttachment>> {
-    let Some((row, set)) = groups
-        .of(conversation)
-        .ask(AttachmentOf(*conversation, *id))
-        .await?
-    else {
-        return Ok(None);
-    };
-    let keys = ChunkKeys {
-        refs: set.refs,
-        day: set.day,
-        number: Some(row.key_set),
-    };
-    Ok(Some(StoredAttachment { row, keys }))
-}
 
 impl ChatService {
     /// Returns the attachments that `parts` refer to, without duplicates, and fills in their sizes in the

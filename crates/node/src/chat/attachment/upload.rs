@@ -12,18 +12,21 @@ use eunoe_types::{
 use tokio::time::Instant;
 use zeroize::{Zeroize as _, Zeroizing};
 
-use super::send::{ChunkKeys, stored};
 use crate::api_error::{ApiError, ApiResult};
 use crate::call::permits::CallPermit;
-use crate::chat::cache::CachedConversation;
 use crate::chat::conversations::reply_error;
 use crate::chat::idempotency::request_id;
-use crate::chat::rejection::rejection_error;
 use crate::chat::service::CAPACITY_TIMEOUT;
-use crate::chat::{ChatService, MessageRef, Person, Reader, with_nonces};
+use crate::chat::{ChatService, MessageRef};
+use crate::cipher::with_nonces;
+use crate::conversations::attachment::{ChunkKeys, stored};
+use crate::conversations::cache::CachedConversation;
+use crate::conversations::naming::Person;
+use crate::conversations::rejection::rejection_error;
 use crate::gate::ownership::Writer;
 use crate::gate::permitted::Permitted;
 use crate::groups::SubmitError;
+use crate::identity::caller::Reader;
 
 /// The header of an upload, already validated against the limits.
 pub struct UploadInput {

@@ -12,14 +12,14 @@ use eunoe_core::data::{
 };
 use eunoe_types::{ConversationId, ErrorCode, Outcome, Role, Seq, TenantId, TimeMs, content_type};
 
-use super::cache::conversation_not_found;
 use super::conversations::reply_error;
 use super::create::by_request_id;
-use super::{
-    Ack, Caller, ChatService, ConversationName, MessageInput, NewConversation, PartContent, Person, Reader,
-    Upload, UploadInput,
-};
+use super::{Ack, ChatService, MessageInput, NewConversation, Upload, UploadInput};
 use crate::api_error::{ApiError, ApiResult};
+use crate::conversations::cache::conversation_not_found;
+use crate::conversations::content::PartContent;
+use crate::conversations::naming::{ConversationName, Person};
+use crate::identity::caller::{Caller, Reader};
 use allowance::{Allowance, Kind};
 
 /// A person whose tenant lets them write, for one call.

@@ -3,8 +3,8 @@
 use eunoe_types::limits;
 
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::content::PartInput;
-use crate::chat::{MaybeErased, PartContent, PartView};
+use crate::cipher::decrypt::{MaybeErased, PartView};
+use crate::conversations::content::{PartContent, PartInput};
 
 fn is_unchanged(old: &PartView, new: &PartInput) -> bool {
     match (&old.content, &new.content) {

@@ -11,19 +11,20 @@ use eunoe_types::{ConversationId, Day, ErrorCode, Fault, Kid, MessageId, Seq, Te
 
 use super::about;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::cache::CachedConversation;
-use crate::chat::content::PartInput;
 use crate::chat::conversations::reply_error;
-use crate::chat::encrypt::EncryptedSection;
 use crate::chat::idempotency::request_id;
-
-use crate::chat::rejection::{no_such_message, rejection_error};
-use crate::chat::{Caller, ChatService, ConversationName, MessageRef, Person, Reader};
+use crate::chat::{ChatService, MessageRef};
+use crate::cipher::encrypt::EncryptedSection;
+use crate::conversations::cache::CachedConversation;
+use crate::conversations::content::PartInput;
+use crate::conversations::held;
+use crate::conversations::naming::{ConversationName, Person};
+use crate::conversations::rejection::{no_such_message, rejection_error};
 use crate::gate::masking;
 use crate::gate::ownership::Writer;
+use crate::gate::permit::{self, Refusal};
 use crate::gate::permitted::Permitted;
-use crate::rights::holds::held;
-use crate::rights::permit::{self, Refusal};
+use crate::identity::caller::{Caller, Reader};
 
 /// Maximum attempts of an edit that races with other edits of the same message.
 const ATTEMPTS: usize = 8;

@@ -7,9 +7,11 @@ use eunoe_types::{MessageId, Seq, TenantId, TimeMs};
 use crate::api_error::ApiResult;
 use crate::chat::conversations::reply_error;
 use crate::chat::journal::Entry;
-use crate::chat::{Caller, ChatService, ConversationName, MessageRef, Reader};
-use crate::rights::holds::held;
-use crate::rights::permit::Refusal;
+use crate::chat::{ChatService, MessageRef};
+use crate::conversations::held;
+use crate::conversations::naming::ConversationName;
+use crate::gate::permit::Refusal;
+use crate::identity::caller::{Caller, Reader};
 
 /// Acknowledges that a message's content was removed.
 #[derive(Clone, Copy, Debug)]

@@ -12,12 +12,12 @@ use eunoe_types::{Seq, TimeMs};
 
 use super::guard::Watched;
 use super::hub::{Listener, TypingNotice};
-use super::live::LiveMessage;
+use super::inbox::LiveMessage;
 use super::subscription::{Subscriber, Subscription, TailEvent};
 use crate::api_error::ApiResult;
 use crate::chat::Position;
-use crate::chat::cache::conversation_not_found;
 use crate::chat::sight::admit;
+use crate::conversations::cache::conversation_not_found;
 use crate::groups::Following;
 
 /// Limits of what one subscription reads in a round.

@@ -18,13 +18,13 @@ use super::inbox::Signal;
 use super::known_keys::KnownKeys;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::ChatService;
-use crate::chat::cache::CachedConversation;
-use crate::chat::decrypt::MessageView;
+use crate::cipher::decrypt::MessageView;
+use crate::conversations::cache::CachedConversation;
+use crate::gate::permit;
 use crate::gate::permitted_read::PermittedRead;
+use crate::gate::rule_cache::RuleCache;
 use crate::groups::Groups;
 use crate::identity::caller::Caller;
-use crate::rights::cache::RuleCache;
-use crate::rights::permit;
 
 /// Delay after which the caller should resume an ended stream.
 const RESUME_AFTER_MS: u64 = 10;

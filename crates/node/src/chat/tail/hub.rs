@@ -10,9 +10,8 @@ use eunoe_raft::{Moment, watch};
 use eunoe_types::{ConversationId, GroupId, Kid};
 
 use super::guard::Checked;
-use super::inbox::Signal;
+use super::inbox::{LiveMessage, Signal};
 use super::known_keys::KnownKeys;
-use super::live::LiveMessage;
 
 /// The longest that a feed waits for the screen.
 const SCREEN_WAIT_MAX: Duration = Duration::from_millis(5);

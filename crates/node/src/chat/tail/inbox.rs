@@ -5,10 +5,12 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
+use eunoe_core::data::MessageRow;
+use eunoe_raft::Moment;
+use eunoe_types::Seq;
 use tokio::sync::Notify;
 
 use super::hub::TypingNotice;
-use super::live::LiveMessage;
 
 /// Number of typing notices buffered for a slow feed before it misses some.
 const TYPING_MAX: usize = 256;
@@ -17,6 +19,16 @@ const CHECKS_MAX: usize = 32;
 
 /// Number of live messages buffered for a feed, each of at most 4 KiB. Beyond that, its subscriptions read.
 const LIVE_MAX: usize = 128;
+
+/// A message that this node has just applied, still encrypted.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct LiveMessage {
+    /// The stored sequence number.
+    pub(super) seq: Seq,
+    pub(super) row: MessageRow,
+    /// A moment after it was submitted.
+    pub(super) logged: Moment,
+}
 
 /// What a subscription needs.
 #[derive(Clone, Debug, PartialEq, Eq)]

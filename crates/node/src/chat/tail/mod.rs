@@ -2,7 +2,7 @@
 //!
 //! A subscription has no task of its own. The `hub` marks it as due in the `inbox` of its `feed`, whose task
 //! reads all due subscriptions and passes one barrier for them. A subscription that has caught up takes a new
-//! message from apply (`live`) instead of reading it.
+//! message from apply instead of reading it.
 
 mod cursor;
 pub(crate) mod feed;
@@ -10,7 +10,6 @@ pub(crate) mod guard;
 pub(crate) mod hub;
 mod inbox;
 mod known_keys;
-pub(super) mod live;
 mod outbox;
 pub(crate) mod presence;
 mod reads;

@@ -13,8 +13,8 @@ use super::guard::{Checked, FENCES, epoch_of};
 use super::hub::Hub;
 use crate::chat::ChatService;
 use crate::error::NodeError;
+use crate::gate::rule_cache::RuleCache;
 use crate::groups::Groups;
-use crate::rights::cache::RuleCache;
 
 /// Maximum erased keys that are looked up in one pass.
 const ERASED_MAX: usize = 4_096;

@@ -11,9 +11,11 @@ use super::guard::{Checked, Watched};
 use super::inbox::{Inbox, Signal};
 use crate::api_error::{ApiError, ApiResult};
 use crate::call::permits::CallPermit;
-use crate::chat::decrypt::ParticipantView;
 use crate::chat::sight::resumed;
-use crate::chat::{Caller, ChatService, ConversationName, MessageView, Position, Reader};
+use crate::chat::{ChatService, Position};
+use crate::cipher::decrypt::{MessageView, ParticipantView};
+use crate::conversations::naming::ConversationName;
+use crate::identity::caller::{Caller, Reader};
 
 /// Where a tail starts.
 pub enum TailStart {

@@ -8,8 +8,10 @@ use eunoe_custody::Tenant;
 use eunoe_types::{ConversationId, TenantId};
 
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::cache::conversation_not_found;
-use crate::chat::{ChatService, Person, Reader, TypingNotice};
+use crate::chat::{ChatService, TypingNotice};
+use crate::conversations::cache::conversation_not_found;
+use crate::conversations::naming::Person;
+use crate::identity::caller::Reader;
 
 impl ChatService {
     /// Notifies a conversation's tails that a participant is typing or has stopped. To a caller who is not a

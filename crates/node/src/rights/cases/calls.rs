@@ -13,11 +13,11 @@ use super::settle::objection_binding;
 use super::store::case_closed;
 use crate::api_error::{ApiError, ApiResult};
 use crate::erasure::scope::survey;
+use crate::gate::permit::is_based_on_consent;
 use crate::gate::subject::{ID_BYTES, TEXT_BYTES_MAX};
 use crate::page_token::{decode_token, encode_token};
 use crate::records::retry_conflicts;
 use crate::rights::RightsService;
-use crate::rights::permit::is_based_on_consent;
 use crate::wire::{self, bounded, page_size, stored_time, timestamp};
 
 /// Maximum cases per page, which keeps a page of the longest texts below 3 MiB.

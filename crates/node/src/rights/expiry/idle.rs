@@ -11,8 +11,8 @@ use futures::future::join_all;
 
 use super::{PAGE, has_passed, unless_fault};
 use crate::api_error::ApiResult;
+use crate::conversations::held::is_held;
 use crate::rights::RightsService;
-use crate::rights::holds::held::is_held;
 
 /// Number of idle conversations that are collected before they are closed.
 const BATCH: usize = 4_096;

@@ -11,13 +11,13 @@ use eunoe_types::{Kid, TimeMs};
 
 use super::{PAGE, has_passed, unless_fault};
 use crate::api_error::ApiResult;
-use crate::chat::scan::Conversations;
+use crate::conversations::pins;
+use crate::conversations::scan::Conversations;
 use crate::erasure::scope::erase_unasked;
+use crate::gate::permit;
 use crate::rights::RightsService;
 use crate::rights::family::{job_name, stored_kid};
-use crate::rights::holds::pins;
 use crate::rights::inventory::{self, Owner, Purpose};
-use crate::rights::permit;
 
 impl RightsService {
     /// Marks or erases each of a tenant's people.

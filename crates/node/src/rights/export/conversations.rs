@@ -12,10 +12,13 @@ use eunoe_types::{AttachmentId, ConversationId, Fault, KeyRefs, Kid, Seq};
 use super::scope::{Scope, Share};
 use super::stream::{Export, ExportItem};
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::attachment::send::{self, CHUNK_BYTES};
-use crate::chat::{MaybeErased, MessageView, PartContent, PartView, ParticipantView, scan};
+use crate::chat::attachment::send::CHUNK_BYTES;
+use crate::cipher::decrypt::{MaybeErased, MessageView, PartView, ParticipantView};
+use crate::conversations::attachment::stored;
+use crate::conversations::content::PartContent;
+use crate::conversations::scan;
+use crate::gate::permit;
 use crate::gate::permitted::Permitted;
-use crate::rights::permit;
 
 /// Number of uploads read per batch.
 const UPLOADS: usize = 64;
@@ -214,7 +217,7 @@ impl Export {
             let MaybeErased::Ok(PartContent::Attachment { id, .. }) = &part.content else {
                 continue;
             };
-            let stored = send::stored(&self.rights.context.groups, conversation, id).await?;
+            let stored = stored(&self.rights.context.groups, conversation, id).await?;
             let key = stored.map_or(Ok(None), |stored| {
                 self.rights.context.keys.content_key(&stored.keys.refs)
             })?;
@@ -275,7 +278,7 @@ impl Export {
                 .iter()
                 .take_while(|((conversation, _), _)| conversation == id)
             {
-                let stored = send::stored(groups, id, &name.1).await?;
+                let stored = stored(groups, id, &name.1).await?;
                 let Some(stored) = stored.filter(|stored| stored.row.complete) else {
                     continue;
                 };
@@ -309,7 +312,7 @@ impl Export {
         described: Attachment,
     ) -> ApiResult<()> {
         let rights = Arc::clone(&self.rights);
-        let stored = send::stored(&rights.context.groups, conversation, &id).await?;
+        let stored = stored(&rights.context.groups, conversation, &id).await?;
         let stored = Permitted::for_subject_export(stored.ok_or_else(ApiError::erased)?);
         let keys = stored.keys.refs.as_slice().iter().map(|key| key.kid).collect();
         rights.context.keys.barrier().await?;

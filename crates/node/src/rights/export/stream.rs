@@ -12,12 +12,13 @@ use tokio::sync::mpsc;
 
 use crate::accountability::ledger::buffer::Object;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::{ConversationView, MessageView};
+use crate::chat::ConversationView;
+use crate::cipher::decrypt::MessageView;
+use crate::gate::permit::{Refusal, Rules};
 use crate::gate::subject::Subject;
 use crate::identity::caller::{Caller, Reader};
 use crate::records::retry_conflicts;
 use crate::rights::RightsService;
-use crate::rights::permit::{Refusal, Rules};
 
 /// Number of items that wait for a slow caller.
 const BUFFER: usize = 8;

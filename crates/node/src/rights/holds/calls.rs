@@ -10,9 +10,9 @@ use eunoe_proto::rights::{
 };
 use eunoe_types::{ConversationId, HoldId, Kid, TenantId, limits};
 
-use super::pins;
 use crate::api_error::{ApiError, ApiResult};
-use crate::chat::ConversationName;
+use crate::conversations::naming::ConversationName;
+use crate::conversations::pins;
 use crate::records::propose;
 use crate::rights::RightsService;
 use crate::wire::{self, bounded, id16, stored_time, timestamp};

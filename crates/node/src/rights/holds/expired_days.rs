@@ -8,9 +8,9 @@ use eunoe_core::record::{Expected, RecordWrite};
 use eunoe_core::{StateView, control};
 use eunoe_types::{Fault, Kid, limits};
 
-use super::{held, pins};
 use crate::api_error::ApiResult;
-use crate::chat::scan::{self, Conversations, SealedMessage};
+use crate::conversations::scan::{self, Conversations, SealedMessage};
+use crate::conversations::{held, pins};
 use crate::records::Records;
 
 /// The day keys that need no more work, each with the number of holds that its tenant had released by then.

@@ -2,5 +2,3 @@
 
 mod calls;
 pub(crate) mod expired_days;
-pub(crate) mod held;
-pub(crate) mod pins;

@@ -3,7 +3,7 @@
 use eunoe_proto::policy::{Notice, ProcessingPolicy, Purpose, Recipient};
 use eunoe_proto::record::{ConsentFloor, Settings};
 
-use crate::rights::permit::is_based_on_consent;
+use crate::gate::permit::is_based_on_consent;
 
 fn recipients<'a>(policy: &'a ProcessingPolicy, purpose: &Purpose) -> Vec<&'a Recipient> {
     policy

@@ -9,9 +9,9 @@ use eunoe_types::{ConversationId, Fault, Kid, MessageId, Seq, TimeMs};
 use crate::api_error::ApiResult;
 use crate::chat::conversations::reply_error;
 use crate::chat::journal::Entry;
+use crate::conversations::held::is_held;
 use crate::records::retry_conflicts;
 use crate::rights::RightsService;
-use crate::rights::holds::held::is_held;
 use crate::rights::scan::TenantRecords;
 
 /// Maximum lost rectifications that a response lists.

@@ -8,10 +8,10 @@ use eunoe_proto::rights::PurposeState;
 use eunoe_types::{Kid, TenantId};
 
 use crate::api_error::{ApiError, ApiResult};
+use crate::gate::permit;
 use crate::gate::subject::Subject;
 use crate::records::{self, retry_conflicts};
 use crate::rights::RightsService;
-use crate::rights::permit;
 use crate::rights::scan::TenantRecords;
 
 impl RightsService {

@@ -13,9 +13,9 @@ use eunoe_types::{ErrorCode, Kid, TenantId};
 use super::validate::validate;
 use super::{floors, former};
 use crate::api_error::{ApiError, ApiResult};
+use crate::gate::permit::is_paused;
 use crate::records::{retry_conflicts, unchanged};
 use crate::rights::RightsService;
-use crate::rights::permit::is_paused;
 use crate::rights::scan::TenantRecords;
 use crate::wire::{bounded, timestamp};
 

@@ -1,21 +1,10 @@
 //! What a subscription needs to deliver a message from apply, without a read of the state.
 
 use eunoe_core::data::{KeySetRow, MessageRow, Page, ParticipantRow};
-use eunoe_raft::Moment;
 use eunoe_types::Seq;
 
 /// The most authors, and the most key sets, that are kept for one conversation.
 const ROWS_MAX: usize = 4;
-
-/// A message that this node has just applied, still encrypted.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) struct LiveMessage {
-    /// The stored sequence number.
-    pub(super) seq: Seq,
-    pub(super) row: MessageRow,
-    /// A moment after it was submitted.
-    pub(super) logged: Moment,
-}
 
 /// The rows that a conversation's last delivered messages refer to. They are encrypted or hold key ids, and change
 /// only when a purge removes what no key can decrypt any more.
@@ -27,7 +16,7 @@ pub(crate) struct RecentRows {
 
 impl RecentRows {
     /// Keeps the rows that the last message of a page refers to.
-    pub(super) fn remember(&mut self, page: &Page) {
+    pub(crate) fn remember(&mut self, page: &Page) {
         let Some((_, last)) = page.messages.last() else {
             return;
         };
@@ -41,7 +30,7 @@ impl RecentRows {
     }
 
     /// Builds the page of one message, if all rows that it refers to are kept.
-    pub(super) fn page(&self, seq: Seq, row: &MessageRow) -> Option<Page> {
+    pub(crate) fn page(&self, seq: Seq, row: &MessageRow) -> Option<Page> {
         let sets = row
             .sections
             .iter()

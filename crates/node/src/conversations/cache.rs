@@ -13,8 +13,8 @@ use eunoe_crypto::KeyRefs;
 use eunoe_custody::Tenant;
 use eunoe_types::{ConversationId, Kid, RetentionClass, TimeMs};
 
-use super::ConversationName;
-use super::tail::live::RecentRows;
+use super::naming::ConversationName;
+use super::recent_rows::RecentRows;
 use crate::api_error::{ApiError, ApiResult};
 use crate::call::CallContext;
 use crate::groups::{DataGroup, Groups};
@@ -132,7 +132,7 @@ impl CachedConversation {
         self.numbers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn recent_rows(&self) -> MutexGuard<'_, RecentRows> {
+    pub(crate) fn recent_rows(&self) -> MutexGuard<'_, RecentRows> {
         self.recent_rows.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -11,20 +11,20 @@ use crate::api_error::{ApiError, ApiResult};
 
 /// A tenant's rules.
 #[derive(Default)]
-pub struct Rules {
+pub(crate) struct Rules {
     /// Its policy and reference rule.
-    pub settings: Settings,
+    pub(crate) settings: Settings,
     /// The control group's index of the last change of the settings.
-    pub settings_index: u64,
+    pub(crate) settings_index: u64,
     /// Whether it has a policy, or any of its subjects a status. Otherwise everything is permitted.
-    pub is_active: bool,
+    pub(crate) is_active: bool,
     /// Set while a restore is unconfirmed: the time of the last change that it kept.
-    pub unconfirmed_since: Option<TimeMs>,
+    pub(crate) unconfirmed_since: Option<TimeMs>,
 }
 
 /// How content concerns a person.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Involvement {
+pub(crate) enum Involvement {
     /// The person is the principal or an author who owns it.
     Owner,
     /// It is only about the person.
@@ -33,7 +33,7 @@ pub enum Involvement {
 
 /// Why processing is not permitted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refusal {
+pub(crate) enum Refusal {
     /// A restore may have lost withdrawals or restrictions.
     RestoreUnconfirmed,
     /// The person is restricted.
@@ -103,7 +103,7 @@ impl From<Refusal> for ApiError {
 
 impl Rules {
     /// Returns a declared purpose.
-    pub fn purpose(&self, name: &str) -> Option<&Purpose> {
+    pub(crate) fn purpose(&self, name: &str) -> Option<&Purpose> {
         let policy = self.settings.policy.as_ref()?;
         policy.purposes.iter().find(|purpose| purpose.name == name)
     }
@@ -125,7 +125,7 @@ impl Rules {
     }
 
     /// Decides whether a person's data may be processed for a purpose. A person without a status has none.
-    pub fn permit(
+    pub(crate) fn permit(
         &self,
         status: Option<&Status>,
         name: &str,
@@ -198,7 +198,7 @@ pub(crate) fn withholds_any(status: &Status) -> bool {
 
 /// Whether the purpose for which data was stored under `refs` has ended for a person. After a new start, only
 /// data under the new purpose key is served.
-pub fn is_obsolete(status: Option<&Status>, stored_for: &str, refs: &KeyRefs) -> bool {
+pub(crate) fn is_obsolete(status: Option<&Status>, stored_for: &str, refs: &KeyRefs) -> bool {
     entry(status, stored_for).is_some_and(|entry| {
         let has_current_key = current_key(entry).is_some_and(|key| refs.contains(key));
         blocks(state(entry)) || (entry.has_ended && !has_current_key)

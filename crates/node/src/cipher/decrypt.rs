@@ -2,19 +2,16 @@
 //! erased keeps its index and has no content.
 
 use std::collections::BTreeMap;
-use std::ops::Deref;
 use std::sync::Arc;
 
-use eunoe_core::data::{
-    ConversationRow, HeadRow, KeySetRow, MessageRow, Page, ParticipantKind, ParticipantRow, RevisionState,
-    StoredSection,
-};
+use eunoe_core::data::{KeySetRow, MessageRow, ParticipantKind, ParticipantRow, RevisionState};
 use eunoe_crypto::{ContentKey, EditAad, MessageAad, SecretBytes, open};
-use eunoe_types::{ConversationId, Day, Fault, Kid, MessageId, Realm, Seq, TimeMs};
+use eunoe_types::{ConversationId, Day, Fault, MessageId, Realm, Seq, TimeMs};
 
 use super::Cipher;
-use super::content::{self, Naming, PartContent, ROW_CONVERSATION, ROW_PARTICIPANT};
 use crate::api_error::{ApiError, ApiResult};
+use crate::conversations::content::{self, Naming, PartContent, ROW_CONVERSATION, ROW_PARTICIPANT};
+use crate::conversations::encrypted::{EncryptedPage, EncryptedView, SectionKind};
 use crate::gate::permitted::Permitted;
 
 /// A value that may have been erased.
@@ -95,65 +92,6 @@ pub struct MessageView {
     pub is_private: bool,
     /// The index of its purpose among the conversation's.
     pub purpose: u8,
-}
-
-/// What the policy check distinguishes sections by: the numbers of their key set, author and purpose.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) struct SectionKind(u32, u32, u8);
-
-impl SectionKind {
-    pub(crate) fn of(message: &MessageRow, section: &StoredSection) -> Self {
-        Self(section.key_set, message.participant, message.purpose)
-    }
-}
-
-/// A page, and what must not be served of it.
-pub(crate) struct EncryptedPage {
-    pub(crate) rows: Page,
-    /// The sections that must not be decrypted.
-    pub(crate) withheld: Vec<SectionKind>,
-    /// The participants whose references must not be served.
-    pub(crate) concealed: Vec<u32>,
-}
-
-impl From<Page> for EncryptedPage {
-    fn from(rows: Page) -> Self {
-        Self {
-            rows,
-            withheld: Vec::new(),
-            concealed: Vec::new(),
-        }
-    }
-}
-
-impl Deref for EncryptedPage {
-    type Target = Page;
-
-    fn deref(&self) -> &Page {
-        &self.rows
-    }
-}
-
-/// The rows of a conversation apart from its messages, still encrypted.
-pub(crate) struct EncryptedView {
-    pub(crate) id: ConversationId,
-    pub(crate) row: ConversationRow,
-    pub(crate) head: HeadRow,
-    pub(crate) participants: Vec<ParticipantRow>,
-    /// Whether the title, the external reference, labels and fields must not be served.
-    pub(crate) is_withheld: bool,
-    /// The participants whose references must not be served.
-    pub(crate) concealed: Vec<u32>,
-    /// The purposes whose labels and fields must not be served.
-    pub(crate) obsolete: Vec<ObsoletePurpose>,
-}
-
-/// A purpose of a conversation, for which stored labels and fields must not be served.
-pub(crate) struct ObsoletePurpose {
-    /// Its index among the conversation's.
-    pub(crate) number: u8,
-    /// The purpose key of a new start, whose records are served.
-    pub(crate) current_key: Option<Kid>,
 }
 
 /// Decrypts the sections of one key set. A page looks it up once per key set.
@@ -374,6 +312,6 @@ fn decrypt_parts(
 
 /// The fault for ciphertext that fails to decrypt although its key is present. The stored bytes are corrupt,
 /// which must never be hidden by returning less content.
-pub(super) fn decryption_fault(error: eunoe_crypto::OpenError) -> Fault {
+pub(crate) fn decryption_fault(error: eunoe_crypto::OpenError) -> Fault {
     Fault::broken(format!("failed to decrypt stored content: {error}"))
 }

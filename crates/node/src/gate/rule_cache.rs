@@ -24,7 +24,7 @@ pub(crate) struct CachedStatus {
 }
 
 /// The rules of tenants and the statuses of subjects. It holds no reference.
-pub struct RuleCache {
+pub(crate) struct RuleCache {
     /// The number of the last change that was applied to the entries. Held while entries are added or
     /// removed.
     last_change: Mutex<u64>,

@@ -8,8 +8,8 @@ use eunoe_core::control::{self, KeyState, RightsAction};
 use eunoe_types::{ConversationId, ErasureId, ErrorCode, Fault, HoldId, KeyKind, Kid, limits};
 
 use super::held::keys_of;
+use super::scan::Conversations;
 use crate::api_error::ApiResult;
-use crate::chat::scan::Conversations;
 use crate::custody::keys::BARRIER_TIMEOUT;
 use crate::groups::Groups;
 use crate::records::propose;
@@ -65,7 +65,7 @@ pub(crate) async fn extend(groups: &Groups, tenant: Kid) -> ApiResult<()> {
 }
 
 /// Returns the erasures that have fenced a key which a hold on `target` would pin. No pin can stop them.
-pub(super) async fn erasures_in_progress(groups: &Groups, target: Kid) -> ApiResult<BTreeSet<ErasureId>> {
+pub(crate) async fn erasures_in_progress(groups: &Groups, target: Kid) -> ApiResult<BTreeSet<ErasureId>> {
     let mut erasures = BTreeSet::new();
 
     let people = groups.control().with_view(|view| people(view, target))??;

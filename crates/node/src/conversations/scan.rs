@@ -11,10 +11,9 @@ use eunoe_core::data::{
 
 use eunoe_types::{ConversationId, Fault, KeyRefs, Kid, Seq};
 
+use super::held::legal_hold;
 use crate::api_error::ApiResult;
-use crate::groups::DataGroup;
-use crate::groups::Groups;
-use crate::rights::holds::held::legal_hold;
+use crate::groups::{DataGroup, Groups};
 
 /// Number of conversations read per batch.
 const CONVERSATIONS: usize = 64;

@@ -8,10 +8,12 @@ use eunoe_crypto::{Context, ConversationRowAad, KeyRef, KeyRefs, seal};
 use eunoe_custody::{Conversation, Tenant};
 use eunoe_types::{ConversationId, Day, Fault, Kid};
 
-use super::cache::Numbers;
-use super::content::{self, PartInput, ROW_PARTICIPANT};
-use super::{Cipher, MaybeErased, Person, with_nonces};
+use super::decrypt::MaybeErased;
+use super::{Cipher, with_nonces};
 use crate::api_error::{ApiError, ApiResult};
+use crate::conversations::cache::Numbers;
+use crate::conversations::content::{self, PartInput, ROW_PARTICIPANT};
+use crate::conversations::naming::Person;
 use crate::gate::ownership::Ownership;
 
 /// Parts that are encrypted together.

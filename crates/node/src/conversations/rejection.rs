@@ -77,12 +77,12 @@ pub(crate) fn rejection_error(rejection: &data::Rejection) -> ApiError {
 }
 
 /// The error for a message id or sequence number that is not in the conversation.
-pub(super) fn no_such_message() -> ApiError {
+pub(crate) fn no_such_message() -> ApiError {
     ApiError::not_found("message", "no such message in this conversation")
 }
 
 /// The error for a message that is rejected because an earlier one was not stored.
-pub(super) fn predecessor_refused() -> ApiError {
+pub(crate) fn predecessor_refused() -> ApiError {
     ApiError {
         retry: Retry::SameRequestId,
         outcome: Outcome::NoEffect,

@@ -10,9 +10,9 @@ use zeroize::Zeroizing;
 const FORMAT: u8 = 1;
 
 /// Type of an encrypted conversation row other than a message. The value is part of the row's AAD.
-pub(super) const ROW_CONVERSATION: u8 = 1;
+pub(crate) const ROW_CONVERSATION: u8 = 1;
 /// See [`ROW_CONVERSATION`].
-pub(super) const ROW_PARTICIPANT: u8 = 2;
+pub(crate) const ROW_PARTICIPANT: u8 = 2;
 
 /// Content of a part.
 #[derive(Clone, PartialEq, Eq)]
@@ -154,7 +154,7 @@ impl PartInput {
 }
 
 /// Encodes a section: its parts, each with its index in the message.
-pub(super) fn encode_section(parts: &[(u8, &PartInput)]) -> SecretBytes {
+pub(crate) fn encode_section(parts: &[(u8, &PartInput)]) -> SecretBytes {
     // Preallocate: a buffer that grows leaves plaintext in memory that is never zeroised.
     let capacity: usize = parts.iter().map(|(_, part)| part.max_encoded_len()).sum();
     let mut e = Encoder::with_capacity(8 + capacity);
@@ -164,7 +164,7 @@ pub(super) fn encode_section(parts: &[(u8, &PartInput)]) -> SecretBytes {
 }
 
 /// Decodes a section.
-pub(super) fn decode_section(content: &SecretBytes) -> Result<Vec<(u8, PartInput)>, DecodeError> {
+pub(crate) fn decode_section(content: &SecretBytes) -> Result<Vec<(u8, PartInput)>, DecodeError> {
     let mut d = versioned_decoder(content)?;
     let parts = d.list(limits::PARTS_MAX, |d| Ok((d.u8()?, PartInput::decode(d)?)))?;
     d.finish()?;
@@ -201,14 +201,14 @@ impl Naming {
 }
 
 /// Encodes a participant's reference for encryption.
-pub(super) fn encode_reference(subject: &str) -> Zeroizing<Vec<u8>> {
+pub(crate) fn encode_reference(subject: &str) -> Zeroizing<Vec<u8>> {
     let mut e = Encoder::with_capacity(4 + subject.len());
     e.u8(FORMAT).text(subject);
     Zeroizing::new(e.finish())
 }
 
 /// Decodes a participant's reference.
-pub(super) fn decode_reference(content: &SecretBytes) -> Result<String, DecodeError> {
+pub(crate) fn decode_reference(content: &SecretBytes) -> Result<String, DecodeError> {
     let mut d = versioned_decoder(content)?;
     let subject = d.text()?.to_owned();
     d.finish()?;
@@ -224,7 +224,7 @@ fn versioned_decoder(content: &SecretBytes) -> Result<Decoder<'_>, DecodeError> 
 }
 
 /// Encrypts a row and prefixes it with its key references.
-pub(super) fn encrypt_row(
+pub(crate) fn encrypt_row(
     key: &ContentKey,
     aad: &impl Context,
     content: &[u8],
@@ -237,7 +237,7 @@ pub(super) fn encrypt_row(
 }
 
 /// Splits an encrypted row into its key references and its envelope.
-pub(super) fn split_row(encrypted: &[u8]) -> Result<(KeyRefs, &[u8]), DecodeError> {
+pub(crate) fn split_row(encrypted: &[u8]) -> Result<(KeyRefs, &[u8]), DecodeError> {
     let mut d = Decoder::new(encrypted);
     let refs = KeyRefs::decode(&mut d)?;
     let envelope = d.bytes()?;

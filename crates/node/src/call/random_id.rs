@@ -1,0 +1,15 @@
+//! Ids for requests whose callers supplied none.
+
+use eunoe_crypto::Entropy as _;
+
+use crate::api_error::{ApiError, ApiResult};
+use crate::env::SystemEntropy;
+
+/// Generates an id for a caller that supplied none.
+pub(crate) fn random_id() -> ApiResult<[u8; 16]> {
+    let mut id = [0; 16];
+    SystemEntropy
+        .fill(&mut id)
+        .map_err(|_| ApiError::internal("the entropy source failed"))?;
+    Ok(id)
+}

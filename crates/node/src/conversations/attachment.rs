@@ -1,0 +1,58 @@
+//! A stored attachment, and the keys that encrypt it.
+
+use eunoe_core::data::{AttachmentOf, AttachmentRow};
+use eunoe_crypto::{KeyKind, KeyRefs};
+use eunoe_types::{AttachmentId, ConversationId, Day, Kid};
+
+use crate::api_error::ApiResult;
+use crate::groups::Groups;
+
+/// References to the keys that encrypt all chunks of an attachment.
+pub(crate) struct ChunkKeys {
+    pub(crate) refs: KeyRefs,
+    /// The day of the retention bucket.
+    pub(crate) day: Day,
+    /// The key set's number in the conversation, once one is assigned.
+    pub(crate) number: Option<u32>,
+}
+
+/// A stored attachment.
+pub(crate) struct StoredAttachment {
+    pub(crate) row: AttachmentRow,
+    pub(crate) keys: ChunkKeys,
+}
+
+impl ChunkKeys {
+    /// Returns the subjects whose erasure also erases the attachment, sorted.
+    pub(crate) fn owners(&self) -> Vec<Kid> {
+        let subjects = self
+            .refs
+            .as_slice()
+            .iter()
+            .filter(|key| key.kind == KeyKind::Subject);
+        let mut owners: Vec<Kid> = subjects.map(|key| key.kid).collect();
+        owners.sort_unstable();
+        owners
+    }
+}
+
+/// Loads an attachment, complete or not.
+pub(crate) async fn stored(
+    groups: &Groups,
+    conversation: &ConversationId,
+    id: &AttachmentId,
+) -> ApiResult<Option<StoredAttachment>> {
+    let Some((row, set)) = groups
+        .of(conversation)
+        .ask(AttachmentOf(*conversation, *id))
+        .await?
+    else {
+        return Ok(None);
+    };
+    let keys = ChunkKeys {
+        refs: set.refs,
+        day: set.day,
+        number: Some(row.key_set),
+    };
+    Ok(Some(StoredAttachment { row, keys }))
+}

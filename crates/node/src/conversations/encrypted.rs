@@ -1,0 +1,65 @@
+//! Rows that were read and are still encrypted, with what the policy check withholds of them.
+
+use std::ops::Deref;
+
+use eunoe_core::data::{ConversationRow, HeadRow, MessageRow, Page, ParticipantRow, StoredSection};
+use eunoe_types::{ConversationId, Kid};
+
+/// What the policy check distinguishes sections by: the numbers of their key set, author and purpose.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct SectionKind(u32, u32, u8);
+
+impl SectionKind {
+    pub(crate) fn of(message: &MessageRow, section: &StoredSection) -> Self {
+        Self(section.key_set, message.participant, message.purpose)
+    }
+}
+
+/// A page, and what must not be served of it.
+pub(crate) struct EncryptedPage {
+    pub(crate) rows: Page,
+    /// The sections that must not be decrypted.
+    pub(crate) withheld: Vec<SectionKind>,
+    /// The participants whose references must not be served.
+    pub(crate) concealed: Vec<u32>,
+}
+
+impl From<Page> for EncryptedPage {
+    fn from(rows: Page) -> Self {
+        Self {
+            rows,
+            withheld: Vec::new(),
+            concealed: Vec::new(),
+        }
+    }
+}
+
+impl Deref for EncryptedPage {
+    type Target = Page;
+
+    fn deref(&self) -> &Page {
+        &self.rows
+    }
+}
+
+/// The rows of a conversation apart from its messages, still encrypted.
+pub(crate) struct EncryptedView {
+    pub(crate) id: ConversationId,
+    pub(crate) row: ConversationRow,
+    pub(crate) head: HeadRow,
+    pub(crate) participants: Vec<ParticipantRow>,
+    /// Whether the title, the external reference, labels and fields must not be served.
+    pub(crate) is_withheld: bool,
+    /// The participants whose references must not be served.
+    pub(crate) concealed: Vec<u32>,
+    /// The purposes whose labels and fields must not be served.
+    pub(crate) obsolete: Vec<ObsoletePurpose>,
+}
+
+/// A purpose of a conversation, for which stored labels and fields must not be served.
+pub(crate) struct ObsoletePurpose {
+    /// Its index among the conversation's.
+    pub(crate) number: u8,
+    /// The purpose key of a new start, whose records are served.
+    pub(crate) current_key: Option<Kid>,
+}
