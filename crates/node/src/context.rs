@@ -11,7 +11,6 @@ use eunoe_types::{BootId, GroupId, NodeId};
 use eunoe_vault::ErasableVault;
 use tokio::sync::{Mutex, mpsc};
 
-use crate::accountability::ledger::buffer::Ledger;
 use crate::backup::inventory::Inventory;
 use crate::chat::Hub;
 use crate::config::Config;
@@ -24,6 +23,7 @@ use crate::groups::{Groups, Reachability, Traffic};
 use crate::health::{Faults, Health};
 use crate::identity::candidate::Authorities;
 use crate::identity::directory::PeerDirectory;
+use crate::ledger::buffer::Ledger;
 use crate::observer::Custodian;
 use crate::peer::calls::Peers;
 use crate::peer::outcome::Load;

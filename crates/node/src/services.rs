@@ -10,8 +10,6 @@ use std::sync::atomic::AtomicBool;
 use tokio::sync::Semaphore;
 
 use crate::accountability::AccountabilityService;
-use crate::accountability::ledger::{AccessLedger, flush};
-use crate::accountability::recipients::Notifier;
 use crate::api_error::ApiResult;
 use crate::call::CallContext;
 use crate::chat::service::RELAYS_MAX;
@@ -19,10 +17,12 @@ use crate::chat::{ChatService, presence, screen};
 use crate::cipher::Cipher;
 use crate::context::NodeContext;
 use crate::conversations::cache::ConversationCache;
-use crate::desk::DeskService;
+use crate::desk::{DeskService, index};
+use crate::eraser::Eraser;
 use crate::erasure::ErasureService;
-use crate::erasure::scope::Eraser;
 use crate::gate::PolicyGate;
+use crate::ledger::{AccessLedger, flush};
+use crate::notifier::Notifier;
 use crate::requests::RequestService;
 use crate::retention::rules::RetentionService;
 use crate::rights::{RightsService, jobs};
@@ -101,7 +101,8 @@ impl Services {
 
     /// Starts the background tasks of the services. They do not keep the services alive.
     pub(crate) fn start_tasks(&self, shared: &Arc<NodeContext>) {
-        shared.spawn(jobs::run(&self.rights, &self.desk));
+        shared.spawn(jobs::run(&self.rights));
+        shared.spawn(index::run(&self.desk));
         shared.spawn(flush::run(&self.chat.ledger));
         shared.spawn(screen::run(&self.chat));
         shared.spawn(presence::run(&self.chat));

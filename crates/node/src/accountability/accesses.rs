@@ -8,11 +8,11 @@ use eunoe_proto::accountability::{
 use eunoe_types::{ErrorCode, Role, TenantId};
 
 use super::AccountabilityService;
-use super::ledger::entry::ID_BYTES;
-use super::ledger::names::accessor;
 use crate::api_error::{ApiError, ApiResult};
 use crate::gate::subject::Subject;
 use crate::identity::caller::Caller;
+use crate::ledger::entry::ID_BYTES;
+use crate::ledger::names::accessor;
 use crate::page_token::{decode_cursor, encode_cursor};
 use crate::wire::page_size;
 

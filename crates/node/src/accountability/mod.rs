@@ -4,19 +4,16 @@
 mod accesses;
 pub mod breach;
 mod documents;
-pub(crate) mod keyed;
-pub mod ledger;
 pub(crate) mod recipients;
 pub mod reports;
-pub(crate) mod rows;
 mod wording;
 
 use std::sync::Arc;
 
-use crate::accountability::ledger::AccessLedger;
-use crate::accountability::recipients::Notifier;
 use crate::call::CallContext;
 use crate::gate::PolicyGate;
+use crate::ledger::AccessLedger;
+use crate::notifier::Notifier;
 use crate::retention::rules::RetentionService;
 use crate::rights::RightsService;
 

@@ -1,9 +1,11 @@
 //! What all client calls share: the node's groups and keys, and the limits on callers.
 
 mod context;
+pub(crate) mod keyed;
 pub(crate) mod permits;
 mod quota;
 mod random_id;
+pub(crate) mod rows;
 mod tenants;
 
 pub(crate) use context::CallContext;

@@ -10,7 +10,6 @@ use eunoe_types::{ConversationId, Seq, TenantId, TimeMs};
 
 use super::tokens::MessagesPage;
 use super::{ChatService, Position, page_size};
-use crate::accountability::ledger::buffer::Visit;
 use crate::api_error::{ApiError, ApiResult};
 use crate::cipher::decrypt::MessageView;
 use crate::conversations::cache::{CachedConversation, conversation_not_found};
@@ -18,6 +17,7 @@ use crate::conversations::naming::ConversationName;
 use crate::conversations::rejection::no_such_message;
 use crate::gate::permitted_read::PermittedRead;
 use crate::identity::caller::{Caller, Reader};
+use crate::ledger::buffer::Visit;
 
 /// Where the first page starts.
 pub enum PageStart {

@@ -11,13 +11,13 @@ use tokio::time::Instant;
 use super::own_writes::allowance::Allowances;
 use super::tail::hub::Hub;
 use super::tokens::Position;
-use crate::accountability::ledger::AccessLedger;
 use crate::api_error::ApiResult;
 use crate::call::CallContext;
 use crate::cipher::Cipher;
 use crate::conversations::cache::ConversationCache;
 use crate::gate::PolicyGate;
 use crate::groups::Submitted;
+use crate::ledger::AccessLedger;
 use crate::retention::rules::RetentionService;
 
 /// How long an operation waits for queue capacity before its call is rejected.

@@ -13,7 +13,6 @@ use eunoe_types::{ConversationId, Kid, Seq, TenantId, TimeMs, content_type, limi
 
 use super::DeskService;
 use super::details::NAME_BYTES_MAX;
-use crate::accountability::ledger::buffer::Visit;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::{ConversationView, page_size};
 use crate::cipher::decrypt::{MaybeErased, MessageView, ParticipantView};
@@ -23,6 +22,7 @@ use crate::conversations::naming::marker_name;
 use crate::gate::permit::{Involvement, is_permitted};
 use crate::gate::permitted_read::PermittedRead;
 use crate::identity::caller::{Caller, Reader};
+use crate::ledger::buffer::Visit;
 use crate::wire::bounded;
 
 /// Characters of a preview.

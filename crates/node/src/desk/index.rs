@@ -1,5 +1,6 @@
 //! Builds the activity index when it is first needed, and reads it across all data groups.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_core::data::{self, Activity, ActivityBefore, IndexStatus, Operation};
@@ -10,13 +11,38 @@ use tokio::time::Instant;
 
 use super::DeskService;
 use crate::api_error::{ApiError, ApiResult};
+use crate::error::NodeError;
 use crate::groups::DataGroup;
 use crate::groups::Groups;
 
 /// How long a call, or a round of the control group's leader, builds the index.
 const BUILD_TIME: Duration = Duration::from_secs(2);
+/// Interval between those rounds.
+const ROUND_INTERVAL: Duration = Duration::from_secs(1);
 /// Rows that are read from a group at first, and at most. Most scans end early.
 const BATCH: (usize, usize) = (32, 512);
+
+/// Returns the task with which the control group's leader completes an index. It does not keep the service alive.
+pub(crate) fn run(desk: &Arc<DeskService>) -> impl Future<Output = Result<(), NodeError>> + Send + use<> {
+    let (desk, stopping) = (Arc::downgrade(desk), desk.context.stopping.clone());
+    let rounds = async move {
+        loop {
+            tokio::time::sleep(ROUND_INTERVAL).await;
+            let Some(desk) = desk.upgrade() else { return Ok(()) };
+            if desk.context.groups.control().leadership().is_leader
+                && desk.context.keys.unsealed().is_ok()
+                && let Err(error) = desk.continue_index().await
+            {
+                tracing::warn!(
+                    reason = error.reason,
+                    "failed to build the index of conversations; retrying"
+                );
+                error.fault.map_or(Ok(()), Err)?;
+            }
+        }
+    };
+    async move { stopping.run_until_cancelled(rounds).await.unwrap_or(Ok(())) }
+}
 
 impl DeskService {
     /// Passes all barriers, and returns the number of each data group's last change. The index is then
@@ -57,7 +83,7 @@ impl DeskService {
     }
 
     /// Continues an index that a call has started.
-    pub(crate) async fn continue_index(&self) -> ApiResult<()> {
+    async fn continue_index(&self) -> ApiResult<()> {
         for group in self.context.groups.data() {
             if group
                 .ask(IndexStatus)

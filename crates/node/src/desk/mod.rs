@@ -4,19 +4,19 @@ pub mod changes;
 mod details;
 pub mod entry;
 pub mod inbox;
-mod index;
+pub(crate) mod index;
 mod polls;
 pub mod search;
 pub mod watch;
 
 use std::sync::Arc;
 
-use crate::accountability::ledger::AccessLedger;
 use crate::call::CallContext;
 use crate::chat::ChatService;
 use crate::cipher::Cipher;
 use crate::conversations::cache::ConversationCache;
 use crate::gate::PolicyGate;
+use crate::ledger::AccessLedger;
 use crate::rights::RightsService;
 
 /// The calls of a support desk: inbox, assignment, labels, read markers and search.

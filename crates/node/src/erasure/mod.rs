@@ -15,19 +15,18 @@ mod requesters;
 mod reshare;
 mod retry;
 mod schedule;
-pub(crate) mod scope;
 mod tickets;
 mod unsaved;
 pub(crate) mod verify;
 
 use std::sync::Arc;
 
-use crate::accountability::ledger::AccessLedger;
-use crate::accountability::recipients::Notifier;
 use crate::call::CallContext;
 use crate::conversations::cache::ConversationCache;
-use crate::erasure::scope::Eraser;
+use crate::eraser::Eraser;
 use crate::gate::PolicyGate;
+use crate::ledger::AccessLedger;
+use crate::notifier::Notifier;
 use crate::rights::RightsService;
 
 /// The calls that request, follow and cancel erasures.

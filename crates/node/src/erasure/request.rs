@@ -9,10 +9,10 @@ use eunoe_types::{ConversationId, ErasureId, ErrorCode, Kid, NodeId, Outcome, Te
 use tokio::time::Instant;
 
 use super::ErasureService;
-pub use super::scope::Coverage;
 use crate::api_error::{ApiError, ApiResult};
 use crate::conversations::held::legal_hold;
 use crate::conversations::naming::ConversationName;
+pub use crate::eraser::Coverage;
 use crate::gate::permit::Refusal;
 use crate::identity::caller::Caller;
 use crate::identity::requester::RequesterIdentity;

@@ -8,11 +8,11 @@ use eunoe_proto::rights::{Case, DescribeSubjectRequest, DescribeSubjectResponse,
 use eunoe_types::{Kid, Role, TenantId, TimeMs, limits};
 
 use super::RequestService;
-use crate::accountability::ledger::buffer::Object;
 use crate::api_error::{ApiError, ApiResult};
 use crate::conversations::scan::Conversations;
-use crate::erasure::scope::survey;
+use crate::eraser::survey;
 use crate::identity::caller::Caller;
+use crate::ledger::buffer::Object;
 use crate::wire::{stored_time, timestamp};
 
 /// Maximum cases in a description, which keeps those with the longest texts below 2 MiB.

@@ -13,8 +13,8 @@ use eunoe_proto::rights::{CaseStepKind, CreatePrivacyLinkRequest, CreatePrivacyL
 use eunoe_types::{Decoder, ErrorCode, Kid, Retry, Role, TenantId, TimeMs};
 
 use super::RequestService;
-use crate::accountability::keyed::keyed;
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::keyed::keyed;
 use crate::env::SystemEntropy;
 use crate::identity::caller::Caller;
 use crate::wire::{stored_time, timestamp};

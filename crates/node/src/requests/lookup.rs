@@ -10,11 +10,11 @@ use eunoe_types::{Kid, TenantId, limits};
 
 use super::RequestService;
 use super::address::Address;
-use crate::accountability::ledger::buffer::Object;
-use crate::accountability::rows::Rows;
 use crate::api_error::ApiResult;
+use crate::call::rows::Rows;
 use crate::gate::permitted::Permitted;
 use crate::identity::caller::Caller;
+use crate::ledger::buffer::Object;
 use crate::page_token::{decode_cursor, encode_cursor};
 use crate::rights::attributes::attribute_id;
 use crate::wire::required;

@@ -9,12 +9,12 @@ mod mentions;
 
 use std::sync::Arc;
 
-use crate::accountability::ledger::AccessLedger;
 use crate::call::CallContext;
 use crate::cipher::Cipher;
 use crate::desk::DeskService;
 use crate::erasure::ErasureService;
 use crate::gate::PolicyGate;
+use crate::ledger::AccessLedger;
 use crate::rights::RightsService;
 
 /// The calls that find a person and act on their request.

@@ -13,7 +13,7 @@ use eunoe_types::KeyKind;
 use tokio::time::{Instant, sleep};
 
 use crate::context::NodeContext;
-use crate::erasure::scope;
+use crate::eraser;
 use crate::error::NodeError;
 use crate::groups::wait_changed;
 
@@ -66,7 +66,7 @@ async fn step(shared: &Arc<NodeContext>, group: &GroupHandle, redacted: &mut u64
         let key = control.with_view(|view| control::key_state(view, kid))??;
         if number > *redacted
             && key.is_some_and(|key| key.kind == KeyKind::Subject.tag())
-            && let Err(error) = scope::remove_unkeyed(&groups, data, *kid).await
+            && let Err(error) = eraser::remove_unkeyed(&groups, data, *kid).await
         {
             tracing::debug!(group = %group.id(), reason = error.reason, "a redaction got no reply; retrying");
             return error.fault.map_or(Ok(true), |fault| Err(fault.into()));

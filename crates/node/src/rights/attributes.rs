@@ -11,11 +11,11 @@ use eunoe_types::{Bucket, Kid, TenantId, limits};
 
 use super::RightsService;
 use super::minimise::{is_form_text, minimise};
-use crate::accountability::ledger::buffer::Object;
 use crate::api_error::{ApiError, ApiResult};
 use crate::gate::permit::{self, Involvement};
 use crate::gate::subject::{Subject, TEXT_BYTES_MAX};
 use crate::identity::caller::Caller;
+use crate::ledger::buffer::Object;
 use crate::wire::bounded;
 
 /// Maximum attributes per call.

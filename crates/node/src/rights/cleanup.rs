@@ -19,7 +19,7 @@ use super::obsolete::Sweep;
 use crate::api_error::ApiResult;
 use crate::conversations::scan::{self, Conversations, SealedMessage};
 use crate::conversations::{held, pins};
-use crate::erasure::scope::erase_unasked;
+use crate::eraser::erase_unasked;
 use crate::gate::ended::{self, Opening};
 use crate::gate::permit;
 use crate::groups::Groups;

@@ -15,7 +15,7 @@ use crate::call::random_id;
 use crate::conversations::held::is_held;
 use crate::conversations::pins;
 use crate::conversations::scan::Participations;
-use crate::erasure::scope::survey;
+use crate::eraser::survey;
 use crate::page_token::{decode_token, encode_token};
 use crate::records::retry_conflicts;
 use crate::wire::timestamp;

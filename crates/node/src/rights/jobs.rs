@@ -14,7 +14,7 @@ use super::family::stored_kid;
 use super::holds::expired_days::{self, Done};
 use super::{RightsService, expiry};
 use crate::api_error::ApiResult;
-use crate::desk::DeskService;
+
 use crate::error::NodeError;
 
 /// Interval between rounds.
@@ -43,23 +43,20 @@ struct Runner {
 }
 
 /// Returns the task that runs until the node stops. Between rounds it does not keep the services alive.
-pub(crate) fn run(
-    rights: &Arc<RightsService>,
-    desk: &Arc<DeskService>,
-) -> impl Future<Output = Result<(), NodeError>> + Send + use<> {
+pub(crate) fn run(rights: &Arc<RightsService>) -> impl Future<Output = Result<(), NodeError>> + Send + use<> {
     let stopping = rights.context.stopping.clone();
-    let (rights, desk) = (Arc::downgrade(rights), Arc::downgrade(desk));
+    let rights = Arc::downgrade(rights);
     let passes = run_expiry(rights.clone());
     let rounds = async move {
         let mut runner = Runner::default();
         loop {
             tokio::time::sleep(INTERVAL).await;
-            let Some((rights, desk)) = rights.upgrade().zip(desk.upgrade()) else {
+            let Some(rights) = rights.upgrade() else {
                 return Ok(());
             };
             if rights.context.groups.control().leadership().is_leader
                 && rights.context.keys.unsealed().is_ok()
-                && let Err(error) = runner.run_round(&rights, &desk).await
+                && let Err(error) = runner.run_round(&rights).await
             {
                 tracing::warn!(
                     reason = error.reason,
@@ -99,10 +96,10 @@ async fn run_expiry(rights: Weak<RightsService>) -> Result<(), NodeError> {
 }
 
 impl Runner {
-    async fn run_round(&mut self, rights: &RightsService, desk: &DeskService) -> ApiResult<()> {
+    async fn run_round(&mut self, rights: &RightsService) -> ApiResult<()> {
         self.round += 1;
         self.run_jobs(rights).await?;
-        desk.continue_index().await?;
+
         if self.round.is_multiple_of(HOLD_ROUNDS) {
             self.tend_holds(rights).await?;
         }

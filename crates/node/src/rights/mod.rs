@@ -30,14 +30,14 @@ pub mod start;
 
 use std::sync::Arc;
 
-use crate::accountability::ledger::AccessLedger;
-use crate::accountability::recipients::Notifier;
 use crate::call::CallContext;
 use crate::chat::ChatService;
 use crate::cipher::Cipher;
 use crate::conversations::cache::ConversationCache;
-use crate::erasure::scope::Eraser;
+use crate::eraser::Eraser;
 use crate::gate::PolicyGate;
+use crate::ledger::AccessLedger;
+use crate::notifier::Notifier;
 use crate::retention::rules::RetentionService;
 
 /// The calls on policies, consent, the rights of data subjects, cases and legal holds.

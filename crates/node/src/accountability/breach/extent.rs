@@ -11,10 +11,10 @@ use eunoe_types::{Kid, TenantId};
 
 use super::tally::{Extent, Tally};
 use crate::accountability::AccountabilityService;
-use crate::accountability::ledger::buffer::HOUR_MS;
-use crate::accountability::ledger::entry::{hour, is_change};
-use crate::accountability::rows::Rows;
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::rows::Rows;
+use crate::ledger::buffer::HOUR_MS;
+use crate::ledger::entry::{hour, is_change};
 use crate::page_token::{decode_cursor, encode_cursor};
 use crate::wire::stored_time;
 

@@ -12,9 +12,9 @@ use prost_types::Timestamp;
 
 use super::deadline::{PERIOD_MS, deadline_name};
 use crate::accountability::AccountabilityService;
-use crate::accountability::ledger::names::accessor;
 use crate::api_error::{ApiError, ApiResult};
 use crate::gate::subject::{ID_BYTES, TEXT_BYTES_MAX};
+use crate::ledger::names::accessor;
 use crate::page_token::{decode_token, encode_token};
 use crate::records::{Opened, retry_conflicts, unchanged};
 use crate::wire::{bounded, id16, optional_time, stored_time, timestamp};

@@ -12,9 +12,9 @@ use super::drafts;
 use super::register::with_deadline;
 use super::tally::Extent;
 use crate::accountability::AccountabilityService;
-use crate::accountability::ledger::flush::RETENTION_CLASS;
 use crate::accountability::wording::date;
 use crate::api_error::ApiResult;
+use crate::ledger::flush::RETENTION_CLASS;
 use crate::wire::{stored_time, timestamp};
 
 fn sorted(purposes: &[&Purpose], field: fn(&Purpose) -> &Vec<String>) -> Vec<String> {

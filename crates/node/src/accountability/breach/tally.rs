@@ -6,7 +6,7 @@ use eunoe_proto::accountability::{AccessKind, BreachChanges};
 use eunoe_proto::record::{ChangeKind, LedgerEntry};
 use eunoe_types::Kid;
 
-use crate::accountability::ledger::entry::is_change;
+use crate::ledger::entry::is_change;
 
 /// What a breach affects.
 #[derive(Default)]

@@ -11,12 +11,12 @@ use eunoe_proto::accountability::{
 use eunoe_proto::record::{Delivery, OutboxItem};
 use eunoe_types::{ErasureId, GroupId, Kid, Role, TenantId};
 
-use super::erasures::{Readiness, erasure_of};
-use super::item::Outbox;
 use super::pull::PAGE_MAX;
 use crate::accountability::AccountabilityService;
 use crate::api_error::{ApiError, ApiResult};
 use crate::identity::caller::Caller;
+use crate::notifier::erasures::{Readiness, erasure_of};
+use crate::notifier::item::Outbox;
 use crate::records::{self, retry_conflicts};
 use crate::wire::id16;
 

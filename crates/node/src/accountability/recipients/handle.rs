@@ -10,8 +10,8 @@ use eunoe_proto::rights::Attribute;
 use eunoe_types::{Kid, TenantId};
 
 use crate::accountability::AccountabilityService;
-use crate::accountability::keyed::keyed;
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::keyed::keyed;
 use crate::gate::subject::Subject;
 use crate::hex_bytes::parse_hex;
 use crate::identity::caller::Caller;

@@ -12,15 +12,15 @@ use eunoe_proto::policy::Recipient;
 use eunoe_proto::record::OutboxItem;
 use eunoe_types::{Kid, TenantId, TimeMs, limits};
 
-use super::erasures::Readiness;
 use super::handle::handle;
-use super::item::{Outbox, notification_id, position};
 use super::transfer;
 use crate::accountability::AccountabilityService;
-use crate::accountability::ledger::buffer::{Object, Visit};
 use crate::api_error::{ApiError, ApiResult};
 use crate::gate::permit::{self, Refusal};
 use crate::identity::caller::Caller;
+use crate::ledger::buffer::{Object, Visit};
+use crate::notifier::erasures::Readiness;
+use crate::notifier::item::{Outbox, notification_id, position};
 use crate::page_token::{decode_cursor, encode_cursor};
 use crate::records::{Opened, conflict};
 use crate::rights::family::stored_kid;

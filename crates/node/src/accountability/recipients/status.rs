@@ -8,11 +8,11 @@ use eunoe_proto::policy::ProcessingPolicy;
 use eunoe_proto::record::OutboxItem;
 use eunoe_types::{Kid, TenantId, TimeMs, limits};
 
-use super::erasures::Readiness;
-use super::item::Outbox;
 use super::transfer;
 use crate::accountability::AccountabilityService;
 use crate::api_error::ApiResult;
+use crate::notifier::erasures::Readiness;
+use crate::notifier::item::Outbox;
 use crate::wire::timestamp;
 
 /// Number of pages of each outbox that are counted.

@@ -8,9 +8,9 @@ use eunoe_types::TimeMs;
 
 use super::finding::Check;
 use super::state::TenantState;
-use crate::accountability::ledger::flush::RETENTION_CLASS;
 use crate::accountability::recipients::transfer::is_instrument;
 use crate::accountability::wording::{count, date, list};
+use crate::ledger::flush::RETENTION_CLASS;
 use crate::wire::stored_time;
 
 /// Days before its expiry from which a document gets a warning.

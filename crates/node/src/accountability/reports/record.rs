@@ -13,10 +13,10 @@ use eunoe_types::{Day, Fault, Kid, TenantId};
 
 use super::measures::measures;
 use crate::accountability::AccountabilityService;
-use crate::accountability::ledger::buffer::HOUR_MS;
-use crate::accountability::ledger::profile::COUNTRY_HOURS;
 use crate::accountability::recipients::transfer;
 use crate::api_error::ApiResult;
+use crate::ledger::buffer::HOUR_MS;
+use crate::ledger::profile::COUNTRY_HOURS;
 use crate::wire::stored_time;
 
 fn is_valid_agreement(document: &Document) -> bool {

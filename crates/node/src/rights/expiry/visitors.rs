@@ -13,7 +13,7 @@ use super::{PAGE, has_passed, unless_fault};
 use crate::api_error::ApiResult;
 use crate::conversations::pins;
 use crate::conversations::scan::Conversations;
-use crate::erasure::scope::erase_unasked;
+use crate::eraser::erase_unasked;
 use crate::gate::permit;
 use crate::rights::RightsService;
 use crate::rights::family::{job_name, stored_kid};

@@ -10,13 +10,13 @@ use eunoe_types::{ErrorCode, Kid, Role, TenantId};
 use futures::stream::{self, BoxStream, StreamExt as _};
 use tokio::sync::mpsc;
 
-use crate::accountability::ledger::buffer::Object;
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::ConversationView;
 use crate::cipher::decrypt::MessageView;
 use crate::gate::permit::{Refusal, Rules};
 use crate::gate::subject::Subject;
 use crate::identity::caller::{Caller, Reader};
+use crate::ledger::buffer::Object;
 use crate::records::retry_conflicts;
 use crate::rights::RightsService;
 

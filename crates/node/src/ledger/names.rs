@@ -9,8 +9,8 @@ use eunoe_types::limits;
 use eunoe_types::{Kid, Role};
 
 use super::AccessLedger;
-use crate::accountability::keyed::keyed;
 use crate::api_error::ApiResult;
+use crate::call::keyed::keyed;
 use crate::conversations::scan::Conversations;
 use crate::gate::permitted::Permitted;
 use crate::gate::subject::Subject;
@@ -108,7 +108,7 @@ impl AccessLedger {
 }
 
 /// Describes a reader without their reference.
-pub(in crate::accountability) fn accessor(tenant: &Tenant, role: &str, person: Option<Kid>) -> Accessor {
+pub(crate) fn accessor(tenant: &Tenant, role: &str, person: Option<Kid>) -> Accessor {
     let pseudonym = person.map(|kid| hex::encode(&keyed(tenant, "reader", &[&kid.0])[..6]));
     Accessor {
         role: role.to_owned(),

@@ -20,12 +20,12 @@ use eunoe_proto::record::ErasureNote;
 use eunoe_types::{ConversationId, ErasureId, ErrorCode, Fault, Kid, RequesterMac, limits};
 use futures::future::try_join_all;
 
-use crate::accountability::recipients::Notifier;
 use crate::api_error::{ApiError, ApiResult};
 use crate::call::{CallContext, random_id};
 use crate::conversations::scan::{self, Conversations, SealedMessage};
 use crate::conversations::{held, pins};
 use crate::groups::{DataGroup, Groups};
+use crate::notifier::Notifier;
 use crate::records::{self, retry_conflicts};
 
 /// How long an erasure waits for the data groups. A fence needs only the control group, so it then continues

@@ -22,7 +22,7 @@ const ORPHAN_MS: u64 = 3_600_000;
 
 /// Whether an erasure's notification may be delivered.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Readiness {
+pub(crate) enum Readiness {
     /// The erasure became irreversible at this time.
     Due(TimeMs),
     /// It can still be cancelled, or is about to start.
@@ -31,12 +31,12 @@ pub(super) enum Readiness {
     Void,
 }
 
-pub(super) fn deliveries_name(tenant: Kid, erasure: &ErasureId) -> RecordName {
+pub(crate) fn deliveries_name(tenant: Kid, erasure: &ErasureId) -> RecordName {
     RecordName::new(Collection::Deliveries, tenant, erasure.0)
 }
 
 /// Parses the erasure's id in an item.
-pub(super) fn erasure_of(item: &OutboxItem) -> Result<ErasureId, Fault> {
+pub(crate) fn erasure_of(item: &OutboxItem) -> Result<ErasureId, Fault> {
     ErasureId::try_from(&item.erasure[..])
         .map_err(|_| Fault::broken("an erasure id in a record is malformed"))
 }
@@ -146,7 +146,7 @@ impl Notifier {
 
     /// Adds the end of a recipient's notification to a batch. Returns whether it was pending, or `None` if the
     /// recipient is not notified of the erasure.
-    pub(super) fn settle(
+    pub(crate) fn settle(
         &self,
         batch: &mut WriteRecords,
         (tenant, erasure): (Kid, &ErasureId),
@@ -177,7 +177,7 @@ impl Notifier {
     }
 
     /// Returns whether the item of an erasure may be delivered.
-    pub(super) fn readiness(&self, item: &OutboxItem) -> ApiResult<Readiness> {
+    pub(crate) fn readiness(&self, item: &OutboxItem) -> ApiResult<Readiness> {
         let is_old = item.time_ms + ORPHAN_MS < self.context.groups.clock().date_or_own().0;
         Ok(
             match self.context.erasure_row(&erasure_of(item)?)?.map(|row| row.state) {

@@ -12,13 +12,13 @@ use crate::wire::bounded;
 
 /// The outbox of one recipient.
 #[derive(Clone, Copy)]
-pub(super) struct Outbox {
-    pub(super) tenant: Kid,
+pub(crate) struct Outbox {
+    pub(crate) tenant: Kid,
     tag: [u8; RECIPIENT_TAG_BYTES],
 }
 
 impl Outbox {
-    pub(super) fn new(tenant: Kid, recipient: &str) -> Self {
+    pub(crate) fn new(tenant: Kid, recipient: &str) -> Self {
         let hash = leaf_hash(&[&tenant.0, recipient.as_bytes()].concat());
         let mut tag = [0; RECIPIENT_TAG_BYTES];
         tag.copy_from_slice(&hash[..RECIPIENT_TAG_BYTES]);
@@ -26,23 +26,23 @@ impl Outbox {
     }
 
     /// Like [`new`](Self::new), for the recipient that a request names.
-    pub(super) fn named(tenant: Kid, recipient: &str) -> ApiResult<Self> {
+    pub(crate) fn named(tenant: Kid, recipient: &str) -> ApiResult<Self> {
         bounded("recipient", recipient, 1, limits::PURPOSE_BYTES_MAX)?;
         Ok(Self::new(tenant, recipient))
     }
 
     /// The name of an item, or with an empty position the prefix of all in the collection.
-    pub(super) fn name(self, collection: Collection, position: &[u8]) -> RecordName {
+    pub(crate) fn name(self, collection: Collection, position: &[u8]) -> RecordName {
         RecordName::new(collection, self.tenant, [&self.tag, position].concat())
     }
 
     /// The name of an item in the control group. They are ordered by time.
-    pub(super) fn event(self, time: TimeMs, unique: &[u8; 16]) -> RecordName {
+    pub(crate) fn event(self, time: TimeMs, unique: &[u8; 16]) -> RecordName {
         self.name(Collection::Outbox, &[&time.0.to_be_bytes()[..], unique].concat())
     }
 
     /// Returns the item and version that a notification's id names.
-    pub(super) fn parse(self, id: &str) -> ApiResult<(RecordName, u64)> {
+    pub(crate) fn parse(self, id: &str) -> ApiResult<(RecordName, u64)> {
         let invalid = || ApiError::invalid("ids", "must be ids that a pull returned");
         let bytes = URL_SAFE_NO_PAD.decode(id).map_err(|_| invalid())?;
         let (rest, version) = bytes.split_last_chunk::<8>().ok_or_else(invalid)?;
@@ -58,13 +58,13 @@ impl Outbox {
 }
 
 /// Returns an item's position in its outbox.
-pub(super) fn position(name: &RecordName) -> &[u8] {
+pub(crate) fn position(name: &RecordName) -> &[u8] {
     name.id.get(RECIPIENT_TAG_BYTES..).unwrap_or_default()
 }
 
 /// Returns the id of a notification. It includes the version, so that an acknowledgement never removes an
 /// update that has replaced the one that was pulled.
-pub(super) fn notification_id(name: &RecordName, version: u64) -> String {
+pub(crate) fn notification_id(name: &RecordName, version: u64) -> String {
     URL_SAFE_NO_PAD.encode([&[name.collection as u8], position(name), &version.to_be_bytes()].concat())
 }
 

@@ -11,7 +11,7 @@ use eunoe_types::{BootId, ConversationId, Kid, Role, TenantId, TimeMs};
 use quick_cache::sync::Cache;
 use tokio::sync::{Notify, watch};
 
-pub(in crate::accountability) const HOUR_MS: u64 = 3_600_000;
+pub(crate) const HOUR_MS: u64 = 3_600_000;
 /// Bytes that distinguish the entries of one access: a part of the boot id, and a counter.
 pub(super) const SUFFIX_BYTES: usize = 12;
 /// Number of unstored entries at which reads wait.

@@ -3,11 +3,11 @@
 pub mod buffer;
 mod capture;
 mod changes;
-pub(super) mod entry;
+pub(crate) mod entry;
 pub(crate) mod flush;
 mod list;
-pub(super) mod names;
-pub(super) mod profile;
+pub(crate) mod names;
+pub(crate) mod profile;
 
 use std::sync::Arc;
 

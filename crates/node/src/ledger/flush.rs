@@ -11,9 +11,8 @@ use futures::future::{FutureExt as _, join_all};
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use tokio::time::Instant;
 
-use super::AccessLedger;
 use super::buffer::{FLUSH_TIMEOUT, HOUR_MS, Key, Tally};
-use super::entry;
+use super::{AccessLedger, entry};
 use crate::api_error::{ApiError, ApiResult};
 use crate::error::NodeError;
 
@@ -27,7 +26,7 @@ const PAUSE_MAX: Duration = Duration::from_millis(20);
 /// The pause after a failed flush, during which requests for another one wait.
 const RETRY_DELAY: Duration = Duration::from_millis(250);
 /// The retention class of the ledger, if the tenant has one with this name.
-pub(in crate::accountability) const RETENTION_CLASS: &str = "access-ledger";
+pub(crate) const RETENTION_CLASS: &str = "access-ledger";
 /// Number of entries that are encrypted before other tasks get a turn.
 const SLICE: usize = 32;
 
