@@ -6,7 +6,8 @@
 //! manages a few local files.
 //!
 //! Each capability has a directory. Its calls are in one of the [`services`], and its background tasks share
-//! state through [`context`]. No import cycle between files crosses these directories.
+//! state through [`context`]. The directories have an order, which a repository test keeps: each imports only
+//! those below it.
 
 pub mod accountability;
 pub mod api_error;
@@ -49,5 +50,6 @@ pub mod rights;
 mod scrub;
 pub mod services;
 pub mod telemetry;
+pub mod timekeeping;
 pub mod transparency;
 pub mod wire;

@@ -14,7 +14,6 @@ use tokio_util::task::TaskTracker;
 
 use crate::backup::report;
 use crate::call::CallContext;
-use crate::clock::keeper;
 use crate::config::Config;
 use crate::context::NodeContext;
 use crate::custody::attester::SigningParts;
@@ -34,6 +33,7 @@ use crate::residency::{latency, placement};
 use crate::retention::{compaction, expiry, purge, upload_gc};
 use crate::scrub;
 use crate::services::Services;
+use crate::timekeeping::keeper;
 
 /// A Raft log write that takes longer means that the disk is hung. The node then shuts down so that other
 /// nodes can lead.

@@ -31,7 +31,7 @@ use tokio::sync::Mutex;
 
 use crate::api_error::{ApiError, ApiResult};
 use crate::groups::Groups;
-use crate::residency::policy::allowed;
+use crate::identity::site::allowed;
 
 pub use drill::DrillReport;
 pub(crate) use drill::{has_fetched, remove_fetched};

@@ -46,11 +46,11 @@ pub struct ClusterClock {
 }
 
 impl ClusterClock {
-    pub(super) fn track(&self) -> Option<Track> {
+    pub(crate) fn track(&self) -> Option<Track> {
         *self.track.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn observe(&self, stored: Stored, clocks: &Clocks) {
+    pub(crate) fn observe(&self, stored: Stored, clocks: &Clocks) {
         let mut walls: Vec<_> = clocks.readings.iter().map(|one| (one.node, one.wall)).collect();
         walls.sort_unstable();
         *self.walls.write().unwrap_or_else(PoisonError::into_inner) = walls;
@@ -104,7 +104,7 @@ impl ClusterClock {
     }
 
     /// Returns the confirmed time, which is 0 before the first round.
-    pub(super) fn confirmed(&self) -> TimeMs {
+    pub(crate) fn confirmed(&self) -> TimeMs {
         let confirmed = |track: Track| time_at(track.confirmed, env::monotonic_ms());
         self.track().map(confirmed).unwrap_or_default()
     }

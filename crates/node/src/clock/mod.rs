@@ -2,7 +2,5 @@
 //! it with the wall clocks of all nodes (ADR 0017).
 
 pub mod cluster_clock;
-pub mod confirm;
-pub(crate) mod keeper;
 pub(crate) mod readings;
-mod track;
+pub(crate) mod track;

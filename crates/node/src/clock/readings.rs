@@ -42,9 +42,9 @@ pub(crate) struct Clocks {
     /// The readings of this node and of the peers that responded.
     pub(super) readings: Vec<Reading>,
     /// Number of admitted nodes.
-    pub(super) nodes: usize,
+    pub(crate) nodes: usize,
     /// When the last reading arrived, on this node's monotonic clock.
-    pub(super) at_ms: u64,
+    pub(crate) at_ms: u64,
 }
 
 impl Clocks {

@@ -9,7 +9,7 @@ const MINUTE_MS: i64 = 60_000;
 const DAY_MS: i64 = 24 * 60 * MINUTE_MS;
 /// How far wall clocks may be from the confirmed time and still count as confirmed. It covers the age of the
 /// stored time and a short stop of all nodes.
-pub(super) const TOLERANCE_MS: i64 = 15 * MINUTE_MS;
+pub(crate) const TOLERANCE_MS: i64 = 15 * MINUTE_MS;
 /// A larger change of the majority's clock is a jump.
 const JUMP_MS: i64 = MINUTE_MS;
 /// How long the majority's clock must run without a jump to be confirmed without an operator.
@@ -26,10 +26,10 @@ const ROUNDING_MS: i64 = 1_000;
 
 /// The time in the control group's state.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Stored {
+pub(crate) struct Stored {
     /// How many times it has been confirmed. Whatever a node knew before a confirmation is obsolete.
-    pub(super) confirmations: u64,
-    pub(super) time: TimeMs,
+    pub(crate) confirmations: u64,
+    pub(crate) time: TimeMs,
 }
 
 /// The clock that dates messages.
@@ -61,8 +61,8 @@ impl Dating {
 
 /// The cluster's time as one node keeps it.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Track {
-    pub(super) confirmations: u64,
+pub(crate) struct Track {
+    pub(crate) confirmations: u64,
     /// The stored time plus what monotonic clocks have measured since.
     pub(super) confirmed: Offset,
     pub(super) dating: Dating,
@@ -116,14 +116,14 @@ impl Track {
 
     /// Returns how long the majority's clock must still run without a jump to be confirmed. `None` if there
     /// is nothing to confirm, or if only an operator can.
-    pub(super) fn grace_left_ms(&self, at_ms: u64) -> Option<u64> {
+    pub(crate) fn grace_left_ms(&self, at_ms: u64) -> Option<u64> {
         let gap = self.majority? - self.confirmed;
         let is_pending = gap.abs() > JUMP_MS && gap >= -BEHIND_MS_MAX;
         is_pending.then(|| GRACE_MS.saturating_sub(self.steady_for_ms(at_ms)))
     }
 
     /// Returns whether the majority's clock in these readings is the one of the last round.
-    pub(super) fn is_majority_of(&self, clocks: &Clocks) -> bool {
+    pub(crate) fn is_majority_of(&self, clocks: &Clocks) -> bool {
         self.majority == clocks.majority_time().map(|time| offset(time, clocks.at_ms))
     }
 

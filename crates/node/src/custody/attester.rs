@@ -11,10 +11,10 @@ use eunoe_raft::GroupHandle;
 use eunoe_types::{BootId, Fault, NodeId, Realm, VaultClass};
 use eunoe_vault::ErasableVault;
 
+use super::cosigned::{CosignState, LastCosigned};
 use super::vaults;
 use crate::config::{Config, VaultConfig};
 use crate::env;
-use crate::transparency::cosigned::{CosignState, LastCosigned};
 
 /// The seeds of a node's signing keys, which never change during its lifetime, and its last cosigned
 /// checkpoint.

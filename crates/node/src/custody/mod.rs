@@ -1,7 +1,9 @@
 //! Custody of keys: key lookup and creation, unsealing, leases, vault shares and attestations.
 
 pub mod attester;
+pub mod cosigned;
 pub mod custodian;
+pub(crate) mod eligible;
 pub(crate) mod granted_leases;
 pub(crate) mod install;
 pub(crate) mod key_registration;

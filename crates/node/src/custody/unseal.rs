@@ -13,10 +13,10 @@ use eunoe_vault::Slot;
 
 use super::attester::KeyRegistration;
 use super::custodian::slot_of;
+use super::eligible::root_recipients;
 use super::key_registration::ensure_registered;
 use super::reconstruction::{reconstruct_root, request_timeout};
 use crate::context::NodeContext;
-use crate::erasure::recipients::root_recipients;
 use crate::error::NodeError;
 use crate::groups::wait_changed;
 use crate::peer::outcome::RootPart;

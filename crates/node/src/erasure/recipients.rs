@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use eunoe_core::control::{self, NodeRow, NodeState, Process, ShareKey};
+use eunoe_core::control::{self, NodeState, Process, ShareKey};
 use eunoe_core::{StateView, VERSION_8, VERSION_9};
 use eunoe_custody::share_with_absent;
 use eunoe_raft::Members;
@@ -14,6 +14,7 @@ use futures::future::join_all;
 use super::first_share_keys::derive;
 use super::rekey_error::RekeyError;
 use crate::context::NodeContext;
+use crate::custody::eligible::{root_recipients, share_recipients, unretired};
 use crate::error::NodeError;
 use crate::peer::outcome::PeerState;
 
@@ -210,30 +211,4 @@ pub(super) fn eligible_holders(view: &dyn StateView, members: &Members) -> Resul
         deferred,
         voters,
     })
-}
-
-/// Returns the nodes that may receive a root.
-pub(crate) fn root_recipients(view: &dyn StateView) -> Result<Vec<NodeId>, Fault> {
-    let recovery = control::recovery_holders(view)?;
-    let given = recipients_in(view)?.map(|node| node.id);
-    Ok(given.filter(|id| !recovery.contains(id)).collect())
-}
-
-/// Returns the nodes that may receive a share of a newly generated root.
-fn share_recipients(view: &dyn StateView) -> Result<Vec<NodeId>, Fault> {
-    let staying = recipients_in(view)?.filter(|node| node.state != NodeState::Leaving);
-    Ok(staying.map(|node| node.id).collect())
-}
-
-fn recipients_in(view: &dyn StateView) -> Result<impl Iterator<Item = NodeRow>, Fault> {
-    let suspended = control::suspended(view)?;
-    Ok(unretired(view)?.filter(move |node| !suspended.contains(&node.id)))
-}
-
-/// Returns the admitted nodes that have not permanently retired their keys.
-fn unretired(view: &dyn StateView) -> Result<impl Iterator<Item = NodeRow>, Fault> {
-    let holders = control::holders(view)?;
-    let is_retired = move |id: NodeId| holders.iter().any(|(holder, row)| *holder == id && row.retired);
-    let nodes = control::nodes(view)?.into_iter();
-    Ok(nodes.filter(move |node| node.state.is_admitted() && !is_retired(node.id)))
 }

@@ -259,7 +259,7 @@ impl PolicyGate {
     }
 
     /// Returns whether a change that overtook stored sections withholds them. Call this after
-    /// [`is_erased_meanwhile`](crate::cipher::Cipher::is_erased_meanwhile), which waits for all acknowledged changes.
+    /// `is_erased_meanwhile`, which waits for all acknowledged changes.
     pub(crate) fn is_withheld_meanwhile<'a>(
         &self,
         cached: &CachedConversation,

@@ -12,7 +12,7 @@ use tokio::time::timeout;
 
 use super::peer::{PeerEntry, PeerIdentity};
 use super::revocations::Revocations;
-use crate::residency::policy::allowed;
+use super::site::allowed;
 
 /// How often waiters recheck whether a site's legal basis has expired. Expiry does not modify the directory,
 /// so it triggers no notification.

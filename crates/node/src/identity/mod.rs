@@ -7,4 +7,5 @@ pub mod directory;
 pub mod peer;
 pub mod requester;
 pub mod revocations;
+pub mod site;
 pub mod trust;

@@ -1,22 +1,14 @@
 //! Applies the placement policy to the node's own configuration, to joining nodes and to peers.
 
-use eunoe_core::placement::{Policy, Refusal, Site, end, verdict};
+use eunoe_core::placement::{Policy, Refusal, Site, end};
 
 use crate::config::Config;
 use crate::env;
+use crate::identity::site::allowed;
 
 /// Sinks that a node runs without once their legal basis expires. Otherwise the expiry date would stop all
 /// nodes simultaneously.
 const OPTIONAL_SINKS: [&str; 2] = ["backup.site", "telemetry.otlp_site"];
-
-/// Checks that `policy` allows `site` today.
-///
-/// # Errors
-///
-/// The rule that forbids the site.
-pub fn allowed(policy: Policy, site: &Site) -> Result<(), Refusal> {
-    verdict(policy, site, env::now().day())
-}
 
 /// A site in the configuration that the placement policy forbids.
 #[derive(Debug, thiserror::Error)]

@@ -17,13 +17,13 @@ use eunoe_types::ConversationId;
 use eunoe_types::{ErasureId, Fault, Kid, NodeId, RetentionClass, TimeMs, limits};
 use tokio::time::sleep;
 
-use crate::clock::keeper;
 use crate::context::NodeContext;
 use crate::conversations::pins;
 use crate::custody::keys::BARRIER_TIMEOUT;
 use crate::env::SystemEntropy;
 use crate::error::NodeError;
 use crate::groups::{DataGroup, QueryError};
+use crate::timekeeping::keeper;
 
 /// Interval between rounds. Expiry has a granularity of one day.
 const ROUND_INTERVAL: Duration = Duration::from_secs(10);

@@ -4,5 +4,4 @@ pub(crate) mod compaction;
 pub(crate) mod expiry;
 pub(crate) mod purge;
 pub mod rules;
-pub(crate) mod token_revocations;
 pub(crate) mod upload_gc;

@@ -1,5 +1,4 @@
 //! The node's part in the transparency log: the log key and cosignatures.
 
 pub mod cosign;
-pub mod cosigned;
 pub mod log_key;

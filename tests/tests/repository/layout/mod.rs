@@ -1,4 +1,5 @@
-//! Layout rules: directories stay small, and no import cycle crosses capability directories.
+//! Layout rules: directories stay small, no import cycle crosses capability directories, and those of the node
+//! have an order.
 
 mod imports;
 
@@ -11,6 +12,13 @@ use petgraph::algo::tarjan_scc;
 use petgraph::graphmap::DiGraphMap;
 
 const FILES_MAX: usize = 25;
+
+/// The directories of `crates/node/src`, the lowest first.
+const NODE_DIRECTORIES: &str = "
+    failpoint identity config telemetry peer clock groups timekeeping backup custody transparency
+    call conversations gate cipher ledger notifier eraser
+    retention chat rights desk erasure requests accountability
+    membership residency";
 
 fn entries(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     let entries = fs::read_dir(directory).unwrap_or_else(|error| panic!("{}: {error}", directory.display()));
@@ -71,6 +79,30 @@ fn no_import_cycle_crosses_capabilities() {
     assert!(!imports::of_crate(&crates.join("core/src/lib.rs")).is_empty());
     let report = String::from_iter(entries(&crates).map(|path| crossing_cycles(&path.join("src"))));
     assert!(report.is_empty(), "{report}");
+}
+
+/// Lists the imports of a directory directly under `src` from one that does not precede it in `order`.
+fn upward_imports(src: &Path, order: &[&str]) -> Vec<String> {
+    let rank = |file: &Path| {
+        let directory = file.strip_prefix(src).ok()?.parent()?.iter().next()?;
+        let rank = order.iter().position(|name| directory == *name);
+        Some(rank.unwrap_or_else(|| panic!("{} has no place in the order", directory.display())))
+    };
+    let imports = imports::of_crate(&src.join("lib.rs")).into_iter();
+    let upward =
+        imports.filter(|((from, to), _)| rank(from).zip(rank(to)).is_some_and(|(from, to)| from < to));
+    upward
+        .map(|((from, to), names)| format!("{} -> {} {names:?}", from.display(), to.display()))
+        .collect()
+}
+
+#[test]
+fn each_directory_of_the_node_imports_only_those_below_it() {
+    let src = workspace_root().join("crates/node/src");
+    let mut order = Vec::from_iter(NODE_DIRECTORIES.split_whitespace());
+    assert_eq!(upward_imports(&src, &order), Vec::<String>::new());
+    order.reverse();
+    assert!(!upward_imports(&src, &order).is_empty(), "no import was found");
 }
 
 /// Checks a crate with `code` in `control/a/x.rs`. Both `a/y.rs` and `b/z.rs` import that file.

@@ -5,8 +5,8 @@ use eunoe_core::control::{self, Command, ConfirmTime, Rejection, Reply};
 use eunoe_types::{Fault, TimeMs};
 
 use super::keeper::read_clocks;
-use super::track::TOLERANCE_MS;
 use crate::api_error::{ApiError, ApiResult};
+use crate::clock::track::TOLERANCE_MS;
 use crate::groups::{COMMAND_TIMEOUT, Groups};
 use crate::peer::calls::Peers;
 

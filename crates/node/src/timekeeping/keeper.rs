@@ -8,13 +8,13 @@ use eunoe_core::control::{self, Command, ConfirmTime};
 use eunoe_core::{StateView, VERSION_7};
 use eunoe_types::{Fault, TimeMs};
 
-use super::readings::Clocks;
-use super::track::Stored;
+use super::token_revocations;
+use crate::clock::readings::Clocks;
+use crate::clock::track::Stored;
 use crate::context::NodeContext;
 use crate::error::NodeError;
 use crate::groups::Groups;
 use crate::peer::calls::Peers;
-use crate::retention::token_revocations;
 
 /// Interval between rounds.
 const ROUND_INTERVAL: Duration = Duration::from_secs(2);
