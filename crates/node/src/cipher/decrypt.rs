@@ -158,7 +158,7 @@ impl Cipher {
         view: &Permitted<EncryptedView>,
     ) -> ApiResult<(MaybeErased<Naming>, bool)> {
         if view.is_withheld {
-            return Ok((MaybeErased::Erased, !self.is_erased(&view.row.sealed)?));
+            return Ok((MaybeErased::Erased, !self.is_erased(&view.id, &view.row.sealed)?));
         }
         let decrypted = self.decrypt_row(&view.id, ROW_CONVERSATION, &view.row.sealed)?;
         Ok((
@@ -197,7 +197,7 @@ impl Cipher {
             return Ok(ParticipantView {
                 subject: MaybeErased::Erased,
                 kind: row.kind,
-                withheld: !self.is_erased(&row.sealed)?,
+                withheld: !self.is_erased(id, &row.sealed)?,
             });
         }
         let decrypted = self.decrypt_row(id, ROW_PARTICIPANT, &row.sealed)?;
@@ -211,8 +211,12 @@ impl Cipher {
     }
 
     /// Returns whether a conversation row was purged, or one of its keys is erased.
-    pub(crate) fn is_erased(&self, encrypted: &[u8]) -> ApiResult<bool> {
-        Ok(encrypted.is_empty() || self.unless_erased(encrypted, ())? == MaybeErased::Erased)
+    pub(crate) fn is_erased(&self, id: &ConversationId, encrypted: &[u8]) -> ApiResult<bool> {
+        if encrypted.is_empty() {
+            return Ok(true);
+        }
+        let (refs, _) = content::split_row(encrypted).map_err(|error| self.damaged(id, error.into()))?;
+        Ok(self.context.keys.content_key(&refs)?.is_none())
     }
 
     /// Returns the error for damaged rows of a conversation.

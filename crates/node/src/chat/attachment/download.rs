@@ -115,7 +115,7 @@ impl ChatService {
             .pop()
             .zip(page.participants.pop_first())
             .ok_or_else(attachment_gone)?;
-        if author.kind == ParticipantKind::Visitor && self.cipher.is_erased(&author.sealed)? {
+        if author.kind == ParticipantKind::Visitor && self.cipher.is_erased(&id, &author.sealed)? {
             return Err(ApiError::erased());
         }
         self.gate.permit_attachment(read, (&message, &author), stored)

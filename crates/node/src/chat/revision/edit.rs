@@ -366,7 +366,10 @@ impl ChatService {
         self.context.barriers(conversation).await?;
         let edit_target = self.edit_target(conversation, message).await?;
         let applied_edit = self.applied_edit(conversation, &edit_target, id, input).await?;
-        applied_edit.ok_or_else(|| Fault::broken("an edit is missing from the state").into())
+        applied_edit.ok_or_else(|| {
+            self.cipher
+                .damaged(conversation, Fault::broken("an edit is missing from the state"))
+        })
     }
 
     /// Returns whether all keys of a message's content are still usable.

@@ -214,7 +214,7 @@ mod tests {
         Arc::new(LiveMessage {
             seq: Seq(1),
             row,
-            logged: eunoe_raft::Moment::default(),
+            logged: Moment::default(),
         })
     }
 
