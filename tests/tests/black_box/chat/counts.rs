@@ -8,8 +8,8 @@ use eunoe_tests::exposition;
 use eunoe_tests::wait::{WAIT_TIMEOUT, until_true};
 use futures::future::join_all;
 
-use crate::erasure::{PURPOSE, TENANT, create_chat, visitor};
-use crate::rights::scenario::start_cluster;
+use crate::erasure::{PURPOSE, TENANT, URGENT_REKEYS_ONLY, create_chat, visitor};
+use crate::rights::scenario::{start_cluster, until_ready};
 use crate::rights::starting::start_of;
 use crate::rights::tenant::Tenant;
 
@@ -18,6 +18,16 @@ const MESSAGES: u32 = 4_096;
 const MESSAGES_PER_SYNC_MIN: u32 = 4;
 
 const SYNCS: &str = "eunoe_log_syncs_total";
+
+/// Sets the test switch for remote groups, whatever the environment says. Rounds and live messages are shared only
+/// with a node's own replicas.
+fn routes(are_remote: bool) -> Setup {
+    let value = if are_remote { "1" } else { "0" };
+    Setup {
+        environment: vec![("EUNOE_TEST_REMOTE_GROUPS", value.into())],
+        ..Setup::default()
+    }
+}
 
 async fn count(cluster: &Cluster, node: u64, name: &str) -> f64 {
     exposition::parse(&cluster.metrics(node).await).unwrap()[name].sum(name, &[])
@@ -52,13 +62,14 @@ async fn streamed_appends_share_syncs_on_every_node() {
 
 const ROUNDS: &str = "eunoe_raft_rounds_total";
 const FRAMES: &str = "eunoe_raft_frames_total";
+const LOOKUPS: &str = "eunoe_state_lookups_total";
 const RECORDS: &str = "eunoe_log_records_total";
 
 /// Returns the rounds, frames and log records of the leader, and the most syncs of any node, for a load on all groups.
 async fn count_rounds(data_groups: usize) -> [f64; 4] {
     let cluster = Cluster::start_with(Setup {
         data_groups: Some(data_groups),
-        ..Setup::default()
+        ..routes(false)
     })
     .await;
     let client = cluster.client_of(1, TENANT).await;
@@ -159,8 +170,13 @@ async fn receive(feed: &mut Feed, seq: u64) {
 }
 
 /// Returns how much a counter of all nodes grows while messages are delivered one at a time.
-async fn count_live_chat(name: &str) -> f64 {
-    let cluster = start_cluster().await;
+async fn count_live_chat(name: &str, are_remote: bool) -> f64 {
+    let cluster = Cluster::start_with(Setup {
+        arguments: URGENT_REKEYS_ONLY,
+        ..routes(are_remote)
+    })
+    .await;
+    until_ready(&cluster).await;
     let tenant = Tenant::with_policy(&cluster, "live").await;
     tenant.consent("anna").await;
     let client = cluster.client("live").await;
@@ -197,16 +213,26 @@ async fn count_live_chat(name: &str) -> f64 {
 /// The nodes' timers start rounds too. A barrier for each delivery would make two or three for each message.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_live_delivery_has_no_barrier_of_its_own() {
-    let rounds = Box::pin(count_live_chat(ROUNDS)).await / f64::from(LIVE_MESSAGES);
+    let rounds = Box::pin(count_live_chat(ROUNDS, false)).await / f64::from(LIVE_MESSAGES);
     assert!((1.0..1.75).contains(&rounds), "{rounds} rounds for each message");
 }
 
 /// The appends and the nodes' timers look up rows too, but far fewer than one for each delivery of a feed.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_live_delivery_looks_up_no_row() {
-    let counted = Box::pin(count_live_chat("eunoe_state_lookups_total")).await;
+    let counted = Box::pin(count_live_chat(LOOKUPS, false)).await;
     let allowed = f64::from(LIVE_MESSAGES)..f64::from(LIVE_MESSAGES * SUBSCRIPTIONS);
     assert!(allowed.contains(&counted), "{counted} lookups");
+}
+
+/// It also shows that the test switch has an effect.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_delivery_from_a_remote_group_is_read() {
+    let counted = Box::pin(count_live_chat(LOOKUPS, true)).await;
+    assert!(
+        counted > f64::from(2 * LIVE_MESSAGES * SUBSCRIPTIONS),
+        "{counted} lookups"
+    );
 }
 
 /// The ledger and the nodes' timers add entries too, so this takes the median of many chats.

@@ -21,7 +21,7 @@ pub(crate) async fn start_cluster() -> Cluster {
 }
 
 /// Waits until every node accepts the calls for rights.
-pub(super) async fn until_ready(cluster: &Cluster) {
+pub(crate) async fn until_ready(cluster: &Cluster) {
     for node in cluster.nodes() {
         cluster.until_newest_version(node).await;
     }
