@@ -181,8 +181,21 @@ impl Watch {
             self.desk
                 .desk_tenant(&self.inbox.tenant_id, &self.inbox.filter.purpose)
                 .await?;
+            let erasures = self.desk.watch_position(self.tenant, Vec::new())?.erasures;
             for id in ids {
                 self.classify(id, &mut changes).await?;
+            }
+            // A replica may take seconds to answer, in which an erasure can overtake the entries before.
+            if self
+                .desk
+                .context
+                .groups
+                .data()
+                .iter()
+                .any(|group| group.remote().is_some())
+                && self.desk.watch_position(self.tenant, Vec::new())?.erasures != erasures
+            {
+                changes.reload |= !std::mem::take(&mut changes.entries).is_empty();
             }
             let has_news = changes.reload
                 || !(changes.entries.is_empty() && changes.removed.is_empty() && changes.erased.is_empty());
