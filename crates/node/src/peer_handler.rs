@@ -8,7 +8,7 @@ use eunoe_core::{CLUSTER_VERSION, control, data};
 use eunoe_crypto::SecretBytes;
 use eunoe_evidence::SignedCheckpoint;
 use eunoe_proto::peer::{FollowRequest, FollowResponse, QueryRequest, QueryResponse};
-use eunoe_raft::{GroupHandle, ProposeError};
+use eunoe_raft::{GroupHandle, ProposeError, Turn};
 use eunoe_types::{BootId, ConversationId, Fault, GroupId, NodeId};
 use eunoe_vault::Slot;
 use futures::stream::{self, BoxStream, StreamExt as _};
@@ -26,7 +26,6 @@ use crate::peer::outcome::{
 };
 use crate::peer::replica::ReplicaHandler;
 use crate::transparency::cosign;
-use eunoe_raft::Turn;
 
 /// How long a peer may wait for an entry to be applied here.
 const AWAIT_TIMEOUT: Duration = Duration::from_secs(2);

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use eunoe_core::control;
-use eunoe_core::data::Viewer;
-use eunoe_core::data::{self, ConversationState, Operation, Profile, Reply};
-use eunoe_core::data::{ConversationIdsOf, ConversationOf, HeadOf, ParticipantsOf};
+use eunoe_core::data::{
+    self, ConversationIdsOf, ConversationOf, ConversationState, HeadOf, Operation, ParticipantsOf, Profile,
+    Reply, Viewer,
+};
 use eunoe_proto::record::{ChangeKind, Details};
 use eunoe_types::{ConversationId, Kid, Seq, TenantId, TimeMs};
 use futures::future::try_join_all;

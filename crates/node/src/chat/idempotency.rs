@@ -3,9 +3,7 @@
 //! what the original stored. Content that has since been erased, edited or redacted is not compared, and the
 //! retry is answered from the current state.
 
-use eunoe_core::data::Viewer;
-use eunoe_core::data::{self, RevisionState};
-use eunoe_core::data::{MessageAt, MessageRef};
+use eunoe_core::data::{self, MessageAt, MessageRef, RevisionState, Viewer};
 use eunoe_custody::Conversation;
 use eunoe_types::{ConversationId, Fault, MessageId};
 

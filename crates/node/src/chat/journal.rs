@@ -4,8 +4,7 @@
 //! An entry is written after its change and before the response. It is only an id, and ends with its conversation.
 
 use eunoe_core::VERSION_10;
-use eunoe_core::data::RedactionReason;
-use eunoe_core::data::{DeskOf, ParticipantsOf};
+use eunoe_core::data::{DeskOf, ParticipantsOf, RedactionReason};
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_types::{ConversationId, DecodeError, Decoder, Kid, MessageId, limits};
 

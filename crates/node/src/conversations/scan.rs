@@ -2,11 +2,10 @@
 //! barrier.
 
 use eunoe_core::control;
-use eunoe_core::data::Viewer;
 use eunoe_core::data::{
     self, AttachmentOf, ConversationRow, ConversationsOf, FirstVisitor, MessageRow, MessagesFrom, Operation,
     Page, ParticipantByKey, ParticipantKind, ParticipantRow, Profile, ReadLimit, Redact, RedactionReason,
-    Start,
+    Start, Viewer,
 };
 
 use eunoe_types::{ConversationId, Fault, KeyRefs, Kid, Seq};

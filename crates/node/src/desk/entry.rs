@@ -2,9 +2,7 @@
 
 use std::sync::Arc;
 
-use eunoe_core::data::OlderMessages;
-use eunoe_core::data::Viewer;
-use eunoe_core::data::{ConversationState, ParticipantKind};
+use eunoe_core::data::{ConversationState, OlderMessages, ParticipantKind, Viewer};
 use eunoe_custody::Tenant;
 use eunoe_proto::chat::ConversationState as State;
 use eunoe_proto::desk::InboxFilter;

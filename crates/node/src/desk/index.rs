@@ -12,8 +12,7 @@ use tokio::time::Instant;
 use super::DeskService;
 use crate::api_error::{ApiError, ApiResult};
 use crate::error::NodeError;
-use crate::groups::DataGroup;
-use crate::groups::Groups;
+use crate::groups::{DataGroup, Groups};
 
 /// How long a call, or a round of the control group's leader, builds the index.
 const BUILD_TIME: Duration = Duration::from_secs(2);

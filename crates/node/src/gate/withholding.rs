@@ -1,8 +1,7 @@
 //! Decides which pieces of a readable conversation are served. A refusal for one of its other owners withholds
 //! that owner's parts.
 
-use eunoe_core::data::Page;
-use eunoe_core::data::{MessageRow, ParticipantKind, ParticipantRow, Profile};
+use eunoe_core::data::{MessageRow, Page, ParticipantKind, ParticipantRow, Profile};
 use eunoe_core::record::RecordName;
 use eunoe_types::Kid;
 

@@ -5,8 +5,7 @@ use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_custody::Tenant;
 use eunoe_proto::accountability::Accessor;
 use eunoe_proto::record::Reference;
-use eunoe_types::limits;
-use eunoe_types::{Kid, Role};
+use eunoe_types::{Kid, Role, limits};
 
 use super::AccessLedger;
 use crate::api_error::ApiResult;

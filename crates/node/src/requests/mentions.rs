@@ -1,8 +1,7 @@
 //! Finds the people whose messages contain an address. It scans each group's conversations in the order of their
 //! last change, so one that changes meanwhile is scanned again and never missed.
 
-use eunoe_core::data::Viewer;
-use eunoe_core::data::{self, ChangesAfter, ParticipantKind, Profile};
+use eunoe_core::data::{self, ChangesAfter, ParticipantKind, Profile, Viewer};
 use eunoe_types::{ConversationId, Kid, Seq, limits};
 
 use super::RequestService;

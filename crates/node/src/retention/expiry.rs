@@ -13,8 +13,7 @@ use eunoe_core::control::{self, BucketKey, Command, Expire, KeyState, KeyToExpir
 use eunoe_core::data::{self, ClosedConversation};
 use eunoe_crypto::Entropy as _;
 use eunoe_raft::GroupHandle;
-use eunoe_types::ConversationId;
-use eunoe_types::{ErasureId, Fault, Kid, NodeId, RetentionClass, TimeMs, limits};
+use eunoe_types::{ConversationId, ErasureId, Fault, Kid, NodeId, RetentionClass, TimeMs, limits};
 use tokio::time::sleep;
 
 use crate::context::NodeContext;

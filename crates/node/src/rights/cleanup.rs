@@ -4,8 +4,7 @@
 use std::time::Duration;
 
 use eunoe_core::control::KeyState;
-use eunoe_core::data::ParticipantsOf;
-use eunoe_core::data::{ParticipantKind, Profile};
+use eunoe_core::data::{ParticipantKind, ParticipantsOf, Profile};
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_proto::erasure::ErasureReason;
 use eunoe_proto::record::{Job, Status};

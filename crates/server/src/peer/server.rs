@@ -4,8 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use eunoe_crypto::DeferredShare;
-use eunoe_crypto::{HandOver, SecretBytes, possession};
+use eunoe_crypto::{DeferredShare, HandOver, SecretBytes, possession};
 use eunoe_node::identity::directory::PeerDirectory;
 use eunoe_node::identity::peer::PeerIdentity;
 use eunoe_node::peer::handler::PeerHandler;

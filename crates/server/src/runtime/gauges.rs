@@ -2,8 +2,7 @@
 
 use std::sync::{Arc, Weak};
 
-use eunoe_core::StateView;
-use eunoe_core::control;
+use eunoe_core::{StateView, control};
 use eunoe_node::accountability::breach::deadline::earliest_deadline;
 use eunoe_node::backup::key_export;
 use eunoe_node::clock::cluster_clock::ClockStatus;

@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use eunoe_core::data::Viewer;
-use eunoe_core::data::{MessageAt, MessageRef, ParticipantKind};
+use eunoe_core::data::{MessageAt, MessageRef, ParticipantKind, Viewer};
 use eunoe_types::{AttachmentId, ConversationId, TenantId};
 use futures::stream::{self, BoxStream};
 

@@ -6,9 +6,8 @@ pub(crate) mod allowance;
 use std::sync::Arc;
 
 use eunoe_core::control::DEFAULT_CLASS;
-use eunoe_core::data::Viewer;
 use eunoe_core::data::{
-    self, ConversationState, DeskAction, NewParticipant, Operation, ParticipantKind, Profile, Reply,
+    self, ConversationState, DeskAction, NewParticipant, Operation, ParticipantKind, Profile, Reply, Viewer,
 };
 use eunoe_types::{ConversationId, ErrorCode, Outcome, Role, Seq, TenantId, TimeMs, content_type};
 

@@ -1,9 +1,9 @@
 //! In-place edits and rectifications. An edit's AAD includes its number among the message's edits.
 
 use eunoe_core::data::{
-    self, AttachmentLink, Edit, KeySetRow, MessageRow, Operation, ParticipantKind, Reply, RevisionState,
+    self, AppliedEdit, AttachmentLink, Edit, KeySetRow, MessageAt, MessageRow, Operation, Page,
+    ParticipantKind, Reply, RevisionState, Viewer,
 };
-use eunoe_core::data::{AppliedEdit, MessageAt, Page, Viewer};
 use eunoe_crypto::{EditAad, KeyKind, KeyRefs, MessageAad};
 use eunoe_custody::{Conversation, Tenant};
 use eunoe_proto::record::ChangeKind;

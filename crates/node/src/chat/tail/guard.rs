@@ -7,8 +7,7 @@ use std::sync::Arc;
 
 use eunoe_core::StateView;
 use eunoe_core::control::{self, FencedKey, KeyState, KeyStateRow};
-use eunoe_core::data::Page;
-use eunoe_core::data::{ConversationKeys, KeysAfter};
+use eunoe_core::data::{ConversationKeys, KeysAfter, Page};
 use eunoe_raft::GroupHandle;
 use eunoe_types::{ErrorCode, Fault, Kid, Retry, TenantId};
 use futures::stream::{BoxStream, Stream, StreamExt as _};
@@ -31,7 +30,7 @@ const RESUME_AFTER_MS: u64 = 10;
 /// Number of fences checked per batch.
 pub(super) const FENCES: usize = 1_024;
 
-/// Beyond this many changes, listing a conversation's keys is cheaper than looking up each change. An idle
+/// Beyond this many changes, checking a conversation's keys is cheaper than reading the changes. An idle
 /// subscription can be thousands of changes behind.
 const LOOKUPS_MAX: usize = 8;
 
@@ -267,7 +266,6 @@ impl Watched {
             .ledger
             .visit_conversation(tenant, caller, &self.read)
             .await?;
-
         self.check_purpose()?;
         let page = self.chat.gate.permit_page(&self.read, page)?;
         self.chat

@@ -1,7 +1,8 @@
 //! Repeats the changes of a tenant's [journal](crate::chat::journal) that the restored data lacks.
 
-use eunoe_core::data::{self, DeskAction, Operation, Redact, RedactionReason, Reply, RevisionState};
-use eunoe_core::data::{MessageAt, MessageRef, Viewer};
+use eunoe_core::data::{
+    self, DeskAction, MessageAt, MessageRef, Operation, Redact, RedactionReason, Reply, RevisionState, Viewer,
+};
 use eunoe_core::record::Collection;
 use eunoe_proto::policy::{ConfirmRestoreResponse, LostRectification};
 use eunoe_types::{ConversationId, Fault, Kid, MessageId, Seq, TimeMs};

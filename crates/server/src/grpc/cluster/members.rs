@@ -9,8 +9,7 @@ use eunoe_node::identity::peer::PeerIdentity;
 use eunoe_node::identity::site::allowed;
 use eunoe_node::membership::{changes, promotion, removal};
 use eunoe_proto::cluster as proto;
-use eunoe_types::Retry;
-use eunoe_types::{ErrorCode, NodeId, Realm};
+use eunoe_types::{ErrorCode, NodeId, Realm, Retry};
 
 use super::residency::digest;
 use super::{Cluster, PLACEMENT};
