@@ -15,6 +15,29 @@ fn repository_follows_the_source_rules() {
     assert!(found.is_empty(), "{}", found.join("\n"));
 }
 
+/// A node may not store a group, so a service that used a replica would miss that group's data.
+#[test]
+fn no_service_uses_a_replica_of_a_data_group() {
+    let services = "call conversations gate cipher ledger notifier eraser chat rights desk erasure requests accountability";
+    let is_service = |path: &str| {
+        services
+            .split(' ')
+            .any(|name| path.starts_with(&format!("crates/node/src/{name}/")))
+    };
+    let uses_replica = |text: &str| {
+        [".replica(", ".replicas()", ".local()", "groups.get("]
+            .iter()
+            .any(|call| text.contains(call))
+    };
+    let sources = of_this_workspace().into_iter();
+    let found = sources.filter(|source| is_service(&source.path) && uses_replica(&source.text));
+    // That task reads nothing. It keeps the replicas current that have subscriptions.
+    assert_eq!(
+        Vec::from_iter(found.map(|source| source.path)),
+        ["crates/node/src/chat/tail/presence.rs"]
+    );
+}
+
 fn violation_count(path: &str, text: &str) -> usize {
     violations(&Source {
         path: path.to_owned(),
