@@ -85,8 +85,8 @@ impl CachedConversation {
     /// and this node has [learnt](Self::learn_visitor) of that.
     pub(crate) fn served(&self) -> Option<Kid> {
         let person = self.visitor.get().copied().unwrap_or(self.principal);
-        let is_nobody = self.is_staff_led && person == self.id.kid();
-        (self.profile == Profile::Support && !is_nobody).then_some(person)
+        let has_no_visitor = self.is_staff_led && person == self.id.kid();
+        (self.profile == Profile::Support && !has_no_visitor).then_some(person)
     }
 
     /// Whether it is a SUPPORT conversation of staff whose first visitor is not known.

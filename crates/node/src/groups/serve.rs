@@ -164,7 +164,7 @@ impl ChangeStream {
         loop {
             let is_due = Instant::now() >= self.heartbeat;
             if is_due {
-                // It proves that this replica is not cut off, and makes a leader send it commits at once.
+                // It proves that this replica is not cut off, and makes a leader send it commits immediately.
                 self.replica.read_barrier(FOLLOW_BARRIER_MAX).await.ok()?;
                 self.heartbeat = Instant::now() + READER_SPAN / 3;
             }

@@ -19,7 +19,7 @@ const MESSAGES_PER_SYNC_MIN: u32 = 4;
 
 const SYNCS: &str = "eunoe_log_syncs_total";
 
-/// Sets the test switch for remote groups, whatever the environment says. Rounds and live messages are shared only
+/// Sets the test switch for remote groups, regardless of the environment. Rounds and live messages are shared only
 /// with a node's own replicas.
 fn routes(are_remote: bool) -> Setup {
     let value = if are_remote { "1" } else { "0" };
