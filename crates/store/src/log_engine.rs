@@ -32,6 +32,8 @@ pub struct GroupLog {
     pub first: Option<u64>,
     /// Index of the last stored entry.
     pub last: Option<u64>,
+    /// What the last [`LogEngine::clear`] stored.
+    pub tombstone: Option<Bytes>,
 }
 
 /// A Raft log shared by all groups of a node.
@@ -66,6 +68,10 @@ pub trait LogEngine: Clone + Send + Sync + 'static {
     /// Drops the records up to and including `index`, and stores `log_id` as the last purged one. Purging
     /// beyond `last` (after a snapshot was installed) leaves an empty log that continues after `index`.
     fn purge(&self, group: GroupId, index: u64, log_id: Bytes, done: Completion);
+
+    /// Drops all records and the purged and committed positions, and stores `tombstone`. The vote remains. The log
+    /// can then start again at any index.
+    fn clear(&self, group: GroupId, tombstone: Bytes, done: Completion);
 
     /// Saves the vote.
     fn save_vote(&self, group: GroupId, vote: Bytes, done: Completion);

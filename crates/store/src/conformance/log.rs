@@ -28,6 +28,7 @@ pub fn log_suite<H: LogHarness>(harness: &mut H) {
     truncation_drops_a_suffix(harness);
     purge_drops_a_prefix(harness);
     purge_beyond_the_end_moves_the_log(harness);
+    a_cleared_log_keeps_its_vote_and_starts_again(harness);
     metadata_is_kept_per_group(harness);
     completions_come_in_order(harness);
     the_log_continues_after_forced_compaction(harness);
@@ -167,6 +168,33 @@ fn purge_beyond_the_end_moves_the_log<H: LogHarness>(harness: &mut H) {
     wait(|done| log.truncate_after(A, Some(50), done));
     append(&log, A, 51..=51);
     check_across_reopen(harness, log, |log| assert_eq!(indexes(log, A), [51]));
+}
+
+fn a_cleared_log_keeps_its_vote_and_starts_again<H: LogHarness>(harness: &mut H) {
+    let log = harness.create();
+    wait(|done| log.append(B, vec![record(5, 9), record(6, 9)], done));
+    wait(|done| log.purge(B, 5, "id".into(), done));
+    wait(|done| log.save_vote(B, "vote".into(), done));
+    log.save_committed(B, "committed".into());
+    wait(|done| log.clear(B, "tombstone".into(), done));
+    let cleared = GroupLog {
+        vote: Some("vote".into()),
+        tombstone: Some("tombstone".into()),
+        ..GroupLog::default()
+    };
+    let log = harness.reopen(log);
+    assert_eq!(log.group(B), cleared);
+    wait(|done| log.rotate(done));
+    wait(|done| log.append(B, vec![record(0, 9)], done));
+    let log = harness.reopen(log);
+    assert_eq!(
+        log.group(B),
+        GroupLog {
+            first: Some(0),
+            last: Some(0),
+            ..cleared
+        }
+    );
 }
 
 fn metadata_is_kept_per_group<H: LogHarness>(harness: &mut H) {

@@ -17,6 +17,8 @@ pub enum LogStep {
     Truncate(u8, Option<u8>),
     /// Purge up to this offset from the last index. A positive offset purges beyond the end.
     Purge(u8, i8),
+    /// Clear the log with this tombstone.
+    Clear(u8, u8),
     /// Save a vote.
     Vote(u8, u8),
     /// Save a committed position.
@@ -33,6 +35,7 @@ struct Model {
     vote: Option<Bytes>,
     committed: Option<Bytes>,
     purged: Option<(u64, Bytes)>,
+    tombstone: Option<Bytes>,
 }
 
 impl Model {
@@ -47,6 +50,7 @@ impl Model {
             vote: self.vote.clone(),
             committed: self.committed.clone(),
             purged: self.purged.clone(),
+            tombstone: self.tombstone.clone(),
             first: self.records.keys().next().copied(),
             last: self.records.keys().next_back().copied(),
         }
@@ -104,6 +108,7 @@ fn run<L: LogEngine>(log: &L, models: &mut BTreeMap<GroupId, Model>, step: &LogS
     let (LogStep::Append(group, ..)
     | LogStep::Truncate(group, _)
     | LogStep::Purge(group, _)
+    | LogStep::Clear(group, _)
     | LogStep::Vote(group, _)
     | LogStep::Committed(group, _)
     | LogStep::Read(group, ..)) = step
@@ -144,6 +149,15 @@ fn run<L: LogEngine>(log: &L, models: &mut BTreeMap<GroupId, Model>, step: &LogS
                 model.records.retain(|stored, _| *stored > index);
             }
             log.purge(group, index, log_id, done);
+        }
+        LogStep::Clear(_, tombstone) => {
+            let tombstone = Bytes::from(vec![*tombstone]);
+            *model = Model {
+                vote: model.vote.take(),
+                tombstone: Some(tombstone.clone()),
+                ..Model::default()
+            };
+            log.clear(group, tombstone, done);
         }
         LogStep::Vote(_, vote) => {
             model.vote = Some(Bytes::from(vec![*vote]));

@@ -15,6 +15,7 @@ struct Group {
     vote: Option<Bytes>,
     committed: Option<Bytes>,
     purged: Option<(u64, Bytes)>,
+    tombstone: Option<Bytes>,
     span: Span,
     records: BTreeMap<u64, Bytes>,
 }
@@ -24,6 +25,7 @@ enum Change {
     Append(Vec<LogRecord>),
     Truncate(Option<u64>),
     Purge(u64, Bytes),
+    Clear(Bytes),
     Vote(Bytes),
     Committed(Bytes),
     /// There are no files to rotate, so this only completes in order.
@@ -36,6 +38,13 @@ impl Group {
             Change::Append(records) => return self.append(records),
             Change::Truncate(keep) => self.span.truncate_after(*keep),
             Change::Purge(index, log_id) => self.purge(*index, log_id),
+            Change::Clear(tombstone) => {
+                *self = Self {
+                    vote: self.vote.take(),
+                    tombstone: Some(tombstone.clone()),
+                    ..Self::default()
+                };
+            }
             Change::Vote(vote) => self.vote = Some(vote.clone()),
             Change::Committed(committed) => self.committed = Some(committed.clone()),
             Change::Rotate => {}
@@ -283,6 +292,7 @@ impl LogEngine for MemLog {
             vote,
             committed,
             purged,
+            tombstone,
             span,
             ..
         }) = disk.visible.get(&group).cloned()
@@ -295,6 +305,7 @@ impl LogEngine for MemLog {
             purged,
             first: span.first(),
             last: span.last(),
+            tombstone,
         }
     }
 
@@ -313,6 +324,10 @@ impl LogEngine for MemLog {
 
     fn purge(&self, group: GroupId, index: u64, log_id: Bytes, done: Completion) {
         self.call(group, Change::Purge(index, log_id), Some(done));
+    }
+
+    fn clear(&self, group: GroupId, tombstone: Bytes, done: Completion) {
+        self.call(group, Change::Clear(tombstone), Some(done));
     }
 
     fn save_vote(&self, group: GroupId, vote: Bytes, done: Completion) {

@@ -17,6 +17,7 @@ pub(crate) struct DurableLog {
     pub(crate) vote: Option<Bytes>,
     pub(crate) committed: Option<Bytes>,
     pub(crate) purged: Option<(u64, Bytes)>,
+    pub(crate) tombstone: Option<Bytes>,
     pub(crate) span: Span,
     /// Locations of the last records of `span`: those read or written since the oldest checkpoint.
     locations: VecDeque<Location>,
@@ -35,6 +36,7 @@ pub(crate) struct Checkpoint {
     vote: Option<Bytes>,
     committed: Option<Bytes>,
     purged: Option<(u64, Bytes)>,
+    tombstone: Option<Bytes>,
     span: Span,
 }
 
@@ -49,6 +51,7 @@ impl DurableLog {
             Kind::Committed => self.committed = Some(data()),
             Kind::Truncate => self.truncate_after((frame.data != [0]).then_some(frame.index)),
             Kind::Purge => self.purge(frame.index, data()),
+            Kind::Clear => self.clear(data()),
             Kind::Held => return Err(Damage("a checkpoint frame appears outside a checkpoint")),
         }
         Ok(())
@@ -96,6 +99,14 @@ impl DurableLog {
             self.forget(dropped);
         }
         self.forget_relocated();
+    }
+
+    pub(crate) fn clear(&mut self, tombstone: Bytes) {
+        *self = Self {
+            vote: self.vote.take(),
+            tombstone: Some(tombstone),
+            ..Self::default()
+        };
     }
 
     /// Drops the relocated records that are outside `span`.
@@ -176,6 +187,9 @@ impl DurableLog {
 
     /// Writes this group's checkpoint frames.
     pub(crate) fn write_checkpoint(&self, group: GroupId, out: &mut BatchEncoder<'_>) {
+        if let Some(tombstone) = &self.tombstone {
+            out.push(Kind::Clear, group, 0, tombstone);
+        }
         if let Some(vote) = &self.vote {
             out.push(Kind::Vote, group, 0, vote);
         }
@@ -196,6 +210,7 @@ impl DurableLog {
             vote,
             committed,
             purged,
+            tombstone,
             span,
             ..
         } = self;
@@ -203,6 +218,7 @@ impl DurableLog {
             vote: vote.clone(),
             committed: committed.clone(),
             purged: purged.clone(),
+            tombstone: tombstone.clone(),
             span: *span,
         }
     }
@@ -216,6 +232,7 @@ impl Checkpoint {
             Kind::Vote => self.vote = Some(data),
             Kind::Committed => self.committed = Some(data),
             Kind::Purge => self.purged = Some((frame.index, data)),
+            Kind::Clear => self.tombstone = Some(data),
             Kind::Held => {
                 let first = frame.data.try_into().map(u64::from_le_bytes);
                 let first = first.map_err(|_| Damage("a checkpoint is malformed"))?;
@@ -238,12 +255,14 @@ impl Checkpoint {
             vote,
             committed,
             purged,
+            tombstone,
             span,
         } = self;
         DurableLog {
             vote,
             committed,
             purged,
+            tombstone,
             span,
             ..DurableLog::default()
         }

@@ -45,12 +45,14 @@ pub(crate) enum Kind {
     Held = 6,
     /// A copy of a stored record, written so that its old segment can be removed.
     Relocated = 7,
+    /// All records and positions are dropped; the data is the tombstone. In a checkpoint, only the tombstone.
+    Clear = 8,
 }
 
 impl Kind {
     fn from_byte(byte: u8) -> Option<Self> {
-        use Kind::{Committed, Entry, Held, Purge, Relocated, Truncate, Vote};
-        [Entry, Vote, Committed, Truncate, Purge, Held, Relocated]
+        use Kind::{Clear, Committed, Entry, Held, Purge, Relocated, Truncate, Vote};
+        [Entry, Vote, Committed, Truncate, Purge, Held, Relocated, Clear]
             .into_iter()
             .find(|kind| *kind as u8 == byte)
     }

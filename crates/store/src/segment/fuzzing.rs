@@ -58,7 +58,7 @@ pub fn segment(number: u64, script: &[u8]) -> Vec<u8> {
 
 /// Decodes the frames of one batch, up to the first invalid tag.
 fn frames(d: &mut Decoder<'_>, batch: &mut BatchEncoder<'_>) -> Result<(), DecodeError> {
-    const KINDS: [Kind; 7] = [
+    const KINDS: [Kind; 8] = [
         Kind::Entry,
         Kind::Vote,
         Kind::Committed,
@@ -66,6 +66,7 @@ fn frames(d: &mut Decoder<'_>, batch: &mut BatchEncoder<'_>) -> Result<(), Decod
         Kind::Purge,
         Kind::Held,
         Kind::Relocated,
+        Kind::Clear,
     ];
     while let Some(kind) = KINDS.get(usize::from(d.u8()?)) {
         let (group, index) = (d.u8()?, d.varint()?);
@@ -73,9 +74,13 @@ fn frames(d: &mut Decoder<'_>, batch: &mut BatchEncoder<'_>) -> Result<(), Decod
         // to the last index.
         let first = match kind {
             Kind::Held => Some(d.varint()?.to_le_bytes()),
-            Kind::Entry | Kind::Vote | Kind::Committed | Kind::Truncate | Kind::Purge | Kind::Relocated => {
-                None
-            }
+            Kind::Entry
+            | Kind::Vote
+            | Kind::Committed
+            | Kind::Truncate
+            | Kind::Purge
+            | Kind::Relocated
+            | Kind::Clear => None,
         };
         let data = match &first {
             Some(first) => first,

@@ -341,6 +341,15 @@ impl LogEngine for SegmentLog {
         );
     }
 
+    fn clear(&self, group: GroupId, tombstone: Bytes, done: Completion) {
+        // A batch writes the committed positions last.
+        self.handle.shared.lock().committed.remove(&group);
+        self.handle.shared.call(group, done, |group, _| {
+            group.pending.clear(tombstone.clone());
+            Change::Clear(tombstone)
+        });
+    }
+
     fn save_vote(&self, group: GroupId, vote: Bytes, done: Completion) {
         self.handle.shared.call(group, done, |group, _| {
             group.pending.vote = Some(vote.clone());

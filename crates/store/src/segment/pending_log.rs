@@ -16,6 +16,7 @@ pub(crate) struct PendingLog {
     pub(crate) vote: Option<Bytes>,
     pub(crate) committed: Option<Bytes>,
     pub(crate) purged: Option<(u64, Bytes)>,
+    tombstone: Option<Bytes>,
     pub(crate) span: Span,
     /// Total size of the records in `span`.
     pub(crate) live_bytes: u64,
@@ -31,6 +32,7 @@ impl PendingLog {
             vote: durable.vote.clone(),
             committed: durable.committed.clone(),
             purged: durable.purged.clone(),
+            tombstone: durable.tombstone.clone(),
             span: durable.span,
             live_bytes: durable.data_bytes(),
             ..Self::default()
@@ -44,6 +46,7 @@ impl PendingLog {
             purged: self.purged.clone(),
             first: self.span.first(),
             last: self.span.last(),
+            tombstone: self.tombstone.clone(),
         }
     }
 
@@ -84,6 +87,14 @@ impl PendingLog {
             }
             self.span.purge(first);
         }
+    }
+
+    pub(crate) fn clear(&mut self, tombstone: Bytes) {
+        *self = Self {
+            vote: self.vote.take(),
+            tombstone: Some(tombstone),
+            ..Self::default()
+        };
     }
 
     fn forget_bytes(&mut self, index: u64, durable: &DurableLog) {

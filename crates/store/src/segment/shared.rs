@@ -20,6 +20,7 @@ pub(crate) enum Change {
     Append(Vec<LogRecord>),
     Truncate(Option<u64>),
     Purge(u64, Bytes),
+    Clear(Bytes),
     Vote(Bytes),
     /// The change is already in effect. The call only has to complete in order.
     Nothing,
@@ -45,7 +46,9 @@ impl Call {
                 .iter()
                 .map(|record| FRAME_HEAD_BYTES + record.data.len())
                 .sum(),
-            Change::Vote(data) | Change::Purge(_, data) => FRAME_HEAD_BYTES + data.len(),
+            Change::Vote(data) | Change::Purge(_, data) | Change::Clear(data) => {
+                FRAME_HEAD_BYTES + data.len()
+            }
             Change::Truncate(_) => FRAME_HEAD_BYTES + 1,
             Change::Nothing | Change::Rotate | Change::Refused(_) => 0,
         }

@@ -166,6 +166,7 @@ impl Writer {
                 Change::Truncate(Some(keep)) => _ = out.push(Kind::Truncate, *group, *keep, &[1]),
                 Change::Truncate(None) => _ = out.push(Kind::Truncate, *group, 0, &[0]),
                 Change::Purge(index, log_id) => _ = out.push(Kind::Purge, *group, *index, log_id),
+                Change::Clear(tombstone) => _ = out.push(Kind::Clear, *group, 0, tombstone),
                 Change::Vote(vote) => _ = out.push(Kind::Vote, *group, 0, vote),
                 Change::Nothing | Change::Rotate | Change::Refused(_) => {}
             }
@@ -256,6 +257,7 @@ fn publish(state: &mut State, batch: &Batch, locations: &[Location]) -> Result<(
             }
             Change::Truncate(keep) => durable.truncate_after(*keep),
             Change::Purge(index, log_id) => durable.purge(*index, log_id.clone()),
+            Change::Clear(tombstone) => durable.clear(tombstone.clone()),
             Change::Vote(vote) => durable.vote = Some(vote.clone()),
             Change::Nothing | Change::Rotate | Change::Refused(_) => {}
         }

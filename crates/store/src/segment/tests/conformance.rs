@@ -66,6 +66,7 @@ fn step() -> impl Strategy<Value = LogStep> {
         1 => (group.clone(), any::<u8>()).prop_map(|(group, at)| LogStep::Committed(group, at)),
         2 => (group, 0..20u8, 0..20u8, 0..1000u16)
             .prop_map(|(group, back, count, bytes)| LogStep::Read(group, back, count, bytes)),
+        1 => (0..3u8, any::<u8>()).prop_map(|(group, tombstone)| LogStep::Clear(group, tombstone)),
         1 => Just(LogStep::Reopen),
     ]
 }
