@@ -44,7 +44,7 @@ pub use group::{
 };
 pub use moment::Moment;
 pub use network::{APPLY_INTERVAL, READER_SPAN};
-pub use node::{Counts, NodeParts, PinnedSnapshot, RaftNode};
+pub use node::{Counts, NodeParts, PinnedSnapshot, RaftNode, StoredLog};
 pub use peer::Node;
 pub use rounds::{RoundReceiver, RoundSender, Turn};
 pub use runtime::seed_elections;

@@ -11,7 +11,8 @@ use tokio::sync::{Mutex, mpsc};
 /// A token held by every user of a group's log or state.
 #[derive(Clone)]
 pub(crate) struct UsageToken {
-    _tx: mpsc::Sender<Infallible>,
+    tx: mpsc::Sender<Infallible>,
+    _outer: Option<mpsc::Sender<Infallible>>,
 }
 
 /// Waits until all [`UsageToken`]s are dropped.
@@ -22,7 +23,24 @@ pub(crate) struct UsageWaiter {
 /// Creates a token for all users to clone, and its waiter.
 pub(crate) fn usage_token() -> (UsageToken, UsageWaiter) {
     let (tx, rx) = mpsc::channel(1);
-    (UsageToken { _tx: tx }, UsageWaiter { rx: Mutex::new(rx) })
+    (
+        UsageToken { tx, _outer: None },
+        UsageWaiter { rx: Mutex::new(rx) },
+    )
+}
+
+impl UsageToken {
+    /// Creates a token and waiter for some of the users. Its clones also count as clones of this one.
+    pub(crate) fn nested(&self) -> (Self, UsageWaiter) {
+        let (token, waiter) = usage_token();
+        (
+            Self {
+                _outer: Some(self.tx.clone()),
+                ..token
+            },
+            waiter,
+        )
+    }
 }
 
 impl UsageWaiter {

@@ -39,6 +39,8 @@ pub enum Sabotage {
     UnsettledCase,
     /// A linked visitor whose erasure is cancelled misses the decisions that were made meanwhile.
     MissedDecisions,
+    /// A node that gets a group back votes as if it had never had it.
+    ForgottenReplica,
 }
 
 /// Whether `fault` is selected. Always false without the feature.

@@ -9,7 +9,7 @@ use eunoe_types::NodeId;
 use tokio::time::{Instant, sleep};
 
 use super::read_index::current_vote;
-use super::{GroupHandle, LeaderContact};
+use super::{GroupHandle, LeaderContact, Tombstone};
 use crate::RaftConfig;
 use crate::state::machine::GroupRaft;
 
@@ -27,7 +27,10 @@ impl GroupHandle {
         let limit = self.inner.election_timeout_max * DEFERRED_TIMEOUTS;
         let has_leader = self.time_since_quorum().is_some_and(|elapsed| elapsed < limit);
         let defers = since.is_some_and(|since| has_leader || since.elapsed() < limit);
-        self.inner.raft.runtime_config().elect(!defers);
+        self.inner
+            .raft
+            .runtime_config()
+            .elect(!defers && !self.inner.tombstone.forbids_campaign());
     }
 }
 
@@ -37,8 +40,10 @@ pub(crate) async fn campaign_at_startup(
     own: NodeId,
     raft: GroupRaft,
     leader_contact: LeaderContact,
+    tombstone: Tombstone,
     config: RaftConfig,
 ) {
+    tombstone.outgrow(&raft, config.heartbeat_interval).await;
     let end = Instant::now() + config.election_timeout_min;
     let Ok((first_vote, members)) = raft
         .with_raft_state(|state| {

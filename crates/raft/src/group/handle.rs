@@ -8,16 +8,16 @@ use eunoe_types::{Fault, GroupId, LogPosition, NodeId};
 use openraft::async_runtime::watch::WatchReceiver;
 use tokio::time::Instant;
 
-use super::{Barrier, GroupStatus, Leadership, Replication, Senders};
+use super::{Barrier, GroupStatus, Leadership, Replication, Senders, Tombstone};
 use crate::admission::Admission;
 use crate::log_store::LogMeter;
-use crate::network::Followers;
+use crate::network::{AckTracker, Followers};
 use crate::rounds::Rounds;
 use crate::state::machine::GroupRaft;
 use crate::state::{GroupState, Snapshots, stored_position};
 use crate::tasks::TaskSet;
 use crate::types::{Metrics, position};
-use crate::usage::UsageWaiter;
+use crate::usage::{UsageToken, UsageWaiter};
 use crate::{ReadError, watch};
 
 /// How long shutdown waits for work in progress, mainly a snapshot build.
@@ -50,8 +50,14 @@ pub(crate) struct GroupInner {
     pub(crate) leader_contact: LeaderContact,
     pub(crate) senders: Arc<Senders>,
     pub(crate) followers: Followers,
+    pub(crate) acknowledged: Arc<AckTracker>,
     pub(crate) rounds: Rounds,
     pub(crate) election_timeout_max: Duration,
+    pub(crate) tombstone: Tombstone,
+    /// Waits for the users that `usage_waiter` waits for, and for all handles.
+    pub(crate) users: Arc<UsageWaiter>,
+    /// Declared last, so that the state is closed before it is dropped.
+    pub(crate) _usage: UsageToken,
 }
 
 /// The time of the last message from a leader. Clones share the value.

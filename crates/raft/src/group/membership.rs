@@ -37,13 +37,15 @@ impl GroupHandle {
 
     /// Adds a non-voting member. It receives the log, or a snapshot and then the log.
     ///
-    /// An id must never be reused, neither after the node was removed nor with an empty disk.
+    /// A former member may return with the log that it had, or after [`RaftNode::delete_group`](crate::RaftNode),
+    /// but never with an empty disk.
     pub async fn add_learner(&self, id: NodeId, node: Node) -> Result<(), MembershipError> {
         let existing = self.leadership().members.nodes.get(&id).cloned();
         match existing {
             Some(existing) if existing == node => Ok(()),
             Some(_) => Err(MembershipError::NodeChanged),
             None => {
+                self.inner.acknowledged.forget(id);
                 self.change(ChangeMembers::AddNodes(BTreeMap::from([(id.0, node)])))
                     .await
             }

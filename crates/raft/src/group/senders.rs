@@ -14,7 +14,7 @@ use crate::codec::{decode_log_id, encode_stored_vote};
 use crate::network::Network;
 use crate::state::machine::GroupRaft;
 use crate::types::{LogId, StoredMembership, Vote};
-use crate::{CallKind, Channel, Node, PeerTransport, RaftConfig, ServeError, Target};
+use crate::{CallKind, Channel, Node, PeerTransport, RaftConfig, ServeError, StateObserver, Target};
 
 /// Whether a third node confirms that a sender is a voter.
 type Confirmation = Shared<BoxFuture<'static, bool>>;
@@ -25,6 +25,7 @@ pub(crate) struct Senders {
     node: NodeId,
     raft: GroupRaft,
     transport: Arc<dyn PeerTransport>,
+    observer: Arc<dyn StateObserver>,
     configured_members: Vec<NodeId>,
     trusted_voters: Vec<NodeId>,
     /// How long the result of a question is reused, which also limits the rate of questions.
@@ -52,8 +53,14 @@ impl Memberships {
 
 impl Senders {
     /// Creates the check for the group of `network`.
-    pub(crate) fn new(raft: GroupRaft, network: &Network, config: &RaftConfig) -> Self {
+    pub(crate) fn new(
+        raft: GroupRaft,
+        network: &Network,
+        config: &RaftConfig,
+        observer: Arc<dyn StateObserver>,
+    ) -> Self {
         Self {
+            observer,
             group: network.group,
             node: network.node,
             raft,
@@ -70,6 +77,9 @@ impl Senders {
         let sender = NodeId(vote.leader_id.node_id);
         if self.follows(vote) || self.trusted_voters.contains(&sender) {
             return Ok(());
+        }
+        if let Some(may_lead) = self.observer.may_lead(self.group, sender) {
+            return may_lead.then_some(()).ok_or(ServeError::NotVoter);
         }
         let known = self.memberships().await?;
         // A node that is empty, or replays entries from before it joined, may know none of today's voters.

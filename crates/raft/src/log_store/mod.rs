@@ -52,6 +52,21 @@ impl<L: LogEngine> LogStore<L> {
         Arc::clone(&self.meter)
     }
 
+    /// Returns the last log id of the replica that this node has deleted.
+    pub(crate) fn tombstone(&self) -> Result<Option<LogId>, Fault> {
+        let stored = self.engine.group(self.group).tombstone;
+        Ok(stored.map(|id| decode_log_id(&id)).transpose()?)
+    }
+
+    /// Durably drops everything but the vote, and keeps the newest log id as the tombstone.
+    pub(crate) async fn clear(mut self) -> Result<(), io::Error> {
+        let last = self.get_log_state().await?.last_log_id.max(self.tombstone()?);
+        let last = last.unwrap_or(LogId::new(Vote::new(0, 0).leader_id, 0));
+        let (done, cleared) = completion_channel();
+        self.engine.clear(self.group, encode_log_id(&last), done);
+        durable(cleared).await
+    }
+
     /// Durably removes the entries from `index` on.
     pub(crate) async fn truncate_before(&self, index: u64) -> Result<(), io::Error> {
         self.truncate_to(index.checked_sub(1)).await

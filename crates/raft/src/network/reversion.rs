@@ -54,6 +54,11 @@ impl AckTracker {
         }
     }
 
+    /// Forgets a peer that is no member, because it may return with a new replica.
+    pub(crate) fn forget(&self, peer: NodeId) {
+        self.peers().remove(&peer);
+    }
+
     /// Returns the last log id that the peer acknowledged to the leader with this vote.
     pub(crate) fn last(&self, peer: NodeId, vote: &Vote) -> Option<LogId> {
         self.peers().get(&peer).filter(|ack| ack.vote == *vote)?.last

@@ -20,9 +20,12 @@ use crate::codec::{
     SnapshotHeader, decode_append_result, decode_snapshot_result, decode_transfer_result,
     decode_vote_response, encode_append, encode_header, encode_transfer, encode_vote_request,
 };
-use crate::state::{SnapshotDir, snapshot_chunks};
+use crate::state::{SnapshotDir, paced, snapshot_chunks};
 use crate::types::{LogId, TypeConfig, Vote};
 use crate::{CallKind, Channel, Target, TransportError, with_idle_timeout};
+
+/// The rate at which a learner gets a data group's snapshot. No quorum waits for it.
+const LEARNER_BYTES_PER_S: u64 = 64 << 20;
 
 type RpcError = RPCError<TypeConfig>;
 type SnapshotOf = openraft::alias::SnapshotOf<TypeConfig, SnapshotDir>;
@@ -219,6 +222,12 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         // to another.
         let in_flight = snapshot.snapshot.clone();
         let chunks = snapshot_chunks(snapshot.snapshot, self.snapshot_chunk_bytes, self.blocking);
+        let is_move = !self.group.is_control() && !self.followers.is_voter(self.target.id);
+        let chunks = if is_move {
+            paced(chunks, LEARNER_BYTES_PER_S)
+        } else {
+            chunks
+        };
         let (chunks, idle) = with_idle_timeout(chunks, timeout);
         let sent = self
             .transport

@@ -1,6 +1,7 @@
 //! The Raft groups of a node, sharing one log.
 
 mod compaction;
+mod deletion;
 mod frames;
 mod maintenance;
 mod pinned_snapshot;
@@ -24,6 +25,7 @@ use crate::state::StateObserver;
 use crate::tasks::TaskSet;
 use crate::{Blocking, GroupHandle, PeerTransport, RaftConfig, StartError, watch};
 use compaction::LogFiles;
+pub use deletion::StoredLog;
 pub use pinned_snapshot::PinnedSnapshot;
 use start::Starter;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use eunoe_types::{GroupId, NodeId};
 use futures::stream::{self, BoxStream, Stream, StreamExt};
 use openraft::errors::RaftError;
-use openraft::raft::AppendEntriesRequest;
+use openraft::raft::{AppendEntriesRequest, VoteRequest};
 use tokio::sync::oneshot;
 
 use super::{RaftNode, frames};
@@ -66,6 +66,20 @@ impl MessageOrigin {
         self.check_name(&vote)?;
         self.senders.check(vote).await
     }
+
+    /// Decodes and checks a request for a vote.
+    async fn check_candidate(
+        &self,
+        body: &[u8],
+        handle: &GroupHandle,
+    ) -> Result<VoteRequest<TypeConfig>, ServeError> {
+        let request = decode_vote_request(body)?;
+        self.check(request.vote).await?;
+        match handle.inner.tombstone.is_after(request.last_log_id) {
+            true => Err(ServeError::NotVoter),
+            false => Ok(request),
+        }
+    }
 }
 
 /// The requests of an append stream, up to the first one that is rejected. Later ones cannot be trusted to be
@@ -122,14 +136,12 @@ impl RaftNode {
         let (raft, origin) = (&handle.inner.raft, MessageOrigin::new(from, &handle));
         match kind {
             CallKind::Vote => {
-                let request = decode_vote_request(&body)?;
-                origin.check(request.vote).await?;
+                let request = origin.check_candidate(&body, &handle).await?;
                 let response = raft.vote(request).await;
                 Ok(encode_vote_response(&response.map_err(stopped)?))
             }
             CallKind::PreVote => {
-                let request = decode_vote_request(&body)?;
-                origin.check(request.vote).await?;
+                let request = origin.check_candidate(&body, &handle).await?;
                 let response = raft.pre_vote(request).await;
                 Ok(encode_vote_response(&response.map_err(stopped)?))
             }

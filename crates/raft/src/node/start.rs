@@ -9,10 +9,10 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use openraft::errors::Fatal;
 
-use super::{NodeParts, recovery};
+use super::{NodeParts, StoredLog, recovery};
 use crate::admission::Admission;
 use crate::group::{
-    Barrier, GroupFailure, GroupInner, LeaderContact, Senders, campaign_at_startup,
+    Barrier, GroupFailure, GroupInner, LeaderContact, Senders, Tombstone, campaign_at_startup,
     complete_interrupted_changes, follow_successors, watch_leadership,
 };
 use crate::log_store::{LogMeter, LogStore};
@@ -22,7 +22,7 @@ use crate::state::machine::GroupRaft;
 use crate::state::{GroupState, Slot, Snapshots, StateMachine};
 use crate::tasks::TaskSet;
 use crate::types::TypeConfig;
-use crate::usage::{UsageWaiter, usage_token};
+use crate::usage::{UsageToken, UsageWaiter, usage_token};
 use crate::{GroupHandle, Leadership, Panicked, StartError, watch};
 
 type Failures = watch::Sender<Option<GroupFailure>>;
@@ -36,6 +36,12 @@ pub(super) trait Starter: Send + Sync + 'static {
         machine: Arc<dyn Machine>,
         failures: Failures,
     ) -> BoxFuture<'_, Result<GroupHandle, StartError>>;
+
+    /// Returns what the log has of a group.
+    fn stored(&self, group: GroupId) -> StoredLog;
+
+    /// Deletes the entries and files of a group that does not run.
+    fn delete(&self, group: GroupId) -> BoxFuture<'_, Result<(), Fault>>;
 }
 
 struct Parts<L, F> {
@@ -69,6 +75,29 @@ impl<L: LogEngine, F: StateFactory> Starter for Parts<L, F> {
     ) -> BoxFuture<'_, Result<GroupHandle, StartError>> {
         self.start_group(group, machine, failures).boxed()
     }
+
+    fn stored(&self, group: GroupId) -> StoredLog {
+        let log = self.parts.log.group(group);
+        StoredLog {
+            has_entries: log.last.is_some() || log.purged.is_some(),
+            was_deleted: log.tombstone.is_some(),
+        }
+    }
+
+    fn delete(&self, group: GroupId) -> BoxFuture<'_, Result<(), Fault>> {
+        let (log, states) = (
+            LogStore::new(group, self.parts.log.clone(), usage_token().0),
+            Arc::clone(&self.parts.states),
+        );
+        Box::pin(async move {
+            // The log first: a state without a log can be opened, but a purged log without a state cannot.
+            log.clear()
+                .await
+                .map_err(|error| Fault::io("clear a group's log", error))?;
+            let removed = self.parts.blocking.run(move || states.remove(group)).await;
+            removed.map_err(|Panicked| Fault::broken("deleting a group's state panicked"))?
+        })
+    }
 }
 
 impl<L: LogEngine, F: StateFactory> Parts<L, F> {
@@ -88,7 +117,8 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
         let state: Arc<dyn GroupState> = self.open(open).await?;
         let (root, blocking) = (state.snapshot_dir(), self.parts.blocking);
         let snapshots = self.open(move || Snapshots::open(root, blocking)).await?;
-        let (usage, usage_waiter) = usage_token();
+        let (handles, users) = usage_token();
+        let (usage, usage_waiter) = handles.nested();
         let observer = Arc::clone(&self.parts.observer);
         let (state_machine, applied) = StateMachine::new(
             group,
@@ -99,18 +129,20 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
             usage.clone(),
         )?;
         let mut log = LogStore::new(group, self.parts.log.clone(), usage);
-        let meter = log.meter();
+        let (meter, tombstone) = (log.meter(), Tombstone::new(log.tombstone()?));
         recovery::reconcile(&mut log, &state_machine).await?;
         let leadership = watch::Sender::default();
         let network = self.network(group, &meter, leadership.subscribe());
-        let raft = self.start_raft(network.clone(), log, state_machine).await?;
+        let raft = self
+            .start_raft(network.clone(), log, state_machine, &tombstone)
+            .await?;
         let state = (state, snapshots, machine);
         Ok(self.handle(
             group,
-            (raft, leadership, network),
+            (raft, leadership, network, tombstone),
             state,
             applied,
-            (meter, usage_waiter),
+            (meter, usage_waiter, handles, users),
             failures,
         ))
     }
@@ -146,8 +178,16 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
         network: Network,
         log: LogStore<L>,
         state_machine: StateMachine,
+        tombstone: &Tombstone,
     ) -> Result<GroupRaft, Fault> {
-        let (group, config) = (network.group, Arc::clone(&self.openraft));
+        let enable_elect = !tombstone.forbids_campaign();
+        let (group, config) = (
+            network.group,
+            Arc::new(openraft::Config {
+                enable_elect,
+                ..(*self.openraft).clone()
+            }),
+        );
         let started = GroupRaft::new(self.parts.id.0, config, network, log, state_machine).await;
         started.map_err(|fatal: Fatal<TypeConfig>| {
             Fault::broken(format!("group {group} failed to start: {fatal}"))
@@ -157,10 +197,10 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
     fn handle(
         &self,
         group: GroupId,
-        (raft, leadership_tx, network): (GroupRaft, watch::Sender<Leadership>, Network),
+        (raft, leadership_tx, network, tombstone): (GroupRaft, watch::Sender<Leadership>, Network, Tombstone),
         (state, snapshots, machine): (Arc<dyn GroupState>, Arc<Snapshots>, Arc<dyn Machine>),
         applied: watch::Receiver<Option<eunoe_types::LogPosition>>,
-        (meter, usage_waiter): (Arc<LogMeter>, UsageWaiter),
+        (meter, usage_waiter, usage, users): (Arc<LogMeter>, UsageWaiter, UsageToken, UsageWaiter),
         failures: Failures,
     ) -> GroupHandle {
         let config = &self.parts.config;
@@ -174,6 +214,7 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
             self.parts.id,
             raft.clone(),
             leader_contact.clone(),
+            tombstone.clone(),
             config.clone(),
         ));
         let transfers = barrier.watch_transfers();
@@ -198,7 +239,12 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
         let inner = GroupInner {
             group,
             node: self.parts.id,
-            senders: Arc::new(Senders::new(raft.clone(), &network, config)),
+            senders: Arc::new(Senders::new(
+                raft.clone(),
+                &network,
+                config,
+                Arc::clone(&self.parts.observer),
+            )),
             raft,
             state,
             snapshots,
@@ -213,8 +259,12 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
             usage_waiter,
             leader_contact,
             followers: network.followers,
+            acknowledged: network.acknowledged,
             rounds: self.rounds.clone(),
             election_timeout_max: config.election_timeout_max,
+            tombstone,
+            users: Arc::new(users),
+            _usage: usage,
         };
         GroupHandle {
             inner: Arc::new(inner),

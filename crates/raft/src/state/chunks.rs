@@ -1,11 +1,13 @@
 //! A snapshot as a stream of chunks.
 
 use std::io;
+use std::time::Duration;
 
 use bytes::Bytes;
 use eunoe_store::snapshot::Chunks;
 use futures::stream::{self, BoxStream, StreamExt};
 use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep_until};
 
 use super::SnapshotDir;
 use crate::Blocking;
@@ -28,6 +30,23 @@ pub(crate) fn snapshot_chunks(
     // directory from being deleted.
     tokio::spawn(read_all(snapshot, chunk_bytes.max(1), blocking, tx));
     stream::poll_fn(move |context| rx.poll_recv(context)).boxed()
+}
+
+/// Delays the chunks, so that they do not exceed a rate.
+pub(crate) fn paced(chunks: BoxStream<'static, Piece>, bytes_per_s: u64) -> BoxStream<'static, Piece> {
+    let mut due = Instant::now();
+    let delayed = chunks.then(move |chunk| {
+        let (at, bytes) = (due, chunk.as_ref().map_or(0, Bytes::len));
+        // A pause earns only enough credit to make up for the timer's resolution.
+        let earliest = Instant::now().checked_sub(Duration::from_millis(10));
+        due = earliest.map_or(due, |earliest| due.max(earliest))
+            + Duration::from_secs_f64(bytes as f64 / bytes_per_s as f64);
+        async move {
+            sleep_until(at).await;
+            chunk
+        }
+    });
+    delayed.boxed()
 }
 
 async fn read_all(snapshot: SnapshotDir, chunk_bytes: usize, blocking: Blocking, tx: mpsc::Sender<Piece>) {
@@ -67,4 +86,16 @@ fn pieces(snapshot: SnapshotDir, chunk_bytes: usize) -> impl Iterator<Item = Pie
         chunk.map_err(io::Error::from)
     });
     parts.chain(files)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn paced_chunks_keep_to_their_rate() {
+        let chunks = stream::iter(0..100).map(|_| Ok(Bytes::from(vec![0; 100])));
+        let passed = paced(chunks.boxed(), 1_000).take_until(tokio::time::sleep(Duration::from_millis(950)));
+        assert_eq!(passed.count().await, 10);
+    }
 }

@@ -11,7 +11,7 @@ mod snapshot_dir;
 mod snapshots;
 
 pub(crate) use builder::Builder;
-pub(crate) use chunks::snapshot_chunks;
+pub(crate) use chunks::{paced, snapshot_chunks};
 pub(crate) use machine::{StateMachine, stored_position};
 pub use observer::StateObserver;
 pub(crate) use receive::receive;

@@ -1,7 +1,7 @@
 //! Notifications of state changes on this node.
 
 use eunoe_core::Effect;
-use eunoe_types::GroupId;
+use eunoe_types::{GroupId, NodeId};
 
 /// Receives the effects of the state machines on this node.
 ///
@@ -23,6 +23,11 @@ pub trait StateObserver: Send + Sync + 'static {
     /// barrier of the control group.
     fn awaits_proposals(&self, _group: GroupId) -> bool {
         false
+    }
+
+    /// Whether a node may campaign in `group` or lead it. `None` leaves that to the group's own membership.
+    fn may_lead(&self, _group: GroupId, _node: NodeId) -> Option<bool> {
+        None
     }
 }
 

@@ -27,7 +27,7 @@ pub(crate) struct Snapshots {
     next: AtomicU64,
     blocking: Blocking,
     /// Allows only one snapshot to be received at a time.
-    pub(super) receiving: Arc<tokio::sync::Mutex<()>>,
+    pub(crate) receiving: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl Snapshots {

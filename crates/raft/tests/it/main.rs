@@ -6,6 +6,7 @@ mod leaders;
 mod links;
 mod log_bounds;
 mod members;
+mod moves;
 mod restart;
 #[cfg(feature = "sabotage")]
 mod sabotage;

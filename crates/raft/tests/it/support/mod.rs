@@ -14,6 +14,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use eunoe_core::Effect;
 use eunoe_raft::{Blocking, GroupHandle, Node, NodeParts, ProposeError, RaftConfig, RaftNode, StateObserver};
+use eunoe_store::LogEngine as _;
 use eunoe_store::{MemStates, RocksOptions, RocksStates, SegmentLog, SegmentLogOptions, StateFactory};
 use eunoe_types::{GroupId, NodeId};
 use tempfile::TempDir;
@@ -224,6 +225,41 @@ impl<S: States> Cluster<S> {
         within("shutdown", member.raft.shutdown()).await;
         drop(member);
         self.states[&id].crash();
+    }
+
+    /// Deletes the replica of node `id`, and starts an empty one.
+    pub(crate) async fn recreate(&mut self, id: u64) {
+        let Member {
+            raft,
+            group,
+            observer,
+        } = self.members.remove(&id).unwrap();
+        drop(group);
+        within("the deletion", raft.delete_group(GROUP)).await.unwrap();
+        let stored = raft.stored(GROUP);
+        assert!(stored.was_deleted && !stored.has_entries);
+        assert!(!self.states[&id].snapshot_dir(GROUP).parent().unwrap().exists());
+        let group = raft.start_group(GROUP, Arc::new(Ledger)).await.unwrap();
+        self.members.insert(
+            id,
+            Member {
+                raft,
+                group,
+                observer,
+            },
+        );
+    }
+
+    /// Deletes the replica of a node that is not running, and gives it its first entry back.
+    pub(crate) async fn replay_first_entry(&mut self, id: u64) {
+        let first = self.log_of(id).await.read(GROUP, 0, 1, 0).unwrap();
+        self.open(id).await;
+        self.recreate(id).await;
+        self.crash(id).await;
+        let (done, appended) = tokio::sync::oneshot::channel();
+        let log = self.log_of(id).await;
+        log.append(GROUP, first, Box::new(move |result| drop(done.send(result))));
+        appended.await.unwrap().unwrap();
     }
 
     /// The state stores of a node that is not running.

@@ -1,0 +1,53 @@
+//! Deletes this node's replica of a group.
+
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use eunoe_types::{Fault, GroupId};
+
+use super::RaftNode;
+
+/// Interval between warnings while a stopped replica is in use.
+const REPORT_INTERVAL: Duration = Duration::from_secs(60);
+
+/// What the log has of a group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StoredLog {
+    /// Whether it has entries, or has purged some.
+    pub has_entries: bool,
+    /// Whether a replica of the group was ever deleted on this node.
+    pub was_deleted: bool,
+}
+
+impl RaftNode {
+    /// Returns what the log has of a group, which need not run.
+    pub fn stored(&self, group: GroupId) -> StoredLog {
+        self.inner.starter.stored(group)
+    }
+
+    /// Stops a replica if it runs, and deletes its entries, state and snapshots. The group must have committed this
+    /// node's removal. The log's files hold the entries until [`Self::compact_log`].
+    ///
+    /// It waits until all handles of the group are dropped, so that no reader finds its state closed.
+    pub async fn delete_group(&self, group: GroupId) -> Result<(), Fault> {
+        let groups = &self.inner.groups;
+        let running = groups
+            .write()
+            .unwrap_or_else(PoisonError::into_inner)
+            .remove(&group);
+        if let Some(handle) = running {
+            handle.shutdown().await;
+            let (users, receiving) = (
+                Arc::clone(&handle.inner.users),
+                Arc::clone(&handle.inner.snapshots.receiving),
+            );
+            drop(handle);
+            while !users.wait(REPORT_INTERVAL).await {
+                tracing::warn!(%group, "a stopped replica is still in use, so it is not deleted yet");
+            }
+            // An abandoned transfer may still be writing.
+            drop(receiving.lock().await);
+        }
+        self.inner.starter.delete(group).await
+    }
+}
