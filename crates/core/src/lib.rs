@@ -30,7 +30,7 @@ pub const FORMAT: u8 = 1;
 
 /// The latest cluster version that this release supports. The replicated cluster version gates which commands
 /// are used.
-pub const CLUSTER_VERSION: u32 = 13;
+pub const CLUSTER_VERSION: u32 = 14;
 
 /// Cluster version 2: cancelling a tenant's erasure requires knowing the newest tenant, and nodes beyond the
 /// distance limit can be suspended.
@@ -70,6 +70,9 @@ pub const VERSION_12: u32 = 12;
 
 /// Cluster version 13: the rules listed in docs/reference/storage-format.md#cluster-version-13.
 pub const VERSION_13: u32 = 13;
+
+/// Cluster version 14: the rules listed in docs/reference/storage-format.md#cluster-version-14.
+pub const VERSION_14: u32 = 14;
 
 /// Consumes and checks the format version byte of an encoded value.
 fn known_format(d: &mut eunoe_types::Decoder<'_>) -> Result<(), eunoe_types::DecodeError> {

@@ -146,6 +146,8 @@ pub(crate) const BACKUPS_ENABLED: u8 = 0x8b;
 pub(crate) const RECOVERY: u8 = 0x52;
 /// Control group: the requests of removals that have started, by node.
 pub(crate) const REMOVAL: u8 = 0xa4;
+/// The replica table. It has one row.
+pub(crate) const REPLICAS: u8 = 0xa5;
 /// Control group: the addresses that each node last reported from its configuration.
 pub(crate) const ADDRESS_REPORT: u8 = 0x80;
 /// Control group: the TLS key that was announced for a node and that it does not use yet.

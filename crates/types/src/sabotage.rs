@@ -41,6 +41,12 @@ pub enum Sabotage {
     MissedDecisions,
     /// A node that gets a group back votes as if it had never had it.
     ForgottenReplica,
+    /// Purge attestations stay valid when a replica moves.
+    MoveWithoutRound,
+    /// A node's purge counts while it has the copy of a group that moved away.
+    SettledWhileDeleting,
+    /// A node attests a purge although a replica that it received has not purged its state.
+    SettledBeforePurge,
 }
 
 /// Whether `fault` is selected. Always false without the feature.

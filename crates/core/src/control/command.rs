@@ -17,6 +17,7 @@ use super::membership::approval::NodeApproval;
 use super::membership::removal::RemovalCommand;
 use super::membership::revocation::RevocationCommand;
 use super::membership::tls_key::KeyCommand;
+use super::replicas::command::ReplicaCommand;
 use super::residency::distance_limit::LimitDistance;
 use super::residency::documents::RecordDocument;
 use super::residency::egress::EgressCommand;
@@ -175,6 +176,8 @@ pub enum Command<'a> {
     ApproveNode(NodeApproval),
     /// Writes a tenant's records, or places or releases a legal hold.
     Rights(RightsCommand),
+    /// Changes which nodes store the data groups.
+    Replicas(ReplicaCommand),
 }
 
 /// The command that bootstraps a realm.
@@ -286,6 +289,7 @@ impl<'a> Command<'a> {
             Self::RecordDocument(payload) => payload.encode(e.u8(78)),
             Self::ApproveNode(payload) => payload.encode(e.u8(79)),
             Self::Rights(payload) => payload.encode(e.u8(100)),
+            Self::Replicas(payload) => payload.encode(e.u8(120)),
         }
         e.finish()
     }
@@ -352,6 +356,7 @@ impl<'a> Command<'a> {
             81 => Self::TlsKey(KeyCommand::decode(&mut d)?),
             110 => Self::Revocation(RevocationCommand::decode(&mut d)?),
             100 => Self::Rights(RightsCommand::decode(&mut d)?),
+            120 => Self::Replicas(ReplicaCommand::decode(&mut d)?),
             tag => Self::decode_residency(tag, &mut d)?,
         };
         d.finish()?;

@@ -26,6 +26,9 @@ pub(crate) const FORMS: &[Form] = &[
         Ok(GenesisRow::decode(bytes)?.encode().into())
     }),
     ("node row", |bytes| Ok(NodeRow::decode(bytes)?.encode().into())),
+    ("replica table", |bytes| {
+        Ok(super::ReplicaTable::decode(bytes)?.encode().into())
+    }),
     ("key state row", |bytes| {
         Ok(KeyStateRow::decode(bytes)?.encode().into())
     }),

@@ -16,7 +16,7 @@ use super::reply::Reply;
 use super::residency::apply::{distance_limit, documents, egress, entries, latency, suspension};
 use super::transparency::apply::log_key;
 use super::version::raise;
-use super::{RightsAction, RightsCommand, retention, rights};
+use super::{RightsAction, RightsCommand, replicas, retention, rights};
 use crate::record::Collection;
 use crate::{Applied, Effect, Machine, Txn};
 
@@ -82,6 +82,7 @@ impl Machine for ControlMachine {
             Command::RecordDocument(payload) => documents::record_document(txn, payload)?,
             Command::ApproveNode(payload) => approval::record_approval(txn, payload)?,
             Command::Rights(payload) => rights::apply::apply(txn, at, payload)?,
+            Command::Replicas(change) => replicas::apply::apply(txn, change)?,
         };
         let effects = Vec::from_iter(effect_of(&decoded).filter(|_| answer.is_ok()));
         Ok(Applied {

@@ -20,6 +20,7 @@ mod keys;
 mod machine;
 mod membership;
 mod query;
+mod replicas;
 mod reply;
 mod residency;
 mod retention;
@@ -83,6 +84,10 @@ pub use membership::tls_key::{
 pub use query::{
     admitted, cluster_version, epoch, genesis, is_admitted, key_state, leaf_row, node, nodes, page,
     page_generation, staged_page, staged_pages, was_granted,
+};
+pub use replicas::command::{ReplicaCommand, ReplicaReport};
+pub use replicas::table::{
+    GroupReplicas, NodeSet, ReplicaSettings, ReplicaTable, ReplicaTarget, replica_table,
 };
 pub use reply::{KeyOutcome, Rejection, Reply};
 pub use residency::distance_limit::{LimitDistance, distance_limit};

@@ -134,6 +134,10 @@ pub enum Rejection {
     TooManyHolds,
     /// There is no such legal hold, or it is released.
     NoSuchHold,
+    /// The replica table is not in the state that the command expects.
+    ReplicasChanged,
+    /// The command names a group, a node or a number of replicas that the replica table cannot take.
+    BadReplicas,
 }
 
 impl Rejection {
@@ -184,6 +188,8 @@ impl Rejection {
         (110, Self::KeyRevoked),
         (111, Self::TooManyRevocations),
         (112, Self::RevocationRaced),
+        (120, Self::ReplicasChanged),
+        (121, Self::BadReplicas),
     ];
 
     fn tag(self) -> u8 {

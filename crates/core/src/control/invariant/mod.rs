@@ -9,6 +9,7 @@ mod rights;
 
 use eunoe_types::{Decoder, ErasureId, Kid, NodeId};
 
+use super::ReplicaTable;
 use super::backup::rule::decode_destination;
 use super::custody::rotation::RotationRow;
 use super::erasure::full_rekey::FullRekeyRow;
@@ -45,6 +46,7 @@ pub(crate) fn check_row(
         table::ADDRESS_REPORT => of_node(pass, view, key, ReportRow::decode(value)?)?,
         table::PENDING_TLS_KEY => of_node(pass, view, key, PendingKeyRow::decode(value)?)?,
         table::REMOVAL => of_node(pass, view, key, RemovalRequest::decode(value)?)?,
+        table::REPLICAS => drop(ReplicaTable::decode(value)?),
         table::REVOKED_KEY..=table::REVOCATIONS => revocation(table, value)?,
         table::RESIDENCY_ENTRY => log::residency_entry(pass, view, key, value)?,
         table::RESIDENCY => log::residency(pass, view, value)?,

@@ -10,6 +10,7 @@ mod log_keys;
 mod malformed;
 mod membership;
 mod properties;
+pub(crate) mod replicas;
 mod residency;
 mod retention;
 pub(crate) mod rights;

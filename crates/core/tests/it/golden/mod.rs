@@ -13,6 +13,7 @@ mod desk;
 mod egress;
 mod purge_rounds;
 mod removal;
+mod replicas;
 mod replies;
 mod residency;
 mod retention;

@@ -10,6 +10,7 @@ use crate::control::erasure::apply::{epoch, purge};
 use crate::control::membership::apply::lifecycle;
 use crate::control::membership::revocation::revoked_key;
 use crate::control::query::{cluster_version, genesis, node};
+use crate::control::replicas;
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::residency::apply::entries;
 use crate::control::residency::placement;
@@ -105,6 +106,7 @@ pub(crate) fn start_incarnation(
     // The operator who restores already has everything needed to unseal.
     let _unsealed = seal::set(txn, false)?;
     purge::reset_summary(txn)?;
+    replicas::apply::reset(txn)?;
     txn.delete(ExportRow::key());
     lifecycle::admit(txn, &new.node, new.time, None)
 }

@@ -1,5 +1,6 @@
 //! Records erased keys and the purge attestations of nodes.
 
+use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{ErasureId, Fault, Kid, NodeId, limits};
 
 use crate::control::custody::apply::node_keys::{self, record_attestation};
@@ -11,6 +12,7 @@ use crate::control::erasure::purge::{
 };
 use crate::control::erasure::row::{ErasureRow, kid_of};
 use crate::control::query::{admitted, cluster_version, is_admitted};
+use crate::control::replicas::table::replica_table;
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::transparency::event::Event;
 use crate::{Txn, VERSION_7, table};
@@ -39,10 +41,15 @@ pub(crate) fn clean(txn: &mut Txn<'_>, round: u64, attestation: &AttestPurged) -
     let mut row = files(txn, attestation.node)?;
     row.clean = row.clean.max(attestation.files.clean);
     txn.put(PurgeStatusRow::key(attestation.node), row.encode());
-    // A `settled` count is ignored until all nodes are clean up to it, or if it belongs to another round. The
-    // node attests it again later.
+    // A `settled` count is ignored until all nodes are clean up to it, if it belongs to another round, and while the
+    // node has the copy of a group that moved away. The node attests it again later.
     let by_all = min_purge_status(txn)?.clean;
-    if round == purge_round(txn)? && (row.settled + 1..=by_all).contains(&attestation.files.settled) {
+    let has_copy = replica_table(txn)?.is_some_and(|table| table.is_deleting(attestation.node))
+        && !sabotage::is(Sabotage::SettledWhileDeleting);
+    if round == purge_round(txn)?
+        && !has_copy
+        && (row.settled + 1..=by_all).contains(&attestation.files.settled)
+    {
         row.settled = attestation.files.settled;
         txn.put(PurgeStatusRow::key(attestation.node), row.encode());
         record_attestation(txn, attestation)?;

@@ -8,6 +8,7 @@ use crate::control::erasure::apply::purge;
 use crate::control::membership::removal::RemovalRequest;
 use crate::control::membership::revocation::revoked_key;
 use crate::control::query::{genesis, is_admitted, node};
+use crate::control::replicas;
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::residency::apply::{latency, suspension};
 use crate::control::residency::placement::check_site;
@@ -68,6 +69,7 @@ pub(crate) fn remove(txn: &mut Txn<'_>, id: NodeId) -> Result<Answer, Fault> {
     if is_admitted(txn, id)? {
         abort_if_shared_with(txn, id)?;
         log_key::retire(txn)?;
+        replicas::apply::forget(txn, id)?;
         // The node may have sent unpurged files to others, and can no longer report that.
         purge::start_round(txn)?;
     }

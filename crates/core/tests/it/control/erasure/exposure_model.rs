@@ -91,6 +91,7 @@ impl ExposureModel {
             | Command::AttestPurged(_)
             | Command::AttestPurgedInRound(..)
             | Command::StartPurgeRound(_)
+            | Command::Replicas(_)
             | Command::ResetPurged(_)
             | Command::RotateRoot(_)
             | Command::ReplaceLogKey

@@ -190,6 +190,26 @@ fn snapshot_passed_on_between_attestations_delays_the_purge() {
 }
 
 #[test]
+fn a_move_discards_attestations_and_a_former_replica_counts_only_after_its_deletion() {
+    let mut group = waiting_for_node_2();
+    group.propose(&Command::RaiseVersion(eunoe_core::VERSION_14));
+    let settle_now =
+        |group: &mut Group, node| settle(group, control::purge_round(&group.rows).unwrap(), node);
+    assert_eq!(group.create_table(&[1, 2, 3]), Reply::Done);
+    settle_now(&mut group, 1);
+    assert_eq!(group.place(&[3, 1, 2]), Reply::Done);
+    assert_eq!(missing(&group), [2, 3], "only the leader changed");
+    group.place(&[1, 2]);
+    group.report(control::ReplicaCommand::Moved, 1);
+    assert_eq!(missing(&group), [1, 2, 3]);
+    (1..=3).for_each(|node| settle_now(&mut group, node));
+    assert_eq!(missing(&group), [3]);
+    group.report(control::ReplicaCommand::Deleted, 3);
+    (1..=3).for_each(|node| settle_now(&mut group, node));
+    assert_eq!(group.erasure(erasure_id(0)).purged, Some(NOW));
+}
+
+#[test]
 fn removing_the_last_node_to_attest_requires_new_attestations() {
     let mut group = waiting_for_node_2();
     assert_eq!(group.propose(&Command::RemoveNode(NodeId(2))), Reply::Done);

@@ -1,0 +1,190 @@
+//! Changes the replica table.
+
+use eunoe_types::limits::VOTERS_MAX;
+use eunoe_types::sabotage::{self, Sabotage};
+use eunoe_types::{Fault, GroupId, NodeId};
+
+use super::command::{ReplicaCommand, ReplicaReport};
+use super::table::{GroupReplicas, NodeSet, ReplicaSettings, ReplicaTable, ReplicaTarget, replica_table};
+use crate::control::erasure::apply::purge;
+use crate::control::membership::recovery::recovery_holders;
+use crate::control::query::{admitted, cluster_version, genesis};
+use crate::control::reply::{Answer, Rejection, Reply};
+use crate::control::residency::suspension::suspended;
+use crate::{Txn, VERSION_14};
+
+/// The nodes that a command may name.
+struct Nodes {
+    /// The admitted nodes without the recovery holders.
+    storing: NodeSet,
+    suspended: Vec<NodeId>,
+}
+
+pub(crate) fn apply(txn: &mut Txn<'_>, command: &ReplicaCommand) -> Result<Answer, Fault> {
+    let (Some(genesis), true) = (genesis(txn)?, cluster_version(txn)? >= Some(VERSION_14)) else {
+        return Ok(Err(Rejection::WrongVersion));
+    };
+    let recovery = recovery_holders(txn)?;
+    let storing = admitted(txn)?
+        .into_iter()
+        .filter(|node| !recovery.contains(node))
+        .collect();
+    let (nodes, before) = (
+        Nodes {
+            storing,
+            suspended: suspended(txn)?,
+        },
+        replica_table(txn)?,
+    );
+    let after = match (command, &before) {
+        (
+            ReplicaCommand::Create {
+                settings,
+                sets,
+                targets,
+            },
+            None,
+        ) => match targets.len() == genesis.data_groups as usize {
+            true => create(&nodes, *settings, sets, targets),
+            false => Err(Rejection::BadReplicas),
+        },
+        (_, None) => Err(Rejection::ReplicasChanged),
+        (_, Some(table)) => change(&nodes, table.clone(), command),
+    };
+    let after = match after {
+        Ok(after) => after,
+        Err(rejection) => return Ok(Err(rejection)),
+    };
+    // Files may go to a node that has attested, or stay on one that has lost the group.
+    let files = |table: &ReplicaTable| {
+        Vec::from_iter(table.groups.iter().map(|it| (it.holders(), it.deleting.clone())))
+    };
+    if before.as_ref().map(files) != Some(files(&after)) && !sabotage::is(Sabotage::MoveWithoutRound) {
+        purge::start_round(txn)?;
+    }
+    store(txn, after);
+    Ok(Ok(Reply::Done))
+}
+
+/// Stops waiting for a removed node to delete its copies. It stays a replica until its groups have removed it.
+pub(crate) fn forget(txn: &mut Txn<'_>, node: NodeId) -> Result<(), Fault> {
+    let Some(mut table) = replica_table(txn)? else {
+        return Ok(());
+    };
+    table.drained.remove(&node);
+    for group in &mut table.groups {
+        group.version += u64::from(group.deleting.remove(&node));
+    }
+    store(txn, table);
+    Ok(())
+}
+
+/// Removes the table, because a restored cluster starts with one node that has every group.
+pub(crate) fn reset(txn: &mut Txn<'_>) -> Result<(), Fault> {
+    if txn.contains(&ReplicaTable::key())? {
+        txn.delete(ReplicaTable::key());
+    }
+    Ok(())
+}
+
+fn store(txn: &mut Txn<'_>, mut table: ReplicaTable) {
+    table.version += 1;
+    txn.put(ReplicaTable::key(), table.encode());
+}
+
+fn create(
+    nodes: &Nodes,
+    settings: ReplicaSettings,
+    sets: &[NodeSet],
+    targets: &[ReplicaTarget],
+) -> Result<ReplicaTable, Rejection> {
+    let group = |target| {
+        let mut group = GroupReplicas {
+            replicas: nodes.storing.clone(),
+            ..GroupReplicas::default()
+        };
+        place(nodes, &mut group, target).map(|()| group)
+    };
+    Ok(ReplicaTable {
+        version: 0,
+        settings: checked(settings)?,
+        drained: NodeSet::new(),
+        sets: checked_sets(nodes, sets)?,
+        groups: targets.iter().map(group).collect::<Result<_, _>>()?,
+    })
+}
+
+fn change(
+    nodes: &Nodes,
+    mut table: ReplicaTable,
+    command: &ReplicaCommand,
+) -> Result<ReplicaTable, Rejection> {
+    match command {
+        ReplicaCommand::Create { .. } => return Err(Rejection::ReplicasChanged),
+        ReplicaCommand::Configure(settings) => table.settings = checked(*settings)?,
+        ReplicaCommand::Drain(node, _) if !nodes.storing.contains(node) => return Err(Rejection::NoSuchNode),
+        ReplicaCommand::Drain(node, true) => drop(table.drained.insert(*node)),
+        ReplicaCommand::Drain(node, false) => drop(table.drained.remove(node)),
+        ReplicaCommand::Arrange(sets) => table.sets = checked_sets(nodes, sets)?,
+        ReplicaCommand::Place {
+            group,
+            version,
+            target,
+        } => place(nodes, next_version(&mut table, *group, *version)?, target)?,
+        ReplicaCommand::Moved(ReplicaReport { node, group, version }) => {
+            let group = next_version(&mut table, *group, *version)?;
+            if !group.target().contains(node) {
+                return Err(Rejection::BadReplicas);
+            }
+            group.finish_move();
+            group.deleting.retain(|node| nodes.storing.contains(node));
+        }
+        ReplicaCommand::Deleted(ReplicaReport { node, group, version }) => {
+            if !next_version(&mut table, *group, *version)?.deleting.remove(node) {
+                return Err(Rejection::BadReplicas);
+            }
+        }
+    }
+    Ok(table)
+}
+
+fn next_version(
+    table: &mut ReplicaTable,
+    group: GroupId,
+    replaced: u64,
+) -> Result<&mut GroupReplicas, Rejection> {
+    let group = table.group_mut(group).ok_or(Rejection::BadReplicas)?;
+    if group.version != replaced {
+        return Err(Rejection::ReplicasChanged);
+    }
+    group.version += 1;
+    Ok(group)
+}
+
+fn place(nodes: &Nodes, group: &mut GroupReplicas, target: &ReplicaTarget) -> Result<(), Rejection> {
+    let may_join = |node: &NodeId| {
+        nodes.storing.contains(node) && !nodes.suspended.contains(node) && !group.deleting.contains(node)
+    };
+    let is_valid = target.nodes.len() <= VOTERS_MAX
+        && target.nodes.contains(&target.leader)
+        && target
+            .nodes
+            .iter()
+            .all(|node| group.is_holder(*node) || may_join(node));
+    is_valid
+        .then(|| group.place(target))
+        .ok_or(Rejection::BadReplicas)
+}
+
+fn checked(settings: ReplicaSettings) -> Result<ReplicaSettings, Rejection> {
+    let is_valid = ReplicaSettings::REPLICAS.contains(&settings.replicas) && settings.replace_after_s > 0;
+    is_valid.then_some(settings).ok_or(Rejection::BadReplicas)
+}
+
+fn checked_sets(nodes: &Nodes, sets: &[NodeSet]) -> Result<Vec<NodeSet>, Rejection> {
+    let mut unused = nodes.storing.clone();
+    let is_valid = sets
+        .iter()
+        .all(|set| !set.is_empty() && set.iter().all(|node| unused.remove(node)));
+    is_valid.then(|| sets.to_vec()).ok_or(Rejection::BadReplicas)
+}

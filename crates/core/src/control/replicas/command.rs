@@ -1,0 +1,114 @@
+//! Commands that change the replica table.
+
+use eunoe_types::limits::DATA_GROUPS_MAX;
+use eunoe_types::{DecodeError, Decoder, Encoder, GroupId, NodeId};
+
+use super::table::{NodeSet, ReplicaSettings, ReplicaTarget, decode_sets, encode_sets};
+
+/// A node's report about one version of a group's nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ReplicaReport {
+    /// The node that reports.
+    pub node: NodeId,
+    /// The group.
+    pub group: GroupId,
+    /// The version on which the node acted.
+    pub version: u64,
+}
+
+/// A change of the replica table.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ReplicaCommand {
+    /// Creates the table, in which every group moves from all nodes to its target.
+    Create {
+        /// The operator's choices.
+        settings: ReplicaSettings,
+        /// The sets of nodes.
+        sets: Vec<NodeSet>,
+        /// The targets, in the order of the groups.
+        targets: Vec<ReplicaTarget>,
+    },
+    /// Replaces the operator's choices.
+    Configure(ReplicaSettings),
+    /// Keeps a node free of replicas, or ends that.
+    Drain(NodeId, bool),
+    /// Replaces the sets of nodes.
+    Arrange(Vec<NodeSet>),
+    /// Gives a group another target.
+    Place {
+        /// The group.
+        group: GroupId,
+        /// The version that this replaces.
+        version: u64,
+        /// The target.
+        target: ReplicaTarget,
+    },
+    /// A group's leader reports that its committed members are exactly the target, as voters.
+    Moved(ReplicaReport),
+    /// A node reports that it has deleted its copy.
+    Deleted(ReplicaReport),
+}
+
+impl ReplicaReport {
+    fn encode(self, e: &mut Encoder) {
+        e.varint(self.node.0)
+            .varint(self.group.0.into())
+            .varint(self.version);
+    }
+
+    fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
+        Ok(Self {
+            node: NodeId(d.varint()?),
+            group: GroupId(d.varint_u32()?),
+            version: d.varint()?,
+        })
+    }
+}
+
+impl ReplicaCommand {
+    pub(crate) fn encode(&self, e: &mut Encoder) {
+        match self {
+            Self::Create {
+                settings,
+                sets,
+                targets,
+            } => {
+                settings.encode(e.u8(1));
+                encode_sets(e, sets);
+                e.varint(targets.len() as u64);
+                targets.iter().for_each(|target| target.encode(e));
+            }
+            Self::Configure(settings) => settings.encode(e.u8(2)),
+            Self::Drain(node, is_drained) => drop(e.u8(3).varint(node.0).u8((*is_drained).into())),
+            Self::Arrange(sets) => encode_sets(e.u8(4), sets),
+            Self::Place {
+                group,
+                version,
+                target,
+            } => target.encode(e.u8(5).varint(group.0.into()).varint(*version)),
+            Self::Moved(report) => report.encode(e.u8(6)),
+            Self::Deleted(report) => report.encode(e.u8(7)),
+        }
+    }
+
+    pub(crate) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
+        Ok(match d.u8()? {
+            1 => Self::Create {
+                settings: ReplicaSettings::decode(d)?,
+                sets: decode_sets(d)?,
+                targets: d.list(DATA_GROUPS_MAX as usize, ReplicaTarget::decode)?,
+            },
+            2 => Self::Configure(ReplicaSettings::decode(d)?),
+            3 => Self::Drain(NodeId(d.varint()?), d.flag()?),
+            4 => Self::Arrange(decode_sets(d)?),
+            5 => Self::Place {
+                group: GroupId(d.varint_u32()?),
+                version: d.varint()?,
+                target: ReplicaTarget::decode(d)?,
+            },
+            6 => Self::Moved(ReplicaReport::decode(d)?),
+            7 => Self::Deleted(ReplicaReport::decode(d)?),
+            unknown => return Err(DecodeError::UnknownTag(unknown)),
+        })
+    }
+}

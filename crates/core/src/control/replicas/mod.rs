@@ -1,0 +1,5 @@
+//! The replica table: which nodes store each data group (ADR 0038).
+
+pub(super) mod apply;
+pub(super) mod command;
+pub(super) mod table;

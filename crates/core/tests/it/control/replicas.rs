@@ -1,0 +1,202 @@
+//! The replica table.
+
+use eunoe_core::control::{
+    self, Command, GroupReplicas, NodeSet, Rejection, ReplicaCommand, ReplicaReport, ReplicaSettings,
+    ReplicaTarget, Reply,
+};
+use eunoe_core::{VERSION_13, VERSION_14};
+use eunoe_types::{GroupId, NodeId};
+
+use super::backups::start_incarnation;
+use super::group::Group;
+
+const FIRST: GroupId = GroupId(1);
+
+pub(crate) fn nodes(ids: &[u64]) -> NodeSet {
+    ids.iter().copied().map(NodeId).collect()
+}
+
+/// Returns a target whose first node leads.
+pub(crate) fn target(ids: &[u64]) -> ReplicaTarget {
+    ReplicaTarget {
+        nodes: nodes(ids),
+        leader: NodeId(ids[0]),
+    }
+}
+
+impl Group {
+    fn change(&mut self, command: ReplicaCommand) -> Reply {
+        self.propose(&Command::Replicas(command))
+    }
+
+    fn first(&self) -> GroupReplicas {
+        control::replica_table(&self.rows)
+            .expect("decodes")
+            .expect("exists")
+            .groups
+            .remove(0)
+    }
+
+    /// Creates the table with every group on these nodes.
+    pub(crate) fn create_table(&mut self, ids: &[u64]) -> Reply {
+        let groups = control::genesis(&self.rows)
+            .expect("decodes")
+            .expect("exists")
+            .data_groups;
+        let (settings, sets) = (ReplicaSettings::default(), vec![nodes(ids)]);
+        self.change(ReplicaCommand::Create {
+            settings,
+            sets,
+            targets: vec![target(ids); groups as usize],
+        })
+    }
+
+    /// Gives the first group a target.
+    pub(crate) fn place(&mut self, ids: &[u64]) -> Reply {
+        self.change(ReplicaCommand::Place {
+            group: FIRST,
+            version: self.first().version,
+            target: target(ids),
+        })
+    }
+
+    /// Reports on the current version of the first group.
+    pub(crate) fn report(&mut self, what: fn(ReplicaReport) -> ReplicaCommand, node: u64) -> Reply {
+        self.change(what(ReplicaReport {
+            node: NodeId(node),
+            group: FIRST,
+            version: self.first().version,
+        }))
+    }
+}
+
+/// Returns a table on nodes 1 to 3, and an empty node 4.
+fn with_table() -> Group {
+    let mut group = Group::bootstrapped();
+    group.admit(4);
+    assert_eq!(group.propose(&Command::RaiseVersion(VERSION_14)), Reply::Done);
+    assert_eq!(group.create_table(&[1, 2, 3]), Reply::Done);
+    assert_eq!(group.first().leaving, nodes(&[4]), "every node had every group");
+    assert_eq!(group.report(ReplicaCommand::Moved, 1), Reply::Done);
+    assert_eq!(group.report(ReplicaCommand::Deleted, 4), Reply::Done);
+    group
+}
+
+#[test]
+fn the_table_needs_version_14_and_is_created_once() {
+    let mut group = Group::bootstrapped();
+    group.propose(&Command::RaiseVersion(VERSION_13));
+    assert_eq!(
+        group.create_table(&[1, 2, 3]),
+        Reply::Rejected(Rejection::WrongVersion)
+    );
+    assert_eq!(
+        with_table().create_table(&[2, 3, 4]),
+        Reply::Rejected(Rejection::ReplicasChanged)
+    );
+}
+
+#[test]
+fn a_node_gets_a_group_back_only_after_it_has_deleted_its_copy() {
+    let mut group = with_table();
+    assert_eq!(group.place(&[2, 3, 4]), Reply::Done);
+    assert_eq!(
+        (group.first().joining, group.first().leaving),
+        (nodes(&[4]), nodes(&[1]))
+    );
+    assert_eq!(
+        group.report(ReplicaCommand::Moved, 1),
+        Reply::Rejected(Rejection::BadReplicas)
+    );
+    assert_eq!(group.report(ReplicaCommand::Moved, 4), Reply::Done);
+    assert_eq!(
+        (group.first().replicas, group.first().deleting),
+        (nodes(&[2, 3, 4]), nodes(&[1]))
+    );
+    assert_eq!(group.place(&[1, 2, 3]), Reply::Rejected(Rejection::BadReplicas));
+    assert_eq!(group.report(ReplicaCommand::Deleted, 1), Reply::Done);
+    assert_eq!(group.place(&[1, 2, 3]), Reply::Done);
+}
+
+#[test]
+fn a_cancelled_move_ends_with_the_deletion_of_its_target_and_ignores_a_late_report() {
+    let mut group = with_table();
+    group.place(&[2, 3, 4]);
+    let late = ReplicaReport {
+        node: NodeId(2),
+        group: FIRST,
+        version: group.first().version,
+    };
+    group.place(&[1, 2, 3]);
+    assert_eq!(
+        group.change(ReplicaCommand::Moved(late)),
+        Reply::Rejected(Rejection::ReplicasChanged)
+    );
+    assert_eq!(group.first().holders(), nodes(&[1, 2, 3, 4]));
+    group.report(ReplicaCommand::Moved, 2);
+    assert_eq!(
+        (group.first().replicas, group.first().deleting),
+        (nodes(&[1, 2, 3]), nodes(&[4]))
+    );
+}
+
+#[test]
+fn a_bad_command_changes_nothing() {
+    let mut group = with_table();
+    let (before, version) = (group.rows.clone(), group.first().version);
+    let place = |group, target| ReplicaCommand::Place {
+        group: GroupId(group),
+        version,
+        target,
+    };
+    for command in [
+        place(0, target(&[1, 2, 3])),
+        place(99, target(&[1, 2, 3])),
+        place(1, target(&[1, 2, 9])),
+        place(
+            1,
+            ReplicaTarget {
+                leader: NodeId(4),
+                ..target(&[1, 2, 3])
+            },
+        ),
+        ReplicaCommand::Arrange(vec![nodes(&[1, 2]), nodes(&[2, 3])]),
+        ReplicaCommand::Configure(ReplicaSettings {
+            replicas: 2,
+            ..ReplicaSettings::default()
+        }),
+        ReplicaCommand::Deleted(ReplicaReport {
+            node: NodeId(1),
+            group: FIRST,
+            version,
+        }),
+    ] {
+        assert_eq!(
+            group.change(command.clone()),
+            Reply::Rejected(Rejection::BadReplicas),
+            "{command:?}"
+        );
+    }
+    assert_eq!(group.rows, before);
+}
+
+#[test]
+fn a_removed_node_has_nothing_to_delete() {
+    for is_removed_first in [false, true] {
+        let mut group = with_table();
+        group.place(&[2, 3, 4]);
+        if !is_removed_first {
+            group.report(ReplicaCommand::Moved, 2);
+        }
+        assert_eq!(group.propose(&Command::RemoveNode(NodeId(1))), Reply::Done);
+        assert_eq!(group.report(ReplicaCommand::Moved, 2), Reply::Done);
+        assert!(!group.first().has_files_on(NodeId(1)));
+    }
+}
+
+#[test]
+fn a_restored_cluster_has_no_table() {
+    let mut group = with_table();
+    assert_eq!(group.propose(&start_incarnation(9, false)), Reply::Done);
+    assert_eq!(control::replica_table(&group.rows).unwrap(), None);
+}
