@@ -185,6 +185,10 @@ impl Contents {
             for attachment in &row.attachments {
                 conversation.add_attachment(view, id, attachment)?;
             }
+            // A purge leaves the row without its ciphertext.
+            if !row.sections.is_empty() && row.sections.iter().all(|section| section.envelope.is_empty()) {
+                continue;
+            }
             let message = conversation.messages.entry(row.id).or_default();
             let kind = match row.revision_state.edits() {
                 0 => SectionKind::Original,
