@@ -74,14 +74,28 @@ impl SetManifest {
     }
 }
 
-fn name_of(created: TimeMs, node: NodeId) -> String {
-    format!("{:015}-{node}", created.0)
+impl Part {
+    /// Decodes the part that another node has uploaded.
+    pub fn from_wire(group: GroupId, index: u64, manifest: &[u8]) -> Result<Self, BackupError> {
+        let snapshot = Manifest::decode(manifest)
+            .map_err(|_| BackupError::Refused("a part's manifest cannot be decoded"))?;
+        Ok(Self {
+            group,
+            index,
+            snapshot,
+        })
+    }
 }
 
 impl Header {
+    /// The name of the backup set that a node starts at this time.
+    pub fn name_of(created: TimeMs, node: NodeId) -> String {
+        format!("{:015}-{node}", created.0)
+    }
+
     /// The backup set's unique name. The names of one node's backup sets sort chronologically.
     pub fn name(&self) -> String {
-        name_of(self.created, self.node)
+        Self::name_of(self.created, self.node)
     }
 
     /// Parses a backup set's name into its start time and node. `None` if the name is not valid.
@@ -89,7 +103,7 @@ impl Header {
         let (created, node) = name.split_once('-')?;
         let (created, node) = (TimeMs(created.parse().ok()?), NodeId(node.parse().ok()?));
         // A person's directory such as `2026-12` must not pass.
-        (name_of(created, node) == name).then_some((created, node))
+        (Self::name_of(created, node) == name).then_some((created, node))
     }
 
     fn encode(&self, e: &mut Encoder) {

@@ -3,6 +3,7 @@
 use std::path::Path as Directory;
 
 use bytes::{Bytes, BytesMut};
+use eunoe_core::control::BackupSetKind;
 use eunoe_store::snapshot::{Chunk, FileEntry};
 use eunoe_store::{Incoming, Snapshot};
 use eunoe_types::{Fault, GroupId};
@@ -51,16 +52,81 @@ impl Destination {
         sources: &[Source<'_>],
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<WrittenBackupSet, BackupError> {
+        self.complete(header, sources, Vec::new(), progress).await
+    }
+
+    /// Creates the directory of a backup set, so that other nodes can upload parts.
+    pub async fn start(&self, kind: BackupSetKind, name: &str) -> Result<(), BackupError> {
+        let realm = PutPayload::from(format!("{}\n", self.realm));
+        self.store
+            .put(&self.set_dir(kind, name).join(REALM), realm)
+            .await?;
+        Ok(())
+    }
+
+    /// Whether a backup set of data was started at this destination and is not complete.
+    pub async fn has_started(&self, name: &str) -> Result<bool, BackupError> {
+        let dir = self.set_dir(BackupSetKind::Data, name);
+        Ok(self.size_of(&dir.clone().join(REALM)).await?.is_some()
+            && self.size_of(&dir.join(MANIFEST)).await?.is_none())
+    }
+
+    /// Uploads one group of a backup set of data that another node has started.
+    pub async fn write_part(&self, name: &str, source: &Source<'_>) -> Result<(), BackupError> {
+        self.send_part(&self.set_dir(BackupSetKind::Data, name), source, &|_| ())
+            .await
+    }
+
+    async fn send_part(
+        &self,
+        set: &Path,
+        source: &Source<'_>,
+        progress: &(dyn Fn(u64) + Send + Sync),
+    ) -> Result<(), BackupError> {
+        for file in &source.snapshot.manifest().files {
+            let from = source.snapshot.state_dir().join(&file.name);
+            let to = set.clone().join(part_name(source.group)).join(file.name.as_str());
+            self.send(&from, to, file, progress).await?;
+        }
+        Ok(())
+    }
+
+    async fn size_of(&self, path: &Path) -> Result<Option<u64>, BackupError> {
+        match self.store.head(path).await {
+            Ok(found) => Ok(Some(found.size)),
+            Err(object_store::Error::NotFound { .. }) => Ok(None),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Like [`Self::write`], for a backup set of which other nodes have `uploaded` some parts. It checks that their
+    /// files are at this destination.
+    pub async fn complete(
+        &self,
+        header: Header,
+        sources: &[Source<'_>],
+        mut uploaded: Vec<Part>,
+        progress: &(dyn Fn(u64) + Send + Sync),
+    ) -> Result<WrittenBackupSet, BackupError> {
         let name = header.name();
         let dir = self.set_dir(header.kind, &name);
-        let realm = PutPayload::from(format!("{}\n", header.realm));
-        self.store.put(&dir.clone().join(REALM), realm).await?;
+        self.store
+            .put(
+                &dir.clone().join(REALM),
+                PutPayload::from(format!("{}\n", header.realm)),
+            )
+            .await?;
         for source in sources {
-            let dir = dir.clone().join(part_name(source.group));
-            for file in &source.snapshot.manifest().files {
-                let from = source.snapshot.state_dir().join(&file.name);
-                let to = dir.clone().join(file.name.as_str());
-                self.send(&from, to, file, progress).await?;
+            self.send_part(&dir, source, progress).await?;
+        }
+        for part in &uploaded {
+            for file in &part.snapshot.files {
+                let path = dir.clone().join(part_name(part.group)).join(file.name.as_str());
+                if self.size_of(&path).await? != Some(file.bytes) {
+                    return Err(BackupError::Refused(
+                        "a file that another node uploaded is missing or truncated",
+                    ));
+                }
             }
         }
         let parts = sources.iter().map(|source| Part {
@@ -68,9 +134,11 @@ impl Destination {
             index: source.index,
             snapshot: source.snapshot.manifest().clone(),
         });
+        uploaded.extend(parts);
+        uploaded.sort_by_key(|part| part.group);
         let manifest = SetManifest {
             header,
-            parts: parts.collect(),
+            parts: uploaded,
         };
         let bytes = manifest.encode();
         // Never write a manifest that cannot be read back.

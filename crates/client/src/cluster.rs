@@ -12,6 +12,7 @@ use eunoe_proto::cluster::{
     SealRequest, SetNodeAddressRequest, ShardRange, SuspendNodeRequest, SuspensionReason,
     TransferLeaderRequest, UnsealRequest,
 };
+use eunoe_proto::cluster::{DrainReplicasRequest, MoveReplicaRequest, Replication, SetReplicasRequest};
 
 use crate::channels::Connection;
 use crate::chat::present;
@@ -190,6 +191,43 @@ impl<'a> Cluster<'a> {
             .call(Repeat::Safe, DrainNodeRequest { node_id }, rpc)
             .await?
             .leader_of)
+    }
+
+    /// Keeps each data group on three or five nodes, and returns the choices now in effect.
+    pub async fn set_replicas(&self, request: SetReplicasRequest) -> Result<Replication, ClientError> {
+        let rpc = |channel, request| async move { stub(channel).set_replicas(request).await };
+        Ok(self
+            .client
+            .call(Repeat::Safe, request, rpc)
+            .await?
+            .replication
+            .unwrap_or_default())
+    }
+
+    /// Starts to move a group's replica from one node to another.
+    pub async fn move_replica(
+        &self,
+        group: u32,
+        from_node_id: u64,
+        to_node_id: u64,
+    ) -> Result<(), ClientError> {
+        let rpc = |channel, request| async move { stub(channel).move_replica(request).await };
+        let request = MoveReplicaRequest {
+            group,
+            from_node_id,
+            to_node_id,
+        };
+        self.client.call(Repeat::Safe, request, rpc).await.map(drop)
+    }
+
+    /// Starts to move all replicas off a node, or cancels that. Returns the groups of which it still has files.
+    pub async fn drain_replicas(&self, node_id: u64, cancel: bool) -> Result<Vec<u32>, ClientError> {
+        let rpc = |channel, request| async move { stub(channel).drain_replicas(request).await };
+        Ok(self
+            .client
+            .call(Repeat::Safe, DrainReplicasRequest { node_id, cancel }, rpc)
+            .await?
+            .replica_of)
     }
 
     /// Transfers the leadership of one group, and returns the current leader.

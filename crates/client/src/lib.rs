@@ -163,11 +163,11 @@ pub mod policy_types {
 pub mod cluster_types {
     pub use eunoe_proto::cluster::{
         AddNodeRequest, BackupKind, BackupSet, BackupStatus, Clock, ConfirmTimeRequest, CreateBackupResponse,
-        DeclareNodeRequest, DecommissionNodeRequest, DocumentKind, DrillResult, EvidenceKind,
+        DeclareNodeRequest, DecommissionNodeRequest, DocumentKind, DrillResult, EvidenceKind, FailureDomain,
         GetStatusResponse, Group, Limit, ListBackupsResponse, ListRevocationsResponse, Node, NodeClock,
         NodeLoad, NodeState, PruneBackupsResponse, RecordSiteRequest, RecordTransferRequest,
-        RemoveNodeRequest, Revocation, RevokeKeyResponse, RevokeTokensRequest, RevokeTokensResponse, Root,
-        RotateRootResponse, SetNodeAddressRequest, ShardRange, Survival, Suspension, SuspensionReason,
-        TransferInstrument, Voters,
+        RemoveNodeRequest, Replication, Revocation, RevokeKeyResponse, RevokeTokensRequest,
+        RevokeTokensResponse, Root, RotateRootResponse, SetNodeAddressRequest, SetReplicasRequest,
+        ShardRange, Survival, Suspension, SuspensionReason, TransferInstrument, Voters,
     };
 }

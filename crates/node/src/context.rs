@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{OnceLock, Weak};
 
 use eunoe_core::control::{self, Process};
 use eunoe_crypto::{Entropy, KeyArena, Locking};
@@ -11,6 +12,7 @@ use eunoe_types::{BootId, GroupId, NodeId};
 use eunoe_vault::ErasableVault;
 use tokio::sync::{Mutex, mpsc};
 
+use crate::backup::Backups;
 use crate::backup::inventory::Inventory;
 use crate::chat::Hub;
 use crate::config::Config;
@@ -80,11 +82,14 @@ pub struct NodeContext {
     pub(crate) signer: Signer,
     /// How long retention expiry is overdue, in milliseconds.
     overdue: AtomicU64,
-    /// Incremented whenever another node's snapshot replaces a group's state.
+    /// Incremented whenever another node's snapshot replaces a group's state, and when a replica is created or deleted.
     installed: AtomicU64,
     /// Number of nodes that respond faster than their recorded location allows.
     too_near: AtomicU64,
     log_is_damaged: AtomicBool,
+    disk_is_full: AtomicBool,
+    /// The backup service, which uploads parts for other nodes.
+    pub(crate) backups: OnceLock<Weak<Backups>>,
     failures: (mpsc::Sender<NodeError>, Mutex<mpsc::Receiver<NodeError>>),
 }
 
@@ -142,6 +147,8 @@ impl NodeContext {
             installed: AtomicU64::new(0),
             too_near: AtomicU64::new(0),
             log_is_damaged: AtomicBool::new(false),
+            disk_is_full: AtomicBool::new(false),
+            backups: OnceLock::new(),
             failures: (failed, Mutex::new(failures)),
             config,
         });
@@ -175,7 +182,7 @@ impl NodeContext {
 
     /// Returns one group, if it is running.
     pub fn group(&self, id: GroupId) -> Option<GroupHandle> {
-        self.groups().ok()?.get(id).cloned()
+        self.groups().ok()?.get(id)
     }
 
     /// Returns the leader of a group as operators see it: none once it has lost its quorum.
@@ -315,6 +322,15 @@ impl NodeContext {
     /// since start-up.
     pub(crate) fn log_is_damaged(&self) -> bool {
         self.log_is_damaged.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_disk_is_full(&self, is_full: bool) {
+        self.disk_is_full.store(is_full, Ordering::Relaxed);
+    }
+
+    /// Returns whether the disk is too full for another replica.
+    pub fn disk_is_full(&self) -> bool {
+        self.disk_is_full.load(Ordering::Relaxed)
     }
 
     /// Runs blocking work.

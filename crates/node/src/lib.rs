@@ -43,6 +43,7 @@ pub mod peer;
 pub mod peer_handler;
 pub mod readiness;
 mod records;
+pub mod replicas;
 pub mod requests;
 pub mod residency;
 pub mod retention;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_core::Machine;
-use eunoe_raft::{Blocking, NodeParts, PeerTransport, RaftConfig, RaftNode, ReadError};
+use eunoe_raft::{Blocking, NodeParts, PeerTransport, RaftConfig, RaftNode};
 use eunoe_store::{LogEngine, StateFactory};
 use eunoe_types::{Fault, GroupId};
 use eunoe_vault::ErasableVault;
@@ -29,6 +29,8 @@ use crate::membership::{addresses, bootstrap, drain, peer_entries, resume, step_
 use crate::peer::calls::Peers;
 use crate::peer::handler::PeerHandler;
 use crate::peer_handler::Handler;
+use crate::replicas::local::{self, LocalReplicas};
+use crate::replicas::{balancer, disk};
 use crate::residency::{latency, placement};
 use crate::retention::{compaction, expiry, purge, upload_gc};
 use crate::scrub;
@@ -40,8 +42,6 @@ use crate::timekeeping::keeper;
 pub const DISK_STALL_MAX: Duration = Duration::from_secs(20);
 /// The reason that the node then logs.
 pub const DISK_HUNG: &str = "a write to the Raft log does not complete: the disk is hung";
-/// Interval between warnings while recovery to the committed index is in progress.
-const RECOVERY_REPORT: Duration = Duration::from_secs(30);
 
 /// The components of a node.
 pub struct NodeComponents<L, F> {
@@ -86,9 +86,9 @@ pub struct Node {
     pub shared: Arc<NodeContext>,
     /// The Raft groups of the node.
     pub raft: RaftNode,
-    machines: (Arc<dyn Machine>, Arc<dyn Machine>),
+    control_machine: Arc<dyn Machine>,
+    replicas: LocalReplicas,
     first_run_marker: Arc<Option<FirstRunMarker>>,
-    reads_remotely: bool,
     tasks: TaskTracker,
 }
 
@@ -123,11 +123,16 @@ impl Node {
             blocking: parts.blocking,
         })?;
         Ok(Self {
+            replicas: LocalReplicas {
+                shared: Arc::clone(&shared),
+                raft: raft.clone(),
+                machine: parts.machines.1,
+                reads_remotely: parts.reads_remotely,
+            },
             shared,
             raft,
-            machines: parts.machines,
+            control_machine: parts.machines.0,
             first_run_marker: Arc::new(parts.first_run_marker),
-            reads_remotely: parts.reads_remotely,
             tasks: TaskTracker::new(),
         })
     }
@@ -181,18 +186,13 @@ impl Node {
             shared.spawn(step_down::step_down_while_outranked(Arc::clone(shared)));
         }
         starting("bootstrapping or joining the cluster");
-        let all: Vec<_> = groups.local().cloned().collect();
-        bootstrap::bootstrap_groups(shared, &all).await?;
+        let mut unmoved = groups.common();
+        unmoved.retain(|group| !self.raft.stored(group.id()).was_deleted);
+        bootstrap::bootstrap_groups(shared, &unmoved).await?;
+        drop(unmoved);
         starting("applying committed entries");
-        for group in &all {
-            while let Err(error) = group.wait_recovered(RECOVERY_REPORT).await {
-                if error == ReadError::Stopped {
-                    // The task that monitors the groups reports the cause and shuts the node down.
-                    std::future::pending::<()>().await;
-                }
-                tracing::warn!(group = %group.id(), "the group has not recovered to its committed index yet");
-            }
-        }
+        local::recover(groups.control()).await;
+        self.replicas.follow_table().await?;
         shared.spawn(scrub::scrub(Arc::clone(shared)));
         shared.spawn(key_registration::register(Arc::clone(shared)));
         shared.spawn(latency::measure(Arc::clone(shared)));
@@ -208,6 +208,8 @@ impl Node {
         starting("waiting for the root key");
         shared.spawn(report::report_destination(Arc::clone(shared)));
         shared.spawn(drain::step_down_while_suspended(Arc::clone(shared)));
+        shared.spawn(disk::watch(Arc::clone(shared)));
+        shared.spawn(balancer::balance(Arc::clone(shared)));
         shared.spawn(resume::resume_changes(Arc::clone(shared)));
         shared.spawn(verify::verify_attempts(Arc::clone(shared)));
         shared.spawn(unseal::keep_unsealed(Arc::clone(shared)));
@@ -231,35 +233,28 @@ impl Node {
     }
 
     async fn start_groups(&self) -> Result<(), NodeError> {
-        let (shared, (control, data)) = (&self.shared, &self.machines);
+        let shared = &self.shared;
         let control = self
             .raft
-            .start_group(GroupId::CONTROL, Arc::clone(control))
+            .start_group(GroupId::CONTROL, Arc::clone(&self.control_machine))
             .await?;
         // The configuration may name a retired key, which must not reach a group.
         peer_entries::update_directory(shared, &control)?;
-        let mut groups = Vec::new();
-        let hosted = match shared.config.recovery {
-            true => 0,
-            false => shared.config.data_groups,
-        };
-        for id in 1..=hosted {
-            groups.push(self.raft.start_group(GroupId(id), Arc::clone(data)).await?);
-        }
+        let replicas = (
+            self.replicas.data_groups(),
+            self.replicas.start_stored(&control).await?,
+        );
         let (traffic, peers) = (shared.traffic.clone(), shared.peers.clone());
-        let remote = self.reads_remotely.then(|| RemoteParts {
+        let remote = RemoteParts {
             directory: shared.directory.clone(),
             keyring: Arc::clone(&shared.keyring),
-        });
-        shared.set_groups(Groups::new(
-            control,
-            groups,
-            remote.as_ref(),
-            traffic,
-            peers,
-            &self.tasks,
-        ));
-        Ok(())
+            is_only_route: self.replicas.reads_remotely,
+        };
+        let groups = Groups::new(control, replicas, &remote, traffic, peers, &self.tasks);
+        groups.reload_table()?;
+        shared.set_groups(Arc::clone(&groups));
+        // No notification reached the groups until now.
+        Ok(groups.reload_table()?)
     }
 
     /// Creates this node's services, once its groups are running. Long-running calls end when `stopping` is

@@ -6,6 +6,7 @@ use eunoe_core::{Effect, control};
 use eunoe_custody::Reconciled;
 use eunoe_raft::{StateObserver, watch};
 use eunoe_types::GroupId;
+use eunoe_types::NodeId;
 
 use crate::context::NodeContext;
 
@@ -39,6 +40,9 @@ impl Custodian {
     }
 
     fn reconcile(&self, shared: &NodeContext) {
+        if let Ok(Err(fault)) = shared.groups().map(|groups| groups.reload_table()) {
+            shared.fail(fault.into());
+        }
         if let Some(control) = shared.group(GroupId::CONTROL) {
             let _guard = shared.keyring.update_lock();
             let (former, mut rules_changed) = (shared.keyring.unsealed().ok(), false);
@@ -112,9 +116,9 @@ impl StateObserver for Custodian {
             // No subscription and no stream exists before the groups run.
             let Ok(groups) = shared.groups() else { return };
             groups.changes.applied(group, effects);
-            if let (None, Some(replica)) = (groups.with_id(group).remote(), groups.replica(group)) {
-                shared.hub.applied(effects, replica.last_logged());
-            }
+            groups
+                .with_id(group)
+                .if_local(|replica| shared.hub.applied(effects, replica.last_logged()));
         }
     }
 
@@ -128,6 +132,14 @@ impl StateObserver for Custodian {
             && self
                 .node()
                 .is_some_and(|shared| shared.hub.has_listeners() && leads(&shared))
+    }
+
+    fn may_lead(&self, group: GroupId, node: NodeId) -> Option<bool> {
+        let shared = self.node()?;
+        let table = shared.groups().ok()?.table()?;
+        let nodes = table.group(group)?;
+        // A replica that this node may be about to delete must acknowledge nothing.
+        Some(nodes.is_holder(node) && nodes.is_holder(shared.config.node_id))
     }
 
     fn replacing(&self, group: GroupId) {

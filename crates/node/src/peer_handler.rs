@@ -1,18 +1,21 @@
 //! Handlers for calls from peers.
 
 use std::sync::Arc;
+use std::sync::Weak;
 use std::time::Duration;
 
 use bytes::Bytes;
 use eunoe_core::{CLUSTER_VERSION, control, data};
 use eunoe_crypto::SecretBytes;
 use eunoe_evidence::SignedCheckpoint;
+use eunoe_proto::peer::{DescribeReplicasResponse, UploadPartRequest, UploadPartResponse};
 use eunoe_proto::peer::{FollowRequest, FollowResponse, QueryRequest, QueryResponse};
 use eunoe_raft::{GroupHandle, ProposeError, Turn};
 use eunoe_types::{BootId, ConversationId, Fault, GroupId, NodeId};
 use eunoe_vault::Slot;
 use futures::stream::{self, BoxStream, StreamExt as _};
 
+use crate::backup::parts;
 use crate::chat::TypingNotice;
 use crate::context::NodeContext;
 use crate::custody::{install, lease, release};
@@ -25,6 +28,7 @@ use crate::peer::outcome::{
     RefusedGrant, RootMaterial, RootPart,
 };
 use crate::peer::replica::ReplicaHandler;
+use crate::replicas::status;
 use crate::transparency::cosign;
 
 /// How long a peer may wait for an entry to be applied here.
@@ -50,12 +54,7 @@ impl TransferSigner for Handler {
 #[async_trait::async_trait]
 impl ReplicaHandler for Handler {
     async fn query(&self, request: QueryRequest) -> Option<QueryResponse> {
-        let replica = self
-            .shared
-            .groups()
-            .ok()?
-            .replica(GroupId(request.group))?
-            .clone();
+        let replica = self.shared.groups().ok()?.replica(GroupId(request.group))?;
         let answered = serve::answer(&replica, request).await;
         answered
             .inspect_err(|fault| self.shared.faults.raise(fault))
@@ -67,12 +66,43 @@ impl ReplicaHandler for Handler {
         group: GroupId,
         requests: BoxStream<'static, FollowRequest>,
     ) -> BoxStream<'static, FollowResponse> {
-        let open = |groups: Arc<Groups>| Some(groups.changes.open(groups.replica(group)?.clone(), requests));
+        let open = |groups: Arc<Groups>| Some(groups.changes.open(groups.replica(group)?, requests));
         self.shared
             .groups()
             .ok()
             .and_then(open)
             .unwrap_or_else(|| stream::empty().boxed())
+    }
+
+    fn describe_replicas(&self) -> DescribeReplicasResponse {
+        let replicas = self
+            .shared
+            .groups()
+            .map(|groups| groups.replicas())
+            .unwrap_or_default();
+        let describe = |replica| {
+            status::describe(&self.shared, replica)
+                .inspect_err(|fault| self.shared.faults.raise(fault))
+                .ok()
+        };
+        DescribeReplicasResponse {
+            groups: replicas.iter().filter_map(describe).collect(),
+        }
+    }
+
+    async fn upload_part(&self, from: NodeId, request: UploadPartRequest) -> Option<UploadPartResponse> {
+        let Some(backups) = self.shared.backups.get().and_then(Weak::upgrade) else {
+            return Some(parts::refusal("has no backup destination, or is starting"));
+        };
+        let uploaded = backups.upload_part(from, request).await;
+        uploaded
+            .inspect_err(|error| {
+                error
+                    .fault
+                    .iter()
+                    .for_each(|fault| self.shared.faults.raise(fault))
+            })
+            .ok()?
     }
 }
 
@@ -107,7 +137,15 @@ impl PeerHandler for Handler {
 
     async fn change_group(&self, from: NodeId, group: GroupId, change: GroupChange) -> ChangeOutcome {
         let is_promotion = matches!(change, GroupChange::Promote(_));
+        let is_placed = self
+            .shared
+            .groups()
+            .is_ok_and(|groups| groups.nodes_of(group).is_some());
         match self.shared.group(group) {
+            // Its leader changes its members itself.
+            Some(_) if is_placed && !matches!(change, GroupChange::TransferLeader(_)) => {
+                ChangeOutcome::Refused(ChangeRefusal::Members)
+            }
             // Otherwise a learner's key would be enough to make it a voter.
             Some(_) if is_promotion && !may_promote(&self.shared, from, group) => {
                 tracing::warn!(node = %from, %group, "refused a promotion that no voter requested");
@@ -217,15 +255,12 @@ fn has_started_before(shared: &NodeContext, node: NodeId) -> Option<bool> {
 /// Returns this node's state, as reported to `requester`.
 pub fn state(shared: &NodeContext, requester: NodeId) -> PeerState {
     let groups = shared.groups().ok();
-    let handles = groups.iter().flat_map(|groups| groups.local().cloned());
-    let without_quorum = groups
-        .iter()
-        .flat_map(|groups| groups.local())
-        .filter(|group| group.leads_without_quorum());
+    let handles = groups.as_ref().map(|groups| groups.local()).unwrap_or_default();
+    let without_quorum = handles.iter().filter(|group| group.leads_without_quorum());
     PeerState {
         node: shared.config.node_id,
         unsealed: shared.keyring.unsealed().is_ok(),
-        initialised_groups: bootstrap::initialised_groups(handles),
+        initialised_groups: bootstrap::initialised_groups(handles.iter().cloned()),
         genesis: shared.has_genesis(),
         draining: shared.is_draining(),
         reaches: shared.reachability.reached(),
@@ -245,5 +280,6 @@ pub fn state(shared: &NodeContext, requester: NodeId) -> PeerState {
         lease_ms: shared.config.erasure.lease_ms(),
         version: CLUSTER_VERSION,
         load: shared.load(),
+        disk_is_full: shared.disk_is_full(),
     }
 }

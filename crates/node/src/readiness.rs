@@ -1,5 +1,5 @@
-//! Readiness: whether this node sees a quorum in each of its groups and may hold keys. A running node is
-//! useful to clients only then.
+//! Readiness: whether this node sees a quorum in each group that every node is in, and may hold keys. A running
+//! node is useful to clients only then.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -26,9 +26,10 @@ impl Quorums {
     /// knows of no quorum.
     fn observe(&self, now: Instant, groups: impl Iterator<Item = (GroupId, Option<Duration>)>) {
         let mut last_quorum = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let earlier = std::mem::take(&mut *last_quorum);
         for (group, elapsed) in groups {
             // A group that never had a quorum counts from its first observation.
-            let before = *last_quorum.entry(group).or_insert(now);
+            let before = earlier.get(&group).copied().unwrap_or(now);
             let confirmed = elapsed.and_then(|elapsed| now.checked_sub(elapsed));
             last_quorum.insert(group, confirmed.map_or(before, |confirmed| confirmed.max(before)));
         }
@@ -73,15 +74,22 @@ pub async fn watch(shared: Arc<NodeContext>) -> Result<(), NodeError> {
         let now = Instant::now();
         let observations = groups
             .local()
+            .into_iter()
             .map(|group| (group.id(), group.time_since_quorum()));
         shared.quorums.observe(now, observations);
         let (is_sealed, suspended) = groups
             .control()
             .with_view(|view| Ok::<_, Fault>((control::is_sealed(view)?, control::suspended(view)?)))??;
-        let stopped = groups
-            .replicas()
-            .iter()
-            .find_map(|group| stopped_by(&suspended, &group.leadership().members.voters));
+        // With a replica table, a data group without a quorum is no better on any other node.
+        let (needed, stopped) = {
+            let common = groups.common();
+            (
+                Vec::from_iter(common.iter().map(|group| group.id())),
+                common[1..]
+                    .iter()
+                    .find_map(|group| stopped_by(&suspended, &group.leadership().members.voters)),
+            )
+        };
         drop(groups);
         // The probe reports what a starting node is waiting for, unless one of the following applies.
         let is_starting = matches!(shared.health.get(), HealthState::Starting(_));
@@ -90,7 +98,7 @@ pub async fn watch(shared: Arc<NodeContext>) -> Result<(), NodeError> {
             .quorums
             .time_without_quorum(now)
             .into_iter()
-            .any(|(_, elapsed)| elapsed > grace);
+            .any(|(group, elapsed)| elapsed > grace && needed.contains(&group));
         let unready = |why| Some(Impairment::Unready(why));
         let why = if is_sealed {
             unready("an operator sealed the cluster; run `eunoe cluster unseal` to unseal it")

@@ -2,6 +2,7 @@
 //! state. Violations are counted and logged by invariant name. Nothing is repaired, and no id is logged. A
 //! node whose transparency log is damaged signs no checkpoint of it.
 
+use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +27,7 @@ const PASS_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The scrub of one group.
 struct Scrub {
-    group: GroupHandle,
+    group: GroupId,
     pass: Pass,
     /// Invariants that this pass has found violated.
     reported: BTreeSet<Invariant>,
@@ -36,49 +37,62 @@ struct Scrub {
 
 /// Scrubs all groups until the node shuts down.
 pub(crate) async fn scrub(shared: Arc<NodeContext>) -> Result<(), NodeError> {
-    let mut scrubs: Vec<Scrub> = shared.groups()?.local().cloned().map(Scrub::new).collect();
+    let mut scrubs = BTreeMap::new();
     loop {
-        for scrub in &mut scrubs {
+        // The groups are gone when the node is shutting down.
+        let Ok(stored) = shared
+            .groups()
+            .map(|groups| Vec::from_iter(groups.local().iter().map(GroupHandle::id)))
+        else {
+            return Ok(());
+        };
+        scrubs.retain(|id, _| stored.contains(id));
+        for id in stored {
             tokio::time::sleep(STEP_INTERVAL).await;
-            scrub.step(&shared)?;
+            if let Some(group) = shared.group(id) {
+                scrubs
+                    .entry(id)
+                    .or_insert_with(|| Scrub::new(id))
+                    .step(&shared, &group)?;
+            }
         }
     }
 }
 
 impl Scrub {
-    fn new(group: GroupHandle) -> Self {
+    fn new(group: GroupId) -> Self {
         Self {
-            pass: Pass::new(group.id()),
+            pass: Pass::new(group),
             group,
             reported: BTreeSet::new(),
             next_pass: Instant::now(),
         }
     }
 
-    fn step(&mut self, shared: &NodeContext) -> Result<(), Fault> {
+    fn step(&mut self, shared: &NodeContext, group: &GroupHandle) -> Result<(), Fault> {
         if Instant::now() < self.next_pass {
             return Ok(());
         }
         let pass = &mut self.pass;
-        let progress = self.group.with_view(|view| pass.step(view, ROWS))??;
+        let progress = group.with_view(|view| pass.step(view, ROWS))??;
         self.report(&progress);
         let is_damaged = self.reported.contains(&Invariant::TransparencyLog);
         // Damage counts from when it is found until a complete pass finds none.
-        if self.group.id().is_control() && (is_damaged || progress.is_done) {
+        if self.group.is_control() && (is_damaged || progress.is_done) {
             shared.set_log_is_damaged(is_damaged);
         }
         if progress.is_done {
-            count(&metrics::SCRUB_PASSES, 1, &[Attribute::Group(self.group.id())]);
+            count(&metrics::SCRUB_PASSES, 1, &[Attribute::Group(self.group)]);
             *self = Self {
                 next_pass: Instant::now() + PASS_INTERVAL,
-                ..Self::new(self.group.clone())
+                ..Self::new(self.group)
             };
         }
         Ok(())
     }
 
     fn report(&mut self, progress: &Progress) {
-        let group: GroupId = self.group.id();
+        let group: GroupId = self.group;
         for invariant in &progress.broken {
             let labels = [Attribute::Group(group), Attribute::Invariant(*invariant)];
             count(&metrics::INVARIANT_VIOLATIONS, 1, &labels);

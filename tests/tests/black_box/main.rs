@@ -11,6 +11,7 @@ mod faults;
 mod load;
 mod membership;
 mod operations;
+mod replicas;
 mod residency;
 mod restore;
 mod retention;

@@ -7,6 +7,7 @@ use eunoe_cli_common::options::Global;
 use eunoe_client::cluster_types::{
     BackupSet, GetStatusResponse, Group, ListBackupsResponse, Node, NodeState,
 };
+use eunoe_views::cluster::replicas::{move_text, replication_text};
 use eunoe_views::cluster::status::{OUTDATED, joint_text, reason_name, root_text, state_name};
 use eunoe_views::cluster::{backup, clock, key_export};
 use eunoe_views::page::country;
@@ -67,7 +68,10 @@ pub(crate) async fn page(global: &Global) -> Result<Markup, Problem> {
             }
         }))
         (card("Key shares", shares(&status)))
-        (card("Raft groups", table(&columns, groups, "No group has started.")))
+        (card("Raft groups", html! {
+            @if let Some(replication) = &status.replication { p.soft { (replication_text(replication)) } }
+            (table(&columns, groups, "No group has started."))
+        }))
         (card("Backups", backups(&status, listed)))
         (card("About this cluster", about(&status)))
     })
@@ -166,7 +170,7 @@ fn group_row(group: &Group, nodes: &[&Node]) -> [Markup; 7] {
         html! { strong { (group.id) } " " span.soft { (text(&group.kind)) } },
         leader,
         html! {
-            (ids(&group.voters)) (joint_text(&group.joint))
+            (ids(&group.voters)) (joint_text(&group.joint)) (move_text(group))
             @if !group.learners.is_empty() { (aside(&format!("Learners: {}", ids(&group.learners)))) }
         },
         html! { (group.term) },

@@ -274,9 +274,18 @@ impl Cluster {
 
     /// Starts a node under a new id and makes it a voter.
     pub async fn add_node(&mut self) -> u64 {
+        self.add(&["add-node"]).await
+    }
+
+    /// Starts a node under a new id, and leaves it a learner.
+    pub async fn add_learner(&mut self) -> u64 {
+        self.add(&["add-node", "--learner"]).await
+    }
+
+    async fn add(&mut self, command: &[&str]) -> u64 {
         let host = self.machines.as_ref().map(Machines::add);
         let host = host.iter().flat_map(|host| ["--host", host.as_str()]);
-        let arguments: Vec<&str> = ["add-node"].into_iter().chain(host).collect();
+        let arguments: Vec<&str> = command.iter().copied().chain(host).collect();
         let added = self.dev(&arguments).await;
         self.find_processes();
         added["id"].as_u64().expect("a new node has an id")

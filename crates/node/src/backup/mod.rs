@@ -2,13 +2,14 @@
 //! (docs/design/erasure.md#backup-and-restore). Submodules export key trees, prune old sets and run the
 //! restore drill.
 //!
-//! Every node has the state of every group, so one node writes a whole backup set. Data is saved first, so
-//! that every key it is encrypted under is in the key trees saved after it.
+//! One node writes a backup set, and has other nodes upload the groups that it does not store. Data is saved first,
+//! so that every key it is encrypted under is in the key trees saved after it.
 
 pub mod comparison;
 mod drill;
 pub mod inventory;
 pub mod key_export;
+pub(crate) mod parts;
 mod prune;
 pub(crate) mod report;
 pub mod setup;
@@ -19,6 +20,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use eunoe_backup::Part;
 use eunoe_backup::{
     BackupError, Destination, DestinationLocation, Header, ListedBackupSet, Source, WrittenBackupSet,
 };
@@ -27,11 +29,14 @@ use eunoe_core::placement::Site;
 use eunoe_custody::Keyring;
 use eunoe_raft::{GroupHandle, PinnedSnapshot, RaftNode, ReadError};
 use eunoe_types::{ErrorCode, Fault, GroupId, NodeId, Realm, Retry, TimeMs};
+use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use tokio::sync::Mutex;
 
 use crate::api_error::{ApiError, ApiResult};
+use crate::groups::DataGroup;
 use crate::groups::Groups;
 use crate::identity::site::allowed;
+use crate::peer::calls::Peers;
 
 pub use drill::DrillReport;
 pub(crate) use drill::{has_fetched, remove_fetched};
@@ -46,6 +51,8 @@ const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(600);
 const CLOCK_BACK_MS_MAX: u64 = 60_000;
 /// Attempts to save the key trees. A new epoch may start during one attempt, but is unlikely to during all.
 const ATTEMPTS: u32 = 5;
+/// How many parts other nodes upload at a time.
+const UPLOADS: usize = 8;
 /// How many of the newest backup sets of each kind an inventory reads.
 const INVENTORY_SETS: usize = 16;
 
@@ -57,6 +64,8 @@ pub struct BackupParts {
     pub realm: Realm,
     /// The groups, for reading their state.
     pub groups: Arc<Groups>,
+    /// The other nodes.
+    pub peers: Peers,
     /// The Raft node, for the groups' snapshots.
     pub raft: RaftNode,
     /// The current keys, for drills.
@@ -221,16 +230,46 @@ impl Backups {
     }
 
     async fn save_data(&self, written: &AtomicU64) -> ApiResult<CreatedBackup> {
-        let mut pinned = Vec::new();
-        for group in self.parts.groups.replicas() {
-            pinned.push((group.id(), self.snapshot(group).await?));
+        let (groups, own) = (&self.parts.groups, self.parts.node);
+        // The handles keep a replica that moves away from being deleted during the upload.
+        let (mut replicas, mut pinned, mut remote) = (Vec::new(), Vec::new(), Vec::new());
+        let created = self.time_of(BackupSetKind::Data).await?;
+        for id in groups.data().iter().map(DataGroup::id) {
+            match (groups.nodes_of(id), groups.replica(id)) {
+                (nodes, Some(replica)) if nodes.as_ref().is_none_or(|nodes| nodes.is_settled_on(own)) => {
+                    pinned.push((id, self.snapshot(&replica).await?));
+                    replicas.push(replica);
+                }
+                (nodes, _) => remote.push((id, nodes.unwrap_or_default())),
+            }
         }
+        let name = Header::name_of(created, own);
+        if !remote.is_empty() {
+            self.destination
+                .start(BackupSetKind::Data, &name)
+                .await
+                .map_err(api_error)?;
+        }
+        let requests = Vec::from_iter(
+            remote
+                .iter()
+                .map(|(id, nodes)| self.request_part(&name, *id, nodes, written)),
+        );
+        let uploaded = stream::iter(requests)
+            .buffer_unordered(UPLOADS)
+            .try_collect()
+            .await?;
         // Everything that the snapshots refer to was committed in the control group before they were built.
         self.control().read_barrier(BARRIER_TIMEOUT).await?;
         let index = self.control().applied().unwrap_or_default().index;
         let epoch = self.epoch()?;
-        self.write(BackupSetKind::Data, (epoch, index), &pinned, written)
-            .await
+        self.write(
+            BackupSetKind::Data,
+            (epoch, index, created),
+            (&pinned, uploaded),
+            written,
+        )
+        .await
     }
 
     async fn save_keys(&self, written: &AtomicU64) -> ApiResult<CreatedBackup> {
@@ -242,8 +281,14 @@ impl Backups {
             if self.epoch()? == before {
                 let index = pinned.index();
                 let pinned = [(GroupId::CONTROL, pinned)];
+                let created = self.time_of(BackupSetKind::Keys).await?;
                 return self
-                    .write(BackupSetKind::Keys, (before, index), &pinned, written)
+                    .write(
+                        BackupSetKind::Keys,
+                        (before, index, created),
+                        (&pinned, Vec::new()),
+                        written,
+                    )
                     .await;
             }
         }
@@ -271,8 +316,8 @@ impl Backups {
     async fn write(
         &self,
         kind: BackupSetKind,
-        (epoch, index): (u64, u64),
-        pinned: &[(GroupId, PinnedSnapshot)],
+        (epoch, index, created): (u64, u64, TimeMs),
+        (pinned, uploaded): (&[(GroupId, PinnedSnapshot)], Vec<Part>),
         written: &AtomicU64,
     ) -> ApiResult<CreatedBackup> {
         let genesis = self.control().with_view(control::genesis)??;
@@ -284,7 +329,7 @@ impl Backups {
             data_groups: genesis.data_groups,
             epoch,
             control_index: index,
-            created: self.time_of(kind).await?,
+            created,
             node: self.parts.node,
         };
         let sources = pinned.iter().map(|(group, pinned)| Source {
@@ -296,7 +341,10 @@ impl Backups {
         let count = |bytes| {
             written.fetch_add(bytes, Ordering::Relaxed);
         };
-        let result = self.destination.write(header, &sources, &count).await;
+        let result = self
+            .destination
+            .complete(header, &sources, uploaded, &count)
+            .await;
         let written = result.map_err(api_error)?;
         tracing::info!(
             set = kind.name(),

@@ -27,6 +27,7 @@ pub fn open(core: &Node) -> Result<Option<Arc<Backups>>, NodeError> {
         node: shared.config.node_id,
         realm: shared.config.realm,
         groups: shared.groups()?,
+        peers: shared.peers.clone(),
         raft: core.raft.clone(),
         keyring: Arc::clone(&shared.keyring),
         site: config.site,
@@ -34,5 +35,7 @@ pub fn open(core: &Node) -> Result<Option<Arc<Backups>>, NodeError> {
         scratch,
         free_bytes: super::space::free_bytes,
     });
-    Ok(Some(Arc::new(backups?)))
+    let backups = Arc::new(backups?);
+    let _first = shared.backups.set(Arc::downgrade(&backups));
+    Ok(Some(backups))
 }

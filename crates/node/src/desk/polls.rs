@@ -22,7 +22,7 @@ impl Polls {
     /// Returns the number of a group's last change as of at most `age_max` ago. `None` if the poll is slow, and for a
     /// local group, where a query costs no more than this.
     pub(super) async fn last_change(&self, group: &DataGroup, age_max: Duration) -> ApiResult<Option<u64>> {
-        if group.remote().is_none() {
+        if !group.is_remote() {
             return Ok(None);
         }
         let poll = Arc::clone(

@@ -243,12 +243,11 @@ impl Search<'_> {
     /// Opens a conversation of the index. A remote group is asked for the following ones too. Returns the cost.
     async fn open_listed(&mut self, id: ConversationId) -> ApiResult<usize> {
         let groups = &self.desk.context.groups;
-        if self.opened.contains_key(&id) || groups.of(&id).remote().is_none() {
+        if self.opened.contains_key(&id) || !groups.of(&id).is_remote() {
             return self.open(&[id]).await.map(|()| 0);
         }
         let following = self.unopened.iter().flat_map(Activities::ahead);
-        let following =
-            following.filter(|it| it.created <= self.range.1.0 && groups.of(&it.id).remote().is_some());
+        let following = following.filter(|it| it.created <= self.range.1.0 && groups.of(&it.id).is_remote());
         let ids = Vec::from_iter(following.map(|it| it.id).chain([id]));
         self.open(&ids).await.map(|()| ROUND_TRIP_COST)
     }
@@ -349,7 +348,7 @@ impl Search<'_> {
         let others = others.take(if unscanned < AHEAD { AHEAD } else { 0 });
         let places = Vec::from_iter([cursor].into_iter().chain(others));
         for (group, places) in desk.context.groups.by_group(places, |place| place.1) {
-            if group.remote().is_some() {
+            if group.is_remote() {
                 let queries = Vec::from_iter(places.iter().filter_map(|place| self.batch_at(*place)));
                 let batches = group.ask_some(&queries, BATCH.bytes, |_| 0).await?;
                 desk.conversations
@@ -369,7 +368,7 @@ impl Search<'_> {
             return Ok(());
         };
         self.spent += BATCH_COST;
-        if group.remote().is_some() && !self.ahead.contains_key(&cursor) {
+        if group.is_remote() && !self.ahead.contains_key(&cursor) {
             self.read_ahead(cursor).await?;
         }
         let (tenant, batch) = (

@@ -186,13 +186,7 @@ impl Watch {
                 self.classify(id, &mut changes).await?;
             }
             // A replica may take seconds to answer, in which an erasure can overtake the entries before.
-            if self
-                .desk
-                .context
-                .groups
-                .data()
-                .iter()
-                .any(|group| group.remote().is_some())
+            if self.desk.context.groups.may_be_remote()
                 && self.desk.watch_position(self.tenant, Vec::new())?.erasures != erasures
             {
                 changes.reload |= !std::mem::take(&mut changes.entries).is_empty();

@@ -1,4 +1,4 @@
-//! Failpoints: steps in the processing of a message or an erasure at which a test kills or stops a node. They
+//! Failpoints: steps in the processing of a message, an erasure or a move at which a test kills or stops a node. They
 //! require the `failpoints` feature, which no distributed build enables. Without it, they compile to nothing.
 
 #[cfg(feature = "failpoints")]
@@ -54,9 +54,28 @@ steps! {
     ShareDestroyed "share-destroyed";
     /// The attestation is in the Raft log.
     Attested "attested";
+    /// The balancer has put a move into the replica table.
+    MoveStarted "move-started";
+    /// This node has started an empty replica.
+    ReplicaStarted "replica-started";
+    /// A data group's leader has added a learner.
+    LearnerAdded "learner-added";
+    /// It has made the learner a voter.
+    LearnerPromoted "learner-promoted";
+    /// It has removed a member.
+    MemberRemoved "member-removed";
+    /// It has reported the end of the move.
+    MoveEnded "move-ended";
+    /// This node has deleted a replica, but not yet reported that.
+    ReplicaDeleted "replica-deleted";
 }
 
 impl Failpoint {
+    /// Returns whether this is a step of moving a replica.
+    pub fn is_of_move(self) -> bool {
+        self >= Self::MoveStarted
+    }
+
     /// Returns whether only the control group's leader reaches this step.
     pub fn is_leader_only(self) -> bool {
         matches!(

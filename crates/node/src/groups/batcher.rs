@@ -4,13 +4,14 @@
 use std::sync::Arc;
 
 use eunoe_core::data;
+use eunoe_raft::GroupHandle;
 use eunoe_raft::{RoundReceiver, RoundSender, Turn};
 use eunoe_types::limits;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
 
-use super::proposal::Route;
+use super::route::Routes;
 use super::{PROPOSE_TIMEOUT, PROPOSE_TIMEOUT_MIN, SubmitError, Submitted, proposal};
 use crate::peer::calls::Peers;
 use crate::telemetry::attribute::Attribute;
@@ -53,22 +54,24 @@ pub(super) struct ProposalBatcher {
 
 impl ProposalBatcher {
     /// Starts the batcher's task, which ends when the batcher is dropped.
-    pub(super) fn start(group: Route, peers: Peers, tasks: &TaskTracker) -> Self {
-        let queue = match &group {
-            Route::Local(replica) => replica.proposal_queue(QUEUE_OPERATIONS),
-            Route::Remote(_) => RoundSender::outside_rounds(QUEUE_OPERATIONS),
-        };
+    pub(super) fn start(
+        group: Arc<Routes>,
+        control: &GroupHandle,
+        peers: Peers,
+        tasks: &TaskTracker,
+    ) -> Self {
+        let queue = control.proposal_queue(group.remote.id(), QUEUE_OPERATIONS);
         Self::spawn(queue, group, peers, tasks)
     }
 
     /// Starts a batcher for large operations. It joins no round, because it would delay the others.
-    pub(super) fn start_bulk(group: Route, peers: Peers, tasks: &TaskTracker) -> Self {
+    pub(super) fn start_bulk(group: Arc<Routes>, peers: Peers, tasks: &TaskTracker) -> Self {
         Self::spawn(RoundSender::outside_rounds(QUEUE_OPERATIONS), group, peers, tasks)
     }
 
     fn spawn(
         (queue, waiting): (RoundSender<Pending>, RoundReceiver<Pending>),
-        group: Route,
+        group: Arc<Routes>,
         peers: Peers,
         tasks: &TaskTracker,
     ) -> Self {
@@ -139,7 +142,7 @@ fn pending(
     )
 }
 
-async fn run(group: Route, peers: Peers, mut waiting: RoundReceiver<Pending>) {
+async fn run(group: Arc<Routes>, peers: Peers, mut waiting: RoundReceiver<Pending>) {
     let (mut ready, mut turn) = (Vec::new(), Turn::default());
     while let Some(next) = waiting
         .collect(turn, &mut ready, limits::COMMAND_OPERATIONS_MAX)
@@ -164,7 +167,7 @@ fn take_batch(ready: &mut Vec<Pending>) -> Vec<Pending> {
     ready.drain(..count).collect()
 }
 
-async fn send(group: &Route, peers: &Peers, turn: &mut Turn, batch: Vec<Pending>) {
+async fn send(group: &Routes, peers: &Peers, turn: &mut Turn, batch: Vec<Pending>) {
     // The first operation has waited longest.
     let Some(oldest) = batch.first().map(|pending| pending.since) else {
         return;
@@ -175,8 +178,8 @@ async fn send(group: &Route, peers: &Peers, turn: &mut Turn, batch: Vec<Pending>
     // A command serves many calls but appears in at most one trace.
     let span = batch.iter().find_map(|pending| pending.span.clone());
     metrics::values(&metrics::BATCH, count as f64, &[]);
-    let (started, labels) = (Instant::now(), [Attribute::Group(group.id())]);
-    let proposed = proposal::propose(group, peers, turn, command.into(), deadline);
+    let (started, labels) = (Instant::now(), [Attribute::Group(group.remote.id())]);
+    let proposed = proposal::propose(|| group.now(), peers, turn, command.into(), deadline);
     let response = trace::under(span, Stage::Propose, &labels, proposed).await;
     metrics::record_duration(&metrics::PROPOSE, started.elapsed(), &[]);
     let mut replies = response.and_then(|bytes| match data::decode_replies(&bytes) {

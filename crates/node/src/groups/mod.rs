@@ -11,14 +11,16 @@ mod proposer;
 mod query_error;
 mod ranking;
 mod remote;
+mod route;
 pub(crate) mod serve;
 mod traffic;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
 use bytes::Bytes;
+use eunoe_core::control::{GroupReplicas, ReplicaTable};
 use eunoe_core::{control, data};
 use eunoe_raft::{GroupHandle, Turn, watch};
 use eunoe_types::{ConversationId, Fault, GroupId, Kid, VirtualShard};
@@ -32,13 +34,14 @@ pub use data_group::DataGroup;
 pub(crate) use held::while_held;
 pub use membership::{ChangeError, change, change_locally, transfer_leadership};
 use pacer::Pacer;
-use proposal::Route;
+
 pub use proposer::may_propose;
 pub use query_error::{QueryError, RemoteError};
 pub(crate) use ranking::{Ranking, Reachability};
 pub(crate) use remote::Following;
 use remote::RemoteGroup;
 pub use remote::RemoteParts;
+use route::Route;
 use serve::ChangeStreams;
 pub use traffic::Traffic;
 
@@ -86,10 +89,15 @@ pub(crate) async fn wait_changed<T>(watched: &mut watch::Receiver<T>, timeout: D
 /// The reply to a submitted operation.
 pub type Submitted = oneshot::Receiver<Result<data::Reply, SubmitError>>;
 
+/// The replica table as this node has applied it, if the cluster has one.
+pub type Table = Option<Arc<ReplicaTable>>;
+
 /// The realm's groups, and this node's replicas of them.
 pub struct Groups {
     control: GroupHandle,
-    replicas: Vec<GroupHandle>,
+    replicas: RwLock<BTreeMap<GroupId, GroupHandle>>,
+    table: watch::Sender<Table>,
+    has_only_remote_routes: bool,
     data: Vec<DataGroup>,
     /// Reports the changes in this node's replicas to other nodes.
     pub(crate) changes: ChangeStreams,
@@ -100,32 +108,38 @@ pub struct Groups {
 }
 
 impl Groups {
-    /// Wraps the groups' handles; `replicas[i]` is of group `i + 1`. With `remote`, the services use none of those,
-    /// and reach every data group through their peers. The batchers' tasks end when the groups are dropped.
+    /// Wraps this node's replicas of the `count` data groups. Every route is remote until it is switched. The batchers'
+    /// tasks end when the groups are dropped.
     pub fn new(
         control: GroupHandle,
-        replicas: Vec<GroupHandle>,
-        remote: Option<&RemoteParts>,
+        (count, replicas): (u32, Vec<GroupHandle>),
+        remote: &RemoteParts,
         traffic: Traffic,
         peers: Peers,
         tasks: &TaskTracker,
     ) -> Arc<Self> {
-        let route = |replica: &GroupHandle| match remote {
-            Some(parts) => Route::Remote(Arc::new(RemoteGroup::new(
-                replica.id(),
+        let table = watch::Sender::default();
+        let data = (1..=count).map(|id| {
+            let remote = RemoteGroup::new(
+                GroupId(id),
                 control.clone(),
+                table.subscribe(),
                 peers.clone(),
-                parts,
-            ))),
-            None => Route::Local(replica.clone()),
-        };
-        let data = replicas
-            .iter()
-            .map(|replica| DataGroup::start(route(replica), &peers, tasks));
+                remote,
+            );
+            DataGroup::start(remote, &control, &peers, tasks)
+        });
         Arc::new(Self {
             data: data.collect(),
             control,
-            replicas,
+            replicas: RwLock::new(
+                replicas
+                    .into_iter()
+                    .map(|replica| (replica.id(), replica))
+                    .collect(),
+            ),
+            table,
+            has_only_remote_routes: remote.is_only_route,
             changes: ChangeStreams::default(),
             pacer: Pacer::new(traffic),
             peers,
@@ -159,23 +173,87 @@ impl Groups {
     }
 
     /// This node's replicas of data groups, for work on its own files and on the groups that it leads.
-    pub fn replicas(&self) -> &[GroupHandle] {
-        &self.replicas
+    pub fn replicas(&self) -> Vec<GroupHandle> {
+        self.lock_replicas().values().cloned().collect()
     }
 
-    /// This node's replica of a data group.
-    pub(crate) fn replica(&self, id: GroupId) -> Option<&GroupHandle> {
-        self.replicas.iter().find(|replica| replica.id() == id)
+    fn lock_replicas(&self) -> RwLockReadGuard<'_, BTreeMap<GroupId, GroupHandle>> {
+        self.replicas.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// This node's replica of a data group. Its deletion waits until the handle is dropped.
+    pub(crate) fn replica(&self, id: GroupId) -> Option<GroupHandle> {
+        self.lock_replicas().get(&id).cloned()
+    }
+
+    pub(crate) fn add_replica(&self, replica: GroupHandle) {
+        self.replicas
+            .write()
+            .unwrap_or_else(PoisonError::into_inner)
+            .insert(replica.id(), replica);
+    }
+
+    pub(crate) fn remove_replica(&self, id: GroupId) {
+        self.replicas
+            .write()
+            .unwrap_or_else(PoisonError::into_inner)
+            .remove(&id);
     }
 
     /// The groups that this node stores, the control group first.
-    pub fn local(&self) -> impl Iterator<Item = &GroupHandle> {
-        std::iter::once(&self.control).chain(&self.replicas)
+    pub fn local(&self) -> Vec<GroupHandle> {
+        std::iter::once(self.control.clone())
+            .chain(self.replicas())
+            .collect()
+    }
+
+    /// The groups that every node is a member of, the control group first.
+    pub fn common(&self) -> Vec<GroupHandle> {
+        match self.table() {
+            Some(_) => vec![self.control.clone()],
+            None => self.local(),
+        }
     }
 
     /// One of the groups that this node stores.
-    pub fn get(&self, id: GroupId) -> Option<&GroupHandle> {
-        self.local().find(|group| group.id() == id)
+    pub fn get(&self, id: GroupId) -> Option<GroupHandle> {
+        match id.is_control() {
+            true => Some(self.control.clone()),
+            false => self.replica(id),
+        }
+    }
+
+    /// The replica table. After a control barrier, it is current.
+    pub fn table(&self) -> Table {
+        self.table.borrow().clone()
+    }
+
+    /// The nodes of a data group, if there is a table.
+    pub(crate) fn nodes_of(&self, id: GroupId) -> Option<GroupReplicas> {
+        self.table()?.group(id).cloned()
+    }
+
+    pub(crate) fn watch_table(&self) -> watch::Receiver<Table> {
+        self.table.subscribe()
+    }
+
+    /// Reads the table from the control group's state again.
+    pub(crate) fn reload_table(&self) -> Result<(), Fault> {
+        let read = self.control.with_view(control::replica_table)??;
+        self.table.send_if_modified(|table| {
+            // Two callers may overtake each other.
+            let is_newer = read.as_ref().map(|it| it.version) > table.as_ref().map(|it| it.version);
+            if is_newer {
+                *table = read.map(Arc::new);
+            }
+            is_newer
+        });
+        Ok(())
+    }
+
+    /// Whether a query of a serving node may have gone to another node.
+    pub(crate) fn may_be_remote(&self) -> bool {
+        self.has_only_remote_routes || self.table.borrow().is_some()
     }
 
     /// Number of data groups.
@@ -278,7 +356,7 @@ impl Groups {
         command: Bytes,
     ) -> Result<Bytes, SubmitError> {
         proposal::propose(
-            &Route::Local(self.control.clone()),
+            || Route::Local(self.control.clone()),
             &self.peers,
             turn,
             command,

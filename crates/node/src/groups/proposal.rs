@@ -1,16 +1,14 @@
 //! Delivers a command to the leader and returns its reply, retrying across leader changes.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use eunoe_core::control::{self, Command};
 use eunoe_raft::{GroupHandle, ProposeError, Turn};
-use eunoe_types::GroupId;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::proposer::needs_other_proposer;
-use super::remote::RemoteGroup;
+use super::route::Route;
 use super::{SubmitError, wait_changed};
 use crate::peer::calls::Peers;
 use crate::peer::outcome::ProposeOutcome;
@@ -20,48 +18,38 @@ const BACKOFF_MAX: Duration = Duration::from_millis(250);
 /// A forwarded command with no response after this time is retried.
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How this node reaches a group.
-#[derive(Clone)]
-pub(super) enum Route {
-    /// Through its own replica.
-    Local(GroupHandle),
-    /// Through the replicas on other nodes.
-    Remote(Arc<RemoteGroup>),
-}
-
-impl Route {
-    pub(super) fn id(&self) -> GroupId {
-        match self {
-            Self::Local(group) => group.id(),
-            Self::Remote(group) => group.id(),
-        }
-    }
-}
-
 /// Proposes a command until a reply arrives or `deadline` passes. The command may take effect more than once.
 /// Only a first attempt on this node belongs to the round of `turn`.
 pub(super) async fn propose(
-    route: &Route,
+    route: impl Fn() -> Route,
     peers: &Peers,
     turn: &mut Turn,
     command: Bytes,
     deadline: Instant,
 ) -> Result<Bytes, SubmitError> {
-    let mut leadership = match route {
-        Route::Local(group) => Some(group.watch_leadership()),
-        Route::Remote(_) => None,
-    };
     let mut backoff = BACKOFF_MIN;
     let mut unknown = false;
     loop {
-        leadership.iter_mut().for_each(|it| it.mark_unchanged());
-        let attempted = match route {
-            Route::Local(group) => attempt(group, peers, turn, command.clone(), deadline).await,
+        let (attempted, mut leadership) = match route() {
+            Route::Local(group) => {
+                let mut leadership = group.watch_leadership();
+                leadership.mark_unchanged();
+                (
+                    attempt(&group, peers, turn, command.clone(), deadline).await,
+                    Some(leadership),
+                )
+            }
             Route::Remote(group) => {
-                forwarded(Box::pin(group.forward(command.clone(), || timeout(deadline))).await)
+                turn.leave();
+                (
+                    forwarded(Box::pin(group.forward(command.clone(), || timeout(deadline))).await),
+                    None,
+                )
             }
         };
         match attempted {
+            // The replica has moved away.
+            Attempt::Stopped if matches!(route(), Route::Remote(_)) => {}
             Attempt::Reply(reply) => return Ok(reply),
             Attempt::Stopped | Attempt::OtherNode if unknown => return Err(SubmitError::Unknown),
             Attempt::Stopped => return Err(SubmitError::Stopped),

@@ -1,5 +1,6 @@
 //! Which commands the control group's leader accepts from other nodes.
 
+use eunoe_core::control::ReplicaCommand;
 use eunoe_core::control::{Command, EgressCommand, KeyCommand, RevocationCommand};
 use eunoe_types::NodeId;
 
@@ -17,6 +18,7 @@ pub fn may_propose(from: NodeId, is_suspended: bool, command: &[u8]) -> bool {
                 | Command::RaiseVersion(_)
                 | Command::StartIncarnation(_)
                 | Command::ResetPurged(_)
+                | Command::Replicas(ReplicaCommand::Arrange(_))
         );
         !is_leader_only
             && required_sender(&command).is_none_or(|node| node == from)
@@ -42,6 +44,9 @@ fn required_sender(command: &Command<'_>) -> Option<NodeId> {
         Command::ApproveNode(report) => Some(report.node),
         Command::TlsKey(KeyCommand::Adopt(report)) => Some(report.node),
         Command::Egress(EgressCommand::Reads(report)) => Some(report.node),
+        Command::Replicas(ReplicaCommand::Moved(report) | ReplicaCommand::Deleted(report)) => {
+            Some(report.node)
+        }
         Command::GrantRoot { process, .. } => Some(process.node),
         _ => None,
     }
@@ -61,7 +66,10 @@ pub(super) fn needs_other_proposer(from: NodeId, is_suspended: bool, command: &C
 fn is_self_report(from: NodeId, command: &Command<'_>) -> bool {
     let requires_trust = matches!(
         command,
-        Command::VerifyEpoch(_) | Command::GrantRoot { .. } | Command::ApproveNode(_)
+        Command::VerifyEpoch(_)
+            | Command::GrantRoot { .. }
+            | Command::ApproveNode(_)
+            | Command::Replicas(ReplicaCommand::Moved(_))
     );
     matches!(command, Command::Sweep) || (required_sender(command) == Some(from) && !requires_trust)
 }
@@ -87,7 +95,7 @@ mod tests {
     }
 
     /// Returns the commands in which `node` reports on itself.
-    fn self_reports(node: NodeId) -> [Command<'static>; 9] {
+    fn self_reports(node: NodeId) -> [Command<'static>; 10] {
         let signature = [0; 64];
         let purged = AttestPurged {
             node,
@@ -120,6 +128,11 @@ mod tests {
             Command::AttestPurged(purged),
             Command::AttestPurgedInRound(1, purged),
             Command::StartPurgeRound(node),
+            Command::Replicas(ReplicaCommand::Deleted(eunoe_core::control::ReplicaReport {
+                node,
+                group: eunoe_types::GroupId(1),
+                version: 1,
+            })),
             Command::ReportDestination(node, true),
             Command::AttestRoundTrips(RoundTrips {
                 node,

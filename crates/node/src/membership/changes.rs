@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use eunoe_core::control::{self, NodeRow};
 use eunoe_raft::{GroupHandle, Node, Removal};
-use eunoe_types::{ErrorCode, GroupId, Outcome, Retry};
+use eunoe_types::{ErrorCode, GroupId, NodeId, Outcome, Retry};
 use futures::future::join_all;
 
 use crate::api_error::{ApiError, ApiResult};
 use crate::context::NodeContext;
 use crate::groups::{self, ChangeError, Groups, SubmitError};
-use crate::peer::outcome::{ChangeRefusal, GroupChange};
+use crate::peer::outcome::{ChangeOutcome, ChangeRefusal, GroupChange};
 
 /// How long a change or a read barrier may take to find a leader.
 pub const CHANGE_TIMEOUT: Duration = Duration::from_secs(15);
@@ -23,7 +23,7 @@ const QUORUM_TIMEOUT: Duration = Duration::from_secs(3);
 const SOME_GROUPS: &str = "the change is applied in some groups but not in all; repeat the call to continue";
 
 /// Returns the groups, unless the node is shutting down.
-pub(super) fn running(shared: &NodeContext) -> ApiResult<Arc<Groups>> {
+pub(crate) fn running(shared: &NodeContext) -> ApiResult<Arc<Groups>> {
     shared.groups().map_err(|_| ApiError::stopping())
 }
 
@@ -56,11 +56,36 @@ pub async fn change(
 ) -> ApiResult<()> {
     check_may_change(shared, group)?;
     let changed = groups::change(group, &shared.peers, requested, within).await;
-    changed.map_err(|error| match error {
-        ChangeError::Refused(refusal) => refused_by(group.id(), refusal),
+    changed.map_err(|error| change_error(group.id(), error))
+}
+
+/// Transfers the leadership of a group that this node need not store, through its current `leader`.
+pub async fn transfer_through(
+    shared: &NodeContext,
+    group: GroupId,
+    leader: Option<NodeId>,
+    to: NodeId,
+) -> ApiResult<()> {
+    let leader = leader.ok_or_else(|| change_error(group, ChangeError::NoLeader))?;
+    let error = match shared
+        .peers
+        .change_group(leader, group, GroupChange::TransferLeader(to), CHANGE_TIMEOUT)
+        .await
+    {
+        ChangeOutcome::Done => return Ok(()),
+        ChangeOutcome::Refused(refusal) => ChangeError::Refused(refusal),
+        ChangeOutcome::NotLeader(_) | ChangeOutcome::Unreachable => ChangeError::NoLeader,
+        ChangeOutcome::Unknown => ChangeError::Unknown,
+    };
+    Err(change_error(group, error))
+}
+
+fn change_error(group: GroupId, error: ChangeError) -> ApiError {
+    match error {
+        ChangeError::Refused(refusal) => refused_by(group, refusal),
         ChangeError::RefusedAgain(refusal) => ApiError {
             outcome: Outcome::Unknown,
-            ..refused_by(group.id(), refusal)
+            ..refused_by(group, refusal)
         },
         ChangeError::NoLeader => ApiError::unavailable(
             "NO_LEADER",
@@ -68,10 +93,10 @@ pub async fn change(
              running",
         ),
         ChangeError::Unknown => ApiError::unknown("the change may still complete; retrying is safe"),
-    })
+    }
 }
 
-/// Changes all groups in parallel, so that a leader waiting for an unreachable node does not delay the
+/// Changes all groups that every node is in, in parallel, so that a leader waiting for an unreachable node does not delay the
 /// others. Each change runs to completion even if others fail.
 pub async fn change_all(shared: &NodeContext, requested: &GroupChange) -> ApiResult<()> {
     combine_results(change_each(shared, requested, VOTERS_TIMEOUT).await?)
@@ -93,9 +118,9 @@ async fn change_each(
     requested: &GroupChange,
     within: Duration,
 ) -> ApiResult<Vec<ApiResult<()>>> {
-    let groups = running(shared)?;
+    let groups = running(shared)?.common();
     let mut changes = Vec::new();
-    for group in groups.local() {
+    for group in &groups {
         changes.push(change(shared, group, requested, within));
     }
     let results = join_all(changes).await;
@@ -105,9 +130,9 @@ async fn change_each(
 /// Makes an admitted node a learner of each group that it is not in. A recovery holder joins only the control
 /// group.
 pub async fn add_to_groups(shared: &NodeContext, row: &NodeRow, is_recovery_holder: bool) -> ApiResult<()> {
-    let groups = running(shared)?;
+    let groups = running(shared)?.common();
     let mut changes = Vec::new();
-    for group in groups.local() {
+    for group in &groups {
         if group.id().is_control() || !is_recovery_holder {
             changes.push(add_learner(shared, group, row));
         }

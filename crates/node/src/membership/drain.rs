@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use super::step_down::{rank, suspended, transfer_to_best};
 use crate::context::NodeContext;
 use crate::error::NodeError;
-use crate::groups::transfer_leadership;
+use crate::groups::{Groups, transfer_leadership};
 
 /// How often leader balance is checked.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -29,8 +29,8 @@ pub async fn drain(shared: &Arc<NodeContext>) -> Vec<GroupId> {
     let suspended = suspended(&groups);
     let led: Vec<GroupHandle> = groups
         .local()
+        .into_iter()
         .filter(|group| group.leadership().is_leader)
-        .cloned()
         .collect();
     let transfers = led
         .iter()
@@ -90,7 +90,7 @@ pub(crate) async fn balance_leaders(shared: Arc<NodeContext>) {
             continue;
         }
         since.retain(|(id, _)| groups.get(*id).is_some_and(|group| group.leadership().is_leader));
-        for group in groups.local().filter(|group| group.leadership().is_leader) {
+        for group in groups.local().iter().filter(|group| group.leadership().is_leader) {
             let led_since = match since.iter().find(|(id, _)| *id == group.id()) {
                 Some((_, led_since)) => *led_since,
                 None => {
@@ -99,7 +99,7 @@ pub(crate) async fn balance_leaders(shared: Arc<NodeContext>) {
                 }
             };
             if led_since.elapsed() >= MIN_TENURE
-                && let Some(preferred) = preferred(group)
+                && let Some(preferred) = preferred(&groups, group)
                 && rank(&shared, group, &suspended(&groups)).is_best(preferred)
             {
                 try_transfer(&shared, group, preferred).await;
@@ -109,16 +109,14 @@ pub(crate) async fn balance_leaders(shared: Arc<NodeContext>) {
 }
 
 /// Returns the node that should lead a group instead of this one.
-fn preferred(group: &GroupHandle) -> Option<NodeId> {
+fn preferred(groups: &Groups, group: &GroupHandle) -> Option<NodeId> {
     let members = group.leadership().members;
     if members.is_changing() {
         return None;
     }
-    members
-        .by_preference()
-        .first()
-        .copied()
-        .filter(|preferred| *preferred != group.node_id())
+    let placed = groups.nodes_of(group.id()).map(|nodes| nodes.leader);
+    let preferred = placed.or(members.by_preference().first().copied());
+    preferred.filter(|preferred| *preferred != group.node_id() && members.is_voter(*preferred))
 }
 
 async fn try_transfer(shared: &NodeContext, group: &GroupHandle, to: NodeId) {

@@ -5,6 +5,7 @@ pub mod admission;
 pub(crate) mod bootstrap;
 pub mod changes;
 pub mod drain;
+mod emptying;
 pub mod peer_entries;
 pub mod promotion;
 pub mod removal;

@@ -13,6 +13,7 @@ use futures::future::join_all;
 use tokio::time::Instant;
 
 use super::changes::{CHANGE_TIMEOUT, change_all, check_quorum, may_remove, running};
+use super::emptying;
 use crate::api_error::{ApiError, ApiResult};
 use crate::context::NodeContext;
 use crate::peer::outcome::GroupChange;
@@ -95,6 +96,7 @@ fn from_groups(request: RemovalRequest) -> Removal {
 async fn check(shared: &NodeContext, request: RemovalRequest) -> ApiResult<()> {
     let id = request.node;
     may_remove(shared, from_groups(request)).await?;
+    emptying::check(shared, request).await?;
     if request.lost || !needs_attestation(shared, id)? {
         return Ok(());
     }
@@ -148,6 +150,7 @@ async fn record(shared: &NodeContext, request: RemovalRequest) -> ApiResult<()> 
 async fn finish(shared: &NodeContext, request: RemovalRequest) -> ApiResult<()> {
     let id = request.node;
     if !request.lost {
+        emptying::await_empty(shared, id).await?;
         await_reshare(shared, id).await?;
     }
     check_not_cancelled(shared, request).await?;

@@ -88,7 +88,11 @@ fn update(unfinished: &mut Vec<Unfinished>, found: Vec<(NodeRow, Step)>) {
 }
 
 fn steps(groups: &Groups) -> Result<Vec<(NodeRow, Step)>, Fault> {
-    let members: Vec<Members> = groups.local().map(|group| group.leadership().members).collect();
+    let members: Vec<Members> = groups
+        .common()
+        .iter()
+        .map(|group| group.leadership().members)
+        .collect();
     groups.control().with_view(|view| {
         let (recovery, mut steps) = (control::recovery_holders(view)?, Vec::new());
         for row in control::nodes(view)? {

@@ -43,6 +43,7 @@ pub(crate) async fn probe_voters(shared: Arc<NodeContext>) -> Result<(), NodeErr
 fn voters_of(groups: &Groups) -> BTreeSet<NodeId> {
     groups
         .local()
+        .into_iter()
         .flat_map(|group| group.leadership().members.voters)
         .collect()
 }
@@ -87,7 +88,7 @@ pub(crate) async fn step_down_while_outranked(shared: Arc<NodeContext>) -> Resul
         let is_suspended = suspended.contains(&shared.config.node_id);
         let mut transfers = Vec::new();
         for group in groups.local() {
-            let ranking = rank(&shared, group, &suspended);
+            let ranking = rank(&shared, &group, &suspended);
             if is_suspended || !ranking.is_outranked() {
                 outranked.remove(&group.id());
                 group.defer_elections(None);

@@ -269,6 +269,8 @@ pub struct PeerState {
     pub version: u32,
     /// Its recent load. `None` unless it serves clients, and from older releases.
     pub load: Option<Load>,
+    /// Whether its disk is too full for another replica.
+    pub disk_is_full: bool,
 }
 
 /// A node's recent load, which only operators read.

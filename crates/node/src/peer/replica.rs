@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use eunoe_proto::peer::{DescribeReplicasResponse, UploadPartRequest, UploadPartResponse};
 use eunoe_proto::peer::{FollowRequest, FollowResponse, QueryRequest, QueryResponse};
 use eunoe_raft::TransportError;
 use eunoe_types::{ConversationId, GroupId, NodeId};
@@ -20,7 +21,7 @@ pub(crate) const FOLLOW_SILENCE_MAX: Duration = Duration::from_millis(3_500);
 /// A stream of changes.
 pub type Changes = BoxStream<'static, Result<FollowResponse, TransportError>>;
 
-/// Calls to the replicas of data groups. None has an effect. The other end is a [`ReplicaHandler`].
+/// Calls to the replicas of data groups. None changes a group. The other end is a [`ReplicaHandler`].
 #[async_trait::async_trait]
 pub trait ReplicaCalls: Send + Sync + 'static {
     /// Sends queries to `to`. Completes within `timeout`.
@@ -39,6 +40,17 @@ pub trait ReplicaCalls: Send + Sync + 'static {
         requests: BoxStream<'static, FollowRequest>,
         timeout: Duration,
     ) -> Result<Changes, TransportError>;
+
+    /// Fetches the status of the replicas on `to`.
+    async fn describe_replicas(&self, to: NodeId) -> Result<DescribeReplicasResponse, TransportError>;
+
+    /// Makes `to` upload its replica as a part of a backup set. Completes within `timeout`.
+    async fn upload_part(
+        &self,
+        to: NodeId,
+        request: UploadPartRequest,
+        timeout: Duration,
+    ) -> Result<UploadPartResponse, TransportError>;
 }
 
 /// Serves those calls. The transport has checked that the caller may join the group.
@@ -53,6 +65,12 @@ pub trait ReplicaHandler: Send + Sync + 'static {
         group: GroupId,
         requests: BoxStream<'static, FollowRequest>,
     ) -> BoxStream<'static, FollowResponse>;
+
+    /// Describes this node's replicas.
+    fn describe_replicas(&self) -> DescribeReplicasResponse;
+
+    /// Uploads a replica for the backup set that `from` has started. `None` if the upload failed.
+    async fn upload_part(&self, from: NodeId, request: UploadPartRequest) -> Option<UploadPartResponse>;
 }
 
 /// Concatenates ids.

@@ -9,10 +9,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_core::control::{self, AttestPurged, Command, PurgeStatusRow, Reply};
+use eunoe_core::control::{self, AttestPurged, Command, PurgeStatusRow, ReplicaTable, Reply};
 use eunoe_core::{VERSION_7, data};
 use eunoe_raft::{CompactionError, GroupHandle, RaftNode};
 use eunoe_types::Fault;
+use eunoe_types::sabotage::{self, Sabotage};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::backup::key_export;
@@ -21,7 +22,7 @@ use crate::custody::attester;
 use crate::custody::keys::BARRIER_TIMEOUT;
 use crate::env;
 use crate::error::NodeError;
-use crate::groups::wait_changed;
+use crate::groups::{Groups, wait_changed};
 
 /// How often a node checks for a compaction or attestation that is due.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -40,6 +41,8 @@ struct ForcedCompaction {
     clean: u64,
     /// The count of snapshot installs at the last compaction; `None` before the first.
     compacted: Option<u64>,
+    /// The number of erased keys that the replicas had purged from their states when that compaction began.
+    removed: u64,
     /// Whether a compaction has replaced files that may have come from another node, and no round of
     /// attestations has been started since. This node may have passed those files on.
     owes_round: bool,
@@ -107,6 +110,7 @@ impl ForcedCompaction {
         Self {
             clean: 0,
             compacted: None,
+            removed: 0,
             owes_round: false,
             unpurged_since: None,
             deadline,
@@ -140,18 +144,25 @@ impl ForcedCompaction {
             let age = control::oldest_unpurged_ms(view, own.clean, env::now())?;
             let has_rounds = control::cluster_version(view)? >= Some(VERSION_7);
             let round = has_rounds.then_some(control::purge_round(view)?);
-            Ok::<_, Fault>((erased, own, all, round, (control::purge_is_due(view)?, age)))
+            // From the same view as the round, because every move starts a new one.
+            let table = control::replica_table(view)?;
+            Ok::<_, Fault>((
+                erased,
+                own,
+                all,
+                (round, table),
+                (control::purge_is_due(view)?, age),
+            ))
         };
-        let (Some(erased), own, all, round, (is_due, age_ms)) = groups.control().with_view(read)?? else {
+        let (Some(erased), own, all, (round, table), (is_due, age_ms)) =
+            groups.control().with_view(read)??
+        else {
             return Ok(false);
         };
         if self.is_compaction_due(erased, own.clean, Duration::from_millis(age_ms)) {
-            let mut removed = erased;
-            for group in groups.replicas() {
-                removed = removed.min(group.with_view(data::purged)??);
-            }
+            let removed = purged_from_states(&groups, table.as_ref())?.min(erased);
             if removed > own.clean {
-                self.compact_files(shared, raft).await?;
+                self.compact_files(shared, raft, removed).await?;
                 self.clean = removed;
             }
         }
@@ -165,16 +176,7 @@ impl ForcedCompaction {
             ..own
         };
         if all.clean > own.settled && all.clean < u64::MAX && attestation == own {
-            // Unpurged files from other nodes may have been installed since the last compaction, or before
-            // this process started. Everything that this node wrote itself derives from compacted files.
-            // Order matters: a snapshot installed between the two checks is counted before it leaves the
-            // receive directory.
-            if has_received_files(groups.local())? {
-                return Err(StepError::Receiving);
-            }
-            if self.compacted != Some(shared.installed()) {
-                self.compact_files(shared, raft).await?;
-                // More snapshots may have arrived in the meantime. Check again after a delay.
+            if !self.may_settle(shared, raft, table.as_ref(), all.clean).await? {
                 return Ok(false);
             }
             attestation.settled = all.clean;
@@ -186,6 +188,43 @@ impl ForcedCompaction {
         }
         self.unpurged_since = None;
         attest(shared, round.unwrap_or_default(), attestation).await?;
+        Ok(true)
+    }
+
+    /// Returns whether the files are purged of the first `erased` keys now that all nodes are clean, or works towards
+    /// that. Unpurged files from other nodes may have been installed since the last compaction, or before this process
+    /// started. Everything that this node wrote itself derives from compacted files.
+    async fn may_settle(
+        &mut self,
+        shared: &Arc<NodeContext>,
+        raft: &RaftNode,
+        table: Option<&ReplicaTable>,
+        erased: u64,
+    ) -> Result<bool, StepError> {
+        let groups = shared.groups()?;
+        if table.is_some_and(|table| table.is_deleting(shared.config.node_id))
+            && !sabotage::is(Sabotage::SettledWhileDeleting)
+        {
+            return Ok(false);
+        }
+        // Order matters: a snapshot installed between this check and the count is counted before it leaves the
+        // receive directory.
+        if has_received_files(&groups.local())? {
+            return Err(StepError::Receiving);
+        }
+        // A replica that arrived after this node was clean may not have purged its state.
+        let removed = match sabotage::is(Sabotage::SettledBeforePurge) {
+            true => u64::MAX,
+            false => purged_from_states(&groups, table)?,
+        };
+        if removed < erased {
+            return Ok(false);
+        }
+        if self.compacted != Some(shared.installed()) || self.removed < erased {
+            self.compact_files(shared, raft, removed).await?;
+            // More snapshots may have arrived in the meantime. Check again after a delay.
+            return Ok(false);
+        }
         Ok(true)
     }
 
@@ -210,12 +249,19 @@ impl ForcedCompaction {
         self.compacted = Some(installed);
     }
 
-    async fn compact_files(&mut self, shared: &Arc<NodeContext>, raft: &RaftNode) -> Result<(), StepError> {
+    async fn compact_files(
+        &mut self,
+        shared: &Arc<NodeContext>,
+        raft: &RaftNode,
+        removed: u64,
+    ) -> Result<(), StepError> {
         let (installed, started) = (shared.installed(), Instant::now());
         // Include the control group: its state held key tree rows that can unwrap erased keys.
         let (mut ranges, mut whole_groups) = (0_usize, 0_usize);
-        for group in shared.groups()?.local() {
-            let obsolete = group.start_rewrite();
+        let stored = Vec::from_iter(shared.groups()?.local().iter().map(GroupHandle::id));
+        // One handle at a time, because a replica is not deleted while it is held.
+        for group in stored.into_iter().filter_map(|id| shared.group(id)) {
+            let (group, obsolete) = (&group, group.start_rewrite());
             ranges += rewrite_state(shared, group, &obsolete).await?;
             group.finish_rewrite();
             whole_groups += usize::from(obsolete.is_all());
@@ -224,6 +270,7 @@ impl ForcedCompaction {
         let compacted = timeout(COMPACTION_MAX, raft.compact_log()).await;
         compacted.map_err(|_| StepError::TooLong)??;
         self.record_compaction(installed);
+        self.removed = removed;
         let took = started.elapsed();
         self.took = self.took.max(Some(took));
         tracing::info!(
@@ -236,7 +283,24 @@ impl ForcedCompaction {
     }
 }
 
-fn has_received_files<'a>(groups: impl Iterator<Item = &'a GroupHandle>) -> Result<bool, Fault> {
+/// Returns the number of erased keys that all replicas of this node have purged from their states. One that the table
+/// assigns to it, and that does not run yet, has purged none.
+fn purged_from_states(groups: &Groups, table: Option<&ReplicaTable>) -> Result<u64, Fault> {
+    let mut assigned = table
+        .iter()
+        .flat_map(|table| table.by_id())
+        .filter(|(_, nodes)| nodes.is_holder(groups.control().node_id()));
+    if assigned.any(|(id, _)| groups.replica(id).is_none()) {
+        return Ok(0);
+    }
+    let mut purged = groups.control().with_view(control::erased_count)??;
+    for group in groups.replicas() {
+        purged = purged.min(group.with_view(data::purged)??);
+    }
+    Ok(purged)
+}
+
+fn has_received_files(groups: &[GroupHandle]) -> Result<bool, Fault> {
     for group in groups {
         if group.has_received_files()? {
             return Ok(true);

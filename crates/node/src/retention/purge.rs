@@ -36,7 +36,7 @@ pub(crate) async fn purge(shared: Arc<NodeContext>) -> Result<(), NodeError> {
         for group in shared.groups()?.replicas() {
             let started = Instant::now();
             if group.leadership().is_leader
-                && step(&shared, group, redacted.entry(group.id()).or_default()).await?
+                && step(&shared, &group, redacted.entry(group.id()).or_default()).await?
             {
                 has_more = true;
                 sleep(started.elapsed().max(DELAY_MIN)).await;
@@ -60,7 +60,7 @@ async fn step(shared: &Arc<NodeContext>, group: &GroupHandle, redacted: &mut u64
         return Ok(false);
     }
     let (first, data) = (done + 1, groups.with_id(group.id()));
-    data.remote().map_or(Ok(()), |remote| remote.observe(group))?;
+    data.remote().observe(group)?;
     // The purge deletes the rows that lead from a key to its conversations, so this must come first.
     for (number, kid) in (first..).zip(&keys) {
         let key = control.with_view(|view| control::key_state(view, kid))??;

@@ -193,6 +193,10 @@ metrics! {
         GROUP_VOTES = ("eunoe_group_votes", Kind::Gauge, "1", ["group"], "1 if this node is a voter of the group");
         TIME_SINCE_QUORUM = ("eunoe_group_quorum_silence_seconds", Kind::Gauge, "s", ["group"], "Time since this node last saw a quorum in the group: a majority \
              responded to it as the leader, or it heard from a leader");
+        GROUP_MOVING = ("eunoe_group_moving", Kind::Gauge, "1", ["group"], "1 while a node joins or leaves the data group, or has yet to delete its copy");
+        REPLICAS = ("eunoe_replicas", Kind::Gauge, "1", [], "Data groups of which this node runs a replica");
+        REPLICAS_WANTED = ("eunoe_replicas_per_group", Kind::Gauge, "1", [], "Replicas that each data group should have; 0 while every node stores every group");
+        DISK_FULL = ("eunoe_disk_full", Kind::Gauge, "1", [], "1 while the disk is at least 80 % full, so that the node gets no more replicas");
         GROUP_TERM = ("eunoe_group_term", Kind::Gauge, "1", ["group"], "Raft term");
         GROUP_LAST_LOG = ("eunoe_group_last_log_index", Kind::Gauge, "1", ["group"], "Index of the last Raft log entry");
         GROUP_APPLIED = ("eunoe_group_applied_index", Kind::Gauge, "1", ["group"], "Index of the last entry applied");

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use eunoe_core::Txn;
+use eunoe_types::GroupId;
 use eunoe_types::LogPosition;
 use eunoe_types::limits::COMMAND_BYTES_MAX;
 use eunoe_types::sabotage::{self, Sabotage};
@@ -34,9 +35,9 @@ impl GroupHandle {
         self.inner.rounds.join(Work::Proposal(self.id())).await
     }
 
-    /// Creates a queue whose receiver gets a turn in each round for which it has callers.
-    pub fn proposal_queue<T>(&self, capacity: usize) -> (RoundSender<T>, RoundReceiver<T>) {
-        self.inner.rounds.queue(Work::Proposal(self.id()), capacity)
+    /// Creates a queue for any group, whose receiver gets a turn in each round for which it has callers.
+    pub fn proposal_queue<T>(&self, group: GroupId, capacity: usize) -> (RoundSender<T>, RoundReceiver<T>) {
+        self.inner.rounds.queue(Work::Proposal(group), capacity)
     }
 
     /// As the leader, sends all followers the commit of the entry at `index` without delay.

@@ -378,6 +378,7 @@ pub(super) fn read_state(from: NodeId, reply: PingResponse) -> Result<PeerState,
             // Releases that support only version 1 do not set this field.
             version: reply.cluster_version.max(1),
             load: reply.load.map(Load),
+            disk_is_full: reply.disk_full,
         },
         _ => return Err(TransportError::Broken),
     };

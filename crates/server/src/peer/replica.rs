@@ -6,18 +6,26 @@ use std::time::Duration;
 use eunoe_node::identity::directory::PeerDirectory;
 use eunoe_node::identity::peer::PeerIdentity;
 use eunoe_node::peer::replica::{Changes, ReplicaCalls, ReplicaHandler};
+use eunoe_proto::peer::{
+    DescribeReplicasRequest, DescribeReplicasResponse, UploadPartRequest, UploadPartResponse,
+};
 use eunoe_proto::peer::{FollowRequest, FollowResponse, QueryRequest, QueryResponse};
 use eunoe_raft::TransportError;
 use eunoe_types::{GroupId, NodeId};
 use futures::future::ready;
 use futures::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
+use tonic::{Request, Response};
 use tonic::{Status, Streaming};
 
 use super::authorise::authorise_group;
+use super::authorise::identity;
 use super::client::{PeerClient, with_timeout};
 use super::links::Link;
 use super::status;
 use super::transport::{Messages, within};
+
+/// How long a node may take to describe its replicas.
+const DESCRIBE_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 impl PeerClient {
     /// A suspended node does not learn which conversations are read.
@@ -30,6 +38,33 @@ impl PeerClient {
 
 #[tonic::async_trait]
 impl ReplicaCalls for PeerClient {
+    async fn describe_replicas(&self, to: NodeId) -> Result<DescribeReplicasResponse, TransportError> {
+        let (mut link, request) = (
+            self.link(to)?,
+            with_timeout(DescribeReplicasRequest {}, DESCRIBE_TIMEOUT),
+        );
+        Ok(within(DESCRIBE_TIMEOUT, link.client.describe_replicas(request))
+            .await?
+            .into_inner())
+    }
+
+    async fn upload_part(
+        &self,
+        to: NodeId,
+        request: UploadPartRequest,
+        timeout: Duration,
+    ) -> Result<UploadPartResponse, TransportError> {
+        // Nothing was sent.
+        let mut link = self
+            .link_to_replica(to, GroupId(request.group))
+            .map_err(|_| TransportError::Unreachable)?;
+        Ok(
+            within(timeout, link.client.upload_part(with_timeout(request, timeout)))
+                .await?
+                .into_inner(),
+        )
+    }
+
     async fn query(
         &self,
         to: NodeId,
@@ -85,4 +120,18 @@ pub(super) fn serve_changes(
         )
     };
     stream::once(responses).try_flatten().boxed()
+}
+
+/// Uploads a part of a backup set, if the caller may join its group.
+pub(super) async fn serve_upload(
+    handler: &impl ReplicaHandler,
+    directory: &PeerDirectory,
+    request: Request<UploadPartRequest>,
+) -> Result<Response<UploadPartResponse>, Status> {
+    let peer = identity(&request)?;
+    authorise_group(directory, &peer, GroupId(request.get_ref().group))?;
+    let response = handler.upload_part(peer.node, request.into_inner()).await;
+    response
+        .map(Response::new)
+        .ok_or_else(|| Status::aborted("the upload failed"))
 }

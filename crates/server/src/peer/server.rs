@@ -24,6 +24,9 @@ use eunoe_proto::peer::{
     RaftSnapshotRequest, RaftSnapshotResponse, RelayTypingRequest, RelayTypingResponse, ReleaseRootRequest,
     ReleaseRootResponse, RenewLeaseRequest, RenewLeaseResponse, RetireRequest, RetireResponse,
 };
+use eunoe_proto::peer::{
+    DescribeReplicasRequest, DescribeReplicasResponse, UploadPartRequest, UploadPartResponse,
+};
 use eunoe_raft::CallKind;
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
 use eunoe_vault::Slot;
@@ -195,6 +198,20 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         response
             .map(Response::new)
             .ok_or_else(|| Status::aborted("this node cannot answer the query"))
+    }
+
+    async fn describe_replicas(
+        &self,
+        _request: Request<DescribeReplicasRequest>,
+    ) -> Result<Response<DescribeReplicasResponse>, Status> {
+        Ok(Response::new(self.handler.describe_replicas()))
+    }
+
+    async fn upload_part(
+        &self,
+        request: Request<UploadPartRequest>,
+    ) -> Result<Response<UploadPartResponse>, Status> {
+        super::replica::serve_upload(&*self.handler, &self.directory, request).await
     }
 
     type FollowStream = BoxStream<'static, Result<FollowResponse, Status>>;
@@ -454,6 +471,7 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
             lease_ms: state.lease_ms,
             cluster_version: state.version,
             load: state.load.map(|load| load.0),
+            disk_full: state.disk_is_full,
             vault_silent: state.vault_unresponsive,
         }))
     }

@@ -87,6 +87,32 @@ pub(super) fn observe_all(shared: &Arc<NodeContext>, log: &SegmentLog, states: A
     observe_residency(shared);
     observe_storage(log, states);
     observe_groups(shared);
+    observe_replicas(shared);
+}
+
+fn observe_replicas(shared: &Arc<NodeContext>) {
+    of_node(shared, &metrics::REPLICAS, |shared, observed| {
+        observed.set(
+            shared.groups().map_or(0, |groups| groups.replicas().len()) as f64,
+            &[],
+        );
+    });
+    of_node(shared, &metrics::REPLICAS_WANTED, |shared, observed| {
+        let table = shared.groups().ok().and_then(|groups| groups.table());
+        observed.set(table.map_or(0, |table| table.settings.replicas).into(), &[]);
+    });
+    of_node(shared, &metrics::GROUP_MOVING, |shared, observed| {
+        let Ok(groups) = shared.groups() else { return };
+        let table = groups.table();
+        for id in groups.data().iter().map(|group| group.id()) {
+            let nodes = table.as_ref().and_then(|table| table.group(id));
+            let is_moving = nodes.is_some_and(|nodes| nodes.is_moving() || !nodes.deleting.is_empty());
+            observed.set(f64::from(u8::from(is_moving)), &[Attribute::Group(id)]);
+        }
+    });
+    of_node(shared, &metrics::DISK_FULL, |shared, observed| {
+        observed.set(f64::from(u8::from(shared.disk_is_full())), &[]);
+    });
 }
 
 fn observe_backups(shared: &Arc<NodeContext>) {
@@ -276,7 +302,7 @@ fn of_leaders(
 ) {
     of_node(shared, definition, move |shared, observed| {
         let Ok(groups) = shared.groups() else { return };
-        for group in groups.local() {
+        for group in &groups.local() {
             let value = holds(group.node_id(), shared.leader_of(group));
             observed.set(f64::from(u8::from(value)), &[Attribute::Group(group.id())]);
         }
@@ -307,7 +333,7 @@ fn statuses(shared: &NodeContext) -> Vec<GroupStatus> {
     let groups = shared.groups().ok();
     groups
         .iter()
-        .flat_map(|groups| groups.local().map(|group| group.status()))
+        .flat_map(|groups| groups.local().into_iter().map(|group| group.status()))
         .collect()
 }
 

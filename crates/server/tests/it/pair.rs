@@ -18,6 +18,7 @@ use eunoe_node::peer::outcome::{
     ProposeOutcome, RefusedGrant, RootMaterial, RootPart,
 };
 use eunoe_node::peer::replica::ReplicaHandler;
+use eunoe_proto::peer::{DescribeReplicasResponse, UploadPartRequest, UploadPartResponse};
 use eunoe_proto::peer::{FollowRequest, FollowResponse, QueryRequest, QueryResponse};
 use eunoe_raft::{CallKind, Channel, PeerTransport as _, ServeError, Target, TransportError};
 use eunoe_server::peer::{GrpcTransport, PeerClient, PeerLinks, PeerServer};
@@ -159,6 +160,14 @@ fn signed(sender: NodeId, keys: &[u8]) -> Vec<u8> {
 /// Answers each query with itself, and reports each added conversation.
 #[tonic::async_trait]
 impl ReplicaHandler for Handler {
+    fn describe_replicas(&self) -> DescribeReplicasResponse {
+        DescribeReplicasResponse::default()
+    }
+
+    async fn upload_part(&self, _from: NodeId, _request: UploadPartRequest) -> Option<UploadPartResponse> {
+        None
+    }
+
     async fn query(&self, request: QueryRequest) -> Option<QueryResponse> {
         (!request.barrier).then_some(QueryResponse {
             answers: request.queries,
@@ -327,6 +336,7 @@ pub(crate) fn state() -> PeerState {
         }),
         lease_ms: 5_000,
         version: 2,
+        disk_is_full: true,
         load: Some(eunoe_node::peer::outcome::Load(eunoe_proto::cluster::NodeLoad {
             calls: 7,
             ..Default::default()

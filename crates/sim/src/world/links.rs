@@ -14,6 +14,7 @@ use eunoe_node::peer::outcome::{
     RefusedGrant, RootMaterial, RootPart,
 };
 use eunoe_node::peer::replica::{Changes, ReplicaCalls, ReplicaHandler as _};
+use eunoe_proto::peer::{DescribeReplicasResponse, UploadPartRequest, UploadPartResponse};
 use eunoe_proto::peer::{FollowRequest, QueryRequest, QueryResponse};
 use eunoe_raft::{CallKind, PeerTransport, Target, TransportError, with_idle_timeout};
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
@@ -175,6 +176,23 @@ impl PeerTransport for Links {
 
 #[async_trait::async_trait]
 impl ReplicaCalls for Links {
+    async fn describe_replicas(&self, to: NodeId) -> Result<DescribeReplicasResponse, TransportError> {
+        let serve = move |core: Node| boxed(async move { Some(core.handler().describe_replicas()) });
+        self.call_node(to, Duration::from_secs(1), None, serve)
+            .await?
+            .ok_or(TransportError::Refused)
+    }
+
+    /// A simulated node has no backup destination.
+    async fn upload_part(
+        &self,
+        _: NodeId,
+        _: UploadPartRequest,
+        _: Duration,
+    ) -> Result<UploadPartResponse, TransportError> {
+        Err(TransportError::Refused)
+    }
+
     async fn query(
         &self,
         to: NodeId,

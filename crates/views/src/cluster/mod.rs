@@ -3,4 +3,5 @@
 pub mod backup;
 pub mod clock;
 pub mod key_export;
+pub mod replicas;
 pub mod status;

@@ -10,6 +10,7 @@ use serde_json::{Map, Value, json};
 use super::backup::{data_text, survival_json};
 use super::clock::{clock_json, clock_text};
 use super::key_export;
+use super::replicas::{move_text, replication_json, replication_text};
 
 /// Names a node's state.
 pub fn state_name(node: &Node) -> &'static str {
@@ -60,6 +61,13 @@ pub fn node_json(node: &Node) -> Value {
     if let Some(suspension) = &node.suspension {
         insert("suspended", reason_name(suspension).into());
     }
+    if node.drained {
+        insert("drained", true.into());
+    }
+    if node.disk_full {
+        insert("disk_full", true.into());
+    }
+    insert("replica_of", node.replica_of.clone().into());
     insert("leader_of", node.leader_of.clone().into());
     object.into()
 }
@@ -72,6 +80,12 @@ fn group_json(group: &Group) -> Value {
         "voters": group.voters,
         "joint": group.joint.iter().map(|side| &side.node_ids).collect::<Vec<_>>(),
         "learners": group.learners,
+        "replicas": group.replicas,
+        "joining": group.joining,
+        "leaving": group.leaving,
+        "deleting": group.deleting,
+        "preferred_leader": group.preferred_leader,
+        "reported_by": group.reported_by,
         "term": group.term,
         "last_log": group.last_log,
         "applied": group.applied,
@@ -152,6 +166,7 @@ pub fn status_json(status: &GetStatusResponse) -> Value {
         "node_id": status.node_id,
         "nodes": status.nodes.iter().map(node_json).collect::<Vec<_>>(),
         "groups": status.groups.iter().map(group_json).collect::<Vec<_>>(),
+        "replication": status.replication.as_ref().map(replication_json),
         "epoch": status.epoch,
         "root": status.root.as_ref().map(root_json),
         "backups": status.backups.as_ref().map(|backups| key_export::to_json(backups, &status.nodes)),
@@ -190,6 +205,7 @@ pub fn status_text(status: &GetStatusResponse) -> String {
     let backed_up = status.survival.iter().filter(|_| status.backups.is_some());
     lines.extend(backed_up.map(|survival| format!("backups: {}", data_text(survival))));
     lines.extend(status.clock.iter().map(clock_text));
+    lines.extend(status.replication.iter().map(replication_text));
     lines.extend(status.nodes.iter().map(node_text));
     lines.extend(status.groups.iter().map(group_text));
     lines.join("\n")
@@ -222,6 +238,7 @@ pub fn node_text(node: &Node) -> String {
     };
     let site = printable(&node.site);
     let revoked = if node.key_revoked { ", KEY REVOKED" } else { "" };
+    let drained = if node.drained { ", DRAINED" } else { "" };
     let state = match node.recovery && node.state() != NodeState::Removed {
         true => "RECOVERY HOLDER",
         false => state_name(node),
@@ -235,7 +252,7 @@ pub fn node_text(node: &Node) -> String {
         None => String::new(),
     };
     format!(
-        "node {}  {site}  {}  {state}{suspended}{revoked}  {reach}, {seal}, {vault}, {leads}{pending}",
+        "node {}  {site}  {}  {state}{suspended}{revoked}{drained}  {reach}, {seal}, {vault}, {leads}{pending}",
         node.id, node.client_address
     )
 }
@@ -245,7 +262,7 @@ fn group_text(group: &Group) -> String {
         [] => String::new(),
         learners => format!(", learners {}", list(learners)),
     };
-    let joint = joint_text(&group.joint);
+    let joint = joint_text(&group.joint) + &move_text(group);
     let leader = match group.leader {
         Some(leader) => format!("leader {leader}"),
         None => "NO REACHABLE LEADER".to_owned(),

@@ -11,6 +11,7 @@ mod missing_destination;
 mod outage;
 mod pruning;
 mod recovery;
+mod replicas;
 mod revocation;
 mod shared_destination;
 mod volume;

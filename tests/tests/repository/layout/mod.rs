@@ -18,7 +18,7 @@ const NODE_DIRECTORIES: &str = "
     failpoint identity config telemetry peer clock groups timekeeping backup custody transparency
     call conversations gate cipher ledger notifier eraser
     retention chat rights desk erasure requests accountability
-    membership residency";
+    membership replicas residency";
 
 fn entries(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     let entries = fs::read_dir(directory).unwrap_or_else(|error| panic!("{}: {error}", directory.display()));

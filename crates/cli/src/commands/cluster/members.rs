@@ -33,15 +33,23 @@ pub(crate) struct SetAddressArgs {
 
 pub(super) async fn add(global: &Global, cluster: &Cluster<'_>, node: AddNodeRequest) -> Result<(), Failure> {
     let added = cluster.add_node(node).await;
-    report_change(global, added, |node| match node.state() {
+    let has_table = added.is_ok()
+        && cluster
+            .status()
+            .await
+            .is_ok_and(|status| status.replication.is_some());
+    report_change(global, added, |node| {
+        match node.state() {
         NodeState::Voter => "the node is already a voter and stays in the cluster".to_owned(),
         NodeState::Learner if node.recovery => "next: start the node, which then receives a share".to_owned(),
+        NodeState::Learner if has_table => "next: start the node, which then receives replicas. Promote it only if the control group should have another voter".to_owned(),
         NodeState::Unspecified | NodeState::Learner | NodeState::Leaving | NodeState::Removed => {
             format!(
                 "next: run `eunoe cluster promote {}` once the node is running",
                 node.id
             )
         }
+    }
     })
 }
 

@@ -3,6 +3,7 @@
 mod backup;
 mod clock;
 mod members;
+mod replicas;
 mod revoke;
 mod rotate;
 
@@ -48,7 +49,7 @@ impl Evidence {
 pub(crate) enum ClusterCommand {
     /// Show nodes, groups and versions as one node sees them
     Status,
-    /// Admit a new node as a learner of every group
+    /// Admit a new node as a learner. After `set-replicas`, it then receives its part of the data groups
     Add(AddArgs),
     /// Make a caught-up learner a voter, and wait for its share of the root key
     Promote {
@@ -137,11 +138,13 @@ pub(crate) enum ClusterCommand {
     /// Confirm the time after a clock jump or a long stop, or take it back
     #[command(subcommand)]
     Clock(clock::ClockCommand),
-    /// Move all leaderships off a node
-    Drain {
-        /// Id of the node
-        id: u64,
-    },
+    /// Move all leaderships off a node, and with --replicas its data too
+    Drain(replicas::DrainArgs),
+    /// Keep each data group on 3 or 5 nodes instead of all, so that more nodes give more capacity. The cluster then
+    /// balances itself. This cannot be turned off again
+    SetReplicas(replicas::SetReplicasArgs),
+    /// Move one replica of a data group to another node. It needs `set-replicas --manual`
+    MoveReplica(replicas::MoveArgs),
     /// Transfer the leadership of one group
     TransferLeader {
         /// Id of the group; 0 is the control group
@@ -205,7 +208,7 @@ fn timeout_for(command: &ClusterCommand) -> Option<Duration> {
             | ClusterCommand::ChangeKey { .. }
             | ClusterCommand::Promote { .. }
             | ClusterCommand::Remove { .. }
-            | ClusterCommand::Drain { .. }
+            | ClusterCommand::Drain(_)
     );
     is_long.then_some(CHANGE_TIMEOUT)
 }
@@ -225,10 +228,17 @@ async fn transfer(global: &Global, cluster: &Cluster<'_>, group: u32, to: u64) -
     )))
 }
 
-async fn drain(global: &Global, cluster: &Cluster<'_>, id: u64) -> Result<(), Failure> {
+async fn drain(global: &Global, cluster: &Cluster<'_>, args: &replicas::DrainArgs) -> Result<(), Failure> {
+    let id = args.id;
+    if args.cancel {
+        return replicas::cancel_drain(global, cluster, id).await;
+    } else if args.replicas {
+        replicas::empty(global, cluster, id).await?;
+    }
     let left = cluster.drain_node(id).await?;
     let json = json!({"id": id, "leader_of": left});
     output::result(global.output, &json, || match left.as_slice() {
+        [] if args.replicas => format!("node {id} stores no data groups and leads no groups"),
         [] => format!("node {id} leads no groups"),
         left => format!("node {id} still leads {}", list(left)),
     })?;
@@ -322,7 +332,9 @@ pub(crate) async fn run(global: &Global, command: ClusterCommand) -> Result<(), 
         ClusterCommand::Drill(Drill::Restore) => backup::drill(global, &cluster).await,
         ClusterCommand::RotateRoot(arguments) => rotate::run(global, &cluster, &arguments).await,
         ClusterCommand::Clock(command) => clock::run(global, &cluster, command).await,
-        ClusterCommand::Drain { id } => drain(global, &cluster, id).await,
+        ClusterCommand::Drain(args) => drain(global, &cluster, &args).await,
+        ClusterCommand::SetReplicas(args) => replicas::set(global, &cluster, &args).await,
+        ClusterCommand::MoveReplica(args) => replicas::start_move(global, &cluster, &args).await,
         ClusterCommand::TransferLeader { group, to } => transfer(global, &cluster, group, to).await,
     }
 }

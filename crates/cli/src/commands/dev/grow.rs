@@ -7,9 +7,10 @@ use std::time::Duration;
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::files;
 use eunoe_cli_common::output::{self, Output};
-use eunoe_client::cluster_types::AddNodeRequest;
+use eunoe_client::cluster_types::{AddNodeRequest, NodeState};
 use eunoe_client::{Client, ClientError, Context, ErrorCode, Pem};
 use eunoe_types::Role;
+use eunoe_types::limits::VOTERS_MAX;
 use serde_json::json;
 use tokio::time::Instant;
 
@@ -24,11 +25,15 @@ use super::stop::stop_processes;
 /// Delay between attempts to promote a node that is still catching up.
 const RETRY_DELAY: Duration = Duration::from_millis(250);
 
+/// With a replica table, more voters only slow the control group down.
+const USEFUL_VOTERS: usize = 5;
+
 /// Starts the node and leaves it running.
 pub(super) async fn run(
     output: Output,
     dir: &Path,
     location: (Option<String>, Option<Ipv4Addr>),
+    is_learner: bool,
     timeout: Duration,
 ) -> Result<(), Failure> {
     let (layout, mut cluster) = Layout::existing(dir)?;
@@ -48,14 +53,33 @@ pub(super) async fn run(
     }
     cluster.admit(&layout, node.id)?;
     let ready = published::write(&layout, &cluster)?;
-    promote(&client, node.id, timeout).await?;
+    let is_voter = !is_learner && has_room_for_voter(&client).await?;
+    if is_voter {
+        promote(&client, node.id, timeout).await?;
+    }
     let nodes = std::slice::from_ref(&node);
     children.wait_until(&layout, nodes, Probe::Ready, timeout).await?;
     let pid = ready.pids.last();
     let json = json!({"id": node.id, "pid": pid, "endpoint": node.client});
     output::result(output, &json, || {
-        format!("node {} is a voter and serves at {}", node.id, node.client)
+        let role = if is_voter { "voter" } else { "learner" };
+        format!("node {} is a {role} and serves at {}", node.id, node.client)
     })
+}
+
+async fn has_room_for_voter(client: &Client) -> Result<bool, Failure> {
+    let status = client.cluster().status().await?;
+    let voters = status
+        .nodes
+        .iter()
+        .filter(|node| node.state() == NodeState::Voter)
+        .count();
+    Ok(voters
+        < if status.replication.is_some() {
+            USEFUL_VOTERS
+        } else {
+            VOTERS_MAX
+        })
 }
 
 async fn operator(layout: &Layout, cluster: &Cluster) -> Result<Client, Failure> {

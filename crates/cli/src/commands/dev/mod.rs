@@ -93,7 +93,8 @@ enum DevCommand {
     },
     /// Print a token for --tenant and --role, and for --subject if the caller is a person
     Token(issuer::TokenArgs),
-    /// Start a node with a new id, add it to the cluster and make it a voter
+    /// Start a node with a new id, add it to the cluster and make it a voter. It stays a learner if there are
+    /// seven voters, or five after `eunoe cluster set-replicas`
     AddNode {
         /// The node's site, as <country>/<place>/<facility>
         #[arg(long, value_name = "SITE")]
@@ -101,6 +102,9 @@ enum DevCommand {
         /// IPv4 address on which the node listens [default: 127.0.0.1]
         #[arg(long, value_name = "ADDRESS")]
         host: Option<Ipv4Addr>,
+        /// Leave the node a learner
+        #[arg(long)]
+        learner: bool,
     },
 }
 
@@ -151,8 +155,8 @@ pub(crate) async fn run(global: &Global, arguments: DevArgs) -> Result<(), Failu
             start_node::run(global.output, &dir, &ids, ready_timeout).await
         }
         Some(DevCommand::Token(token)) => issuer::run(global, &dir, &token),
-        Some(DevCommand::AddNode { site, host }) => {
-            grow::run(global.output, &dir, (site, host), timeout).await
+        Some(DevCommand::AddNode { site, host, learner }) => {
+            grow::run(global.output, &dir, (site, host), learner, timeout).await
         }
     }
 }

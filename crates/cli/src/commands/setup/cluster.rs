@@ -96,11 +96,15 @@ fn report(output: Output, dir: &Path, inventory: &Inventory) -> Result<(), Failu
             .iter()
             .map(|node| nodes::line(dir, node))
             .collect();
+        let growth = match inventory.nodes.len() {
+            0..=3 => "",
+            _ => "\nEvery node stores all data until you run `eunoe cluster set-replicas 3`",
+        };
         format!(
             "realm {}\n{}\noperator context: {context}\nsecret: {}\n\
              next: copy each node's files to {} on its machine, start it, and delete its node.key here. One \
              node's key is enough to take over the cluster. Keep ca.key, which can issue any identity, and \
-             run `eunoe setup renew` weekly: node certificates expire after {} days",
+             run `eunoe setup renew` weekly: node certificates expire after {} days{growth}",
             inventory.realm,
             lines.join("\n"),
             secrets.join(" "),

@@ -58,7 +58,8 @@ pub(super) fn add(output: Output, dir: &Path, location: &Location) -> Result<(),
         let own = own.display();
         format!(
             "{}\nnext: copy {own} to the node, start it, delete the secret {own}/{KEY} here, and run\n  \
-             eunoe cluster add --certificate {} --client {} --peer {}\n  eunoe cluster promote {id}",
+             eunoe cluster add --certificate {} --client {} --peer {}\n  eunoe cluster promote {id}\n\
+             Three or five voters are enough. After `eunoe cluster set-replicas 3`, a node adds capacity without a vote",
             line(dir, &node),
             shell_word(&certificate),
             shell_word(&node.client),

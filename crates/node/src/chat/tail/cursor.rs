@@ -40,7 +40,7 @@ pub(super) struct Cursor {
     /// Whether it reads in this round, so that `last` and `revision` have yet to advance.
     pub(super) has_unsent: bool,
     pub(super) listener: Listener,
-    pub(super) _following: Option<Following>,
+    pub(super) _following: Following,
 }
 
 /// The stored number of a conversation's newest message, and the reader's.

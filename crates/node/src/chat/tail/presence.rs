@@ -16,9 +16,12 @@ pub(crate) fn run(chat: &Arc<ChatService>) -> impl Future<Output = Result<(), No
     let local = async move {
         while let Some(mut replicas) = weak.upgrade().map(|chat| {
             let groups = &chat.context.groups;
-            let mut followed = chat.hub.groups(groups.data_groups());
-            followed.retain(|id| groups.with_id(*id).remote().is_none());
-            Vec::from_iter(followed.into_iter().filter_map(|id| groups.replica(id)).cloned())
+            let followed = chat.hub.groups(groups.data_groups());
+            Vec::from_iter(
+                followed
+                    .into_iter()
+                    .filter_map(|id| groups.with_id(id).if_local(Clone::clone)),
+            )
         }) {
             replicas.retain(|replica| replica.remote_leader().is_some());
             // A failure only delays deliveries.
@@ -30,16 +33,10 @@ pub(crate) fn run(chat: &Arc<ChatService>) -> impl Future<Output = Result<(), No
             tokio::join!(barriers, tokio::time::sleep(interval));
         }
     };
-    let remote = chat
-        .context
-        .groups
-        .data()
-        .iter()
-        .filter_map(|group| group.remote())
-        .map(|group| {
-            let (group, hub) = (Arc::clone(group), Arc::clone(&chat.hub));
-            async move { group.report_changes(|ids| hub.changed(ids)).await }
-        });
+    let remote = chat.context.groups.data().iter().map(|group| {
+        let (group, hub) = (Arc::clone(group.remote()), Arc::clone(&chat.hub));
+        async move { group.report_changes(|ids| hub.changed(ids)).await }
+    });
     let remote = join_all(remote);
     async move {
         // The first ends with the service.

@@ -148,7 +148,7 @@ impl Subscriber {
             .groups
             .of(&conversation)
             .remote()
-            .map(|it| it.follow(conversation));
+            .follow(conversation);
         let (head, desk) = chat
             .context
             .groups

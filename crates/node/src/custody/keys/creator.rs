@@ -33,7 +33,7 @@ pub(super) struct Creator {
 impl Creator {
     /// Starts the task. It ends when the creator is dropped.
     pub(super) fn start(groups: Arc<Groups>, tasks: &TaskTracker) -> Self {
-        let (queue, waiting) = groups.control().proposal_queue(QUEUE);
+        let (queue, waiting) = groups.control().proposal_queue(groups.control().id(), QUEUE);
         tasks.spawn(run(groups, waiting, tasks.clone()));
         Self { queue }
     }

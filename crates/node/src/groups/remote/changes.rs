@@ -14,6 +14,7 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use super::RemoteGroup;
 use super::reader::Reader;
+use crate::groups::route::until;
 use crate::peer::replica::{FOLLOW_IDS_MAX, FOLLOW_SILENCE_MAX, pack, unpack};
 
 /// How long a replica may take to accept a stream.
@@ -33,6 +34,8 @@ struct Sets {
     subscriptions: BTreeMap<ConversationId, usize>,
     /// Those that were added or removed since the last request.
     unsent: BTreeSet<ConversationId>,
+    /// Whether the route is local, so that no request will follow.
+    is_idle: bool,
 }
 
 /// Keeps a conversation on the stream until it is dropped.
@@ -51,9 +54,19 @@ impl RemoteGroup {
         Following(Arc::clone(self), id)
     }
 
-    /// Passes the changed conversations to `wake`, until it is cancelled. Queries then see those changes.
+    /// Passes the changed conversations to `wake` whenever the route is remote, until it is cancelled. Queries then
+    /// see those changes.
     pub(crate) async fn report_changes(&self, wake: impl Fn(&[ConversationId])) {
-        self.followed.report(&self.reader, wake).await;
+        let mut is_used = self.is_used.subscribe();
+        loop {
+            self.followed.lock().is_idle = true;
+            until(&mut is_used, true).await;
+            tokio::select! {
+                biased;
+                () = until(&mut is_used, false) => {}
+                () = self.followed.report(&self.reader, &wake) => {}
+            }
+        }
     }
 }
 
@@ -66,7 +79,7 @@ impl Followed {
         let mut sets = self.lock();
         let count = sets.subscriptions.entry(id).or_default();
         *count += 1;
-        if *count == 1 {
+        if *count == 1 && !sets.is_idle {
             sets.unsent.insert(id);
             self.changed.notify_one();
         }
@@ -78,8 +91,10 @@ impl Followed {
         *count -= 1;
         if *count == 0 {
             sets.subscriptions.remove(&id);
-            sets.unsent.insert(id);
-            self.changed.notify_one();
+            if !sets.is_idle {
+                sets.unsent.insert(id);
+                self.changed.notify_one();
+            }
         }
     }
 
@@ -111,6 +126,7 @@ impl Followed {
     /// Prepares the requests of a new stream, and returns whether there are any.
     fn start_over(&self) -> bool {
         let mut sets = self.lock();
+        sets.is_idle = false;
         sets.unsent = sets.subscriptions.keys().copied().collect();
         !sets.unsent.is_empty()
     }
@@ -155,6 +171,7 @@ impl Followed {
         let Sets {
             subscriptions,
             unsent,
+            ..
         } = &mut *self.lock();
         let ids = std::iter::from_fn(|| unsent.pop_first()).take(FOLLOW_IDS_MAX);
         let (added, removed): (Vec<_>, Vec<_>) = ids.partition(|id| subscriptions.contains_key(id));

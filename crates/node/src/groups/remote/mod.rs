@@ -13,9 +13,10 @@ use bytes::Bytes;
 use eunoe_core::control;
 use eunoe_core::data::Query;
 use eunoe_custody::Keyring;
-use eunoe_raft::{GroupHandle, ReadError};
+use eunoe_raft::{GroupHandle, ReadError, watch};
 use eunoe_types::{Fault, GroupId, NodeId};
 
+use super::Table;
 use super::held::while_held;
 use super::query_error::{QueryError, RemoteError};
 use crate::identity::directory::PeerDirectory;
@@ -35,30 +36,51 @@ pub struct RemoteParts {
     pub directory: PeerDirectory,
     /// This node's keys.
     pub keyring: Arc<Keyring>,
+    /// For tests: no route is ever local, and queries take turns among the replicas.
+    pub is_only_route: bool,
 }
 
 /// A data group that this node reaches through its peers.
 pub(crate) struct RemoteGroup {
     reader: Reader,
     followed: Followed,
+    /// Whether the route to the group is remote.
+    pub(super) is_used: watch::Sender<bool>,
     peers: Peers,
     control: GroupHandle,
     keyring: Arc<Keyring>,
 }
 
 impl RemoteGroup {
-    pub(super) fn new(id: GroupId, control: GroupHandle, peers: Peers, parts: &RemoteParts) -> Self {
+    pub(super) fn new(
+        id: GroupId,
+        control: GroupHandle,
+        table: watch::Receiver<Table>,
+        peers: Peers,
+        parts: &RemoteParts,
+    ) -> Self {
         let directory = parts.directory.clone();
         let nodes = move || {
             let may_store = |node: &NodeId| {
                 !directory.is_recovery_holder(*node) && directory.get(*node).is_some_and(|it| it.may_join(id))
             };
-            directory.nodes().into_iter().filter(may_store).collect()
+            let table = table.borrow().clone();
+            let mut nodes = match table.as_ref().and_then(|table| table.group(id)) {
+                Some(group) => {
+                    let mut holders = Vec::from_iter(group.holders());
+                    holders.sort_by_key(|node| (!group.is_settled_on(*node), *node != group.leader));
+                    holders
+                }
+                None => directory.nodes(),
+            };
+            nodes.retain(may_store);
+            nodes
         };
-        let replicas = Replicas::new(control.node_id(), Box::new(nodes));
+        let replicas = Replicas::new(control.node_id(), Box::new(nodes), parts.is_only_route);
         Self {
             reader: Reader::new(id, replicas, peers.clone()),
             followed: Followed::default(),
+            is_used: watch::Sender::new(true),
             peers,
             control,
             keyring: Arc::clone(&parts.keyring),
@@ -78,6 +100,21 @@ impl RemoteGroup {
     pub(crate) fn observe(&self, replica: &GroupHandle) -> Result<(), Fault> {
         self.reader.observe(replica.visible_index()?);
         Ok(())
+    }
+
+    /// Makes later queries see at least this entry.
+    pub(super) fn observe_index(&self, index: u64) {
+        self.reader.observe(index);
+    }
+
+    /// The log index that every read must include.
+    pub(super) fn seen(&self) -> u64 {
+        self.reader.seen()
+    }
+
+    /// Whether a replica has ever answered this process.
+    pub(super) fn has_answered(&self) -> bool {
+        self.reader.has_passed_barrier()
     }
 
     pub(super) async fn barrier(&self, timeout: Duration) -> Result<(), ReadError> {

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use eunoe_core::data::{self, Query};
@@ -29,6 +29,8 @@ pub(super) struct Reader {
     pub(super) calls: Arc<dyn ReplicaCalls>,
     /// The newest log index of any answer.
     seen: AtomicU64,
+    /// What an earlier process of this node has served is not known, so the first call passes a barrier.
+    has_passed_barrier: AtomicBool,
 }
 
 impl Reader {
@@ -39,11 +41,25 @@ impl Reader {
             replicas,
             calls,
             seen,
+            has_passed_barrier: AtomicBool::new(false),
         }
     }
 
     pub(super) fn observe(&self, index: u64) {
         self.seen.fetch_max(index, Ordering::SeqCst);
+    }
+
+    pub(super) fn seen(&self) -> u64 {
+        self.seen.load(Ordering::SeqCst)
+    }
+
+    pub(super) fn has_passed_barrier(&self) -> bool {
+        self.has_passed_barrier.load(Ordering::SeqCst)
+    }
+
+    pub(super) fn observe_answer(&self, index: u64) {
+        self.observe(index);
+        self.has_passed_barrier.store(true, Ordering::SeqCst);
     }
 
     pub(super) async fn barrier(&self, limit: Duration) -> Result<(), ReadError> {
@@ -52,7 +68,7 @@ impl Reader {
             ..self.request()
         };
         let (_, response) = self.call(&request, limit).await?;
-        self.observe(response.index);
+        self.observe_answer(response.index);
         Ok(())
     }
 
@@ -84,17 +100,17 @@ impl Reader {
             self.replicas.note_failure(node);
             return Err(RemoteError::Malformed);
         }
-        self.observe(response.index);
+        self.observe_answer(response.index);
         Ok((answers, kids))
     }
 
     fn request(&self) -> QueryRequest {
-        let min_index = self.seen.load(Ordering::SeqCst);
+        // In this order, so that a call without a barrier names the index of the first one.
+        let barrier = !self.has_passed_barrier();
         QueryRequest {
             group: self.group.0,
-            min_index,
-            // What an earlier process of this node has served is not known.
-            barrier: min_index == 0,
+            min_index: self.seen(),
+            barrier,
             ..QueryRequest::default()
         }
     }

@@ -10,13 +10,15 @@ use tokio::time::Instant;
 /// How long a replica that failed or was slow is asked last.
 const AVOID: Duration = Duration::from_secs(5);
 
-/// Lists the nodes that store a group now.
+/// Lists the nodes that store a group now, the best first.
 type Nodes = Box<dyn Fn() -> Vec<NodeId> + Send + Sync>;
 
 /// What this node has learnt about a group's replicas.
 pub(super) struct Replicas {
     own: NodeId,
     nodes: Nodes,
+    /// For tests: whether calls take turns. Otherwise they go to the leader, which never waits for an entry.
+    takes_turns: bool,
     known: Mutex<Known>,
 }
 
@@ -29,9 +31,14 @@ struct Known {
 }
 
 impl Replicas {
-    pub(super) fn new(own: NodeId, nodes: Nodes) -> Self {
+    pub(super) fn new(own: NodeId, nodes: Nodes, takes_turns: bool) -> Self {
         let known = Mutex::default();
-        Self { own, nodes, known }
+        Self {
+            own,
+            nodes,
+            takes_turns,
+            known,
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, Known> {
@@ -48,14 +55,14 @@ impl Replicas {
     pub(super) fn choose(&self, prefers_leader: bool, busy: &[NodeId]) -> Option<NodeId> {
         let (mut nodes, mut known) = ((self.nodes)(), self.lock());
         known.failed.retain(|_, since| since.elapsed() < AVOID);
-        known.turn = known.turn.wrapping_add(1);
+        known.turn = known.turn.wrapping_add(self.takes_turns.into());
         let first = known.turn.checked_rem(nodes.len())?;
         nodes.rotate_left(first);
         nodes
             .into_iter()
             .filter(|node| !busy.contains(node))
             .min_by_key(|node| {
-                let is_preferred = prefers_leader && known.leader == Some(*node);
+                let is_preferred = (prefers_leader || !self.takes_turns) && known.leader == Some(*node);
                 (known.failed.get(node).copied(), *node == self.own, !is_preferred)
             })
     }

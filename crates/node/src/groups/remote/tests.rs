@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use eunoe_core::data::{self, HeadOf};
 use eunoe_core::{Row, ScanRange, StateView};
+use eunoe_proto::peer::{DescribeReplicasResponse, UploadPartRequest, UploadPartResponse};
 use eunoe_proto::peer::{FollowRequest, FollowResponse, QueryRequest, QueryResponse};
 use eunoe_raft::{ReadError, TransportError};
 use eunoe_types::{ConversationId, Fault, GroupId, NodeId};
@@ -47,6 +48,19 @@ struct Peers([Peer; 3], Mutex<Vec<(u64, u64, bool)>>);
 
 #[async_trait::async_trait]
 impl ReplicaCalls for Peers {
+    async fn describe_replicas(&self, _: NodeId) -> Result<DescribeReplicasResponse, TransportError> {
+        Err(TransportError::Refused)
+    }
+
+    async fn upload_part(
+        &self,
+        _: NodeId,
+        _: UploadPartRequest,
+        _: Duration,
+    ) -> Result<UploadPartResponse, TransportError> {
+        Err(TransportError::Refused)
+    }
+
     async fn query(
         &self,
         to: NodeId,
@@ -99,7 +113,7 @@ impl ReplicaCalls for Peers {
 
 fn reader(peers: [Peer; 3]) -> (Reader, Arc<Peers>) {
     let peers = Arc::new(Peers(peers, Mutex::default()));
-    let replicas = Replicas::new(OWN, Box::new(|| (1..=3).map(NodeId).collect()));
+    let replicas = Replicas::new(OWN, Box::new(|| (1..=3).map(NodeId).collect()), true);
     (Reader::new(GroupId(1), replicas, peers.clone()), peers)
 }
 
@@ -146,7 +160,7 @@ async fn malformed_answer_fails_one_call_and_the_next_goes_elsewhere() {
     ];
     for alter in alterations {
         let (reader, peers) = reader([Peer::Fails, Peer::Alters(alter), Peer::At(4)]);
-        reader.observe(4);
+        reader.observe_answer(4);
         assert_eq!(ask(&reader).await, Err(RemoteError::Malformed));
         for _ in 0..3 {
             assert_eq!(ask(&reader).await, Ok(1));

@@ -11,7 +11,7 @@ use eunoe_proto::cluster::{
     CheckClusterResponse, GetStatusResponse as Status, Node, NodeState, Root, Survival,
 };
 
-use super::{Cluster, authorities};
+use super::{Cluster, authorities, replicas};
 
 /// Clock offset from which a node gets a warning.
 const OFFSET_MS: u64 = 5_000;
@@ -345,6 +345,7 @@ impl Cluster {
         let findings = [
             nodes(&status),
             groups(&status),
+            replicas::check(&status),
             root(&status, &survival.fatal_sites),
             vaults(&status, self.context.shared.config.development),
             authorities::check(members(&status)),

@@ -6,8 +6,8 @@ mod authorities;
 mod backup;
 mod checks;
 mod clock;
-mod groups;
 mod members;
+mod replicas;
 mod residency;
 mod revocation;
 mod rotation;
@@ -30,6 +30,7 @@ use eunoe_node::identity::revocations::Revocations;
 use eunoe_node::membership::changes::{self, CHANGE_TIMEOUT};
 use eunoe_node::peer::calls::Peers;
 use eunoe_node::peer::outcome::{ApprovalRefusal, GroupChange, PeerState};
+use eunoe_node::replicas::status;
 use eunoe_proto::cluster as proto;
 use eunoe_raft::{GroupHandle, TransportError};
 use eunoe_store::{LogEngine as _, SegmentLog};
@@ -123,18 +124,14 @@ impl Cluster {
             ))
         })??;
         let log = self.context.log.stats();
-        let nodes = self.nodes().await?;
+        let (nodes, groups) = self.nodes_and_groups().await?;
         let survival = survival::assess(
             self.control(),
             &nodes,
             self.context.shared.backup_inventory(),
             outdated,
         )?;
-        let groups = self
-            .groups()
-            .local()
-            .map(|handle| groups::group(&self.context.shared, handle, &nodes));
-        let groups: Vec<_> = groups.collect::<Result<_, _>>()?;
+
         Ok(proto::GetStatusResponse {
             node_id: self.control().node_id().0,
             nodes,
@@ -154,24 +151,30 @@ impl Cluster {
             oldest_dead_seconds: unpurged_ms / 1_000,
             backups: self.control().with_view(super::backups::status)??,
             clock: self.clock(),
+            replication: self.groups().table().as_deref().map(replicas::replication),
         })
     }
 
     async fn nodes(&self) -> ApiResult<Vec<proto::Node>> {
+        Ok(self.nodes_and_groups().await?.0)
+    }
+
+    async fn nodes_and_groups(&self) -> ApiResult<(Vec<proto::Node>, Vec<proto::Group>)> {
         let read = |view: &dyn eunoe_core::StateView| {
             Ok::<_, Fault>((control::nodes(view)?, control::recovery_holders(view)?))
         };
         let (rows, recovery) = self.control().with_view(read)??;
         let states = rows.iter().map(|row| self.probe(row));
         let states = join_all(states).await;
-        let nodes = rows.into_iter().zip(states);
-        let converted = nodes.map(|(row, state)| {
-            Ok(proto::Node {
-                recovery: recovery.contains(&row.id),
-                ..self.node(row, state.as_ref())?
-            })
+        let nodes = Vec::from_iter(rows.into_iter().zip(states));
+        // Before bootstrap there are no node rows.
+        let is_reachable = |id| !nodes.iter().any(|(row, state)| row.id == id && state.is_none());
+        let groups = status::all(&self.context.shared, self.groups(), is_reachable).await?;
+        let converted = nodes.into_iter().map(|(row, state)| {
+            let is_recovery_holder = recovery.contains(&row.id);
+            self.node(row, state.as_ref(), is_recovery_holder, &groups)
         });
-        converted.collect()
+        Ok((converted.collect::<ApiResult<_>>()?, groups))
     }
 
     async fn probe(&self, row: &NodeRow) -> Option<PeerState> {
@@ -187,10 +190,20 @@ impl Cluster {
             .ok()
     }
 
-    fn node(&self, row: NodeRow, state: Option<&PeerState>) -> ApiResult<proto::Node> {
-        // An unreachable node remains the known leader for an election timeout.
-        let shared = &self.context.shared;
-        let leads = |group: &&GroupHandle| state.is_some() && shared.leader_of(group) == Some(row.id);
+    fn node(
+        &self,
+        row: NodeRow,
+        state: Option<&PeerState>,
+        recovery: bool,
+        groups: &[proto::Group],
+    ) -> ApiResult<proto::Node> {
+        let ids = |holds: &dyn Fn(&proto::Group) -> bool| {
+            groups
+                .iter()
+                .filter(|group| holds(group))
+                .map(|group| group.id)
+                .collect()
+        };
         let node_state = match row.state {
             NodeState::Removed => proto::NodeState::Removed,
             NodeState::Leaving => proto::NodeState::Leaving,
@@ -206,12 +219,15 @@ impl Cluster {
         Ok(proto::Node {
             id: row.id.0,
             suspension: self.suspension(row.id)?,
-            leader_of: self
+            leader_of: ids(&|group| group.leader == Some(row.id.0)),
+            replica_of: self
+                .placed_on(row.id)
+                .unwrap_or_else(|| ids(&|group| group.id != 0 && group.replicas.contains(&row.id.0))),
+            drained: self
                 .groups()
-                .local()
-                .filter(leads)
-                .map(|group| group.id().0)
-                .collect(),
+                .table()
+                .is_some_and(|table| table.drained.contains(&row.id)),
+            disk_full: state.is_some_and(|state| state.disk_is_full),
             client_address: row.client_address,
             peer_address: row.peer_address,
             spki_sha256: hex::encode(row.spki_sha256),
@@ -229,7 +245,7 @@ impl Cluster {
             trusted_sha256: trust
                 .map_or_else(Vec::new, |trust| trust.trusted.iter().map(hex::encode).collect()),
             lacks_last_export: state.is_some_and(|state| state.lacks_last_export),
-            recovery: false,
+            recovery,
             load: state.and_then(|state| state.load).map(|load| load.0),
         })
     }
@@ -246,10 +262,9 @@ impl Cluster {
         let (row, recovery) = self.control().with_view(read)??;
         let row = row.ok_or_else(|| ApiError::not_found("node_id", "no such node"))?;
         let state = self.probe(&row).await;
-        Ok(proto::Node {
-            recovery,
-            ..self.node(row, state.as_ref())?
-        })
+        let is_reachable = |node| node == row.id && state.is_some();
+        let groups = status::all(&self.context.shared, self.groups(), is_reachable).await?;
+        self.node(row, state.as_ref(), recovery, &groups)
     }
 
     async fn propose(&self, command: &Command<'_>) -> ApiResult<()> {
@@ -302,10 +317,13 @@ impl Cluster {
         &self,
         request: proto::TransferLeaderRequest,
     ) -> ApiResult<proto::TransferLeaderResponse> {
-        let group = self.groups().get(GroupId(request.group));
-        let group = group.ok_or_else(|| ApiError::not_found("group", "no such group"))?;
-        let to = NodeId(request.to_node_id);
-        if !group.leadership().members.is_voter(to) {
+        let (id, to) = (GroupId(request.group), NodeId(request.to_node_id));
+        let local = self.groups().common().into_iter().find(|group| group.id() == id);
+        let described = match &local {
+            Some(group) => status::describe(&self.context.shared, group)?,
+            None => self.group(id).await?,
+        };
+        if !described.voters.contains(&to.0) {
             return Err(ApiError::invalid("to_node_id", "must be a voter of the group"));
         }
         if self.suspension(to)?.is_some() {
@@ -314,9 +332,14 @@ impl Cluster {
                 "the node is suspended and cannot lead until it is readmitted",
             ));
         }
+        let Some(group) = local else {
+            self.check_may_change(self.control())?;
+            changes::transfer_through(&self.context.shared, id, described.leader.map(NodeId), to).await?;
+            return Ok(proto::TransferLeaderResponse { leader: Some(to.0) });
+        };
         changes::change(
             &self.context.shared,
-            group,
+            &group,
             &GroupChange::TransferLeader(to),
             CHANGE_TIMEOUT,
         )
@@ -324,6 +347,12 @@ impl Cluster {
         Ok(proto::TransferLeaderResponse {
             leader: group.leadership().leader.map(|leader| leader.0),
         })
+    }
+
+    async fn group(&self, id: GroupId) -> ApiResult<proto::Group> {
+        let groups = self.nodes_and_groups().await?.1;
+        let group = groups.into_iter().find(|group| group.id == id.0);
+        group.ok_or_else(|| ApiError::not_found("group", "no such group"))
     }
 
     fn shards(&self) -> Vec<proto::ShardRange> {

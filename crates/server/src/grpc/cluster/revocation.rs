@@ -6,6 +6,7 @@ use eunoe_core::control::{self, Command, NodeRow, Rejection, RevocationCommand, 
 use eunoe_core::{StateView, VERSION_8};
 use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_node::identity::peer::SpkiHash;
+use eunoe_node::replicas::status;
 use eunoe_node::{env, wire};
 use eunoe_proto::cluster as proto;
 use eunoe_types::{ErrorCode, Fault, NodeId, Retry, TimeMs};
@@ -149,12 +150,20 @@ impl Cluster {
                 responding.push(row.id);
             }
         }
-        for group in self.groups().local() {
-            let members = group.leadership().members;
-            let voters = match members.is_changing() {
-                true => members.joint,
-                false => vec![members.voters],
+        let groups = status::all(&self.context.shared, self.groups(), |id| {
+            id == lost || responding.contains(&id)
+        })
+        .await?;
+        for group in groups {
+            let sides = match group.joint.is_empty() {
+                true => vec![group.voters],
+                false => group.joint.into_iter().map(|side| side.node_ids).collect(),
             };
+            let voters = Vec::from_iter(
+                sides
+                    .into_iter()
+                    .map(|side| Vec::from_iter(side.into_iter().map(NodeId))),
+            );
             if voters
                 .iter()
                 .any(|voters| costs_majority(voters, lost, &responding))
@@ -162,7 +171,7 @@ impl Cluster {
                 let message = format!(
                     "without node {lost}, group {} would have no responding majority; start the other \
                      voters, add and promote a node, or change the node's key first",
-                    group.id()
+                    group.id
                 );
                 return Err(ApiError::new(
                     ErrorCode::FailedPrecondition,

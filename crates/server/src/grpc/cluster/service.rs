@@ -47,6 +47,9 @@ service! {
         list_revocations(ListRevocationsRequest) -> ListRevocationsResponse = revocations();
         drain_node(DrainNodeRequest) -> DrainNodeResponse = drain(body);
         transfer_leader(TransferLeaderRequest) -> TransferLeaderResponse = transfer(body);
+        set_replicas(SetReplicasRequest) -> SetReplicasResponse = configure_replicas(body);
+        move_replica(MoveReplicaRequest) -> MoveReplicaResponse = start_move(body);
+        drain_replicas(DrainReplicasRequest) -> DrainReplicasResponse = empty_node(body);
         decommission_node(DecommissionNodeRequest) -> DecommissionNodeResponse = decommission(body);
         suspend_node(SuspendNodeRequest) -> SuspendNodeResponse = suspend(body);
         readmit_node(ReadmitNodeRequest) -> ReadmitNodeResponse = readmit(body);

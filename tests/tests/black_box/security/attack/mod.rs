@@ -3,6 +3,7 @@
 mod absent;
 mod disks;
 mod memory;
+mod moved;
 mod records;
 pub(crate) mod removed;
 

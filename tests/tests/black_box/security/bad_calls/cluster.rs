@@ -8,6 +8,7 @@ use eunoe_proto::cluster::{
     PruneBackupsRequest, RecordDocumentRequest, RecordSiteRequest, RemoveNodeRequest, RevokeKeyRequest,
     RevokeTokensRequest, RotateRootRequest, SetNodeAddressRequest, TransferLeaderRequest,
 };
+use eunoe_proto::cluster::{DrainReplicasRequest, MoveReplicaRequest, SetReplicasRequest};
 use tonic::Code;
 
 use super::table::{Row, Rows};
@@ -25,6 +26,9 @@ const REVOKE_KEY: &str = "/eunoe.cluster.v1.ClusterService/RevokeKey";
 const REVOKE_TOKENS: &str = "/eunoe.cluster.v1.ClusterService/RevokeTokens";
 const REVOCATIONS: &str = "/eunoe.cluster.v1.ClusterService/ListRevocations";
 const DRAIN: &str = "/eunoe.cluster.v1.ClusterService/DrainNode";
+const SET_REPLICAS: &str = "/eunoe.cluster.v1.ClusterService/SetReplicas";
+const MOVE_REPLICA: &str = "/eunoe.cluster.v1.ClusterService/MoveReplica";
+const DRAIN_REPLICAS: &str = "/eunoe.cluster.v1.ClusterService/DrainReplicas";
 const ROTATE: &str = "/eunoe.cluster.v1.ClusterService/RotateRoot";
 const CONFIRM_TIME: &str = "/eunoe.cluster.v1.ClusterService/ConfirmTime";
 const TRANSFER: &str = "/eunoe.cluster.v1.ClusterService/TransferLeader";
@@ -64,6 +68,46 @@ fn removal(node_id: u64) -> RemoveNodeRequest {
 }
 
 /// Adds rows for node removals that must be rejected.
+fn replicas(rows: &mut Rows) {
+    let three = SetReplicasRequest {
+        replicas: 3,
+        ..SetReplicasRequest::default()
+    };
+    for replicas in [0, 4, 259] {
+        rows.invalid(
+            &format!("{replicas} replicas"),
+            SET_REPLICAS,
+            &SetReplicasRequest { replicas, ..three },
+            "replicas",
+        );
+    }
+    rows.invalid(
+        "an unknown domain",
+        SET_REPLICAS,
+        &SetReplicasRequest {
+            failure_domain: 9,
+            ..three
+        },
+        "failure_domain",
+    );
+    let no_delay = SetReplicasRequest {
+        replace_after_seconds: Some(0),
+        ..three
+    };
+    rows.invalid("no delay", SET_REPLICAS, &no_delay, "replace_after_seconds");
+    let in_place = MoveReplicaRequest {
+        group: 1,
+        from_node_id: 1,
+        to_node_id: 1,
+    };
+    rows.invalid("to the same node", MOVE_REPLICA, &in_place, "to_node_id");
+    let unknown = DrainReplicasRequest {
+        node_id: NO_NODE,
+        cancel: false,
+    };
+    rows.absent("an unknown node", DRAIN_REPLICAS, &unknown, "node_id");
+}
+
 fn removals(rows: &mut Rows) {
     let forbidden = |reason| (Code::FailedPrecondition, reason, "");
     // Two voters would remain, with no failure tolerance.
@@ -238,6 +282,7 @@ pub(super) fn changes(world: &World) -> Vec<Row> {
         rows.absent(&name, DRAIN, &DrainNodeRequest { node_id }, "node_id");
     }
     removals(&mut rows);
+    replicas(&mut rows);
     addresses(&mut rows);
     keys(&mut rows);
     revocations(&mut rows);
@@ -309,6 +354,14 @@ pub(super) fn unauthorised(world: &World) -> Vec<Row> {
     }
     rows.refused("subject", PROMOTE, &PromoteNodeRequest { node_id }, refused);
     rows.refused("subject", DRAIN, &DrainNodeRequest { node_id }, refused);
+    rows.refused("subject", SET_REPLICAS, &SetReplicasRequest::default(), refused);
+    rows.refused("subject", MOVE_REPLICA, &MoveReplicaRequest::default(), refused);
+    rows.refused(
+        "subject",
+        DRAIN_REPLICAS,
+        &DrainReplicasRequest::default(),
+        refused,
+    );
     rows.refused("subject", GET_STATUS, &GetStatusRequest {}, refused);
     rows.refused("subject", LIST_NODES, &ListNodesRequest {}, refused);
     rows.refused("subject", LIST_SHARDS, &ListShardsRequest {}, refused);

@@ -1,0 +1,149 @@
+//! The commands that assign data groups to nodes.
+
+use std::time::Duration;
+
+use clap::{Args, ValueEnum};
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::output::{self, Output, list};
+use eunoe_client::Cluster;
+use eunoe_client::cluster_types::{FailureDomain, SetReplicasRequest};
+use eunoe_views::cluster::replicas::{replication_json, replication_text};
+use serde_json::json;
+use tokio::time::sleep;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// What the replicas of a group are spread over.
+#[derive(Clone, Copy, ValueEnum)]
+enum Domain {
+    /// Whole sites, such as de/fra/fra1
+    Facility,
+    /// Places, such as de/fra
+    Place,
+}
+
+/// `eunoe cluster set-replicas`
+#[derive(Args)]
+pub(crate) struct SetReplicasArgs {
+    /// Number of nodes that store each data group: 3 or 5
+    replicas: u32,
+    /// Turn the balancer off, so that only repairs and `move-replica` move replicas
+    #[arg(long)]
+    manual: bool,
+    /// Turn the balancer on again
+    #[arg(long, conflicts_with = "manual")]
+    automatic: bool,
+    /// What the replicas of a group are spread over [at first: facility]
+    #[arg(long, value_enum, value_name = "KIND")]
+    failure_domain: Option<Domain>,
+    /// Seconds for which a node may be unreachable or suspended before its replicas are rebuilt on other nodes [at
+    /// first: 900]
+    #[arg(long, value_name = "SECONDS")]
+    replace_after: Option<u32>,
+}
+
+/// `eunoe cluster move-replica`
+#[derive(Args)]
+pub(crate) struct MoveArgs {
+    /// Id of the data group
+    group: u32,
+    /// Id of the node that gives the replica up
+    #[arg(long, value_name = "ID")]
+    from: u64,
+    /// Id of the node that receives it
+    #[arg(long, value_name = "ID")]
+    to: u64,
+}
+
+/// `eunoe cluster drain`
+#[derive(Args)]
+pub(crate) struct DrainArgs {
+    /// Id of the node
+    pub(super) id: u64,
+    /// Also move its replicas to other nodes, and wait until it has none. It gets no more until that is cancelled
+    #[arg(long)]
+    pub(super) replicas: bool,
+    /// Let the node get replicas again. It accepts leaderships again after a restart
+    #[arg(long, requires = "replicas")]
+    pub(super) cancel: bool,
+}
+
+pub(super) async fn set(
+    global: &Global,
+    cluster: &Cluster<'_>,
+    args: &SetReplicasArgs,
+) -> Result<(), Failure> {
+    let failure_domain = match args.failure_domain {
+        None => FailureDomain::Unspecified,
+        Some(Domain::Facility) => FailureDomain::Facility,
+        Some(Domain::Place) => FailureDomain::Place,
+    };
+    let request = SetReplicasRequest {
+        replicas: args.replicas,
+        manual: (args.manual || args.automatic).then_some(args.manual),
+        failure_domain: failure_domain.into(),
+        replace_after_seconds: args.replace_after,
+    };
+    let replication = cluster.set_replicas(request).await?;
+    output::result(global.output, &replication_json(&replication), || {
+        replication_text(&replication)
+    })
+}
+
+pub(super) async fn start_move(
+    global: &Global,
+    cluster: &Cluster<'_>,
+    &MoveArgs { group, from, to }: &MoveArgs,
+) -> Result<(), Failure> {
+    cluster.move_replica(group, from, to).await?;
+    output::result(
+        global.output,
+        &json!({"group": group, "from": from, "to": to}),
+        || {
+            format!(
+                "group {group} is moving from node {from} to node {to}; `eunoe cluster status` shows when that has ended"
+            )
+        },
+    )
+}
+
+pub(super) async fn cancel_drain(global: &Global, cluster: &Cluster<'_>, id: u64) -> Result<(), Failure> {
+    cluster.drain_replicas(id, true).await?;
+    output::result(global.output, &json!({"id": id, "drained": false}), || {
+        format!("node {id} can get replicas again")
+    })
+}
+
+/// Waits until a node has no replicas. The moves continue if the command is interrupted.
+pub(super) async fn empty(global: &Global, cluster: &Cluster<'_>, id: u64) -> Result<(), Failure> {
+    let (mut left, mut reported) = (cluster.drain_replicas(id, false).await?, Vec::new());
+    while !left.is_empty() {
+        if global.output == Output::Text && left != reported {
+            output::note(&format!("node {id} still has groups {}", list(&left)));
+            reported = left;
+        }
+        sleep(POLL_INTERVAL).await;
+        let node = cluster
+            .status()
+            .await?
+            .nodes
+            .into_iter()
+            .find(|node| node.id == id)
+            .unwrap_or_default();
+        let can_finish = node.reachable && node.drained;
+        if !can_finish && !node.replica_of.is_empty() {
+            let cause = if node.reachable {
+                "its drain was cancelled"
+            } else {
+                "it is unreachable, so it cannot delete its copies; the moves continue"
+            };
+            return Err(Failure::local(format!(
+                "node {id} still has groups {}: {cause}",
+                list(&node.replica_of)
+            )));
+        }
+        left = node.replica_of;
+    }
+    Ok(())
+}

@@ -1,0 +1,115 @@
+//! The parts of a backup set whose groups this node does not store. A replica of each uploads it.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use eunoe_backup::{Header, Part, Source};
+use eunoe_core::control::GroupReplicas;
+use eunoe_proto::peer::{UploadPartRequest, UploadPartResponse};
+use eunoe_raft::TransportError;
+use eunoe_types::{ErrorCode, GroupId, NodeId};
+
+use super::{Backups, api_error};
+use crate::api_error::{ApiError, ApiResult};
+
+/// How long one replica may take to upload its part.
+const UPLOAD_TIMEOUT: Duration = Duration::from_secs(12 * 3_600);
+
+impl Backups {
+    /// Has a replica upload a group's part of the backup set `name`.
+    pub(super) async fn request_part(
+        &self,
+        name: &str,
+        group: GroupId,
+        nodes: &GroupReplicas,
+        written: &AtomicU64,
+    ) -> ApiResult<Part> {
+        let mut replicas = Vec::from_iter(nodes.holders());
+        // Each group starts with another node, and a node that is joining or leaving comes last.
+        let first = (group.0 as usize).checked_rem(replicas.len()).unwrap_or_default();
+        replicas.rotate_left(first);
+        replicas.sort_by_key(|node| !nodes.is_settled_on(*node));
+        let mut causes = Vec::new();
+        for node in replicas {
+            let request = UploadPartRequest {
+                group: group.0,
+                name: name.to_owned(),
+            };
+            match self.parts.peers.upload_part(node, request, UPLOAD_TIMEOUT).await {
+                Ok(answer) if answer.refusal.is_empty() => {
+                    let part = Part::from_wire(group, answer.index, &answer.manifest).map_err(api_error)?;
+                    written.fetch_add(part.snapshot.bytes(), Ordering::Relaxed);
+                    return Ok(part);
+                }
+                Ok(answer) => causes.push(format!("node {node} {}", answer.refusal)),
+                Err(TransportError::Unreachable | TransportError::Removed) => {
+                    causes.push(format!("node {node} is unreachable"))
+                }
+                // It may still be writing, so no other replica may use the same file names.
+                Err(TransportError::Refused | TransportError::Broken | TransportError::Timeout) => {
+                    causes.push(format!("the upload from node {node} failed; see its log"));
+                    break;
+                }
+            }
+        }
+        let message = format!("group {group} was not saved: {}", causes.join("; "));
+        Err(ApiError::new(ErrorCode::Unavailable, "BACKUP_PART", message))
+    }
+
+    /// Uploads this node's replica for the backup set that `from` has started. `None` if the upload failed.
+    pub(crate) async fn upload_part(
+        &self,
+        from: NodeId,
+        request: UploadPartRequest,
+    ) -> ApiResult<Option<UploadPartResponse>> {
+        let (name, group) = (&request.name, GroupId(request.group));
+        let (Some(replica), true) = (
+            self.parts.groups.replica(group),
+            Header::parse_name(name).is_some_and(|(_, node)| node == from),
+        ) else {
+            return Ok(Some(refusal("has no replica of it")));
+        };
+        if self.check_site().is_err() {
+            return Ok(Some(refusal(
+                "has a backup destination that the placement policy does not allow",
+            )));
+        }
+        if !matches!(self.destination.has_started(name).await, Ok(true)) {
+            return Ok(Some(refusal(
+                "does not find the backup set: all nodes need the same backup destination",
+            )));
+        }
+        let pinned = match self.snapshot(&replica).await {
+            Ok(pinned) => pinned,
+            Err(error) if error.fault.is_some() => return Err(error),
+            Err(_) => return Ok(Some(refusal("could not build a current snapshot"))),
+        };
+        let source = Source {
+            group,
+            index: pinned.index(),
+            snapshot: pinned.files(),
+        };
+        match self
+            .destination
+            .write_part(name, &source)
+            .await
+            .map_err(api_error)
+        {
+            Ok(()) => Ok(Some(UploadPartResponse {
+                index: source.index,
+                manifest: source.snapshot.manifest().encode().into(),
+                refusal: String::new(),
+            })),
+            Err(error) if error.fault.is_some() => Err(error),
+            Err(_) => Ok(None),
+        }
+    }
+}
+
+/// The answer of a node that has written nothing.
+pub(crate) fn refusal(cause: &str) -> UploadPartResponse {
+    UploadPartResponse {
+        refusal: cause.to_owned(),
+        ..UploadPartResponse::default()
+    }
+}

@@ -1,0 +1,86 @@
+//! The part of a removal that concerns the replica table. The balancer moves the replicas of a node whose removal has
+//! started.
+
+use std::time::Duration;
+
+use eunoe_core::control::{self, RemovalRequest};
+use eunoe_types::{ErrorCode, Fault, NodeId};
+use futures::future::join_all;
+
+use super::changes::running;
+use crate::api_error::{ApiError, ApiResult};
+use crate::context::NodeContext;
+
+/// How long a group may take to confirm its quorum. It allows for one election.
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(8);
+/// How long one call waits without any replica leaving the node.
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
+/// Fewer replicas cannot tolerate a failure.
+const SPARE_REPLICAS: usize = 3;
+
+/// Checks that the node's data groups could continue without it.
+pub(super) async fn check(shared: &NodeContext, request: RemovalRequest) -> ApiResult<()> {
+    let groups = running(shared)?;
+    let Some(table) = groups.table().filter(|_| !shared.config.recovery) else {
+        return Ok(());
+    };
+    let held = Vec::from_iter(table.by_id().filter(|(_, nodes)| nodes.is_holder(request.node)));
+    let barriers = join_all(
+        held.iter()
+            .map(|(id, _)| groups.with_id(*id).barrier(QUORUM_TIMEOUT)),
+    )
+    .await;
+    if let Some(((id, _), _)) = held.iter().zip(barriers).find(|(_, passed)| passed.is_err()) {
+        let message = format!(
+            "group {id}: too few of its replicas respond, and without this node it could stop permanently: start them; \
+             if they will never run again, restore a backup"
+        );
+        return Err(ApiError::new(
+            ErrorCode::FailedPrecondition,
+            "NO_MAJORITY",
+            message,
+        ));
+    }
+    let others = groups.control().with_view(|view| {
+        let recovery = control::recovery_holders(view)?;
+        Ok::<_, Fault>(
+            control::admitted(view)?
+                .iter()
+                .filter(|node| **node != request.node && !recovery.contains(node))
+                .count(),
+        )
+    })??;
+    if !held.is_empty() && others + 1 == SPARE_REPLICAS && !request.lost && !request.allow_no_spare {
+        return Err(ApiError::precondition(
+            "NO_SPARE",
+            "the data groups would have two replicas: add another node first, or accept that one more failure will stop them",
+        ));
+    }
+    Ok(())
+}
+
+/// Waits until a node has no files of any data group, for as long as there is progress.
+pub(super) async fn await_empty(shared: &NodeContext, node: NodeId) -> ApiResult<()> {
+    let mut changed = running(shared)?.watch_table();
+    loop {
+        changed.mark_unchanged();
+        let table = running(shared)?.table();
+        let left = table
+            .iter()
+            .flat_map(|table| &table.groups)
+            .filter(|nodes| nodes.has_files_on(node))
+            .count();
+        if left == 0 {
+            return Ok(());
+        }
+        if !matches!(
+            tokio::time::timeout(STALL_TIMEOUT, changed.changed()).await,
+            Ok(Ok(()))
+        ) {
+            let message = format!(
+                "the node still has {left} replicas, which are being moved; `eunoe cluster status` shows them"
+            );
+            return Err(ApiError::new(ErrorCode::Unavailable, "REPLICAS_MOVING", message));
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! The balancer. The control group's leader runs it. It never removes a node, because only an operator can know
+//! that a disk will not return.
+
+pub(super) mod nodes;
+pub(super) mod plan;
+mod sets;
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eunoe_core::control::{self, ReplicaCommand, ReplicaTable};
+use eunoe_types::Fault;
+
+use super::{BARRIER_TIMEOUT, propose};
+use crate::context::NodeContext;
+use crate::env;
+use crate::error::NodeError;
+use crate::failpoint::{self, Failpoint};
+use crate::groups::{Groups, wait_changed};
+use nodes::{Absences, Candidates};
+use plan::Change;
+
+/// How often the nodes are surveyed.
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// Balances whenever this node leads the control group, until it stops.
+pub(crate) async fn balance(shared: Arc<NodeContext>) -> Result<(), NodeError> {
+    let (mut changed, mut absences) = (shared.groups()?.watch_table(), Absences::default());
+    if changed.wait_for(Option::is_some).await.is_err() {
+        return Ok(());
+    }
+    // The groups are gone when the node is shutting down.
+    while let Ok(groups) = shared.groups() {
+        changed.mark_unchanged();
+        let control = groups.control();
+        let leads = control.leadership().is_leader
+            && !shared.is_suspended()
+            && control.read_barrier(BARRIER_TIMEOUT).await.is_ok();
+        match groups.table().filter(|_| leads) {
+            Some(table) => {
+                let nodes = absences.survey(&shared, &groups, table.settings).await?;
+                let is_paused = yields_to_purge(&shared, &groups, &nodes)?;
+                // One survey serves several changes, because an unreachable node makes it slow.
+                while let Some(now) = groups
+                    .table()
+                    .filter(|now| (now.settings, &now.drained) == (table.settings, &table.drained))
+                    && let Some(change) = plan::next_change(&now, &nodes, is_paused)
+                    && make(&groups, &now, change).await
+                {}
+            }
+            None => absences = Absences::default(),
+        }
+        drop(groups);
+        wait_changed(&mut changed, INTERVAL).await;
+    }
+    Ok(())
+}
+
+/// Returns whether moves would delay a purge that is due. Each one starts a new round of attestations. A purge that
+/// waits for an unreachable node gains nothing from a pause.
+fn yields_to_purge(shared: &NodeContext, groups: &Groups, nodes: &Candidates) -> Result<bool, Fault> {
+    let age_ms = groups
+        .control()
+        .with_view(|view| control::oldest_unpurged_ms(view, 0, env::now()))??;
+    Ok(age_ms > u64::from(shared.config.erasure.purge_deadline_s) * 500
+        && nodes.0.values().all(|node| node.responds))
+}
+
+async fn make(groups: &Groups, table: &ReplicaTable, change: Change) -> bool {
+    let (group, target) = match change {
+        Change::Arrange(sets) => return propose(groups, ReplicaCommand::Arrange(sets)).await,
+        Change::Place(group, target) => (group, target),
+    };
+    let Some(before) = table.group(group) else {
+        return false;
+    };
+    let (from, to, version) = (before.target(), target.nodes.clone(), before.version);
+    let is_made = propose(
+        groups,
+        ReplicaCommand::Place {
+            group,
+            version,
+            target,
+        },
+    )
+    .await;
+    if is_made && from != to {
+        tracing::info!(%group, ?from, ?to, "moving a group");
+        failpoint::reached(Failpoint::MoveStarted);
+    }
+    is_made
+}

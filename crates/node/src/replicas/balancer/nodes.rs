@@ -1,0 +1,151 @@
+//! What the balancer knows about the nodes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use eunoe_core::StateView;
+use eunoe_core::control::{self, NodeRow, NodeSet, ReplicaSettings};
+use eunoe_types::{Fault, NodeId};
+use futures::future::join_all;
+use tokio::time::Instant;
+
+use crate::context::NodeContext;
+use crate::groups::Groups;
+
+/// A node that may store data groups.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Candidate {
+    /// Its failure domain.
+    pub(crate) domain: String,
+    /// Whether it takes part in its groups now.
+    pub(crate) responds: bool,
+    /// Whether its disk has room.
+    pub(crate) has_room: bool,
+    pub(crate) standing: Standing,
+}
+
+/// Whether a node keeps its replicas.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Standing {
+    Stays,
+    /// It is drained, or has been away for too long. It keeps those that no other node can take.
+    Replaced,
+    /// Its removal has started.
+    Leaves,
+}
+
+/// The admitted nodes without the recovery holders.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Candidates(pub(crate) BTreeMap<NodeId, Candidate>);
+
+impl Candidates {
+    /// A node that is not listed has been removed.
+    pub(crate) fn standing(&self, node: NodeId) -> Standing {
+        self.0.get(&node).map_or(Standing::Leaves, |it| it.standing)
+    }
+
+    pub(crate) fn stays(&self, node: NodeId) -> bool {
+        self.standing(node) == Standing::Stays
+    }
+
+    pub(crate) fn responds(&self, node: NodeId) -> bool {
+        self.0.get(&node).is_some_and(|it| it.responds)
+    }
+
+    /// Whether a node can take a replica now.
+    pub(crate) fn accepts(&self, node: NodeId) -> bool {
+        self.stays(node) && self.0.get(&node).is_some_and(|it| it.responds && it.has_room)
+    }
+
+    pub(crate) fn domain(&self, node: NodeId) -> &str {
+        self.0.get(&node).map_or("", |it| &it.domain)
+    }
+
+    /// The number of failure domains that these nodes are in.
+    pub(crate) fn domains(&self, nodes: &NodeSet) -> usize {
+        BTreeSet::from_iter(nodes.iter().map(|node| self.domain(*node))).len()
+    }
+
+    pub(crate) fn filter(&self, holds: impl Fn(NodeId) -> bool) -> NodeSet {
+        self.0.keys().copied().filter(|node| holds(*node)).collect()
+    }
+}
+
+/// Since when this process has seen each node away.
+#[derive(Default)]
+pub(crate) struct Absences(BTreeMap<NodeId, Instant>);
+
+impl Absences {
+    /// Calls all nodes, and combines their answers with the control group's state.
+    pub(crate) async fn survey(
+        &mut self,
+        shared: &NodeContext,
+        groups: &Groups,
+        settings: ReplicaSettings,
+    ) -> Result<Candidates, Fault> {
+        let rows = groups.control().with_view(storing_nodes)??;
+        let answers = join_all(rows.iter().map(async |(row, ..)| {
+            match row.id == shared.config.node_id {
+                true => Some(!shared.disk_is_full()),
+                false => shared
+                    .peers
+                    .ping(row.id)
+                    .await
+                    .ok()
+                    .filter(|state| state.genesis)
+                    .map(|state| !state.disk_is_full),
+            }
+        }))
+        .await;
+        let (before, drained) = (
+            std::mem::take(&mut self.0),
+            groups
+                .table()
+                .map(|table| table.drained.clone())
+                .unwrap_or_default(),
+        );
+        let mut candidates = Candidates::default();
+        for ((row, is_suspended, leaves), has_room) in rows.into_iter().zip(answers) {
+            // The directory lacks a node whose site the policy no longer allows.
+            let responds = has_room.is_some() && !is_suspended && shared.directory.get(row.id).is_some();
+            let since = (!responds).then(|| before.get(&row.id).copied().unwrap_or_else(Instant::now));
+            self.0.extend(since.map(|since| (row.id, since)));
+            let is_gone = since
+                .is_some_and(|since| since.elapsed() >= Duration::from_secs(settings.replace_after_s.into()));
+            let candidate = Candidate {
+                domain: domain(&row.site, settings).to_owned(),
+                responds,
+                has_room: has_room.unwrap_or_default(),
+                standing: match (leaves, is_gone || drained.contains(&row.id)) {
+                    (true, _) => Standing::Leaves,
+                    (false, true) => Standing::Replaced,
+                    (false, false) => Standing::Stays,
+                },
+            };
+            candidates.0.insert(row.id, candidate);
+        }
+        Ok(candidates)
+    }
+}
+
+/// Returns the failure domain of a site.
+pub fn domain(site: &str, settings: ReplicaSettings) -> &str {
+    let place = site.rsplit_once('/').filter(|_| settings.spreads_over_places);
+    place.map_or(site, |(place, _facility)| place)
+}
+
+/// Returns each node's row, whether it is suspended, and whether its removal has started.
+fn storing_nodes(view: &dyn StateView) -> Result<Vec<(NodeRow, bool, bool)>, Fault> {
+    let (recovery, suspended) = (control::recovery_holders(view)?, control::suspended(view)?);
+    let rows = control::nodes(view)?
+        .into_iter()
+        .filter(|row| row.state.is_admitted() && !recovery.contains(&row.id));
+    rows.map(|row| {
+        let (is_suspended, leaves) = (
+            suspended.contains(&row.id),
+            control::pending_removal(view, row.id)?.is_some(),
+        );
+        Ok((row, is_suspended, leaves))
+    })
+    .collect()
+}

@@ -1,0 +1,218 @@
+use eunoe_core::control::{GroupReplicas, NodeSet, ReplicaSettings, ReplicaTable};
+use eunoe_types::NodeId;
+use proptest::prelude::*;
+
+use super::nodes::{Candidate, Candidates, Standing};
+use super::plan::{Change, next_change, settle};
+
+/// Returns nodes from 1 on. Each letter is a failure domain.
+fn nodes(domains: &str) -> Candidates {
+    let node = |domain: char| Candidate {
+        domain: domain.into(),
+        responds: true,
+        has_room: true,
+        standing: Standing::Stays,
+    };
+    Candidates((1..).map(NodeId).zip(domains.chars().map(node)).collect())
+}
+
+fn edit(mut nodes: Candidates, id: u64, change: impl FnOnce(&mut Candidate)) -> Candidates {
+    nodes.0.get_mut(&NodeId(id)).map(change);
+    nodes
+}
+
+fn dead(node: &mut Candidate) {
+    (node.responds, node.standing) = (false, Standing::Replaced);
+}
+
+/// Returns a table that started on the first three nodes and has settled.
+fn table(groups: usize, nodes: &Candidates) -> ReplicaTable {
+    let group = GroupReplicas {
+        replicas: (1..=3).map(NodeId).collect(),
+        leader: NodeId(1),
+        ..GroupReplicas::default()
+    };
+    let mut table = ReplicaTable {
+        version: 1,
+        settings: ReplicaSettings::default(),
+        drained: NodeSet::new(),
+        sets: Vec::new(),
+        groups: vec![group; groups],
+    };
+    settle(&mut table, nodes);
+    table
+}
+
+fn per_node(table: &ReplicaTable, nodes: &Candidates, has: fn(&GroupReplicas, NodeId) -> bool) -> Vec<usize> {
+    nodes
+        .0
+        .keys()
+        .map(|node| table.groups.iter().filter(|group| has(group, *node)).count())
+        .collect()
+}
+
+fn loads(table: &ReplicaTable, nodes: &Candidates) -> Vec<usize> {
+    per_node(table, nodes, GroupReplicas::is_holder)
+}
+
+fn leads(table: &ReplicaTable, nodes: &Candidates) -> Vec<usize> {
+    per_node(table, nodes, |group, node| group.leader == node)
+}
+
+fn copies(before: &ReplicaTable, after: &ReplicaTable) -> usize {
+    before
+        .groups
+        .iter()
+        .zip(&after.groups)
+        .map(|(old, new)| new.replicas.difference(&old.replicas).count())
+        .sum()
+}
+
+#[test]
+fn nine_nodes_form_three_even_sets_however_they_arrived() {
+    for domains in ["aaaaaaaaa", "abcabcabc", "aaabbbccc"] {
+        let (all, mut grown) = (nodes(domains), table(18, &nodes(&domains[..3])));
+        assert_eq!(leads(&grown, &all)[0], 18, "three nodes have one leader");
+        for count in 4..=9 {
+            settle(&mut grown, &nodes(&domains[..count]));
+        }
+        for table in [grown, table(18, &all)] {
+            assert_eq!(loads(&table, &all), [6; 9], "{domains}");
+            assert_eq!(leads(&table, &all), [2; 9], "{domains}");
+            assert!(
+                table
+                    .groups
+                    .iter()
+                    .all(|group| table.sets.contains(&group.replicas))
+            );
+        }
+    }
+}
+
+#[test]
+fn a_fourth_node_gets_its_part_and_nothing_else_moves() {
+    let (before, four) = (table(12, &nodes("aaa")), nodes("aaaa"));
+    let mut after = before.clone();
+    settle(&mut after, &four);
+    assert_eq!(
+        (loads(&after, &four), leads(&after, &four)),
+        (vec![9; 4], vec![3; 4])
+    );
+    assert_eq!(copies(&before, &after), 9);
+}
+
+#[test]
+fn one_more_node_or_one_less_moves_a_small_part_of_a_large_cluster() {
+    let before = table(60, &nodes(&"abc".repeat(10)));
+    for changed in [
+        nodes(&format!("{}a", "abc".repeat(10))),
+        edit(nodes(&"abc".repeat(10)), 1, dead),
+    ] {
+        let mut after = before.clone();
+        settle(&mut after, &changed);
+        assert!(
+            (1..=24).contains(&copies(&before, &after)),
+            "{}",
+            copies(&before, &after)
+        );
+    }
+}
+
+#[test]
+fn spreading_over_domains_outranks_balance() {
+    let all = nodes("aaaabc");
+    assert_eq!(loads(&table(8, &all), &all), [2, 2, 2, 2, 8, 8]);
+}
+
+#[test]
+fn a_node_that_is_briefly_away_or_full_keeps_its_replicas_and_gets_no_more() {
+    for change in [
+        |node: &mut Candidate| node.responds = false,
+        |node: &mut Candidate| node.has_room = false,
+    ] {
+        let mut table = table(8, &nodes("aaaa"));
+        let all = edit(edit(nodes("aaaaa"), 5, change), 4, change);
+        settle(&mut table, &all);
+        assert_eq!(loads(&table, &all), [6, 6, 6, 6, 0]);
+    }
+}
+
+#[test]
+fn a_group_shrinks_only_for_a_removal_that_no_node_can_make_up_for() {
+    let leaves = |node: &mut Candidate| node.standing = Standing::Leaves;
+    for (all, expected) in [
+        (edit(nodes("aaa"), 3, dead), [2, 2, 2].as_slice()),
+        (edit(nodes("aaa"), 3, leaves), &[2, 2, 0]),
+        (
+            edit(edit(nodes("aaaa"), 3, leaves), 4, |node| node.responds = false),
+            &[2, 2, 2, 0],
+        ),
+        (edit(nodes("aaaa"), 3, dead), &[2, 2, 0, 2]),
+        (edit(edit(nodes("aaaaa"), 3, dead), 2, dead), &[2, 2, 2, 0, 0]),
+    ] {
+        assert_eq!(loads(&table(2, &all), &all), expected, "{all:?}");
+    }
+}
+
+#[test]
+fn a_pause_and_manual_mode_allow_only_repairs() {
+    for is_manual in [false, true] {
+        let mut table = table(4, &nodes("aaa"));
+        table.settings.is_manual = is_manual;
+        let mut first_move = |nodes: &Candidates| loop {
+            match next_change(&table, nodes, !is_manual)? {
+                Change::Arrange(sets) => table.sets = sets,
+                Change::Place(id, target) if target.nodes != table.group(id)?.target() => {
+                    return Some(target.nodes);
+                }
+                Change::Place(id, target) => table.group_mut(id)?.place(&target),
+            }
+        };
+        assert_eq!(first_move(&nodes("aaaa")), None);
+        assert_eq!(
+            first_move(&edit(nodes("aaaa"), 3, dead)),
+            Some([1, 2, 4].map(NodeId).into())
+        );
+    }
+}
+
+#[test]
+fn a_node_takes_part_in_one_move_and_a_move_to_a_dead_node_is_redirected() {
+    let (mut table, all) = (table(4, &nodes("aaa")), nodes("aaaa"));
+    let run = |table: &mut ReplicaTable, nodes: &Candidates| {
+        while let Some(change) = next_change(table, nodes, false) {
+            match change {
+                Change::Arrange(sets) => table.sets = sets,
+                Change::Place(id, target) => table.group_mut(id).unwrap().place(&target),
+            }
+        }
+    };
+    run(&mut table, &all);
+    assert_eq!(loads(&table, &all), [4, 4, 4, 1]);
+    run(&mut table, &edit(all, 4, dead));
+    assert!(
+        table
+            .groups
+            .iter()
+            .all(|group| group.target() == (1..=3).map(NodeId).collect())
+    );
+}
+
+proptest! {
+    #[test]
+    fn the_changes_stop_with_every_group_whole_and_spread(
+        first in "[a-d]{3,12}", second in "[a-d]{0,8}", lost in 1..=12_u64, groups in 1..=20_usize, replicas in prop_oneof![Just(3_u8), Just(5)],
+    ) {
+        let mut table = table(groups, &nodes(&first));
+        table.settings.replicas = replicas;
+        let all = edit(nodes(&(first + &second)), lost, dead);
+        prop_assert!(settle(&mut table, &all) <= 8 * groups);
+        let staying = all.filter(|node| all.stays(node));
+        for group in &table.groups {
+            let alive = &group.replicas & &staying;
+            prop_assert_eq!(alive.len(), staying.len().min(replicas.into()));
+            prop_assert_eq!(all.domains(&alive), all.domains(&staying).min(replicas.into()));
+            prop_assert!(table.sets.iter().any(|set| alive.is_subset(set)) && alive.contains(&group.leader));
+        }
+    }
+}

@@ -1,0 +1,169 @@
+//! Starts and deletes this node's replicas as the replica table assigns them, and chooses the route to each group.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eunoe_core::Machine;
+use eunoe_core::control::{self, ReplicaCommand, ReplicaReport};
+use eunoe_raft::{GroupHandle, RaftNode, ReadError};
+use eunoe_types::{Fault, GroupId};
+
+use super::{BARRIER_TIMEOUT, RETRY, confirmed, members, propose};
+use crate::context::NodeContext;
+use crate::error::NodeError;
+use crate::failpoint::{self, Failpoint};
+use crate::groups::{Groups, wait_changed};
+
+/// Interval between warnings while recovery to the committed index is in progress.
+const RECOVERY_REPORT: Duration = Duration::from_secs(30);
+
+/// This node's replicas of the data groups.
+#[derive(Clone)]
+pub(crate) struct LocalReplicas {
+    pub(crate) shared: Arc<NodeContext>,
+    pub(crate) raft: RaftNode,
+    pub(crate) machine: Arc<dyn Machine>,
+    /// For tests: no route is ever local.
+    pub(crate) reads_remotely: bool,
+}
+
+/// Waits until a group has applied what it had applied before this process started.
+pub(crate) async fn recover(group: &GroupHandle) {
+    while let Err(error) = group.wait_recovered(RECOVERY_REPORT).await {
+        if error == ReadError::Stopped {
+            // The task that monitors the groups reports the cause and shuts the node down.
+            std::future::pending::<()>().await;
+        }
+        tracing::warn!(group = %group.id(), "the group has not recovered to its committed index yet");
+    }
+}
+
+impl LocalReplicas {
+    /// The number of data groups that this node can reach.
+    pub(crate) fn data_groups(&self) -> u32 {
+        match self.shared.config.recovery {
+            true => 0,
+            false => self.shared.config.data_groups,
+        }
+    }
+
+    /// Starts the replicas that are on disk, or all of them unless this node knows of a replica table.
+    pub(crate) async fn start_stored(&self, control: &GroupHandle) -> Result<Vec<GroupHandle>, NodeError> {
+        let has_table = control.with_view(control::replica_table)??.is_some();
+        let mut replicas = Vec::new();
+        for id in (1..=self.data_groups()).map(GroupId) {
+            let stored = self.raft.stored(id);
+            if stored.has_entries || !(has_table || stored.was_deleted) {
+                replicas.push(self.raft.start_group(id, Arc::clone(&self.machine)).await?);
+            }
+        }
+        Ok(replicas)
+    }
+
+    /// Follows the table from now on. Without one, it first waits for the replicas to recover, because no other
+    /// node needs to be able to answer queries then. The control group must have recovered.
+    pub(crate) async fn follow_table(&self) -> Result<(), NodeError> {
+        let groups = self.shared.groups()?;
+        for id in (1..=self.data_groups()).map(GroupId) {
+            if let Some(replica) = groups.replica(id) {
+                let mut table = groups.watch_table();
+                let has_table = async { table.wait_for(Option::is_some).await.is_ok() };
+                tokio::select! {
+                    biased;
+                    _ = has_table => {}
+                    () = recover(&replica) => self.route(&groups, id, Some(replica.clone()))?,
+                }
+            }
+            self.shared.spawn(self.clone().follow(id));
+            self.shared
+                .spawn(members::follow_table(Arc::clone(&self.shared), id));
+        }
+        Ok(())
+    }
+
+    async fn follow(self, id: GroupId) -> Result<(), NodeError> {
+        let mut table = self.shared.groups()?.watch_table();
+        // The groups are gone when the node is shutting down.
+        while let Ok(groups) = self.shared.groups() {
+            table.mark_unchanged();
+            let is_done = self.step(&groups, id).await?;
+            drop(groups);
+            if !is_done {
+                wait_changed(&mut table, RETRY).await;
+            } else if table.changed().await.is_err() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether the replica and the route match the table.
+    async fn step(&self, groups: &Arc<Groups>, id: GroupId) -> Result<bool, NodeError> {
+        let (own, Some(nodes)) = (self.shared.config.node_id, groups.nodes_of(id)) else {
+            return Ok(true);
+        };
+        if !nodes.is_settled_on(own) {
+            self.route(groups, id, None)?;
+        }
+        let replica = groups.replica(id);
+        if replica.is_some() != nodes.is_holder(own) || nodes.deleting.contains(&own) {
+            drop(replica);
+            if confirmed(groups, id).await.as_ref() == Some(&nodes) {
+                match nodes.is_holder(own) {
+                    true => self.create(groups, id).await?,
+                    false => {
+                        self.delete(groups, id, nodes.deleting.contains(&own).then_some(nodes.version))
+                            .await?
+                    }
+                }
+            }
+            return Ok(false);
+        }
+        let is_due = nodes.is_settled_on(own) && !self.reads_remotely && groups.with_id(id).is_remote();
+        let Some(replica) = replica.filter(|_| is_due) else {
+            return Ok(true);
+        };
+        let has_caught_up = replica.read_barrier(BARRIER_TIMEOUT).await.is_ok();
+        self.route(groups, id, has_caught_up.then_some(replica))?;
+        Ok(has_caught_up)
+    }
+
+    fn route(&self, groups: &Groups, id: GroupId, replica: Option<GroupHandle>) -> Result<(), Fault> {
+        let (group, replica) = (groups.with_id(id), replica.filter(|_| !self.reads_remotely));
+        if group.is_remote() == replica.is_none() {
+            return Ok(());
+        }
+        // The subscriptions may have missed changes that only the former route reports.
+        group.switch(replica, || self.shared.hub.replaced())
+    }
+
+    async fn create(&self, groups: &Groups, id: GroupId) -> Result<(), NodeError> {
+        // Its log may get entries with ciphertext that the other files are purged of.
+        self.shared.record_snapshot_install();
+        groups.add_replica(self.raft.start_group(id, Arc::clone(&self.machine)).await?);
+        self.shared.record_snapshot_install();
+        tracing::info!(group = %id, "started a replica");
+        failpoint::reached(Failpoint::ReplicaStarted);
+        Ok(())
+    }
+
+    /// Deletes a replica, and reports that if this `version` of the group's nodes waits for it.
+    async fn delete(&self, groups: &Groups, id: GroupId, version: Option<u64>) -> Result<(), NodeError> {
+        groups.remove_replica(id);
+        self.raft.delete_group(id).await?;
+        // The log's files still have its entries.
+        self.shared.record_snapshot_install();
+        if let Some(version) = version {
+            failpoint::reached(Failpoint::ReplicaDeleted);
+            let report = ReplicaReport {
+                node: self.shared.config.node_id,
+                group: id,
+                version,
+            };
+            if propose(groups, ReplicaCommand::Deleted(report)).await {
+                tracing::info!(group = %id, "deleted a replica");
+            }
+        }
+        Ok(())
+    }
+}

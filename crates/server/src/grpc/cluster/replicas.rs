@@ -1,0 +1,220 @@
+//! The calls that assign data groups to nodes, and the check of their replicas.
+
+use std::collections::BTreeSet;
+
+use eunoe_core::control::{ReplicaSettings, ReplicaTable};
+use eunoe_node::accountability::reports::finding::Check;
+use eunoe_node::api_error::{ApiError, ApiResult};
+use eunoe_node::replicas::disk::DISK_PERCENT_MAX;
+use eunoe_node::replicas::operator;
+use eunoe_proto::accountability::Finding;
+use eunoe_proto::cluster::{self as proto, FailureDomain, GetStatusResponse, Node, NodeState};
+use eunoe_types::{GroupId, NodeId};
+
+use super::Cluster;
+
+/// Describes the operator's choices and the moves.
+pub(super) fn replication(table: &ReplicaTable) -> proto::Replication {
+    let moving = table
+        .groups
+        .iter()
+        .filter(|group| group.is_moving() || !group.deleting.is_empty());
+    let domain = if table.settings.spreads_over_places {
+        FailureDomain::Place
+    } else {
+        FailureDomain::Facility
+    };
+    proto::Replication {
+        replicas: table.settings.replicas.into(),
+        manual: table.settings.is_manual,
+        failure_domain: domain.into(),
+        replace_after_seconds: table.settings.replace_after_s,
+        moving_groups: u32::try_from(moving.count()).unwrap_or(u32::MAX),
+    }
+}
+
+impl Cluster {
+    /// Returns the data groups of which the table expects files on a node. `None` without a table.
+    pub(super) fn placed_on(&self, node: NodeId) -> Option<Vec<u32>> {
+        let table = self.groups().table()?;
+        Some(
+            table
+                .by_id()
+                .filter(|(_, group)| group.has_files_on(node))
+                .map(|(id, _)| id.0)
+                .collect(),
+        )
+    }
+
+    pub(super) async fn configure_replicas(
+        &self,
+        request: proto::SetReplicasRequest,
+    ) -> ApiResult<proto::SetReplicasResponse> {
+        let replicas = u8::try_from(request.replicas)
+            .ok()
+            .filter(|count| ReplicaSettings::REPLICAS.contains(count));
+        let replicas = replicas.ok_or_else(|| ApiError::invalid("replicas", "must be 3 or 5"))?;
+        let domain = FailureDomain::try_from(request.failure_domain)
+            .map_err(|_| ApiError::invalid("failure_domain", "must be a known kind of failure domain"))?;
+        if request.replace_after_seconds == Some(0) {
+            return Err(ApiError::invalid("replace_after_seconds", "must be at least 1"));
+        }
+        let change = |now: ReplicaSettings| ReplicaSettings {
+            replicas,
+            is_manual: request.manual.unwrap_or(now.is_manual),
+            spreads_over_places: match domain {
+                FailureDomain::Unspecified => now.spreads_over_places,
+                FailureDomain::Facility | FailureDomain::Place => domain == FailureDomain::Place,
+            },
+            replace_after_s: request.replace_after_seconds.unwrap_or(now.replace_after_s),
+        };
+        operator::set_replicas(&self.context.shared, change).await?;
+        Ok(proto::SetReplicasResponse {
+            replication: self.groups().table().as_deref().map(replication),
+        })
+    }
+
+    pub(super) async fn start_move(
+        &self,
+        request: proto::MoveReplicaRequest,
+    ) -> ApiResult<proto::MoveReplicaResponse> {
+        let (from, to) = (NodeId(request.from_node_id), NodeId(request.to_node_id));
+        operator::move_replica(&self.context.shared, GroupId(request.group), from, to).await?;
+        Ok(proto::MoveReplicaResponse {})
+    }
+
+    pub(super) async fn empty_node(
+        &self,
+        request: proto::DrainReplicasRequest,
+    ) -> ApiResult<proto::DrainReplicasResponse> {
+        let node = NodeId(self.admitted(request.node_id).await?.id);
+        operator::drain(&self.context.shared, node, !request.cancel).await?;
+        Ok(proto::DrainReplicasResponse {
+            replica_of: self.placed_on(node).unwrap_or_default(),
+        })
+    }
+}
+
+/// Checks that every data group has its replicas, and that every node can take its part.
+pub(super) fn check(status: &GetStatusResponse) -> Vec<Finding> {
+    let mut check = Check::new("replicas", "");
+    let stores = |node: &&Node| {
+        matches!(node.state(), NodeState::Voter | NodeState::Learner) && !node.recovery && !node.drained
+    };
+    let nodes = Vec::from_iter(status.nodes.iter().filter(stores));
+    let Some(replication) = &status.replication else {
+        return check.or_passed(match nodes.len() {
+            0..=3 => "Every node stores every group.",
+            _ => {
+                "Every node stores every group. `eunoe cluster set-replicas 3` makes more nodes add capacity."
+            }
+        });
+    };
+    let settings = ReplicaSettings {
+        spreads_over_places: replication.failure_domain() == FailureDomain::Place,
+        ..ReplicaSettings::default()
+    };
+    let domains = |nodes: &[&Node]| {
+        BTreeSet::from_iter(nodes.iter().map(|node| operator::domain(&node.site, settings))).len()
+    };
+    let (wanted, is_quiet) = (replication.replicas as usize, replication.moving_groups == 0);
+    for group in status.groups.iter().filter(|group| group.id != 0) {
+        let serves =
+            |node: &&Node| group.replicas.contains(&node.id) && node.reachable && node.suspension.is_none();
+        let (id, serving) = (group.id, Vec::from_iter(status.nodes.iter().filter(serves)));
+        if serving.len() < wanted {
+            let fix = format!(
+                "Start its nodes. After {} s, or after `eunoe cluster remove --lost`, the replicas are rebuilt if another node can take them.",
+                replication.replace_after_seconds
+            );
+            check.warn(
+                format!(
+                    "Group {id} has {} of {wanted} replicas on nodes that respond.",
+                    serving.len()
+                ),
+                &fix,
+            );
+        } else if is_quiet && domains(&serving) < domains(&nodes).min(wanted) {
+            let fix = "Free disk space in the other failure domains. With `--manual`, run `eunoe cluster move-replica`.";
+            check.warn(
+                format!(
+                    "Group {id} is in only {} failure domains, although the nodes are in more.",
+                    domains(&serving)
+                ),
+                fix,
+            );
+        }
+    }
+    for node in &nodes {
+        if node.disk_full {
+            let message = format!(
+                "The disk of node {} is at least {DISK_PERCENT_MAX} % full, so it gets no more replicas.",
+                node.id
+            );
+            check.warn(message, "Enlarge it, or add nodes.");
+        } else if is_quiet && node.reachable && node.replica_of.is_empty() && !replication.manual {
+            let fix = "It still serves calls. The cluster has too few data groups to give every node one.";
+            check.warn(format!("Node {} stores no data group.", node.id), fix);
+        }
+    }
+    check.or_passed(format!(
+        "Every data group has {wanted} replicas. Groups that are moving: {}.",
+        replication.moving_groups
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the messages for one group on nodes 1 to 3, of four nodes at these facilities.
+    fn messages(facilities: &str, change: impl FnOnce(&mut [Node])) -> Vec<String> {
+        let node = |(id, facility)| Node {
+            id,
+            site: format!("de/fra/{facility}"),
+            state: NodeState::Voter.into(),
+            reachable: true,
+            replica_of: vec![1],
+            ..Node::default()
+        };
+        let mut status = GetStatusResponse {
+            nodes: (1..).zip(facilities.chars()).map(node).collect(),
+            groups: vec![proto::Group {
+                id: 1,
+                replicas: vec![1, 2, 3],
+                ..proto::Group::default()
+            }],
+            replication: Some(proto::Replication {
+                replicas: 3,
+                ..proto::Replication::default()
+            }),
+            ..GetStatusResponse::default()
+        };
+        change(&mut status.nodes);
+        check(&status)
+            .into_iter()
+            .map(|finding| finding.message)
+            .collect()
+    }
+
+    #[test]
+    fn missing_replicas_shared_domains_and_unusable_nodes_get_warnings() {
+        assert_eq!(
+            messages("abca", |_| ()),
+            ["Every data group has 3 replicas. Groups that are moving: 0."]
+        );
+        assert_eq!(
+            messages("abca", |nodes| nodes[1].reachable = false),
+            ["Group 1 has 2 of 3 replicas on nodes that respond."]
+        );
+        assert_eq!(
+            messages("abac", |_| ()),
+            ["Group 1 is in only 2 failure domains, although the nodes are in more."]
+        );
+        assert_eq!(
+            messages("abca", |nodes| nodes[3].replica_of.clear()),
+            ["Node 4 stores no data group."]
+        );
+        assert!(messages("abca", |nodes| nodes[3].disk_full = true)[0].starts_with("The disk of node 4"));
+    }
+}

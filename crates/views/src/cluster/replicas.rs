@@ -1,0 +1,68 @@
+//! Output about the assignment of data groups to nodes.
+
+use eunoe_cli_common::json::short;
+use eunoe_cli_common::output::{counted, list};
+use eunoe_client::cluster_types::{Group, Replication};
+use serde_json::{Value, json};
+
+fn domain_name(replication: &Replication) -> &'static str {
+    short(replication.failure_domain().as_str_name(), "FAILURE_DOMAIN_")
+}
+
+/// Formats the operator's choices as JSON.
+pub fn replication_json(replication: &Replication) -> Value {
+    json!({
+        "replicas": replication.replicas,
+        "manual": replication.manual,
+        "failure_domain": domain_name(replication),
+        "replace_after_s": replication.replace_after_seconds,
+        "moving_groups": replication.moving_groups,
+    })
+}
+
+/// Describes the operator's choices and the moves in one line.
+pub fn replication_text(replication: &Replication) -> String {
+    format!(
+        "replicas: {} of each data group, spread by {}, rebuilt after {} s; balancer {}; {} moving",
+        replication.replicas,
+        domain_name(replication).to_lowercase(),
+        replication.replace_after_seconds,
+        if replication.manual { "off" } else { "on" },
+        counted(replication.moving_groups.into(), "group")
+    )
+}
+
+/// Describes a group's move. Returns an empty string if there is none.
+pub fn move_text(group: &Group) -> String {
+    let steps = [
+        ("joining", &group.joining),
+        ("leaving", &group.leaving),
+        ("deleting", &group.deleting),
+    ];
+    let steps = Vec::from_iter(
+        steps
+            .iter()
+            .filter(|(_, nodes)| !nodes.is_empty())
+            .map(|(step, nodes)| format!("{step} {}", list(nodes))),
+    );
+    match steps.is_empty() {
+        true => String::new(),
+        false => format!(", MOVING ({})", steps.join("; ")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_move_names_only_the_steps_that_have_nodes() {
+        assert_eq!(move_text(&Group::default()), "");
+        let group = Group {
+            joining: vec![4],
+            deleting: vec![1],
+            ..Group::default()
+        };
+        assert_eq!(move_text(&group), ", MOVING (joining 4; deleting 1)");
+    }
+}
