@@ -513,3 +513,161 @@ tests:
           - exp_labels: {severity: critical, job: eunoe}
             exp_annotations:
               summary: "No data backup is newer than two days. A restore would lose all messages since then."
+
+  # No alert fires during a move of an hour. Node four waits, is added and lags. Node three is removed, and its log
+  # ends within that change of voters.
+  - interval: 1m
+    input_series:
+      - series: 'eunoe_replicas_per_group{job="eunoe", instance="one"}'
+        values: '3x60'
+      - series: 'eunoe_group_moving{job="eunoe", instance="one", group="1"}'
+        values: '1x60'
+      - series: 'eunoe_group_moving{job="eunoe", instance="three", group="1"}'
+        values: '1x60'
+      - series: 'eunoe_group_moving{job="eunoe", instance="four", group="1"}'
+        values: '1x60'
+      - series: 'eunoe_group_votes{job="eunoe", instance="one", group="1"}'
+        values: '1x60'
+      - series: 'eunoe_group_votes{job="eunoe", instance="two", group="1"}'
+        values: '1x60'
+      - series: 'eunoe_group_votes{job="eunoe", instance="three", group="1"}'
+        values: '1x60'
+      - series: 'eunoe_group_votes{job="eunoe", instance="four", group="1"}'
+        values: '0x60'
+      - series: 'eunoe_group_has_leader{job="eunoe", instance="one", group="1"}'
+        values: '1x60'
+      - series: 'eunoe_group_has_leader{job="eunoe", instance="four", group="1"}'
+        values: '0x60'
+      - series: 'eunoe_group_quorum_silence_seconds{job="eunoe", instance="three", group="1"}'
+        values: '0+60x60'
+      - series: 'eunoe_group_quorum_silence_seconds{job="eunoe", instance="four", group="1"}'
+        values: '0+60x50 0x9'
+      - series: 'eunoe_group_term{job="eunoe", instance="one", group="1"}'
+        values: '40x60'
+      - series: 'eunoe_group_term{job="eunoe", instance="four", group="1"}'
+        values: '0x50 40x9'
+      - series: 'eunoe_group_follower_lag_entries{job="eunoe", instance="one", group="1", node="4"}'
+        values: '_x50 900000x10'
+      - series: 'eunoe_group_joint{job="eunoe", instance="one", group="1"}'
+        values: '0x60'
+      - series: 'eunoe_group_joint{job="eunoe", instance="three", group="1"}'
+        values: '1x60'
+      - series: 'eunoe_group_last_log_index{job="eunoe", instance="one", group="1"}'
+        values: '900000+10x60'
+      - series: 'eunoe_group_last_log_index{job="eunoe", instance="three", group="1"}'
+        values: '899999x60'
+    promql_expr_test:
+      - expr: count(last_over_time(ALERTS{alertstate="firing"}[1h])) or vector(0)
+        eval_time: 1h
+        exp_samples:
+          - labels: '{}'
+            value: 0
+
+  # A group that is not moving has a follower that lags, and many elections.
+  - interval: 1m
+    input_series:
+      - series: 'eunoe_group_moving{job="eunoe", instance="one", group="1"}'
+        values: '0x20'
+      - series: 'eunoe_group_follower_lag_entries{job="eunoe", instance="one", group="1", node="2"}'
+        values: '900000x20'
+      - series: 'eunoe_group_term{job="eunoe", instance="one", group="1"}'
+        values: '1+1x20'
+    alert_rule_test:
+      - alertname: EunoeFollowerLags
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: eunoe, instance: one, group: "1", node: "2", severity: warning}
+            exp_annotations:
+              summary: "Node 2 is far behind the leader of group 1."
+      - alertname: EunoeLeadersFlap
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: eunoe, group: "1", severity: warning}
+            exp_annotations:
+              summary: "Group 1 held more than ten elections in 15 minutes."
+
+  # Group 1 loses one replica, and its replacement does not vote yet. No node of group 2 runs.
+  - interval: 1m
+    input_series:
+      - series: 'eunoe_replicas_per_group{job="eunoe", instance="one"}'
+        values: '3x20'
+      - series: 'eunoe_group_moving{job="eunoe", instance="one", group="1"}'
+        values: '0x5 1x15'
+      - series: 'eunoe_group_moving{job="eunoe", instance="one", group="2"}'
+        values: '0x20'
+      - series: 'eunoe_group_has_leader{job="eunoe", instance="one", group="1"}'
+        values: '1x20'
+      - series: 'eunoe_group_votes{job="eunoe", instance="one", group="0"}'
+        values: '1x20'
+      - series: 'eunoe_group_votes{job="eunoe", instance="one", group="1"}'
+        values: '1x20'
+      - series: 'eunoe_group_votes{job="eunoe", instance="two", group="1"}'
+        values: '1x20'
+      - series: 'eunoe_group_votes{job="eunoe", instance="three", group="1"}'
+        values: '1x4 stale'
+      - series: 'eunoe_group_votes{job="eunoe", instance="four", group="1"}'
+        values: '_x6 0x14'
+    alert_rule_test:
+      - alertname: EunoeReplicasMissing
+        eval_time: 9m
+      - alertname: EunoeReplicasMissing
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: eunoe, group: "1", severity: warning}
+            exp_annotations:
+              summary: "Group 1 has too few running replicas (2 up)."
+          - exp_labels: {job: eunoe, group: "2", severity: warning}
+            exp_annotations:
+              summary: "Group 2 has too few running replicas (0 up)."
+      - alertname: EunoeNoLeader
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {group: "2", severity: critical}
+            exp_annotations:
+              summary: "No node knows a leader of group 2. The group accepts no writes."
+
+  # Without a replica table, no number of replicas is wanted and no disk receives one.
+  - interval: 1m
+    input_series:
+      - series: 'eunoe_replicas_per_group{job="eunoe", instance="one"}'
+        values: '0x20'
+      - series: 'eunoe_group_moving{job="eunoe", instance="one", group="1"}'
+        values: '0x20'
+      - series: 'eunoe_group_votes{job="eunoe", instance="one", group="1"}'
+        values: '1x20'
+      - series: 'eunoe_disk_full{job="eunoe", instance="one"}'
+        values: '1x20'
+    alert_rule_test:
+      - alertname: EunoeReplicasMissing
+        eval_time: 20m
+      - alertname: EunoeDiskTooFullForReplicas
+        eval_time: 20m
+
+  # One move ends and one does not, and a disk fills.
+  - interval: 1m
+    input_series:
+      - series: 'eunoe_replicas_per_group{job="eunoe", instance="one"}'
+        values: '3x130'
+      - series: 'eunoe_group_moving{job="eunoe", instance="one", group="1"}'
+        values: '1x100 0x29'
+      - series: 'eunoe_group_moving{job="eunoe", instance="one", group="2"}'
+        values: '1x130'
+      - series: 'eunoe_disk_full{job="eunoe", instance="one"}'
+        values: '0x100 1x29'
+    alert_rule_test:
+      - alertname: EunoeMoveDoesNotEnd
+        eval_time: 119m
+      - alertname: EunoeMoveDoesNotEnd
+        eval_time: 121m
+        exp_alerts:
+          - exp_labels: {job: eunoe, group: "2", severity: warning}
+            exp_annotations:
+              summary: "Group 2 has been moving for two hours. A node has not received it, or has not deleted its copy."
+      - alertname: EunoeDiskTooFullForReplicas
+        eval_time: 105m
+      - alertname: EunoeDiskTooFullForReplicas
+        eval_time: 115m
+        exp_alerts:
+          - exp_labels: {job: eunoe, instance: one, severity: warning}
+            exp_annotations:
+              summary: "The disk of one is at least 80% full, so the node gets no more replicas."

@@ -7,8 +7,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A node is not responding. Another failure may cost groups their majority."
-      # Uses the control group, which has the same voters as every other group. If no node is up, the last
-      # reported voter count applies.
+      # Uses the control group, which every call needs. If no node is up, the last reported voter count applies.
       - alert: EunoeMajorityDown
         expr: >
           (sum by (job) (eunoe_group_votes{group="0"})
@@ -41,24 +40,47 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "A node has no root key and cannot encrypt or decrypt."
+      # Only a group's replicas report its leader. Every serving node reports `eunoe_group_moving` for each data group.
       - alert: EunoeNoLeader
-        expr: max by (group) (eunoe_group_has_leader) == 0
+        expr: (max by (group) (eunoe_group_has_leader) or 0 * max by (group) (eunoe_group_moving)) == 0
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: "No node knows a leader of group {{ $labels.group }}. The group accepts no writes."
+      # During a move, a replica runs before its group adds it and after its group removes it.
       - alert: EunoeNoQuorum
-        expr: eunoe_group_quorum_silence_seconds > 15
+        expr: eunoe_group_quorum_silence_seconds > 15 unless on (job, instance, group) eunoe_group_moving == 1
         for: 15s
         labels: {severity: critical}
         annotations:
           summary: "Node {{ $labels.instance }} sees no quorum in group {{ $labels.group }}. It is partitioned, or too few voters are running."
+      # Only the longest log counts, because a removed replica may never get the end of the change.
       - alert: EunoeVotersHalfChanged
-        expr: max by (job, group) (eunoe_group_joint) == 1
+        expr: >
+          max by (job, group) (
+            eunoe_group_joint unless on (job, instance, group)
+            eunoe_group_last_log_index < on (job, group) group_left max by (job, group) (eunoe_group_last_log_index)
+          ) == 1
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "A voter change in group {{ $labels.group }} was interrupted. The group needs majorities of both its old and its new voters."
+      # A replica counts once it votes. `eunoe_replicas_per_group` is 0 without a replica table.
+      - alert: EunoeReplicasMissing
+        expr: >
+          (sum by (job, group) (eunoe_group_votes{group!="0"}) or 0 * max by (job, group) (eunoe_group_moving))
+          < on (job) group_left max by (job) (eunoe_replicas_per_group)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} has too few running replicas ({{ $value }} up)."
+      # Two hours are enough to copy at most 450 GiB. Raise the time for larger groups.
+      - alert: EunoeMoveDoesNotEnd
+        expr: max by (job, group) (eunoe_group_moving) == 1
+        for: 2h
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} has been moving for two hours. A node has not received it, or has not deleted its copy."
       - alert: EunoeLeaseOver
         expr: eunoe_key_lease_left_seconds == 0 and on (job, instance) eunoe_draining == 0
         for: 1m
@@ -246,13 +268,21 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }} is over 90% full. A node stops when a write fails for lack of space."
+      - alert: EunoeDiskTooFullForReplicas
+        expr: eunoe_disk_full == 1 and on (job, instance) eunoe_replicas_per_group > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is at least 80% full, so the node gets no more replicas."
+      # Uses the group's highest term, because that of a new replica rises without an election.
       - alert: EunoeLeadersFlap
-        expr: increase(eunoe_group_term[15m]) > 10
+        expr: max by (job, group) (eunoe_group_term) - max by (job, group) (eunoe_group_term offset 15m) > 10
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.group }} held more than ten elections in 15 minutes."
+      # A node that receives a group lags until its copy is complete.
       - alert: EunoeFollowerLags
-        expr: eunoe_group_follower_lag_entries > 10000
+        expr: eunoe_group_follower_lag_entries > 10000 unless on (job, instance, group) eunoe_group_moving == 1
         for: 5m
         labels: {severity: warning}
         annotations:
