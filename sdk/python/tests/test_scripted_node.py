@@ -18,7 +18,7 @@ class ScriptedNode(grpc.GenericRpcHandler):
     """Gives each call the next entry of its RPC's script: a response, a list of them, or a status."""
 
     def __init__(self):
-        self.script, self.requests = {}, []
+        self.script, self.requests, self.headers = {}, [], []
 
     def service(self, details):
         name = details.method.rpartition("/")[2]
@@ -26,6 +26,8 @@ class ScriptedNode(grpc.GenericRpcHandler):
         def respond(request, call):
             self.requests.append((name, getattr(types, f"{name}Request").FromString(request)))
             entry = self.script[name].pop(0)
+            if self.headers:
+                call.send_initial_metadata(self.headers)
             if isinstance(entry, status_pb2.Status):
                 call.set_trailing_metadata([("grpc-status-details-bin", entry.SerializeToString())])
                 call.abort(next(code for code in grpc.StatusCode if code.value[0] == entry.code), entry.message)
@@ -41,14 +43,26 @@ def node():
 
 
 @pytest.fixture
-def client(cluster, context, node, connect):
+def serve(cluster):
+    """Starts a server for a scripted node, and returns its address."""
     tls = cluster.directory / "tls"
     identity = grpc.ssl_server_credentials([((tls / "node-1.key").read_bytes(), (tls / "node-1.pem").read_bytes())])
-    server = grpc.server(ThreadPoolExecutor(4), [node])
-    port = server.add_secure_port("127.0.0.1:0", identity)
-    server.start()
-    yield connect(replace(context, endpoints=[f"127.0.0.1:{port}"]))
-    server.stop(None).wait()
+    servers = []
+
+    def start(node):
+        servers.append(server := grpc.server(ThreadPoolExecutor(4), [node]))
+        port = server.add_secure_port("127.0.0.1:0", identity)
+        server.start()
+        return f"127.0.0.1:{port}"
+
+    yield start
+    for server in servers:
+        server.stop(None).wait()
+
+
+@pytest.fixture
+def client(context, node, serve, connect):
+    return connect(replace(context, endpoints=[serve(node)]))
 
 
 def status(code, reason, outcome, domain="eunoe"):
@@ -123,3 +137,54 @@ def test_an_export_without_its_summary_fails(client, node):
     assert next(items).HasField("header")
     with pytest.raises(errors.UnavailableError, match="without its summary"):
         next(items)
+
+
+def test_calls_that_name_a_conversation_follow_the_hint_of_its_shard(context, serve, connect):
+    nodes = follower, leader = ScriptedNode(), ScriptedNode()
+    endpoints = [serve(node) for node in nodes]
+    follower.headers = [("eunoe-leader", endpoints[1])]
+    for node in nodes:
+        node.script["AppendMessage"] = [types.AppendMessageResponse()] * 3
+        node.script["ListMessages"] = [types.ListMessagesResponse()] * 2
+        node.script["GetConversation"] = [types.GetConversationResponse()] * 4
+        node.script["TailConversation"] = [types.TailConversationResponse(closed={})] * 2
+        node.script["GetAttachment"] = [types.GetAttachmentResponse()] * 2
+        node.script["Typing"] = [types.TypingResponse()] * 2
+    client = connect(replace(context, endpoints=endpoints))
+    client.append(CHAT, AGENT, "text", purpose="support")
+    follower.requests.clear()
+    same_shard = "00" + "f" * 30
+    for call in (
+        lambda: client.append(same_shard, AGENT, "text", purpose="support"),
+        lambda: list(client.messages(same_shard, purpose="support")),
+        lambda: client.get_conversation(same_shard, purpose="support"),
+        lambda: list(client.tail(same_shard, purpose="support", after_seq=0)),
+        lambda: list(client.download(same_shard, "id", purpose="support")),
+        lambda: client.typing(same_shard, AGENT),
+    ):
+        # Without a hint, one of two calls would go to each node.
+        call()
+        call()
+    assert follower.requests == []
+
+
+def test_a_response_that_cannot_have_a_hint_names_no_leader(context, serve, connect):
+    nodes = [ScriptedNode(), ScriptedNode()]
+    for node in nodes:
+        node.script["GetConversation"] = [types.GetConversationResponse()] * 2
+    client = connect(replace(context, endpoints=[serve(node) for node in nodes]))
+    for _ in nodes:
+        client.get_conversation(CHAT, purpose="support")
+    assert [len(node.requests) for node in nodes] == [1, 1]
+
+
+def test_the_calls_that_move_replicas_are_repeated_after_an_unknown_outcome(context, node, serve):
+    for name, method in [
+        ("SetReplicas", "set_replicas"),
+        ("MoveReplica", "move_replica"),
+        ("DrainReplicas", "drain_replicas"),
+    ]:
+        node.script[name] = [status("UNAVAILABLE", "NO_QUORUM", "unknown"), getattr(types, f"{name}Response")()]
+        with eunoe.Client(replace(context, endpoints=[serve(node)])) as client:
+            getattr(client.services.cluster, method)(getattr(types, f"{name}Request")())
+        assert node.script[name] == []

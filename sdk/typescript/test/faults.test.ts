@@ -11,6 +11,7 @@ import { connectNodeAdapter, createGrpcTransport, Http2SessionManager } from "@c
 
 import { Pool } from "../src/calls/pool.js";
 import { resolveTimeouts } from "../src/calls/settings.js";
+import { only } from "../src/calls/stream.js";
 import { createClient } from "../src/client.js";
 import * as sdk from "../src/common.js";
 import { ErrorInfoSchema, RetryInfoSchema } from "../src/generated/details_pb.js";
@@ -25,7 +26,7 @@ const message = {
   purpose: "p",
 };
 
-async function scripted(t: TestContext, routes: (router: ConnectRouter) => void) {
+async function serve(t: TestContext, routes: (router: ConnectRouter) => void) {
   const server = createServer(connectNodeAdapter({ routes })).listen(0, "127.0.0.1");
   await once(server, "listening");
   const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -35,8 +36,11 @@ async function scripted(t: TestContext, routes: (router: ConnectRouter) => void)
     sessionManager.abort();
     server.close();
   });
-  const link = { address, streamsRequests: true, open: () => Promise.resolve(transport) };
-  return createClient(new Pool([link], "acme", resolveTimeouts(), undefined));
+  return { address, streamsRequests: true, open: () => Promise.resolve(transport) };
+}
+
+async function scripted(t: TestContext, routes: (router: ConnectRouter) => void) {
+  return createClient(new Pool([await serve(t, routes)], "acme", resolveTimeouts(), undefined));
 }
 
 function details(reason: string, outcome: string) {
@@ -190,4 +194,63 @@ test("an export that ends without its summary fails, and is not restarted", asyn
     assert.equal((await failure(collect(subjects.exportSubject({ subject: "s" })))).reason, reason);
   }
   assert.equal(calls, 2);
+});
+
+test("calls that name a conversation follow the hint of its shard, and only a hint sets it", async (t) => {
+  const served: string[] = [];
+  const node = (name: string, leader?: string) =>
+    serve(t, (router) => {
+      const answer = <T>(response: T): T => {
+        served.push(name);
+        return response;
+      };
+      router.rpc(method.appendMessage, (_, { responseHeader }) => {
+        if (leader !== undefined) responseHeader.set("eunoe-leader", leader);
+        return answer({ ack: {} });
+      });
+      router.rpc(method.listMessages, () => answer({}));
+      router.rpc(method.getConversation, () => answer({}));
+      router.rpc(method.typing, () => answer({}));
+      router.rpc(method.tailConversation, () => only(answer({ event: { case: "closed", value: {} } } as const)));
+      router.rpc(method.getAttachment, () => only(answer({})));
+      router.rpc(method.putAttachment, async (requests) => {
+        await collect(requests);
+        return answer({});
+      });
+    });
+  const leader = await node("leader");
+  const links = [leader, await node("follower", leader.address)];
+  const { chat } = createClient(new Pool(links, "acme", resolveTimeouts(), undefined));
+  const conversationId = "ab".padEnd(32, "0");
+  const conversation = { name: { case: "id", value: conversationId } } as const;
+  await chat.getConversation({ conversation });
+  await chat.getConversation({ conversation });
+  assert.deepEqual(served.sort(), ["follower", "leader"]);
+  await chat.append(message);
+  for (const call of [
+    () => chat.append({ ...message, conversationId }),
+    () => chat.listMessages({ conversation }),
+    () => chat.getConversation({ conversation }),
+    () => chat.typing({ conversationId }),
+    async () => collect(await chat.tail({ conversation, start: { case: "afterSeq", value: 0n } })),
+    () => collect(chat.download({ conversation })),
+    () => chat.upload({ conversationId }, new Uint8Array(1)),
+  ]) {
+    served.length = 0;
+    await call();
+    await call();
+    assert.deepEqual(served, ["leader", "leader"], call.toString());
+  }
+});
+
+test("the calls that move replicas are repeated after an unknown outcome", async (t) => {
+  let calls = 0;
+  const second = () => (++calls % 2 === 1 ? raise(refusal(Code.Unavailable, "NO_QUORUM", "unknown")) : {});
+  const { cluster } = await scripted(t, (router) =>
+    router.service(ClusterService, { setReplicas: second, moveReplica: second, drainReplicas: second }),
+  );
+  await cluster.setReplicas({ replicas: 3 });
+  await cluster.moveReplica({ group: 1, fromNodeId: 1n, toNodeId: 4n });
+  await cluster.drainReplicas({ nodeId: 1n });
+  assert.equal(calls, 6);
 });

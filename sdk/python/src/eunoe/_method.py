@@ -51,12 +51,16 @@ def request_id_of(request: Message) -> str | None:
 
 
 def shard_of(request: Message) -> int | None:
-    """Returns the shard of a request whose response carries a leader hint."""
-    if isinstance(request, types.ListMessagesRequest):
-        conversation_id = request.conversation.id
-    else:
-        conversation_id = next((message.conversation_id for message in messages_of(request)), "")
+    """Returns the shard of a request that names a conversation by its id."""
+    holder = next(iter(messages_of(request)), request)
+    name = getattr(holder, "conversation", None)
+    conversation_id = name.id if isinstance(name, types.ConversationName) else getattr(holder, "conversation_id", "")
     return int(conversation_id[:2], 16) if re.match(r"[0-9A-Fa-f]{2}", conversation_id) else None
+
+
+def returns_hint(request: Message) -> bool:
+    """Returns whether the response names the leader, if that is another node."""
+    return isinstance(request, types.AppendMessageRequest | types.AppendMessagesRequest | types.ListMessagesRequest)
 
 
 def is_idempotent(request: Message) -> bool:

@@ -2,12 +2,14 @@ import {
   create,
   type DescMessage,
   fromBinary,
+  isMessage,
   type MessageInitShape,
   type MessageShape,
   toBinary,
 } from "@bufbuild/protobuf";
 
 import { malformed } from "../error.js";
+import { ConversationNameSchema } from "../generated/eunoe/chat/v1/chat_pb.js";
 import { checkRequest } from "./keys.js";
 
 /**
@@ -37,6 +39,16 @@ export function prepare<Schema extends DescMessage>(
 /** Returns the request id of a request that has such a field. */
 export function requestIdOf(request: object): string | undefined {
   return "requestId" in request && typeof request.requestId === "string" ? request.requestId : undefined;
+}
+
+/** Returns the id by which a request names its conversation. */
+export function conversationIdOf(request: object): string | undefined {
+  if ("conversation" in request && isMessage(request.conversation, ConversationNameSchema)) {
+    const { name } = request.conversation;
+    return name.case === "id" ? name.value : undefined;
+  }
+  const id = "conversationId" in request ? request.conversationId : undefined;
+  return typeof id === "string" ? id : undefined;
 }
 
 /** Returns 32 random hex digits. */

@@ -4,11 +4,12 @@ import type { DescMessage, DescMethodStreaming, MessageInitShape, MessageShape }
 import { type EunoeError, interrupted } from "../error.js";
 import { Call } from "./call.js";
 import type { Pool } from "./pool.js";
+import { conversationIdOf } from "./requests.js";
 import type { CallOptions } from "./settings.js";
 
 /** Interprets the responses of a stream, and decides where it resumes. */
 export interface Cursor<Request, Response> {
-  /** Returns the request that opens the stream, or opens it again. */
+  /** Returns the request that opens the stream, or opens it again. It may be called at any time. */
   request(): Request;
   /**
    * Returns what to do with a response. `skip` counts as progress, and `ignore` does not. `last` delivers it
@@ -33,7 +34,8 @@ export async function* resumable<I extends DescMessage, O extends DescMessage>(
   cursor: Cursor<MessageShape<I>, MessageShape<O>>,
   options?: CallOptions,
 ): AsyncGenerator<MessageShape<O>, void> {
-  const call = new Call(pool, options, { retries: cursor.retries });
+  const conversationId = conversationIdOf(cursor.request());
+  const call = new Call(pool, options, { conversationId, retries: cursor.retries });
   const unresponsive = (): EunoeError => interrupted("the node stopped responding");
   let responses: AsyncIterator<MessageShape<O>> | undefined;
   try {

@@ -3,7 +3,7 @@ import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } fro
 import type { Outcome } from "../error.js";
 import { Call, type Plan } from "./call.js";
 import type { Pool } from "./pool.js";
-import { prepare, requestIdOf } from "./requests.js";
+import { conversationIdOf, prepare, requestIdOf } from "./requests.js";
 import type { CallOptions } from "./settings.js";
 
 /** A response, and what earlier attempts may have changed. */
@@ -12,7 +12,10 @@ export interface Answer<Response> {
   earlier: Outcome;
 }
 
-/** Makes a unary call, and retries it on other nodes with the same request id. */
+/**
+ * Makes a unary call, and retries it on other nodes with the same request id. Only a call whose response has a
+ * leader hint sets the plan's `conversationId`. Others follow a known hint, and do not change it.
+ */
 export async function unary<I extends DescMessage, O extends DescMessage>(
   pool: Pool,
   method: DescMethodUnary<I, O>,
@@ -21,7 +24,8 @@ export async function unary<I extends DescMessage, O extends DescMessage>(
   plan: Plan = {},
 ): Promise<Answer<MessageShape<O>>> {
   const request = prepare(method.input, init, pool.tenant);
-  const call = new Call(pool, options, { requestId: requestIdOf(request), ...plan });
+  const ids = { conversationId: conversationIdOf(request), requestId: requestIdOf(request) };
+  const call = new Call(pool, options, { ...ids, ...plan });
   call.startBudget();
   try {
     for (;;) {

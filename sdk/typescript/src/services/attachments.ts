@@ -35,7 +35,8 @@ export async function upload(
   }
   const blob = content instanceof Uint8Array ? new Blob([content as Uint8Array<ArrayBuffer>]) : content;
   const header = { ...prepare(AttachmentHeaderSchema, init, pool.tenant), size: BigInt(size) };
-  const call = new Call(pool, options, { requestId: header.requestId });
+  const { conversationId, requestId } = header;
+  const call = new Call(pool, options, { conversationId, requestId });
   const reached = { offset: 0 };
   try {
     for (;;) {

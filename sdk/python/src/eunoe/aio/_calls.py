@@ -46,7 +46,7 @@ class Calls:
                 avoid = self.pool.report(connection, error)
                 await sleep(attempts.backoff(error, idempotent=_method.is_idempotent(request)))
                 continue
-            if shard is not None:
+            if shard is not None and _method.returns_hint(request):
                 # The responding node is the leader unless it names another.
                 self.pool.routing.learn(shard, str(headers.get(_LEADER, connection.address)))
             return response
@@ -66,7 +66,7 @@ class Calls:
         while True:
             connection, upload = None, Upload(header, content)
             try:
-                connection = await self.pool.checkout(attempts, None, avoid)
+                connection = await self.pool.checkout(attempts, _method.shard_of(header), avoid)
                 channel, timeout = connection.channel, self.timeouts.attempt
                 response = await channel.upload(_PUT_ATTACHMENT, upload, connection.metadata, timeout)
                 return response.attachment_id

@@ -40,7 +40,8 @@ class _Source(Generic[Request, Response]):
     async def open(self) -> Stream[Response]:
         if (stream := self._stream) is None:
             self._connection, timeouts = None, self._calls.timeouts
-            connection = await self._calls.pool.checkout(Attempts(timeouts.call), None, self._avoid)
+            shard = _method.shard_of(self.request)
+            connection = await self._calls.pool.checkout(Attempts(timeouts.call), shard, self._avoid)
             stream = connection.channel.stream(self._method, self.request, connection.metadata, timeouts.stream_silence)
             self._connection, self._stream = connection, stream
         return stream
