@@ -25,9 +25,15 @@ fn no_service_uses_a_replica_of_a_data_group() {
             .any(|name| path.starts_with(&format!("crates/node/src/{name}/")))
     };
     let uses_replica = |text: &str| {
-        [".replica(", ".replicas()", ".local()", "groups.get("]
-            .iter()
-            .any(|call| text.contains(call))
+        [
+            ".replica(",
+            ".replicas()",
+            ".local()",
+            ".if_local(",
+            "groups.get(",
+        ]
+        .iter()
+        .any(|call| text.contains(call))
     };
     let sources = of_this_workspace().into_iter();
     let found = sources.filter(|source| is_service(&source.path) && uses_replica(&source.text));

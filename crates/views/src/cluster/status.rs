@@ -346,11 +346,11 @@ mod tests {
         let json = status_json(&status());
         assert_eq!(
             json["nodes"][0].to_string(),
-            r#"{"client":"127.0.0.1:1","id":1,"leader_of":[0,2],"lease":"HELD","lease_left_ms":4000,"peer":"127.0.0.1:2","reachable":true,"site":"de/dev/dev-1","spki_sha256":"ab","state":"VOTER","unsealed":true,"vault_class":"hsm"}"#
+            r#"{"client":"127.0.0.1:1","id":1,"leader_of":[0,2],"lease":"HELD","lease_left_ms":4000,"peer":"127.0.0.1:2","reachable":true,"replica_of":[],"site":"de/dev/dev-1","spki_sha256":"ab","state":"VOTER","unsealed":true,"vault_class":"hsm"}"#
         );
         assert_eq!(
             json["groups"][0].to_string(),
-            r#"{"applied":9,"id":0,"joint":[],"kind":"control","last_log":9,"leader":1,"learners":[],"log_bytes":700,"purged":0,"snapshot":0,"state_bytes":0,"term":2,"voters":[1,2,3]}"#
+            r#"{"applied":9,"deleting":[],"id":0,"joining":[],"joint":[],"kind":"control","last_log":9,"leader":1,"learners":[],"leaving":[],"log_bytes":700,"preferred_leader":null,"purged":0,"replicas":[],"reported_by":0,"snapshot":0,"state_bytes":0,"term":2,"voters":[1,2,3]}"#
         );
         assert_eq!(json["epoch"], 1);
     }
