@@ -1,5 +1,6 @@
 //! Replicas that are deleted, and created again.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use eunoe_raft::{CallKind, Removal};
@@ -82,5 +83,30 @@ async fn a_recreated_replica_does_not_elect_itself_from_an_old_membership() {
     let waited = tokio::time::timeout(config().election_timeout_max + Duration::from_secs(1), elected);
     assert!(waited.await.is_err());
     assert_eq!(cluster.group(1).leadership().members.voters, [NodeId(1)]);
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_that_the_table_does_not_list_gets_no_vote_from_a_replica_that_still_lists_it() {
+    let mut cluster = MemCluster::start(3, config()).await;
+    let leader = cluster.leader().await;
+    let (former, other) = (1 + leader % 3, 1 + (leader + 1) % 3);
+    cluster.assert_all_contain([]).await;
+    cluster
+        .member(other)
+        .observer
+        .unlisted
+        .store(former, Ordering::SeqCst);
+    // Its own campaigns must not end those of the former replica.
+    cluster
+        .group(other)
+        .defer_elections(Some(tokio::time::Instant::now()));
+    cluster.crash(leader).await;
+    let attempts = || cluster.net.calls(former, other, CallKind::PreVote);
+    let before = attempts();
+    eventually("several campaigns", || attempts() >= before + 3).await;
+    assert!(!cluster.group(former).leadership().is_leader);
+    cluster.member(other).observer.unlisted.store(0, Ordering::SeqCst);
+    assert_eq!(cluster.leader().await, former);
     cluster.shutdown().await;
 }

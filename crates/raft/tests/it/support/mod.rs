@@ -44,10 +44,17 @@ pub(crate) fn config() -> RaftConfig {
 pub(crate) struct Observer {
     pub(crate) replacing: AtomicU64,
     pub(crate) replaced: AtomicU64,
+    /// The node that a replica table would not list, or 0 without a table.
+    pub(crate) unlisted: AtomicU64,
 }
 
 impl StateObserver for Observer {
     fn applied(&self, _group: GroupId, _effects: &[Effect]) {}
+
+    fn may_lead(&self, _group: GroupId, node: NodeId) -> Option<bool> {
+        let unlisted = self.unlisted.load(Ordering::SeqCst);
+        (unlisted != 0).then_some(node.0 != unlisted)
+    }
 
     fn replacing(&self, _group: GroupId) {
         self.replacing.fetch_add(1, Ordering::SeqCst);
