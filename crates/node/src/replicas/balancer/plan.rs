@@ -127,13 +127,11 @@ impl Planner<'_> {
 
     /// `None` if the group has no quorum with which to change its members, or too few nodes can take it.
     fn best_nodes(&self, group: &GroupReplicas) -> Option<(Cost, NodeSet)> {
-        if 2 * group
-            .replicas
-            .iter()
-            .filter(|node| self.nodes.responds(**node))
-            .count()
-            <= group.replicas.len()
-        {
+        let has_majority = |nodes: &NodeSet| {
+            2 * nodes.iter().filter(|node| self.nodes.responds(**node)).count() > nodes.len()
+        };
+        // During a move, its voters are anywhere between the two.
+        if !has_majority(&group.replicas) && !has_majority(&group.target()) {
             return None;
         }
         let (current, all) = (
