@@ -33,6 +33,9 @@ struct Arguments {
     /// recorded without them need this.
     #[arg(long)]
     narrow: bool,
+    /// Run up to seven nodes, among which the data groups move.
+    #[arg(long)]
+    moves: bool,
     /// Run the model test of rights instead, without faults.
     #[arg(long)]
     model: bool,
@@ -57,6 +60,7 @@ fn main() -> ExitCode {
         safety_ms: arguments.safety_ms,
         keeps_trace: arguments.trace,
         wide: !arguments.narrow,
+        moves: arguments.moves,
         #[cfg(feature = "failpoints")]
         failpoints: arguments.failpoints,
         ..Options::default()
@@ -99,7 +103,7 @@ fn main() -> ExitCode {
     let failed = failed
         .into_inner()
         .unwrap_or_else(std::sync::PoisonError::into_inner);
-    let missing = coverage.missing();
+    let missing = coverage.missing(arguments.moves);
     let seconds = started.elapsed().as_secs_f64();
     let ran = next.load(Ordering::Relaxed).min(end) - arguments.first;
     if !arguments.model {

@@ -41,12 +41,14 @@ pub enum Sabotage {
     MissedDecisions,
     /// A node that gets a group back votes as if it had never had it.
     ForgottenReplica,
-    /// Purge attestations stay valid when a replica moves.
+    /// Purge attestations stay valid when a replica moves: neither the move nor the compactions after it start a round.
     MoveWithoutRound,
     /// A node's purge counts while it has the copy of a group that moved away.
     SettledWhileDeleting,
     /// A node attests a purge although a replica that it received has not purged its state.
     SettledBeforePurge,
+    /// A read may go to a replica that is behind the one that the node read before.
+    OlderReplica,
 }
 
 /// Whether `fault` is selected. Always false without the feature.

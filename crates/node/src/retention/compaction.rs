@@ -166,7 +166,7 @@ impl ForcedCompaction {
                 self.clean = removed;
             }
         }
-        if self.owes_round && round.is_some() {
+        if self.owes_round && round.is_some() && !sabotage::is(Sabotage::MoveWithoutRound) {
             propose(shared, Command::StartPurgeRound(node)).await?;
             self.owes_round = false;
             return Ok(true);

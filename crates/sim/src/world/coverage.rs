@@ -189,6 +189,16 @@ events! {
     Replay "a retry answered with the original result";
     /// A read returned an erased message at its position.
     ErasedShown "an erased message returned at its position";
+    /// An operator started to move a replica. This and the following events need moves.
+    MoveRequested "a move requested";
+    /// An operator drained a node, or cancelled that.
+    DrainChanged "a drain started or cancelled";
+    /// A replica arrived on a node that had not had its group.
+    ReplicaMoved "a replica moved";
+    /// A replica arrived on a node that had deleted its group.
+    ReplicaReturned "a replica moved back";
+    /// All disks were searched for ciphertext that had just become PURGED.
+    PurgedWithMoves "a purge checked while groups move";
 }
 
 /// Counts events. Clones share the counts.
@@ -219,12 +229,12 @@ impl Coverage {
         }
     }
 
-    /// The events that never occurred.
-    pub fn missing(&self) -> Vec<Event> {
+    /// The events that never occurred: with `moves` those that need moves, and otherwise the others.
+    pub fn missing(&self, moves: bool) -> Vec<Event> {
         Event::ALL
             .iter()
             .copied()
-            .filter(|event| self.times(*event) == 0)
+            .filter(|event| self.times(*event) == 0 && (*event >= Event::MoveRequested) == moves)
             .collect()
     }
 }

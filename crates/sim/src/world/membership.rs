@@ -42,7 +42,7 @@ pub(super) fn move_leader(world: &mut World) {
         return;
     };
     let to = world.nodes[world.random.random_range(0..world.nodes.len())].id;
-    let all: Vec<_> = groups.local().cloned().collect();
+    let all: Vec<_> = groups.local();
     let group = all[world.random.random_range(0..all.len())].clone();
     world.coverage.count(Event::LeaderMoved);
     let _runtime = world.nodes[at].enter();
@@ -72,6 +72,16 @@ pub(super) fn add(world: &mut World) {
 }
 
 async fn grow(groups: &Groups, peers: &Peers, id: NodeId) -> Option<()> {
+    enrol(groups, peers, id).await?;
+    change_all(groups, peers, &GroupChange::Promote(id)).await
+}
+
+/// Admits a node as a learner.
+pub(super) async fn add_learner(shared: &NodeContext, id: NodeId) -> Option<()> {
+    enrol(&*shared.groups().ok()?, &shared.peers, id).await
+}
+
+async fn enrol(groups: &Groups, peers: &Peers, id: NodeId) -> Option<()> {
     let member = settings::member(id);
     let node = NodeRow {
         id,
@@ -86,8 +96,7 @@ async fn grow(groups: &Groups, peers: &Peers, id: NodeId) -> Option<()> {
         address: member.peer,
         spki_sha256: member.spki_sha256,
     };
-    change_all(groups, peers, &GroupChange::AddLearner { id, node }).await?;
-    change_all(groups, peers, &GroupChange::Promote(id)).await
+    change_all(groups, peers, &GroupChange::AddLearner { id, node }).await
 }
 
 /// Asks all approvers to validate a joining node's certificate and proposes its admission, retrying until
@@ -115,7 +124,8 @@ async fn admit(groups: &Groups, peers: &Peers, node: NodeRow) -> Option<()> {
 
 /// Permanently removes a node, if the cluster has one more than it started with.
 pub(super) fn remove(world: &mut World) {
-    if world.shape.load(Ordering::Relaxed) != Shape::Grown as u8 {
+    // With moves, the nodes that joined are learners, so no voter could be spared.
+    if world.shape.load(Ordering::Relaxed) != Shape::Grown as u8 || world.moves.is_some() {
         return;
     }
     let Some((at, ..)) = operator(world) else {
@@ -169,7 +179,7 @@ async fn shrink(shared: &NodeContext, id: NodeId) -> Option<()> {
 
 /// Applies a change to every group, retrying as an operator would. Retries are safe.
 async fn change_all(groups: &Groups, peers: &Peers, wanted: &GroupChange) -> Option<()> {
-    for group in groups.local() {
+    for group in &groups.common() {
         let mut attempts = 0..20;
         loop {
             attempts.next()?;

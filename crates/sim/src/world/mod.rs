@@ -14,6 +14,7 @@ pub mod faults;
 mod links;
 mod membership;
 pub mod model;
+pub mod moves;
 mod net;
 mod node;
 mod run;
@@ -99,6 +100,8 @@ struct World {
     rights: Option<workload::rights::Rights>,
     /// The state of the desk workload, if enabled.
     desk: Option<workload::desk::Desk>,
+    /// The state of the checks of moves, if groups move.
+    moves: Option<moves::MoveChecks>,
 }
 
 impl Drop for World {
@@ -122,8 +125,10 @@ impl World {
         let bootstrap_nodes: Vec<NodeId> = (1..=BOOTSTRAP_NODES).map(NodeId).collect();
         for id in &bootstrap_nodes {
             let disk = self.disk_of(*id);
-            self.nodes
-                .push(Node::new(settings::node(*id, &bootstrap_nodes), disk));
+            self.nodes.push(Node::new(
+                settings::node(*id, &bootstrap_nodes, self.moves.is_some()),
+                disk,
+            ));
         }
         let clients = Process {
             replies: Arc::default(),
@@ -142,8 +147,10 @@ impl World {
         let bootstrap_nodes: Vec<NodeId> = (1..=BOOTSTRAP_NODES).map(NodeId).collect();
         let id = NodeId(self.nodes.len() as u64 + 1);
         let disk = self.disk_of(id);
-        self.nodes
-            .push(Node::new(settings::node(id, &bootstrap_nodes), disk));
+        self.nodes.push(Node::new(
+            settings::node(id, &bootstrap_nodes, self.moves.is_some()),
+            disk,
+        ));
         self.start(self.nodes.len() - 1);
         id
     }
@@ -197,6 +204,7 @@ impl World {
         self.now += TICK;
         self.step_faults();
         self.step_days();
+        self.step_moves();
         self.clocks.select_host(CLIENTS, self.now);
         self.net.advance(self.now);
         for at in 0..self.nodes.len() {

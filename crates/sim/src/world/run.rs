@@ -5,8 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 
+use eunoe_core::StateView;
 use eunoe_core::control::ControlMachine;
 use eunoe_core::data::DataMachine;
+use eunoe_types::{Fault, GroupId};
 use rand::rngs::SmallRng;
 use rand::{RngExt as _, SeedableRng as _};
 use tokio::task::JoinHandle;
@@ -55,6 +57,8 @@ pub struct Options {
     pub wide: bool,
     /// Whether nodes reach every data group through their peers, on streams that break.
     pub remote: bool,
+    /// Whether the cluster has up to seven nodes, among which the data groups move.
+    pub moves: bool,
     /// A bug to inject into the nodes' code.
     #[cfg(feature = "sabotage")]
     pub sabotage: Option<eunoe_types::sabotage::Sabotage>,
@@ -71,6 +75,7 @@ impl Default for Options {
             bug: None,
             remote: eunoe_node::env::tests_remote_groups(),
             wide: true,
+            moves: false,
             #[cfg(feature = "sabotage")]
             sabotage: None,
             #[cfg(feature = "failpoints")]
@@ -175,6 +180,7 @@ impl World {
             days: days.map(DayJumps::new),
             rights: rights.map(Rights::new),
             desk: has_desk.then(|| Desk::new(optional_rng)),
+            moves: options.moves.then(Default::default),
         }
     }
 
@@ -194,6 +200,11 @@ impl World {
         }
         let has_absences = options.wide && !has_uncallable_node && self.random.random_ratio(1, 2);
         if has_absences && let Err(violation) = self.outlast_absences() {
+            return self.report(vec![violation]);
+        }
+        if options.moves
+            && let Err(violation) = self.prepare_moves()
+        {
             return self.report(vec![violation]);
         }
         let stop = self.start_clients();
@@ -226,6 +237,21 @@ impl World {
             self.step();
         }
         false
+    }
+
+    pub(super) fn run_for(&mut self, time: Micros) {
+        let end = self.now + time;
+        while self.now < end {
+            self.step();
+        }
+    }
+
+    /// Reads the control group's state on any available node.
+    pub(super) fn control<T>(&self, read: impl Fn(&dyn StateView) -> Result<T, Fault>) -> Option<T> {
+        self.members().find_map(|node| {
+            let group = node.core()?.raft().group(GroupId::CONTROL)?;
+            group.with_view(&read).ok()?.ok()
+        })
     }
 
     /// Steps the simulation until a client task finishes, for at most `limit`. Returns whether it finished.
@@ -318,10 +344,7 @@ impl World {
 
     /// Runs the final checks: every node serves every read, and erasures complete.
     fn check_after_healing(&mut self, violations: &mut Vec<String>) {
-        let settled = self.now + SETTLE;
-        while self.now < settled {
-            self.step();
-        }
+        self.run_for(SETTLE);
         violations.extend(self.await_rights());
         violations.extend(self.await_desk());
         let erased = self.await_erasures();
@@ -329,6 +352,7 @@ impl World {
             violations.push(late);
         }
         violations.extend(self.await_expiry_and_purge());
+        violations.extend(self.await_moves());
         let quiet = self.ledger.now() + 1;
         self.step();
         self.step();

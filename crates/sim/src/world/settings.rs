@@ -22,6 +22,7 @@ pub(super) const DATA_GROUPS: u32 = 2;
 pub(super) const LEASE_S: u32 = 3;
 /// How long a non-urgent erasure waits for a re-key, in seconds.
 const EPOCH_PERIOD_S: u32 = 3;
+const PURGE_DEADLINE_S: u32 = 6;
 
 /// A single-threaded runtime whose clock is paused until it is advanced.
 pub(super) fn runtime() -> Runtime {
@@ -44,8 +45,9 @@ pub(super) fn raft() -> RaftConfig {
     }
 }
 
-/// The configuration of a node in a cluster bootstrapped by `bootstrap_nodes`. Any other node joins it.
-pub(super) fn node(id: NodeId, bootstrap_nodes: &[NodeId]) -> Config {
+/// The configuration of a node in a cluster bootstrapped by `bootstrap_nodes`. Any other node joins it. With
+/// `moves`, purges are due during the run.
+pub(super) fn node(id: NodeId, bootstrap_nodes: &[NodeId], moves: bool) -> Config {
     let unused = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
     let mut members: Vec<Member> = bootstrap_nodes.iter().map(|id| member(*id)).collect();
     let join = !bootstrap_nodes.contains(&id);
@@ -55,7 +57,7 @@ pub(super) fn node(id: NodeId, bootstrap_nodes: &[NodeId]) -> Config {
     Config {
         node_id: id,
         realm: Realm([7; 16]),
-        site: site(),
+        site: site(id),
         data_dir: PathBuf::new(),
         data_groups: DATA_GROUPS,
         development: true,
@@ -84,7 +86,11 @@ pub(super) fn node(id: NodeId, bootstrap_nodes: &[NodeId]) -> Config {
         erasure: Erasure {
             epoch_period_s: EPOCH_PERIOD_S,
             lease_s: LEASE_S,
-            ..Erasure::default()
+            purge_deadline_s: if moves {
+                PURGE_DEADLINE_S
+            } else {
+                Erasure::default().purge_deadline_s
+            },
         },
         telemetry: TelemetryConfig {
             otlp: None,
@@ -98,8 +104,9 @@ pub(super) fn node(id: NodeId, bootstrap_nodes: &[NodeId]) -> Config {
     }
 }
 
-fn site() -> Site {
-    Site::parse("de/fra/fra1").expect("a site")
+/// The nodes take turns among three facilities.
+fn site(id: NodeId) -> Site {
+    Site::parse(&format!("de/fra/fra{}", 1 + (id.0 + 2) % 3)).expect("a site")
 }
 
 /// A node's entry in the member list.
@@ -110,7 +117,7 @@ pub(super) fn member(id: NodeId) -> Member {
         client: format!("node-{id}:1"),
         peer: format!("node-{id}:2"),
         spki_sha256: [last; 32],
-        site: site(),
+        site: site(id),
     }
 }
 

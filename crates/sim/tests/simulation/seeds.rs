@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::thread;
 
-use eunoe_sim::world::coverage::{Coverage, Event};
+use eunoe_sim::world::coverage::Coverage;
 use eunoe_sim::world::faults::interrupted_changes::{Interruption, interrupted_change};
 use eunoe_sim::world::faults::scenarios::half_removed;
 use eunoe_sim::world::faults::unfenced_tail::unfenced_tail;
+use eunoe_sim::world::moves::scenarios::{Trap, run_trap};
 use eunoe_sim::world::{InjectedBug, Options, run};
 
 /// Regression seeds, each with the bug that it found. What a seed does depends on the current code, so
@@ -96,10 +97,12 @@ const REGRESSIONS_WIDE: &[(u64, &str)] = &[
 
 /// Seeds that always run, in addition to the regression seeds.
 const ALWAYS: std::ops::Range<u64> = 1_000..1_030;
-/// Seeds that run until a node's removal has completed. Any change to the node can alter in which seed that happens,
-/// so they inject faults for longer, which completes one in about every fourth.
+/// Seeds that run until the rare events have occurred, such as a completed removal. Any change to the node can alter
+/// in which seed that happens, so they inject faults for longer, which completes one in about every fourth.
 const REMOVING: std::ops::Range<u64> = 3..40;
 const REMOVING_MS: u64 = 36_000;
+/// Seeds in which groups move.
+const MOVING: std::ops::Range<u64> = 1..9;
 /// An injected bug must be detected within these seeds.
 const DETECTION_SEEDS: std::ops::Range<u64> = 1..201;
 
@@ -140,7 +143,7 @@ fn assert_no_violations(seeds: impl Iterator<Item = u64> + Send, options: Option
 #[test]
 fn guarantees_hold_under_all_faults() {
     let coverage = assert_no_violations(ALWAYS, Options::default());
-    let removing = REMOVING.take_while(|_| coverage.times(Event::NodeRemoved) == 0);
+    let removing = REMOVING.take_while(|_| !coverage.missing(false).is_empty());
     for seed in removing {
         coverage.add(&assert_no_violations(
             seed..=seed,
@@ -150,8 +153,29 @@ fn guarantees_hold_under_all_faults() {
             },
         ));
     }
-    let missing = coverage.missing();
+    let missing = coverage.missing(false);
     assert!(missing.is_empty(), "never happened: {missing:?}\n{coverage}");
+}
+
+fn with_moves() -> Options {
+    Options {
+        moves: true,
+        ..narrow()
+    }
+}
+
+#[test]
+fn guarantees_hold_while_groups_move() {
+    let coverage = assert_no_violations(MOVING, with_moves());
+    let missing = coverage.missing(true);
+    assert!(missing.is_empty(), "never happened: {missing:?}\n{coverage}");
+}
+
+#[test]
+fn a_move_loses_no_data_and_keeps_purged_true_in_each_trap() {
+    for trap in [Trap::StaleReplica, Trap::UnpurgedGroups, Trap::UndeletedCopy] {
+        assert_eq!(run_trap(1, trap, narrow()), Ok(Vec::new()), "{trap:?}");
+    }
 }
 
 #[test]
@@ -262,12 +286,21 @@ mod failpoints {
 
     #[test]
     fn e11_guarantees_hold_with_crashes_at_every_rekey_step_in_every_role() {
+        assert_all_points_are_survived(SEEDS, narrow());
+    }
+
+    #[test]
+    fn guarantees_hold_with_a_crash_after_every_step_of_a_move() {
+        assert_all_points_are_survived(2_000..2_014, with_moves());
+    }
+
+    fn assert_all_points_are_survived(seeds: std::ops::Range<u64>, options: Options) {
         let mut crashes = BTreeMap::new();
-        for seed in SEEDS {
+        for seed in seeds {
             let options = Options {
                 safety_ms: 24_000,
                 failpoints: true,
-                ..narrow()
+                ..options
             };
             let report = run(seed, options);
             assert!(
@@ -279,7 +312,7 @@ mod failpoints {
                 *crashes.entry(point).or_insert(0) += times;
             }
         }
-        let missing: Vec<_> = crash_points()
+        let missing: Vec<_> = crash_points(options.moves)
             .into_iter()
             .filter(|point| !crashes.contains_key(point))
             .collect();
@@ -365,6 +398,55 @@ mod sabotage {
     #[test]
     fn a_switch_to_an_aborted_attempt_is_found() {
         assert_sabotage_detected(Sabotage::StaleSwitch);
+    }
+
+    fn assert_trap_detected(sabotage: Sabotage, trap: Trap, violation: &str) {
+        let found = run_trap(
+            1,
+            trap,
+            Options {
+                sabotage: Some(sabotage),
+                ..narrow()
+            },
+        );
+        assert!(
+            found.iter().flatten().any(|it| it.contains(violation)),
+            "{found:?}"
+        );
+    }
+
+    #[test]
+    fn a_returning_replica_that_forgot_its_past_is_found() {
+        assert_trap_detected(Sabotage::ForgottenReplica, Trap::StaleReplica, "two histories");
+    }
+
+    #[test]
+    fn a_read_from_an_older_replica_is_found() {
+        let options = Options {
+            sabotage: Some(Sabotage::OlderReplica),
+            remote: true,
+            ..with_moves()
+        };
+        assert_detected("OlderReplica", options);
+    }
+
+    #[test]
+    fn a_move_without_a_new_purge_round_is_found() {
+        assert_trap_detected(Sabotage::MoveWithoutRound, Trap::UnpurgedGroups, "PURGED, but");
+    }
+
+    #[test]
+    fn an_attestation_before_a_received_group_is_purged_is_found() {
+        assert_trap_detected(Sabotage::SettledBeforePurge, Trap::UnpurgedGroups, "PURGED, but");
+    }
+
+    #[test]
+    fn an_attestation_before_a_copy_is_deleted_is_found() {
+        assert_trap_detected(
+            Sabotage::SettledWhileDeleting,
+            Trap::UndeletedCopy,
+            "PURGED, but node 3",
+        );
     }
 
     fn assert_breach_detected(sabotage: Sabotage, breach: Breach) {

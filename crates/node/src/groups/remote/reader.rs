@@ -9,6 +9,7 @@ use std::time::Duration;
 use eunoe_core::data::{self, Query};
 use eunoe_proto::peer::{QueryRequest, QueryResponse};
 use eunoe_raft::ReadError;
+use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{GroupId, Kid, NodeId};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
@@ -50,6 +51,9 @@ impl Reader {
     }
 
     pub(super) fn seen(&self) -> u64 {
+        if sabotage::is(Sabotage::OlderReplica) {
+            return 0;
+        }
         self.seen.load(Ordering::SeqCst)
     }
 

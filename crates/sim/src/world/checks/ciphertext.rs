@@ -5,10 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use eunoe_core::{ScanRange, StateView, data};
+use eunoe_store::StateEngine as _;
 use eunoe_store::{LogEngine as _, StateFactory as _};
+use eunoe_types::GroupId;
 use eunoe_types::{ConversationId, Fault, Kid, Seq};
 
 use crate::world::node::Node;
+use crate::world::settings::DATA_GROUPS;
 
 /// The last bytes of an envelope, which are unique to it.
 type Tag = [u8; 16];
@@ -97,15 +100,15 @@ impl ResidueSearch {
             .any(|window| self.prefixes[prefix_index([window[0], window[1]])] && self.tags.contains(window))
     }
 
-    /// Returns where a node still holds any of the envelopes.
-    pub(crate) fn find_on(&self, node: &Node) -> Option<String> {
+    /// Returns where a node still holds any of the envelopes, whether or not it runs their group.
+    pub(crate) fn find_on(&self, node: &Node) -> Result<Option<String>, Fault> {
         let found = |location: &str| {
-            Some(format!(
+            Ok(Some(format!(
                 "node {} has ciphertext of an erased key in {location}",
                 node.id
-            ))
+            )))
         };
-        for group in node.core()?.raft().groups() {
+        for group in (0..=DATA_GROUPS).map(GroupId) {
             let all = ScanRange {
                 from: &[1],
                 to: &[u8::MAX],
@@ -113,23 +116,19 @@ impl ResidueSearch {
                 rows_max: usize::MAX,
                 bytes_max: usize::MAX,
             };
-            let Ok(Ok(rows)) = group.with_view(|view| view.scan(&all)) else {
-                return found("a state that cannot be read");
-            };
+            let rows = node.disk.states.open(group)?.view().scan(&all)?;
             if rows.iter().any(|(_, value)| self.is_in(value)) {
                 return found("its state");
             }
-            let Ok(records) = node.disk.log.read(group.id(), 0, u64::MAX, usize::MAX) else {
-                return found("a log that cannot be read");
-            };
+            let records = node.disk.log.read(group, 0, u64::MAX, usize::MAX)?;
             if records.iter().any(|record| self.is_in(&record.data)) {
                 return found("its log");
             }
-            if self.is_in_tree(&node.disk.states.snapshot_dir(group.id())) {
+            if self.is_in_tree(&node.disk.states.snapshot_dir(group)) {
                 return found("a snapshot");
             }
         }
-        None
+        Ok(None)
     }
 
     fn is_in_tree(&self, path: &Path) -> bool {

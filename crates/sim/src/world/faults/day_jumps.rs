@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use eunoe_core::{StateView, control};
+use eunoe_core::control;
 use eunoe_node::chat::PageStart;
 use eunoe_node::timekeeping::confirm::{Direction, confirm_time};
-use eunoe_types::{Fault, GroupId, Kid};
+use eunoe_types::{Fault, Kid};
 use rand::RngExt as _;
 use rand::rngs::SmallRng;
 
@@ -186,14 +186,6 @@ impl World {
         }
     }
 
-    /// Reads the control group's state on any available node.
-    fn control<T>(&self, read: impl Fn(&dyn StateView) -> Result<T, Fault>) -> Option<T> {
-        self.members().find_map(|node| {
-            let group = node.core()?.raft().group(GroupId::CONTROL)?;
-            group.with_view(&read).ok()?.ok()
-        })
-    }
-
     /// After all faults are healed, waits until expired data is unreadable and no file holds ciphertext of
     /// erased keys. Returns the violations.
     pub(crate) fn await_expiry_and_purge(&mut self) -> Vec<String> {
@@ -278,13 +270,10 @@ impl World {
         if !search.is_empty() {
             self.coverage.count(Event::Purged);
         }
-        self.members().find_map(|node| search.find_on(node))
-    }
-
-    fn run_for(&mut self, time: Micros) {
-        let end = self.now + time;
-        while self.now < end {
-            self.step();
-        }
+        self.members().find_map(|node| {
+            search
+                .find_on(node)
+                .unwrap_or_else(|fault| Some(format!("node {}: {fault}", node.id)))
+        })
     }
 }

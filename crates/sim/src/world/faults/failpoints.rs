@@ -22,13 +22,18 @@ const REARM_DELAY: std::ops::Range<Micros> = 500 * MS..2_000 * MS;
 /// A failpoint, and whether the node that reaches it leads the control group.
 pub type CrashPoint = (Failpoint, bool);
 
-/// All failpoints by role. The leader can reach all of them, and some only the leader reaches.
-pub fn crash_points() -> Vec<CrashPoint> {
+/// All failpoints by role. The leader can reach all of them, and some only the leader reaches. With `moves`, those of
+/// moves instead, in which the role does not count.
+pub fn crash_points(moves: bool) -> Vec<CrashPoint> {
     let roles = |step: &Failpoint| {
         let other = (!step.is_leader_only()).then_some((*step, false));
         [Some((*step, true)), other].into_iter().flatten()
     };
-    Failpoint::ALL.iter().flat_map(roles).collect()
+    let steps = Failpoint::ALL.iter().filter(|step| step.is_of_move() == moves);
+    steps
+        .flat_map(roles)
+        .filter(|(_, leads)| *leads || !moves)
+        .collect()
 }
 
 /// The armed failpoint, and the crashes so far.
@@ -52,9 +57,9 @@ pub(crate) fn install(first: usize) -> SharedFailpoints {
     let armed = SharedFailpoints::default();
     armed.borrow_mut().next = first;
     let state = Rc::clone(&armed);
-    let hook = move |step| {
+    let hook = move |step: Failpoint| {
         let mut armed = state.borrow_mut();
-        let is_hit = !armed.was_hit && armed.point == Some((step, armed.leads));
+        let is_hit = !armed.was_hit && armed.point == Some((step, armed.leads || step.is_of_move()));
         armed.was_hit |= is_hit;
         is_hit
     };
@@ -108,7 +113,7 @@ impl World {
             return;
         };
         if self.now >= armed.at {
-            let crash_points = crash_points();
+            let crash_points = crash_points(self.moves.is_some());
             armed.point = Some(crash_points[armed.next % crash_points.len()]);
             armed.next += 1;
             armed.at = end.min(self.now + WAIT);

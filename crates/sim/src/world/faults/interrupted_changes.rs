@@ -165,7 +165,11 @@ fn control_group(world: &World) -> GroupHandle {
 /// The members of each group, the control group first.
 fn members(world: &World) -> Vec<Members> {
     let groups = serving(world).groups().expect("the node serves");
-    groups.local().map(|group| group.leadership().members).collect()
+    groups
+        .local()
+        .iter()
+        .map(|group| group.leadership().members)
+        .collect()
 }
 
 /// Whether the cluster has the newest version, and every node serves and has a share.

@@ -14,7 +14,7 @@ use crate::world::workload::clients::Workload;
 use crate::world::{BOOTSTRAP_NODES, Shape, World, membership};
 
 /// Timeout for each step of a scenario.
-pub(super) const STEP_MAX: Micros = 60_000 * MS;
+pub(in crate::world) const STEP_MAX: Micros = 60_000 * MS;
 
 /// Checks that an erasure completes despite a half-removed node. The node has left the control group, but it
 /// still runs, is still admitted, and never attests that it holds no root.
@@ -69,7 +69,7 @@ impl World {
         self.await_erasures().map_or(Ok(()), Err)
     }
 
-    pub(super) fn await_step(
+    pub(in crate::world) fn await_step(
         &mut self,
         what: &str,
         limit: Micros,
@@ -81,7 +81,7 @@ impl World {
         }
     }
 
-    fn erase_a_conversation(&mut self) {
+    pub(in crate::world) fn erase_a_conversation(&mut self) {
         let (caller, node) = (self.caller(0), self.callable_nodes()[0]);
         let chat = self.ledger.state().chats.values().next().cloned();
         let chat = chat.expect("there are conversations");

@@ -65,6 +65,10 @@ impl Workload {
 
     /// Creates the initial conversations.
     pub(crate) async fn create_initial_chats(mut self) {
+        self.create_chats().await;
+    }
+
+    async fn create_chats(&mut self) {
         for number in 0..CHATS {
             let tenant = Tenant(number % TENANTS);
             let profile = match number / TENANTS {
@@ -72,6 +76,15 @@ impl Workload {
                 person => Profile::Support(Person(person)),
             };
             self.create(tenant, profile).await;
+        }
+    }
+
+    /// Creates the initial conversations, and appends to each.
+    pub(crate) async fn fill_chats(mut self) {
+        self.create_chats().await;
+        let chats = Vec::from_iter(self.caller.ledger.state().chats.values().cloned());
+        for chat in chats.iter().chain(&chats) {
+            self.append_until_acked(chat).await;
         }
     }
 

@@ -97,7 +97,7 @@ impl Workload {
         (!self.stop.load(Ordering::Relaxed)).then_some(())
     }
 
-    async fn append_until_acked(&mut self, chat: &KnownChat) -> Option<()> {
+    pub(super) async fn append_until_acked(&mut self, chat: &KnownChat) -> Option<()> {
         let append = self.caller.ledger.state().new_append(chat);
         for _ in 0..ATTEMPTS_MAX {
             let node = self.node();
