@@ -1,4 +1,4 @@
-//! Tracks whether this node's disk has room for more replicas.
+//! Tracks whether this node's disk has space for more replicas.
 
 use std::path::Path;
 use std::sync::Arc;

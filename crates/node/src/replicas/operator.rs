@@ -10,7 +10,7 @@ use eunoe_core::control::{
 use eunoe_types::{ErrorCode, Fault, GroupId, NodeId, Retry};
 
 pub use super::balancer::nodes::domain;
-use super::balancer::nodes::{Absences, Candidates, Standing};
+use super::balancer::nodes::{Absences, Candidates, Status};
 use super::balancer::plan;
 use crate::api_error::{ApiError, ApiResult};
 use crate::context::NodeContext;
@@ -49,7 +49,7 @@ pub async fn set_replicas(
 
 /// Every node has every group, so any targets are reached without a copy.
 fn first_table(groups: usize, nodes: &Candidates, settings: ReplicaSettings) -> ApiResult<ReplicaCommand> {
-    if nodes.0.values().any(|node| node.standing == Standing::Leaves) {
+    if nodes.0.values().any(|node| node.status == Status::Leaves) {
         return Err(ApiError::precondition(
             "REMOVAL_UNDER_WAY",
             "a node is being removed; wait for that first",
@@ -64,7 +64,7 @@ fn first_table(groups: usize, nodes: &Candidates, settings: ReplicaSettings) -> 
         ));
     }
     let mut nodes = nodes.clone();
-    nodes.0.values_mut().for_each(|node| node.has_room = true);
+    nodes.0.values_mut().for_each(|node| node.has_space = true);
     let replicas = nodes.filter(|_| true);
     let group = GroupReplicas {
         leader: replicas.first().copied().unwrap_or_default(),

@@ -41,7 +41,7 @@ struct ForcedCompaction {
     clean: u64,
     /// The count of snapshot installs at the last compaction; `None` before the first.
     compacted: Option<u64>,
-    /// The number of erased keys that the replicas had purged from their states when that compaction began.
+    /// The number of erased keys that the replicas had purged from their states when that compaction started.
     removed: u64,
     /// Whether a compaction has replaced files that may have come from another node, and no round of
     /// attestations has been started since. This node may have passed those files on.

@@ -53,7 +53,7 @@ pub(super) async fn run(
     }
     cluster.admit(&layout, node.id)?;
     let ready = published::write(&layout, &cluster)?;
-    let is_voter = !is_learner && has_room_for_voter(&client).await?;
+    let is_voter = !is_learner && needs_voter(&client).await?;
     if is_voter {
         promote(&client, node.id, timeout).await?;
     }
@@ -67,7 +67,7 @@ pub(super) async fn run(
     })
 }
 
-async fn has_room_for_voter(client: &Client) -> Result<bool, Failure> {
+async fn needs_voter(client: &Client) -> Result<bool, Failure> {
     let status = client.cluster().status().await?;
     let voters = status
         .nodes

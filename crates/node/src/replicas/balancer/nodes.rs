@@ -19,14 +19,14 @@ pub(crate) struct Candidate {
     pub(crate) domain: String,
     /// Whether it takes part in its groups now.
     pub(crate) responds: bool,
-    /// Whether its disk has room.
-    pub(crate) has_room: bool,
-    pub(crate) standing: Standing,
+    /// Whether its disk has space.
+    pub(crate) has_space: bool,
+    pub(crate) status: Status,
 }
 
 /// Whether a node keeps its replicas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Standing {
+pub(crate) enum Status {
     Stays,
     /// It is drained, or has been away for too long. It keeps those that no other node can take.
     Replaced,
@@ -40,12 +40,12 @@ pub(crate) struct Candidates(pub(crate) BTreeMap<NodeId, Candidate>);
 
 impl Candidates {
     /// A node that is not listed has been removed.
-    pub(crate) fn standing(&self, node: NodeId) -> Standing {
-        self.0.get(&node).map_or(Standing::Leaves, |it| it.standing)
+    pub(crate) fn status(&self, node: NodeId) -> Status {
+        self.0.get(&node).map_or(Status::Leaves, |it| it.status)
     }
 
     pub(crate) fn stays(&self, node: NodeId) -> bool {
-        self.standing(node) == Standing::Stays
+        self.status(node) == Status::Stays
     }
 
     pub(crate) fn responds(&self, node: NodeId) -> bool {
@@ -54,7 +54,7 @@ impl Candidates {
 
     /// Whether a node can take a replica now.
     pub(crate) fn accepts(&self, node: NodeId) -> bool {
-        self.stays(node) && self.0.get(&node).is_some_and(|it| it.responds && it.has_room)
+        self.stays(node) && self.0.get(&node).is_some_and(|it| it.responds && it.has_space)
     }
 
     pub(crate) fn domain(&self, node: NodeId) -> &str {
@@ -105,9 +105,9 @@ impl Absences {
                 .unwrap_or_default(),
         );
         let mut candidates = Candidates::default();
-        for ((row, is_suspended, leaves), has_room) in rows.into_iter().zip(answers) {
+        for ((row, is_suspended, leaves), has_space) in rows.into_iter().zip(answers) {
             // The directory lacks a node whose site the policy no longer allows.
-            let responds = has_room.is_some() && !is_suspended && shared.directory.get(row.id).is_some();
+            let responds = has_space.is_some() && !is_suspended && shared.directory.get(row.id).is_some();
             let since = (!responds).then(|| before.get(&row.id).copied().unwrap_or_else(Instant::now));
             self.0.extend(since.map(|since| (row.id, since)));
             let is_gone = since
@@ -115,11 +115,11 @@ impl Absences {
             let candidate = Candidate {
                 domain: domain(&row.site, settings).to_owned(),
                 responds,
-                has_room: has_room.unwrap_or_default(),
-                standing: match (leaves, is_gone || drained.contains(&row.id)) {
-                    (true, _) => Standing::Leaves,
-                    (false, true) => Standing::Replaced,
-                    (false, false) => Standing::Stays,
+                has_space: has_space.unwrap_or_default(),
+                status: match (leaves, is_gone || drained.contains(&row.id)) {
+                    (true, _) => Status::Leaves,
+                    (false, true) => Status::Replaced,
+                    (false, false) => Status::Stays,
                 },
             };
             candidates.0.insert(row.id, candidate);

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use eunoe_core::control::{GroupReplicas, NodeSet, ReplicaTable, ReplicaTarget};
 use eunoe_types::{GroupId, NodeId};
 
-use super::nodes::{Candidates, Standing};
+use super::nodes::{Candidates, Status};
 use super::sets;
 
 /// A change of the table.
@@ -137,7 +137,7 @@ impl Planner<'_> {
         let (current, all) = (
             group.target(),
             self.nodes
-                .filter(|node| self.nodes.standing(node) != Standing::Leaves),
+                .filter(|node| self.nodes.status(node) != Status::Leaves),
         );
         let sets = self.table.sets.iter().filter(|_| !self.table.settings.is_manual);
         let choices = sets
@@ -155,7 +155,7 @@ impl Planner<'_> {
         let (current, nodes, mut chosen) = (group.target(), self.nodes, NodeSet::new());
         let is_wanted = |node: NodeId| pool.contains(&node) && nodes.stays(node);
         let mut rest = nodes.filter(|node| match current.contains(&node) {
-            true => nodes.standing(node) != Standing::Leaves,
+            true => nodes.status(node) != Status::Leaves,
             false => is_wanted(node) && nodes.accepts(node) && !group.deleting.contains(&node),
         });
         while chosen.len() < self.replicas {
@@ -189,10 +189,10 @@ impl Planner<'_> {
     }
 
     fn cost(&self, nodes: &NodeSet, current: &NodeSet) -> Cost {
-        let with = |standing| {
+        let with = |status| {
             nodes
                 .iter()
-                .filter(|node| self.nodes.standing(**node) == standing)
+                .filter(|node| self.nodes.status(**node) == status)
                 .count()
         };
         let earlier_in_domain = |node: &NodeId| {
@@ -203,8 +203,8 @@ impl Planner<'_> {
         };
         Cost {
             damage: Damage {
-                leaving: with(Standing::Leaves),
-                missing: self.replicas.saturating_sub(with(Standing::Stays)),
+                leaving: with(Status::Leaves),
+                missing: self.replicas.saturating_sub(with(Status::Stays)),
                 surplus: nodes.len().saturating_sub(self.replicas),
             },
             doubled: nodes.iter().map(earlier_in_domain).sum(),

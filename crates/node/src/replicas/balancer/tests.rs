@@ -2,7 +2,7 @@ use eunoe_core::control::{GroupReplicas, NodeSet, ReplicaSettings, ReplicaTable}
 use eunoe_types::NodeId;
 use proptest::prelude::*;
 
-use super::nodes::{Candidate, Candidates, Standing};
+use super::nodes::{Candidate, Candidates, Status};
 use super::plan::{Change, next_change, settle};
 
 /// Returns nodes from 1 on. Each letter is a failure domain.
@@ -10,8 +10,8 @@ fn nodes(domains: &str) -> Candidates {
     let node = |domain: char| Candidate {
         domain: domain.into(),
         responds: true,
-        has_room: true,
-        standing: Standing::Stays,
+        has_space: true,
+        status: Status::Stays,
     };
     Candidates((1..).map(NodeId).zip(domains.chars().map(node)).collect())
 }
@@ -22,7 +22,7 @@ fn edit(mut nodes: Candidates, id: u64, change: impl FnOnce(&mut Candidate)) -> 
 }
 
 fn dead(node: &mut Candidate) {
-    (node.responds, node.standing) = (false, Standing::Replaced);
+    (node.responds, node.status) = (false, Status::Replaced);
 }
 
 /// Returns a table that started on the first three nodes and has settled.
@@ -128,7 +128,7 @@ fn spreading_over_domains_outranks_balance() {
 fn a_node_that_is_briefly_away_or_full_keeps_its_replicas_and_gets_no_more() {
     for change in [
         |node: &mut Candidate| node.responds = false,
-        |node: &mut Candidate| node.has_room = false,
+        |node: &mut Candidate| node.has_space = false,
     ] {
         let mut table = table(8, &nodes("aaaa"));
         let all = edit(edit(nodes("aaaaa"), 5, change), 4, change);
@@ -139,7 +139,7 @@ fn a_node_that_is_briefly_away_or_full_keeps_its_replicas_and_gets_no_more() {
 
 #[test]
 fn a_group_shrinks_only_for_a_removal_that_no_node_can_make_up_for() {
-    let leaves = |node: &mut Candidate| node.standing = Standing::Leaves;
+    let leaves = |node: &mut Candidate| node.status = Status::Leaves;
     for (all, expected) in [
         (edit(nodes("aaa"), 3, dead), [2, 2, 2].as_slice()),
         (edit(nodes("aaa"), 3, leaves), &[2, 2, 0]),
