@@ -20,7 +20,7 @@ use crate::chat::TypingNotice;
 use crate::context::NodeContext;
 use crate::custody::{install, lease, release};
 use crate::env;
-use crate::groups::{Groups, change_locally, may_propose, serve};
+use crate::groups::{Groups, change_locally, may_propose, needs_voter, serve};
 use crate::membership::{admission, bootstrap, drain, peer_entries, retire};
 use crate::peer::handler::{PeerHandler, TransferSigner};
 use crate::peer::outcome::{
@@ -114,7 +114,8 @@ impl PeerHandler for Handler {
         };
         if group.id().is_control() {
             let in_doubt = may_be_suspended(&group, from);
-            if !may_propose(from, in_doubt, &command) {
+            let lacks_vote = || needs_voter(&command) && !group.leadership().members.is_voter(from);
+            if !may_propose(from, in_doubt, &command) || lacks_vote() {
                 tracing::error!(node = %from, in_doubt, "a node proposed a command that it is not allowed to propose");
                 return ProposeOutcome::NotLeader(None);
             }

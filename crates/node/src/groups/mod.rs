@@ -36,6 +36,7 @@ pub use membership::{ChangeError, change, change_locally, transfer_leadership};
 use pacer::Pacer;
 
 pub use proposer::may_propose;
+pub(crate) use proposer::needs_voter;
 pub use query_error::{QueryError, RemoteError};
 pub(crate) use ranking::{Ranking, Reachability};
 pub(crate) use remote::Following;

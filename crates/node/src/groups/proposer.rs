@@ -1,7 +1,6 @@
 //! Which commands the control group's leader accepts from other nodes.
 
-use eunoe_core::control::ReplicaCommand;
-use eunoe_core::control::{Command, EgressCommand, KeyCommand, RevocationCommand};
+use eunoe_core::control::{Command, EgressCommand, KeyCommand, ReplicaCommand, RevocationCommand};
 use eunoe_types::NodeId;
 
 /// Returns whether the control group's leader accepts this command from `from`. Only a node itself may
@@ -24,6 +23,14 @@ pub fn may_propose(from: NodeId, is_suspended: bool, command: &[u8]) -> bool {
             && required_sender(&command).is_none_or(|node| node == from)
             && !needs_other_proposer(from, is_suspended, &command)
     })
+}
+
+/// Returns whether only a voter of the control group may propose this command. Otherwise a learner's key would be
+/// enough to assign a data group to its node, and to lead it.
+pub(crate) fn needs_voter(command: &[u8]) -> bool {
+    let is_report =
+        |change: &ReplicaCommand| matches!(change, ReplicaCommand::Moved(_) | ReplicaCommand::Deleted(_));
+    matches!(Command::decode(command), Ok(Command::Replicas(change)) if !is_report(&change))
 }
 
 /// Returns the only node that may propose this command, because it reports on that node. `None` if any node
@@ -233,6 +240,27 @@ mod tests {
     #[test]
     fn node_may_not_propose_another_nodes_approval() {
         assert!(!accepts(false, &approval(OTHER)));
+    }
+
+    #[test]
+    fn only_a_voter_may_assign_replicas() {
+        let target = eunoe_core::control::ReplicaTarget {
+            nodes: [OWN].into(),
+            leader: OWN,
+        };
+        let place = ReplicaCommand::Place {
+            group: eunoe_types::GroupId(1),
+            version: 1,
+            target,
+        };
+        for change in [place, ReplicaCommand::Drain(OTHER, true)] {
+            assert!(needs_voter(&Command::Replicas(change).encode()));
+        }
+        assert!(
+            self_reports(OWN)
+                .iter()
+                .all(|report| !needs_voter(&report.encode()))
+        );
     }
 
     #[test]

@@ -178,12 +178,17 @@ async fn caught_up(shared: &NodeContext) -> ApiResult<Arc<Groups>> {
     let groups = running(shared)?;
     check_quorum(shared).await?;
     check_may_change(shared, groups.control())?;
-    if shared.config.recovery {
+    if !groups
+        .control()
+        .leadership()
+        .members
+        .is_voter(shared.config.node_id)
+    {
         return Err(ApiError {
             retry: Retry::OtherNode,
             ..ApiError::unavailable(
                 "ASK_ANOTHER_NODE",
-                "a recovery holder cannot move replicas; use another node",
+                "a learner cannot assign replicas; use a voter",
             )
         });
     }

@@ -20,7 +20,7 @@ use super::faults::nemesis::MS;
 use super::faults::scenarios::STEP_MAX;
 use super::net::Micros;
 use super::settings::DATA_GROUPS;
-use super::{Shape, World, membership};
+use super::{BOOTSTRAP_NODES, Shape, World, membership};
 pub(super) use checks::MoveChecks;
 
 /// Maximum number of nodes that join the first three.
@@ -124,7 +124,7 @@ impl World {
         let node = self
             .nodes
             .iter()
-            .filter(|node| node.serves())
+            .filter(|node| node.serves() && node.id.0 <= BOOTSTRAP_NODES)
             .choose(&mut self.random)?;
         let (shared, coverage, _runtime) = (
             Arc::clone(&node.core()?.shared),
