@@ -33,6 +33,7 @@ pub(super) fn run(output: Output, arguments: ClusterArgs) -> Result<(), Failure>
     let mut inventory = Inventory {
         realm,
         policy: arguments.policy,
+        data_groups: arguments.data_groups,
         config_dir: arguments.config_dir,
         data_dir: arguments.data_dir,
         last_id: 0,

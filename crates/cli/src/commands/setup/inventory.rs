@@ -20,6 +20,8 @@ const FILE: &str = "setup.toml";
 pub(super) struct Inventory {
     pub(super) realm: String,
     pub(super) policy: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) data_groups: Option<u32>,
     pub(super) config_dir: String,
     pub(super) data_dir: String,
     /// The highest node id so far, including forgotten nodes. Ids are never reused.

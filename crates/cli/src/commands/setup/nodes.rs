@@ -26,6 +26,8 @@ struct Config<'a> {
     realm: &'a str,
     site: &'a str,
     data_dir: PathBuf,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    data_groups: Option<u32>,
     join: bool,
     placement: Placement<'a>,
     listen: Listen<'a>,
@@ -142,6 +144,7 @@ pub(super) fn configure(
         realm: &inventory.realm,
         site: &node.site,
         data_dir: on_machine(&inventory.data_dir),
+        data_groups: inventory.data_groups,
         join,
         placement: Placement {
             policy: &inventory.policy,
