@@ -7,12 +7,14 @@ use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::options::Global;
 use eunoe_cli_common::output::{self, Output, list};
 use eunoe_client::Cluster;
-use eunoe_client::cluster_types::{FailureDomain, SetReplicasRequest};
+use eunoe_client::cluster_types::{FailureDomain, Node, SetReplicasRequest};
 use eunoe_views::cluster::replicas::{replication_json, replication_text};
 use serde_json::json;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// A drain is blocked if no group moves for this long. It allows for an election.
+const BLOCKED_AFTER: Duration = Duration::from_secs(20);
 
 /// What the replicas of a group are spread over.
 #[derive(Clone, Copy, ValueEnum)]
@@ -118,26 +120,23 @@ pub(super) async fn cancel_drain(global: &Global, cluster: &Cluster<'_>, id: u64
 /// Waits until a node has no replicas. The moves continue if the command is interrupted.
 pub(super) async fn empty(global: &Global, cluster: &Cluster<'_>, id: u64) -> Result<(), Failure> {
     let (mut left, mut reported) = (cluster.drain_replicas(id, false).await?, Vec::new());
+    let mut moved = Instant::now();
     while !left.is_empty() {
         if global.output == Output::Text && left != reported {
             output::note(&format!("node {id} still has groups {}", list(&left)));
             reported = left;
         }
         sleep(POLL_INTERVAL).await;
-        let node = cluster
-            .status()
-            .await?
+        let status = cluster.status().await?;
+        if status.replication.is_some_and(|it| it.moving_groups > 0) {
+            moved = Instant::now();
+        }
+        let node = status
             .nodes
             .into_iter()
             .find(|node| node.id == id)
             .unwrap_or_default();
-        let can_finish = node.reachable && node.drained;
-        if !can_finish && !node.replica_of.is_empty() {
-            let cause = if node.reachable {
-                "its drain was cancelled"
-            } else {
-                "it is unreachable, so it cannot delete its copies; the moves continue"
-            };
+        if let Some(cause) = obstacle(&node, moved.elapsed()) {
             return Err(Failure::local(format!(
                 "node {id} still has groups {}: {cause}",
                 list(&node.replica_of)
@@ -146,4 +145,46 @@ pub(super) async fn empty(global: &Global, cluster: &Cluster<'_>, id: u64) -> Re
         left = node.replica_of;
     }
     Ok(())
+}
+
+/// Returns why waiting for a drain is useless. No group has moved for `idle`.
+fn obstacle(node: &Node, idle: Duration) -> Option<&'static str> {
+    if node.replica_of.is_empty() {
+        None
+    } else if !node.reachable {
+        Some("it is unreachable, so it cannot delete its copies; the moves continue")
+    } else if !node.drained {
+        Some("its drain was cancelled")
+    } else {
+        (idle >= BLOCKED_AFTER)
+            .then_some("no other node can take them now; see `eunoe doctor`. The drain stays in effect")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_drain_is_awaited_only_while_it_can_end() {
+        let node = Node {
+            reachable: true,
+            drained: true,
+            replica_of: vec![1],
+            ..Node::default()
+        };
+        assert_eq!(obstacle(&node, POLL_INTERVAL), None);
+        assert!(obstacle(&node, BLOCKED_AFTER).is_some_and(|cause| cause.starts_with("no other node")));
+        assert_eq!(
+            obstacle(
+                &Node {
+                    drained: false,
+                    ..node
+                },
+                POLL_INTERVAL
+            ),
+            Some("its drain was cancelled")
+        );
+        assert_eq!(obstacle(&Node::default(), BLOCKED_AFTER), None);
+    }
 }
