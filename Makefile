@@ -59,7 +59,7 @@ reference: build ## Regenerate the reference for the CLI, the configuration, err
 lint: ## Check formatting, clippy, the protocol, scripts, alerts and the chart
 	@scripts/lint.sh
 
-bench: ## Run the benchmarks and print a table with ratios
+bench: ## Run the benchmarks and print a table with ratios (BENCH=scale compares 3, 6 and 9 nodes)
 	@scripts/bench.sh $(BENCH)
 
 bench-quick: ## Measure the CPU time of a live-chat message in two minutes (BENCH=compare adds the first build)

@@ -12,6 +12,8 @@ scripts/rocksdb.sh
 export EUNOE_BENCH_PLOTS="${EUNOE_BENCH_PLOTS:-$CARGO_TARGET_DIR/plots}"
 figures="${*:-end_to_end}"
 export EUNOE_BENCH_JSON="${EUNOE_BENCH_JSON:-$CARGO_TARGET_DIR/${figures// /-}.json}"
+# It shares the live chat with the comparison, but needs no other servers.
+[ "${1:-}" != scale ] || set -- peers scale
 if [ $# -gt 0 ]; then
     name=$1
     shift

@@ -12,6 +12,8 @@ use rustix::process::Signal;
 
 /// Number of nodes in the cluster.
 pub const NODES: usize = 3;
+/// A cluster counts as balanced once nothing has changed for this long.
+const BALANCED_FOR: Duration = Duration::from_secs(5);
 /// Interval between checks whether processes have exited. It is short because restarts are timed.
 const EXIT_POLL: Duration = Duration::from_millis(10);
 
@@ -123,6 +125,35 @@ impl Cluster {
         }
     }
 
+    /// Starts three nodes with three replicas of each group, adds learners until there are `nodes`, and waits until
+    /// the balancer has stopped.
+    pub async fn start_balanced(setup: Setup, nodes: u64) -> Self {
+        let mut cluster = Self::start(setup).await;
+        let harness = &mut cluster.harness;
+        harness.until_newest_version(1).await;
+        harness
+            .cli(&["cluster", "set-replicas", "3", "--role", "operator"])
+            .await;
+        for _ in NODES as u64..nodes {
+            harness.add_learner().await;
+        }
+        let (mut before, mut since) = (Vec::new(), Instant::now());
+        while since.elapsed() < BALANCED_FOR {
+            let status = harness.status_of(1).await;
+            let is_moving = status.replication.is_none_or(|it| it.moving_groups > 0)
+                || status.groups[1..]
+                    .iter()
+                    .any(|it| it.leader != it.preferred_leader);
+            let now = Vec::from_iter(status.groups.into_iter().map(|it| (it.replicas, it.leader)));
+            if is_moving || now != before {
+                (before, since) = (now, Instant::now());
+            }
+            tokio::time::sleep(BALANCED_FOR / 5).await;
+        }
+        cluster.pids = pids_of(&cluster.harness);
+        cluster
+    }
+
     /// Kills all nodes simultaneously, as `kill -9` does, and restarts them.
     pub async fn kill_and_start(&mut self) {
         self.end_all(Signal::KILL);
@@ -218,16 +249,28 @@ impl Cluster {
     pub async fn metrics<const N: usize>(&self, names: [&str; N]) -> Result<[u64; N], Box<dyn Error>> {
         let mut sums = [0; N];
         for node in self.harness.nodes() {
-            let (_, body) = self.harness.try_admin_get(node, "/metrics").await?;
-            let all = String::from_utf8(body)?;
-            for (sum, name) in sums.iter_mut().zip(names) {
-                let value = all
-                    .lines()
-                    .find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-                *sum += value.ok_or_else(|| format!("no metric {name}"))?.parse::<u64>()?;
+            for (sum, value) in sums.iter_mut().zip(self.metrics_of(node, names).await?) {
+                *sum += value;
             }
         }
         Ok(sums)
+    }
+
+    /// Reads unlabelled metrics of one node.
+    pub async fn metrics_of<const N: usize>(
+        &self,
+        node: u64,
+        names: [&str; N],
+    ) -> Result<[u64; N], Box<dyn Error>> {
+        let (_, body) = self.harness.try_admin_get(node, "/metrics").await?;
+        let (all, mut values) = (String::from_utf8(body)?, [0; N]);
+        for (value, name) in values.iter_mut().zip(names) {
+            let text = all
+                .lines()
+                .find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+            *value = text.ok_or_else(|| format!("no metric {name}"))?.parse()?;
+        }
+        Ok(values)
     }
 }
 

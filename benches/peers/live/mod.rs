@@ -7,6 +7,7 @@ mod groups;
 mod postgres;
 mod postgres_batches;
 pub(crate) mod quick;
+pub(crate) mod scale;
 mod subscribers;
 mod table;
 mod tls;

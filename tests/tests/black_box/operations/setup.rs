@@ -186,6 +186,21 @@ async fn the_files_run_a_cluster_that_is_renewed_and_extended() {
 }
 
 #[tokio::test]
+async fn a_node_that_joins_later_gets_the_clusters_number_of_data_groups() {
+    let dir = tempfile::tempdir().unwrap();
+    succeeds(
+        dir.path(),
+        "setup cluster c 127.0.0.1=de/fra/fra1 --data-groups 18",
+    )
+    .await;
+    succeeds(dir.path(), "setup node c 127.0.0.2=de/fra/fra2").await;
+    for node in ["c/node-1", "c/node-2"] {
+        let config = std::fs::read_to_string(dir.path().join(node).join("eunoed.toml")).unwrap();
+        assert!(config.contains("\ndata_groups = 18\n"), "{config}");
+    }
+}
+
+#[tokio::test]
 async fn a_refused_cluster_leaves_no_file() {
     let temp = tempfile::tempdir().unwrap();
     for (rest, reason) in [
