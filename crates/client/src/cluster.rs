@@ -5,14 +5,14 @@ use eunoe_proto::cluster::cluster_service_client::ClusterServiceClient;
 use eunoe_proto::cluster::{
     AddNodeRequest, ChangeNodeKeyRequest, CheckClusterRequest, CheckClusterResponse, Clock,
     ConfirmTimeRequest, DeclareNodeRequest, DecommissionNodeRequest, DocumentKind, DrainNodeRequest,
-    GetStatusRequest, GetStatusResponse, LimitDistanceRequest, ListNodesRequest, ListRevocationsRequest,
-    ListRevocationsResponse, ListShardsRequest, Node, PromoteNodeRequest, ReadmitNodeRequest,
-    RecordDocumentRequest, RecordSiteRequest, RecordTransferRequest, RemoveNodeRequest, RevokeKeyRequest,
-    RevokeKeyResponse, RevokeTokensRequest, RevokeTokensResponse, RotateRootRequest, RotateRootResponse,
-    SealRequest, SetNodeAddressRequest, ShardRange, SuspendNodeRequest, SuspensionReason,
-    TransferLeaderRequest, UnsealRequest,
+    DrainReplicasRequest, GetStatusRequest, GetStatusResponse, LimitDistanceRequest, ListNodesRequest,
+    ListRevocationsRequest, ListRevocationsResponse, ListShardsRequest, MoveReplicaRequest, Node,
+    PromoteNodeRequest, ReadmitNodeRequest, RecordDocumentRequest, RecordSiteRequest, RecordTransferRequest,
+    RemoveNodeRequest, Replication, RevokeKeyRequest, RevokeKeyResponse, RevokeTokensRequest,
+    RevokeTokensResponse, RotateRootRequest, RotateRootResponse, SealRequest, SetNodeAddressRequest,
+    SetReplicasRequest, ShardRange, SuspendNodeRequest, SuspensionReason, TransferLeaderRequest,
+    UnsealRequest,
 };
-use eunoe_proto::cluster::{DrainReplicasRequest, MoveReplicaRequest, Replication, SetReplicasRequest};
 
 use crate::channels::Connection;
 use crate::chat::present;

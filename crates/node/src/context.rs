@@ -1,8 +1,7 @@
 //! State shared by the parts of a node.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
-use std::sync::{OnceLock, Weak};
+use std::sync::{Arc, OnceLock, PoisonError, RwLock, Weak};
 
 use eunoe_core::control::{self, Process};
 use eunoe_crypto::{Entropy, KeyArena, Locking};

@@ -5,8 +5,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use eunoe_core::{Effect, control};
 use eunoe_custody::Reconciled;
 use eunoe_raft::{StateObserver, watch};
-use eunoe_types::GroupId;
-use eunoe_types::NodeId;
+use eunoe_types::{GroupId, NodeId};
 
 use crate::context::NodeContext;
 

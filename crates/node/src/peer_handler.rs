@@ -1,15 +1,16 @@
 //! Handlers for calls from peers.
 
-use std::sync::Arc;
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
 use eunoe_core::{CLUSTER_VERSION, control, data};
 use eunoe_crypto::SecretBytes;
 use eunoe_evidence::SignedCheckpoint;
-use eunoe_proto::peer::{DescribeReplicasResponse, UploadPartRequest, UploadPartResponse};
-use eunoe_proto::peer::{FollowRequest, FollowResponse, QueryRequest, QueryResponse};
+use eunoe_proto::peer::{
+    DescribeReplicasResponse, FollowRequest, FollowResponse, QueryRequest, QueryResponse, UploadPartRequest,
+    UploadPartResponse,
+};
 use eunoe_raft::{GroupHandle, ProposeError, Turn};
 use eunoe_types::{BootId, ConversationId, Fault, GroupId, NodeId};
 use eunoe_vault::Slot;

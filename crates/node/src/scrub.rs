@@ -2,8 +2,7 @@
 //! state. Violations are counted and logged by invariant name. Nothing is repaired, and no id is logged. A
 //! node whose transparency log is damaged signs no checkpoint of it.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -20,9 +20,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use eunoe_backup::Part;
 use eunoe_backup::{
-    BackupError, Destination, DestinationLocation, Header, ListedBackupSet, Source, WrittenBackupSet,
+    BackupError, Destination, DestinationLocation, Header, ListedBackupSet, Part, Source, WrittenBackupSet,
 };
 use eunoe_core::control::{self, BackupSetKind, Command, RecordBackup, Rejection, Reply};
 use eunoe_core::placement::Site;
@@ -33,8 +32,7 @@ use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use tokio::sync::Mutex;
 
 use crate::api_error::{ApiError, ApiResult};
-use crate::groups::DataGroup;
-use crate::groups::Groups;
+use crate::groups::{DataGroup, Groups};
 use crate::identity::site::allowed;
 use crate::peer::calls::Peers;
 

@@ -4,8 +4,7 @@
 use std::sync::Arc;
 
 use eunoe_core::data;
-use eunoe_raft::GroupHandle;
-use eunoe_raft::{RoundReceiver, RoundSender, Turn};
+use eunoe_raft::{GroupHandle, RoundReceiver, RoundSender, Turn};
 use eunoe_types::limits;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::Instant;

@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use eunoe_proto::peer::{DescribeReplicasResponse, UploadPartRequest, UploadPartResponse};
-use eunoe_proto::peer::{FollowRequest, FollowResponse, QueryRequest, QueryResponse};
+use eunoe_proto::peer::{
+    DescribeReplicasResponse, FollowRequest, FollowResponse, QueryRequest, QueryResponse, UploadPartRequest,
+    UploadPartResponse,
+};
 use eunoe_raft::TransportError;
 use eunoe_types::{ConversationId, GroupId, NodeId};
 use futures::stream::BoxStream;

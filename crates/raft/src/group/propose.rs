@@ -2,10 +2,9 @@
 
 use bytes::Bytes;
 use eunoe_core::Txn;
-use eunoe_types::GroupId;
-use eunoe_types::LogPosition;
 use eunoe_types::limits::COMMAND_BYTES_MAX;
 use eunoe_types::sabotage::{self, Sabotage};
+use eunoe_types::{GroupId, LogPosition};
 use openraft::errors::{ClientWriteError, ForwardToLeader};
 use openraft::raft::ClientWriteResult;
 use tokio::sync::oneshot;

@@ -7,15 +7,14 @@ use eunoe_node::identity::directory::PeerDirectory;
 use eunoe_node::identity::peer::PeerIdentity;
 use eunoe_node::peer::replica::{Changes, ReplicaCalls, ReplicaHandler};
 use eunoe_proto::peer::{
-    DescribeReplicasRequest, DescribeReplicasResponse, UploadPartRequest, UploadPartResponse,
+    DescribeReplicasRequest, DescribeReplicasResponse, FollowRequest, FollowResponse, QueryRequest,
+    QueryResponse, UploadPartRequest, UploadPartResponse,
 };
-use eunoe_proto::peer::{FollowRequest, FollowResponse, QueryRequest, QueryResponse};
 use eunoe_raft::TransportError;
 use eunoe_types::{GroupId, NodeId};
 use futures::future::ready;
 use futures::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
-use tonic::{Request, Response};
-use tonic::{Status, Streaming};
+use tonic::{Request, Response, Status, Streaming};
 
 use super::authorise::authorise_group;
 use super::authorise::identity;

@@ -16,16 +16,14 @@ use eunoe_proto::peer::peer_service_server::{PeerService, PeerServiceServer};
 use eunoe_proto::peer::propose_response::Outcome;
 use eunoe_proto::peer::{
     AwaitAppliedRequest, AwaitAppliedResponse, ChangeGroupRequest, ChangeGroupResponse, CosignRequest,
-    CosignResponse, DrainRequest, DrainResponse, EchoRequest, EchoResponse, FlushLedgerRequest,
-    FlushLedgerResponse, FollowRequest, FollowResponse, InstallRootRequest, InstallRootResponse,
-    JudgeNodeRequest, JudgeNodeResponse, OpenHandOverRequest, OpenHandOverResponse, PingRequest,
-    PingResponse, PossessRequest, PossessResponse, ProposeRequest, ProposeResponse, QueryRequest,
-    QueryResponse, RaftAppendRequest, RaftAppendResponse, RaftCallRequest, RaftCallResponse,
-    RaftSnapshotRequest, RaftSnapshotResponse, RelayTypingRequest, RelayTypingResponse, ReleaseRootRequest,
-    ReleaseRootResponse, RenewLeaseRequest, RenewLeaseResponse, RetireRequest, RetireResponse,
-};
-use eunoe_proto::peer::{
-    DescribeReplicasRequest, DescribeReplicasResponse, UploadPartRequest, UploadPartResponse,
+    CosignResponse, DescribeReplicasRequest, DescribeReplicasResponse, DrainRequest, DrainResponse,
+    EchoRequest, EchoResponse, FlushLedgerRequest, FlushLedgerResponse, FollowRequest, FollowResponse,
+    InstallRootRequest, InstallRootResponse, JudgeNodeRequest, JudgeNodeResponse, OpenHandOverRequest,
+    OpenHandOverResponse, PingRequest, PingResponse, PossessRequest, PossessResponse, ProposeRequest,
+    ProposeResponse, QueryRequest, QueryResponse, RaftAppendRequest, RaftAppendResponse, RaftCallRequest,
+    RaftCallResponse, RaftSnapshotRequest, RaftSnapshotResponse, RelayTypingRequest, RelayTypingResponse,
+    ReleaseRootRequest, ReleaseRootResponse, RenewLeaseRequest, RenewLeaseResponse, RetireRequest,
+    RetireResponse, UploadPartRequest, UploadPartResponse,
 };
 use eunoe_raft::CallKind;
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};

@@ -18,8 +18,10 @@ use eunoe_node::peer::outcome::{
     ProposeOutcome, RefusedGrant, RootMaterial, RootPart,
 };
 use eunoe_node::peer::replica::ReplicaHandler;
-use eunoe_proto::peer::{DescribeReplicasResponse, UploadPartRequest, UploadPartResponse};
-use eunoe_proto::peer::{FollowRequest, FollowResponse, QueryRequest, QueryResponse};
+use eunoe_proto::peer::{
+    DescribeReplicasResponse, FollowRequest, FollowResponse, QueryRequest, QueryResponse, UploadPartRequest,
+    UploadPartResponse,
+};
 use eunoe_raft::{CallKind, Channel, PeerTransport as _, ServeError, Target, TransportError};
 use eunoe_server::peer::{GrpcTransport, PeerClient, PeerLinks, PeerServer};
 use eunoe_server::serve;

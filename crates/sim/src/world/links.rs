@@ -14,8 +14,10 @@ use eunoe_node::peer::outcome::{
     RefusedGrant, RootMaterial, RootPart,
 };
 use eunoe_node::peer::replica::{Changes, ReplicaCalls, ReplicaHandler as _};
-use eunoe_proto::peer::{DescribeReplicasResponse, UploadPartRequest, UploadPartResponse};
-use eunoe_proto::peer::{FollowRequest, QueryRequest, QueryResponse};
+use eunoe_proto::peer::{
+    DescribeReplicasResponse, FollowRequest, QueryRequest, QueryResponse, UploadPartRequest,
+    UploadPartResponse,
+};
 use eunoe_raft::{CallKind, PeerTransport, Target, TransportError, with_idle_timeout};
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
 use eunoe_vault::Slot;

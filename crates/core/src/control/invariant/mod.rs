@@ -9,7 +9,6 @@ mod rights;
 
 use eunoe_types::{Decoder, ErasureId, Kid, NodeId};
 
-use super::ReplicaTable;
 use super::backup::rule::decode_destination;
 use super::custody::rotation::RotationRow;
 use super::erasure::full_rekey::FullRekeyRow;
@@ -24,7 +23,7 @@ use super::residency::placement;
 use super::retention::passed_of;
 use super::row::{GenesisRow, NodeRow, frontier_key, version_key};
 use super::transparency::log_key::LogKeyRow;
-use super::{EpochRow, ReinstatedRow, SuspensionRow};
+use super::{EpochRow, ReinstatedRow, ReplicaTable, SuspensionRow};
 use crate::invariant::Invariant as Rule;
 use crate::invariant::checks::{Pass, Unchecked, part, related_row, row_exists};
 use crate::{CLUSTER_VERSION, StateView, VERSION_7, table};

@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use eunoe_core::data::{self, HeadOf};
 use eunoe_core::{Row, ScanRange, StateView};
-use eunoe_proto::peer::{DescribeReplicasResponse, UploadPartRequest, UploadPartResponse};
-use eunoe_proto::peer::{FollowRequest, FollowResponse, QueryRequest, QueryResponse};
+use eunoe_proto::peer::{
+    DescribeReplicasResponse, FollowRequest, FollowResponse, QueryRequest, QueryResponse, UploadPartRequest,
+    UploadPartResponse,
+};
 use eunoe_raft::{ReadError, TransportError};
 use eunoe_types::{ConversationId, Fault, GroupId, NodeId};
 use futures::stream::{BoxStream, StreamExt as _};

@@ -14,8 +14,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use eunoe_core::Effect;
 use eunoe_raft::{Blocking, GroupHandle, Node, NodeParts, ProposeError, RaftConfig, RaftNode, StateObserver};
-use eunoe_store::LogEngine as _;
-use eunoe_store::{MemStates, RocksOptions, RocksStates, SegmentLog, SegmentLogOptions, StateFactory};
+use eunoe_store::{
+    LogEngine as _, MemStates, RocksOptions, RocksStates, SegmentLog, SegmentLogOptions, StateFactory,
+};
 use eunoe_types::{GroupId, NodeId};
 use tempfile::TempDir;
 use tokio::time::{sleep, timeout};

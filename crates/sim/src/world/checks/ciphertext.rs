@@ -5,10 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use eunoe_core::{ScanRange, StateView, data};
-use eunoe_store::StateEngine as _;
-use eunoe_store::{LogEngine as _, StateFactory as _};
-use eunoe_types::GroupId;
-use eunoe_types::{ConversationId, Fault, Kid, Seq};
+use eunoe_store::{LogEngine as _, StateEngine as _, StateFactory as _};
+use eunoe_types::{ConversationId, Fault, GroupId, Kid, Seq};
 
 use crate::world::node::Node;
 use crate::world::settings::DATA_GROUPS;

@@ -3,12 +3,12 @@
 use eunoe_client::types::Timestamp;
 use eunoe_proto::cluster::{
     AddNodeRequest, ChangeNodeKeyRequest, ConfirmTimeRequest, CreateBackupRequest, DisableBackupsRequest,
-    DocumentKind, DrainNodeRequest, DrillRestoreRequest, GetStatusRequest, LimitDistanceRequest,
-    ListBackupsRequest, ListNodesRequest, ListRevocationsRequest, ListShardsRequest, PromoteNodeRequest,
-    PruneBackupsRequest, RecordDocumentRequest, RecordSiteRequest, RemoveNodeRequest, RevokeKeyRequest,
-    RevokeTokensRequest, RotateRootRequest, SetNodeAddressRequest, TransferLeaderRequest,
+    DocumentKind, DrainNodeRequest, DrainReplicasRequest, DrillRestoreRequest, GetStatusRequest,
+    LimitDistanceRequest, ListBackupsRequest, ListNodesRequest, ListRevocationsRequest, ListShardsRequest,
+    MoveReplicaRequest, PromoteNodeRequest, PruneBackupsRequest, RecordDocumentRequest, RecordSiteRequest,
+    RemoveNodeRequest, RevokeKeyRequest, RevokeTokensRequest, RotateRootRequest, SetNodeAddressRequest,
+    SetReplicasRequest, TransferLeaderRequest,
 };
-use eunoe_proto::cluster::{DrainReplicasRequest, MoveReplicaRequest, SetReplicasRequest};
 use tonic::Code;
 
 use super::table::{Row, Rows};
