@@ -195,7 +195,7 @@ async fn a_node_that_joins_later_gets_the_clusters_number_of_data_groups() {
     .await;
     succeeds(dir.path(), "setup node c 127.0.0.2=de/fra/fra2").await;
     for node in ["c/node-1", "c/node-2"] {
-        let config = std::fs::read_to_string(dir.path().join(node).join("eunoed.toml")).unwrap();
+        let config = fs::read_to_string(dir.path().join(node).join("eunoed.toml")).unwrap();
         assert!(config.contains("\ndata_groups = 18\n"), "{config}");
     }
 }
