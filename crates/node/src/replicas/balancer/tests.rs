@@ -198,6 +198,26 @@ fn a_node_takes_part_in_one_move_and_a_move_to_a_dead_node_is_redirected() {
     );
 }
 
+/// Returns the fewest pairs in one failure domain that `count` of these nodes can have.
+fn fewest_pairs(set: &NodeSet, all: &Candidates, count: usize) -> usize {
+    let earlier = |node: &NodeId| {
+        set.range(..node)
+            .filter(|it| all.domain(**it) == all.domain(*node))
+            .count()
+    };
+    let mut added = Vec::from_iter(set.iter().map(earlier));
+    added.sort_unstable();
+    added.iter().take(count).sum()
+}
+
+#[test]
+fn five_replicas_leave_their_set_rather_than_have_a_majority_in_one_domain() {
+    let (mut table, all) = (table(1, &nodes("cabac")), edit(nodes("cabacccbabbc"), 2, dead));
+    table.settings.replicas = 5;
+    settle(&mut table, &all);
+    assert_eq!(fewest_pairs(&table.groups[0].replicas, &all, 5), 2);
+}
+
 proptest! {
     #[test]
     fn the_changes_stop_with_every_group_whole_and_spread(
@@ -212,7 +232,10 @@ proptest! {
             let alive = &group.replicas & &staying;
             prop_assert_eq!(alive.len(), staying.len().min(replicas.into()));
             prop_assert_eq!(all.domains(&alive), all.domains(&staying).min(replicas.into()));
-            prop_assert!(table.sets.iter().any(|set| alive.is_subset(set)) && alive.contains(&group.leader));
+            let pairs = |nodes| fewest_pairs(nodes, &all, replicas.into());
+            let spreads_better = table.sets.iter().all(|set| pairs(&alive) < pairs(set));
+            prop_assert!(spreads_better || table.sets.iter().any(|set| alive.is_subset(set)));
+            prop_assert!(alive.contains(&group.leader));
         }
     }
 }
