@@ -84,7 +84,9 @@ async fn advance(groups: &Arc<Groups>, replica: &GroupHandle) -> Result<bool, Fa
     };
     let status = replica.status();
     let members = &status.leadership.members;
-    if !status.leadership.is_leader || members.is_changing() || members.index > Some(committed.index) {
+    // A leader that has completed its own removal is about to step down.
+    let leads = status.leadership.is_leader && members.is_voter(own);
+    if !leads || members.is_changing() || members.index > Some(committed.index) {
         return Ok(false);
     }
     // An unreachable voter leaves first, and the leader last.

@@ -294,6 +294,17 @@ mod failpoints {
         assert_all_points_are_survived(2_000..2_014, with_moves());
     }
 
+    /// In this seed, a leader that had completed its own removal went on to change the members.
+    #[test]
+    fn a_leader_that_is_no_voter_changes_no_members() {
+        let options = Options {
+            failpoints: true,
+            moves: true,
+            ..Options::default()
+        };
+        assert_no_violations(64..=64, options);
+    }
+
     fn assert_all_points_are_survived(seeds: std::ops::Range<u64>, options: Options) {
         let mut crashes = BTreeMap::new();
         for seed in seeds {
