@@ -33,6 +33,8 @@ const REPLACE_AFTER_S: u32 = 2;
 impl World {
     /// Adds nodes and creates the table, in either order.
     pub(super) fn prepare_moves(&mut self) -> Result<(), String> {
+        // A directed absence may have left a node down.
+        self.await_step("all nodes serve before the moves", STEP_MAX, World::all_serve)?;
         let (joining, is_manual) = (self.random.random_range(1..=JOINING_MAX), self.random.random());
         let early = self.random.random_range(0..=joining);
         self.add_learners(early)?;
