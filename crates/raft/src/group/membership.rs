@@ -199,10 +199,16 @@ impl GroupHandle {
         let change = tokio::spawn(async move {
             let changed = raft.change_membership(changes, false).await;
             drop(guard);
-            changed.map(drop)
+            changed.map(|response| response.log_id.index)
         });
         match change.await {
-            Ok(Ok(())) => Ok(()),
+            Ok(Ok(index)) => {
+                // Another task publishes the members, and the caller's next step is checked against them.
+                let mut leadership = self.watch_leadership();
+                let published = leadership.wait_for(|now| now.members.index >= Some(index));
+                let _published_or_stopped = published.await.is_ok();
+                Ok(())
+            }
             // The first entry may be in the log even though the second was rejected because leadership
             // changed.
             Ok(Err(_)) if self.membership_index() != before => Err(MembershipError::Unknown),

@@ -8,6 +8,19 @@ use eunoe_types::NodeId;
 use crate::support::{MemCluster as Cluster, TIMEOUT, config, eventually, peer};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_members_show_a_change_as_soon_as_it_returns() {
+    let cluster = Cluster::start(1, config()).await;
+    let group = cluster.group(cluster.leader_among(&[1]).await);
+    for id in (2..250).map(NodeId) {
+        group.add_learner(id, peer(id.0)).await.unwrap();
+        assert!(group.leadership().members.nodes.contains_key(&id));
+        group.remove(Removal::of(id)).await.unwrap();
+        assert!(!group.leadership().members.nodes.contains_key(&id));
+    }
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_learner_is_promoted_and_replaces_an_old_voter() {
     let mut cluster = Cluster::start(3, config()).await;
     for number in 0..50 {
