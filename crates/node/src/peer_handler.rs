@@ -67,7 +67,7 @@ impl ReplicaHandler for Handler {
         group: GroupId,
         requests: BoxStream<'static, FollowRequest>,
     ) -> BoxStream<'static, FollowResponse> {
-        let open = |groups: Arc<Groups>| Some(groups.changes.open(groups.replica(group)?, requests));
+        let open = |groups: Arc<Groups>| Some(groups.changes.open(&groups.replica(group)?, requests));
         self.shared
             .groups()
             .ok()

@@ -41,6 +41,7 @@ pub use config::RaftConfig;
 pub use error::{MembershipError, ProposeError, ReadError, ServeError, StartError};
 pub use group::{
     CompactionError, GroupFailure, GroupHandle, GroupStatus, Leadership, Members, Removal, Replication,
+    WeakGroupHandle,
 };
 pub use moment::Moment;
 pub use network::{APPLY_INTERVAL, READER_SPAN};

@@ -82,8 +82,22 @@ fn refusal(error: &MembershipError) -> ChangeRefusal {
     }
 }
 
-/// Applies a change on the group's leader, retrying until `within` has elapsed.
+/// Applies a change on the group's leader, retrying until `within` has elapsed or this node's replica stops.
 pub async fn change(
+    group: &GroupHandle,
+    peers: &Peers,
+    change: &GroupChange,
+    within: Duration,
+) -> Result<(), ChangeError> {
+    tokio::select! {
+        biased;
+        changed = retry(group, peers, change, within) => changed,
+        // One attempt can take minutes, and the replica's deletion waits for this handle.
+        () = group.stopped() => Err(ChangeError::Unknown),
+    }
+}
+
+async fn retry(
     group: &GroupHandle,
     peers: &Peers,
     change: &GroupChange,

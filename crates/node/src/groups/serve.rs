@@ -7,7 +7,7 @@ use std::time::Duration;
 use eunoe_core::Effect;
 use eunoe_core::data::{self, AnswerError};
 use eunoe_proto::peer::{FollowRequest, FollowResponse, QueryRequest, QueryResponse};
-use eunoe_raft::{GroupHandle, READER_SPAN};
+use eunoe_raft::{GroupHandle, READER_SPAN, WeakGroupHandle};
 use eunoe_types::{ConversationId, Fault, GroupId};
 use futures::stream::{self, BoxStream, StreamExt as _};
 use tokio::sync::Notify;
@@ -93,10 +93,10 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl ChangeStreams {
-    /// Opens a stream. It ends with its requests, or when the replica has no quorum.
+    /// Opens a stream. It ends with its requests, or when the replica stops or has no quorum.
     pub(crate) fn open(
         &self,
-        replica: GroupHandle,
+        replica: &GroupHandle,
         requests: BoxStream<'static, FollowRequest>,
     ) -> BoxStream<'static, FollowResponse> {
         let shared = Arc::new(Shared {
@@ -110,7 +110,7 @@ impl ChangeStreams {
         let heartbeat = Instant::now();
         let first = ChangeStream {
             shared,
-            replica,
+            replica: replica.downgrade(),
             requests,
             heartbeat,
         };
@@ -154,7 +154,8 @@ impl ChangeStreams {
 
 struct ChangeStream {
     shared: Arc<Shared>,
-    replica: GroupHandle,
+    /// A peer that does not read its stream must not delay the replica's deletion.
+    replica: WeakGroupHandle,
     requests: BoxStream<'static, FollowRequest>,
     heartbeat: Instant,
 }
@@ -165,7 +166,11 @@ impl ChangeStream {
             let is_due = Instant::now() >= self.heartbeat;
             if is_due {
                 // It proves that this replica is not cut off, and makes a leader send it commits immediately.
-                self.replica.read_barrier(FOLLOW_BARRIER_MAX).await.ok()?;
+                self.replica
+                    .upgrade()?
+                    .read_barrier(FOLLOW_BARRIER_MAX)
+                    .await
+                    .ok()?;
                 self.heartbeat = Instant::now() + READER_SPAN / 3;
             }
             let changed = {
@@ -174,7 +179,7 @@ impl ChangeStream {
             };
             if is_due || !changed.is_empty() {
                 // After the changes were taken, so that it includes them.
-                let index = self.replica.visible_index().ok()?;
+                let index = self.replica.upgrade()?.visible_index().ok()?;
                 return Some(FollowResponse { index, changed });
             }
             tokio::select! {

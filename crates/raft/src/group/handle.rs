@@ -1,6 +1,6 @@
 //! The handle of a group.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
 use eunoe_core::{Machine, StateView};
@@ -27,6 +27,18 @@ const SHUTDOWN_MAX: Duration = Duration::from_secs(60);
 #[derive(Clone)]
 pub struct GroupHandle {
     pub(crate) inner: Arc<GroupInner>,
+}
+
+/// A reference to a group that does not delay the deletion of its replica.
+pub struct WeakGroupHandle(Weak<GroupInner>);
+
+impl WeakGroupHandle {
+    /// Returns a handle, unless the group has stopped.
+    pub fn upgrade(&self) -> Option<GroupHandle> {
+        let inner = self.0.upgrade()?;
+        let is_running = inner.leadership.has_changed().is_ok();
+        is_running.then_some(GroupHandle { inner })
+    }
 }
 
 /// State shared by all handles of a group.
@@ -85,6 +97,17 @@ impl GroupHandle {
     /// The id of this node.
     pub fn node_id(&self) -> NodeId {
         self.inner.node
+    }
+
+    /// Returns a reference for a holder whose lifetime a peer decides.
+    pub fn downgrade(&self) -> WeakGroupHandle {
+        WeakGroupHandle(Arc::downgrade(&self.inner))
+    }
+
+    /// Waits until the group has stopped on this node. [`Self::leadership`] no longer changes then.
+    pub async fn stopped(&self) {
+        let mut leadership = self.watch_leadership();
+        while leadership.changed().await.is_ok() {}
     }
 
     /// The position of the last entry applied on this node.

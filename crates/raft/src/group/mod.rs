@@ -18,7 +18,7 @@ mod tombstone;
 pub(crate) use barrier::{Barrier, RoundError};
 pub(crate) use campaign::campaign_at_startup;
 pub use compaction::CompactionError;
-pub use handle::GroupHandle;
+pub use handle::{GroupHandle, WeakGroupHandle};
 pub(crate) use handle::{GroupInner, LeaderContact};
 pub(crate) use joint::complete_interrupted_changes;
 pub use leadership::GroupFailure;

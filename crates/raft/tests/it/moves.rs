@@ -6,7 +6,7 @@ use std::time::Duration;
 use eunoe_raft::{CallKind, Removal};
 use eunoe_types::NodeId;
 
-use crate::support::{Cluster, MemCluster, States, TIMEOUT, config, eventually, peer};
+use crate::support::{Cluster, MemCluster, States, TIMEOUT, config, eventually, peer, within};
 
 /// Makes `to` a voter in place of `from`, through the leader `leader`.
 async fn replace<S: States>(cluster: &Cluster<S>, leader: u64, from: u64, to: u64) {
@@ -41,6 +41,22 @@ async fn a_replica_moves_away_and_back_under_the_same_leader() {
         .transfer_leader(NodeId(moved), TIMEOUT)
         .await
         .unwrap();
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_deletion_ends_the_wait_of_a_holder_and_ignores_a_weak_handle() {
+    let mut cluster = MemCluster::start(1, config()).await;
+    let held = cluster.group(1).clone();
+    let weak = held.downgrade();
+    assert!(weak.upgrade().is_some());
+    let holder = tokio::spawn(async move {
+        held.stopped().await;
+        held.downgrade().upgrade().is_some()
+    });
+    within("the deletion", cluster.recreate(1)).await;
+    assert!(!holder.await.unwrap());
+    assert!(weak.upgrade().is_none());
     cluster.shutdown().await;
 }
 
