@@ -1,6 +1,6 @@
 //! Raft groups as they are reported to operators.
 
-use eunoe_core::control::NodeSet;
+use eunoe_core::control::{GroupReplicas, NodeSet};
 use eunoe_proto::cluster as proto;
 use eunoe_raft::GroupHandle;
 use eunoe_types::{Fault, GroupId, LogPosition, NodeId};
@@ -65,30 +65,74 @@ pub async fn all(
         let answers = join_all(asked.into_iter().map(|node| shared.peers.describe_replicas(node))).await;
         let mut views = all.split_off(1);
         views.extend(answers.into_iter().flatten().flat_map(|answer| answer.groups));
-        for (id, nodes) in table.by_id() {
-            let best = views.iter().filter(|view| view.id == id.0).max_by_key(|view| {
-                let is_own = view.reported_by == own.0 && nodes.is_settled_on(own);
-                (
-                    is_own,
-                    view.term,
-                    view.leader == Some(view.reported_by),
-                    view.applied,
-                )
-            });
-            all.push(proto::Group {
-                id: id.0,
-                kind: kind(id),
-                replicas: ids(&nodes.replicas),
-                joining: ids(&nodes.joining),
-                leaving: ids(&nodes.leaving),
-                deleting: ids(&nodes.deleting),
-                preferred_leader: Some(nodes.leader.0),
-                ..best.cloned().unwrap_or_default()
-            });
-        }
+        all.extend(table.by_id().map(|(id, nodes)| placed(id, nodes, &views, own)));
     }
-    for group in &mut all {
+    hide_unreachable_leaders(&mut all, is_reachable);
+    Ok(all)
+}
+
+/// Combines a group's row of the table with the best description of it among `views`.
+fn placed(id: GroupId, nodes: &GroupReplicas, views: &[proto::Group], own: NodeId) -> proto::Group {
+    let best = views.iter().filter(|view| view.id == id.0).max_by_key(|view| {
+        let is_own = view.reported_by == own.0 && nodes.is_settled_on(own);
+        let is_leader = view.leader == Some(view.reported_by);
+        (is_own, view.term, is_leader, view.applied)
+    });
+    proto::Group {
+        id: id.0,
+        kind: kind(id),
+        replicas: ids(&nodes.replicas),
+        joining: ids(&nodes.joining),
+        leaving: ids(&nodes.leaving),
+        deleting: ids(&nodes.deleting),
+        preferred_leader: Some(nodes.leader.0),
+        ..best.cloned().unwrap_or_default()
+    }
+}
+
+fn hide_unreachable_leaders(groups: &mut [proto::Group], is_reachable: impl Fn(NodeId) -> bool) {
+    for group in groups {
         group.leader = group.leader.filter(|leader| is_reachable(NodeId(*leader)));
     }
-    Ok(all)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn view(reported_by: u64, term: u64, leader: Option<u64>) -> proto::Group {
+        proto::Group {
+            id: 1,
+            reported_by,
+            term,
+            leader,
+            ..proto::Group::default()
+        }
+    }
+
+    #[test]
+    fn unreachable_node_is_not_reported_as_leader() {
+        let mut groups = [Some(1), Some(2), None].map(|leader| view(1, 1, leader));
+        hide_unreachable_leaders(&mut groups, |node| node == NodeId(1));
+        assert_eq!(groups.map(|group| group.leader), [Some(1), None, None]);
+    }
+
+    #[test]
+    fn own_replica_describes_a_group_or_else_the_newest_leader() {
+        let nodes = GroupReplicas {
+            replicas: (1..=4).map(NodeId).collect(),
+            leaving: [NodeId(4)].into(),
+            ..GroupReplicas::default()
+        };
+        let views = [
+            view(1, 5, Some(1)),
+            view(2, 6, Some(2)),
+            view(3, 6, Some(2)),
+            view(4, 5, Some(1)),
+        ];
+        let reporter = |own| placed(GroupId(1), &nodes, &views, NodeId(own)).reported_by;
+        assert_eq!([1, 3, 4, 9].map(reporter), [1, 3, 2, 2]);
+        let silent = placed(GroupId(2), &nodes, &views, NodeId(9));
+        assert_eq!((silent.leader, silent.replicas), (None, vec![1, 2, 3, 4]));
+    }
 }
