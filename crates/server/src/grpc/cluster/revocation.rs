@@ -155,16 +155,7 @@ impl Cluster {
         })
         .await?;
         for group in groups {
-            let sides = match group.joint.is_empty() {
-                true => vec![group.voters],
-                false => group.joint.into_iter().map(|side| side.node_ids).collect(),
-            };
-            let voters = Vec::from_iter(
-                sides
-                    .into_iter()
-                    .map(|side| Vec::from_iter(side.into_iter().map(NodeId))),
-            );
-            if voters
+            if voter_sets(&group)
                 .iter()
                 .any(|voters| costs_majority(voters, lost, &responding))
             {
@@ -209,6 +200,17 @@ impl Cluster {
         let failed = members.iter().zip(results).filter(|(_, result)| result.is_err());
         Ok(failed.map(|(row, _)| row.id.0).collect())
     }
+}
+
+/// Returns the sets of which a group needs a majority. If no replica described the group, the table has them.
+fn voter_sets(group: &proto::Group) -> Vec<Vec<NodeId>> {
+    let sets = match (&group.joint[..], &group.voters[..]) {
+        ([], []) => vec![&group.replicas],
+        ([], _) => vec![&group.voters],
+        (sides, _) => sides.iter().map(|side| &side.node_ids).collect(),
+    };
+    let nodes = |set: &Vec<u64>| set.iter().copied().map(NodeId).collect();
+    sets.into_iter().map(nodes).collect()
 }
 
 fn costs_majority(voters: &[NodeId], lost: NodeId, responding: &[NodeId]) -> bool {
@@ -310,6 +312,17 @@ pub(super) fn raced() -> ApiError {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_group_that_no_replica_described_has_the_voters_of_the_table() {
+        let mut group = proto::Group {
+            replicas: vec![1, 2, 3],
+            ..proto::Group::default()
+        };
+        assert_eq!(voter_sets(&group), [[1, 2, 3].map(NodeId)]);
+        group.voters = vec![1, 2];
+        assert_eq!(voter_sets(&group), [[1, 2].map(NodeId)]);
+    }
 
     #[test]
     fn only_a_voter_can_cost_the_majority() {
