@@ -6,28 +6,28 @@ use bytes::Bytes;
 use eunoe_core::Row;
 use eunoe_crypto::{Entropy as _, HandOver, SecretBytes, possession};
 use eunoe_node::env::SystemEntropy;
-use eunoe_node::identity::trust::{TRUSTED_MAX, Trust};
 use eunoe_node::peer::calls::PeerCalls;
 use eunoe_node::peer::handler::TransferSigner;
 use eunoe_node::peer::outcome::{
-    ApprovalRefusal, ChangeOutcome, ClockReport, GrantError, GrantedLease, GroupChange, Load, PeerState,
-    ProposeOutcome, RootMaterial, RootPart,
+    ApprovalRefusal, ChangeOutcome, GrantError, GrantedLease, GroupChange, PeerState, ProposeOutcome,
+    RootMaterial, RootPart,
 };
 use eunoe_node::telemetry::trace;
 use eunoe_proto::peer::propose_response::Outcome;
 use eunoe_proto::peer::{
     AwaitAppliedRequest, ChangeGroupRequest, CosignRequest, DrainRequest, EchoRequest, FlushLedgerRequest,
-    InstallRootRequest, JudgeNodeRequest, OpenHandOverRequest, PingRequest, PingResponse, PossessRequest,
-    ProposeRequest, RelayTypingRequest, ReleaseRootRequest, RenewLeaseRequest, RetireRequest,
+    InstallRootRequest, JudgeNodeRequest, OpenHandOverRequest, PingRequest, PossessRequest, ProposeRequest,
+    RelayTypingRequest, ReleaseRootRequest, RenewLeaseRequest, RetireRequest,
 };
 use eunoe_raft::TransportError;
-use eunoe_types::{BootId, ConversationId, GroupId, NodeId, TimeMs};
+use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
 use eunoe_vault::Slot;
 use tokio::time::Instant;
 use tonic::{Code, Request, Status};
 
 use super::changes::{allows_no_spare, node_id, read_outcome, wire_change};
 use super::links::{Link, LinkChannel};
+use super::ping::read_state;
 use super::share_transfers::UNSIGNED;
 use super::transport::within;
 use super::{PeerLinks, status};
@@ -344,61 +344,6 @@ impl PeerCalls for PeerClient {
         .await?;
         Ok(reply.into_inner().leader_of.into_iter().map(GroupId).collect())
     }
-}
-
-/// Decodes the state that `from` reports, after checking that the response carries its node id.
-pub(super) fn read_state(from: NodeId, reply: PingResponse) -> Result<PeerState, TransportError> {
-    let trust = read_trust(&reply);
-    let state = match NodeId(reply.node_id) {
-        node if node == from => PeerState {
-            node,
-            unsealed: reply.unsealed,
-            initialised_groups: reply.begun.into_iter().map(GroupId).collect(),
-            genesis: reply.genesis,
-            draining: reply.draining,
-            reaches: reply.reaches.into_iter().map(NodeId).collect(),
-            knows_requester: reply.knows_asker,
-            started: reply.started,
-            lease_left_ms: reply.lease_left_ms,
-            holds_share: reply.share_kept,
-            vault_unresponsive: reply.vault_silent,
-            lacks_last_export: reply.lacks_last_export,
-            prefers_one_leader: reply.has_round_interval,
-            without_quorum: reply.without_quorum.into_iter().map(GroupId).collect(),
-            vault: reply.vault_class.parse().map_err(|_| TransportError::Broken)?,
-            boot: BootId::try_from(&reply.boot_id[..]).map_err(|_| TransportError::Broken)?,
-            trust,
-            time: TimeMs(reply.time_ms),
-            clock: reply.confirmed_time_ms.map(|confirmed| ClockReport {
-                confirmations: reply.time_confirmations,
-                confirmed: TimeMs(confirmed),
-                settled: reply.settled_time_ms.map(TimeMs),
-            }),
-            lease_ms: reply.lease_ms,
-            // Releases that support only version 1 do not set this field.
-            version: reply.cluster_version.max(1),
-            load: reply.load.map(Load),
-            disk_is_full: reply.disk_full,
-        },
-        _ => return Err(TransportError::Broken),
-    };
-    // Reject a process with an invalid lease duration: the log would not grant it a root.
-    if state.process().has_valid_lease() {
-        Ok(state)
-    } else {
-        Err(TransportError::Broken)
-    }
-}
-
-/// Returns `None` for a release that does not report its authorities, or if a hash is malformed.
-fn read_trust(reply: &PingResponse) -> Option<Trust> {
-    let key = |bytes: &Bytes| <[u8; 32]>::try_from(&bytes[..]).ok();
-    let trusted = reply.trusted_sha256.iter().take(TRUSTED_MAX);
-    Some(Trust {
-        issuer: key(&reply.issuer_sha256)?,
-        expires: TimeMs(reply.issuer_expires_ms),
-        trusted: trusted.map(key).collect::<Option<_>>()?,
-    })
 }
 
 pub(super) fn with_timeout<T>(message: T, timeout: Duration) -> Request<T> {

@@ -6,7 +6,7 @@ use eunoe_types::fuzzing::{Bytes, Reader};
 use eunoe_types::{ConversationId, NodeId};
 use prost::Message;
 
-use super::{changes, client, server};
+use super::{changes, ping, server};
 use crate::tls::fuzzing::REALM;
 
 /// Messages that are validated beyond protobuf decoding, and messages that carry bytes for other parsers.
@@ -57,7 +57,7 @@ pub(crate) const MESSAGES: &[Reader] = &[
     ("root", |bytes| read(bytes, |_: proto::InstallRootRequest| true)),
     ("state", |bytes| {
         read(bytes, |answer: proto::PingResponse| {
-            client::read_state(NodeId(answer.node_id), answer).is_ok()
+            ping::read_state(NodeId(answer.node_id), answer).is_ok()
         })
     }),
     ("typing", |bytes| {

@@ -11,6 +11,7 @@ mod client;
 pub(crate) mod fuzzing;
 mod links;
 mod outages;
+mod ping;
 mod replica;
 mod server;
 mod share_transfers;

@@ -38,7 +38,7 @@ use super::authorise::{AdmittedOnly, authenticated, authorise_group, identity, r
 use super::changes::read_change;
 use super::replica::serve_changes;
 use super::share_transfers::{PendingTransfers, UNSIGNED};
-use super::{PEER_MESSAGE_BYTES_MAX, status};
+use super::{PEER_MESSAGE_BYTES_MAX, ping, status};
 
 /// Maximum number of rows in a proof-of-possession request.
 const POSSESSION_ROWS_MAX: usize = 64;
@@ -441,37 +441,7 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
 
     async fn ping(&self, request: Request<PingRequest>) -> Result<Response<PingResponse>, Status> {
         let state = self.handler.state(identity(&request)?.node);
-        let trust = state.trust.as_ref();
-        let trusted = trust.into_iter().flat_map(|trust| &trust.trusted);
-        Ok(Response::new(PingResponse {
-            node_id: self.own.0,
-            unsealed: state.unsealed,
-            begun: state.initialised_groups.iter().map(|group| group.0).collect(),
-            genesis: state.genesis,
-            draining: state.draining,
-            reaches: state.reaches.iter().map(|node| node.0).collect(),
-            knows_asker: state.knows_requester,
-            started: state.started,
-            boot_id: Bytes::copy_from_slice(state.boot.as_bytes()),
-            lease_left_ms: state.lease_left_ms,
-            share_kept: state.holds_share,
-            lacks_last_export: state.lacks_last_export,
-            has_round_interval: state.prefers_one_leader,
-            without_quorum: state.without_quorum.iter().map(|group| group.0).collect(),
-            vault_class: state.vault.as_str().to_owned(),
-            issuer_sha256: trust.map_or_else(Bytes::new, |trust| Bytes::copy_from_slice(&trust.issuer)),
-            issuer_expires_ms: trust.map_or(0, |trust| trust.expires.0),
-            trusted_sha256: trusted.map(|key| Bytes::copy_from_slice(key)).collect(),
-            time_ms: state.time.0,
-            time_confirmations: state.clock.map_or(0, |clock| clock.confirmations),
-            confirmed_time_ms: state.clock.map(|clock| clock.confirmed.0),
-            settled_time_ms: state.clock.and_then(|clock| clock.settled).map(|time| time.0),
-            lease_ms: state.lease_ms,
-            cluster_version: state.version,
-            load: state.load.map(|load| load.0),
-            disk_full: state.disk_is_full,
-            vault_silent: state.vault_unresponsive,
-        }))
+        Ok(Response::new(ping::response(self.own, &state)))
     }
 }
 
