@@ -70,7 +70,7 @@ pub use keys::command::{NewKey, NewRow, Page};
 pub use machine::ControlMachine;
 pub use membership::addresses::{AddressCommand, Addresses, ReportAddresses, SetAddresses};
 pub use membership::approval::{NodeApproval, approvers, certificate_approvers};
-pub use membership::recovery::recovery_holders;
+pub use membership::recovery::{recovery_holders, storing_nodes};
 pub use membership::removal::{RemovalCommand, RemovalRequest, pending_removal};
 pub use membership::revocation::{
     RevocationCommand, RevocationCounts, RevokedKey, RevokedTokens, has_unsaved_revocation,

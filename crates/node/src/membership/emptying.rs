@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use eunoe_core::control::{self, RemovalRequest};
-use eunoe_types::{ErrorCode, Fault, NodeId};
+use eunoe_types::{ErrorCode, NodeId, Retry};
 use futures::future::join_all;
 
 use super::changes::running;
@@ -21,9 +21,16 @@ const SPARE_REPLICAS: usize = 3;
 /// Checks that the node's data groups could continue without it.
 pub(super) async fn check(shared: &NodeContext, request: RemovalRequest) -> ApiResult<()> {
     let groups = running(shared)?;
-    let Some(table) = groups.table().filter(|_| !shared.config.recovery) else {
+    let Some(table) = groups.table() else {
         return Ok(());
     };
+    if shared.config.recovery {
+        let message = "a recovery holder cannot check the data groups; use another node";
+        return Err(ApiError {
+            retry: Retry::OtherNode,
+            ..ApiError::unavailable("ASK_ANOTHER_NODE", message)
+        });
+    }
     let held = Vec::from_iter(table.by_id().filter(|(_, nodes)| nodes.is_holder(request.node)));
     let barriers = join_all(
         held.iter()
@@ -41,16 +48,8 @@ pub(super) async fn check(shared: &NodeContext, request: RemovalRequest) -> ApiR
             message,
         ));
     }
-    let others = groups.control().with_view(|view| {
-        let recovery = control::recovery_holders(view)?;
-        Ok::<_, Fault>(
-            control::admitted(view)?
-                .iter()
-                .filter(|node| **node != request.node && !recovery.contains(node))
-                .count(),
-        )
-    })??;
-    if !held.is_empty() && others + 1 == SPARE_REPLICAS && !request.lost && !request.allow_no_spare {
+    let storing = groups.control().with_view(control::storing_nodes)??;
+    if !held.is_empty() && storing.len() == SPARE_REPLICAS && !request.lost && !request.allow_no_spare {
         return Err(ApiError::precondition(
             "NO_SPARE",
             "the data groups would have two replicas: add another node first, or accept that one more failure will stop them",

@@ -106,7 +106,7 @@ fn observe_replicas(shared: &Arc<NodeContext>) {
         let table = groups.table();
         for id in groups.data().iter().map(|group| group.id()) {
             let nodes = table.as_ref().and_then(|table| table.group(id));
-            let is_moving = nodes.is_some_and(|nodes| nodes.is_moving() || !nodes.deleting.is_empty());
+            let is_moving = nodes.is_some_and(|nodes| nodes.is_changing());
             observed.set(f64::from(u8::from(is_moving)), &[Attribute::Group(id)]);
         }
     });

@@ -5,6 +5,7 @@
 use eunoe_types::{DecodeError, Fault, NodeId};
 
 use crate::control::custody::row::HolderRow;
+use crate::control::query::admitted;
 use crate::control::row::NODES_MAX;
 use crate::control::scan::prefixed;
 use crate::{StateView, Txn, table};
@@ -23,4 +24,11 @@ pub fn recovery_holders(view: &dyn StateView) -> Result<Vec<NodeId>, Fault> {
     let rows = prefixed(view, &[table::RECOVERY], NODES_MAX)?;
     let nodes = rows.iter().map(|(key, _)| HolderRow::node_of(key));
     Ok(nodes.collect::<Result<_, DecodeError>>()?)
+}
+
+/// Returns the nodes that can store data groups: all admitted ones but the recovery holders.
+pub fn storing_nodes(view: &dyn StateView) -> Result<Vec<NodeId>, Fault> {
+    let (mut nodes, recovery) = (admitted(view)?, recovery_holders(view)?);
+    nodes.retain(|node| !recovery.contains(node));
+    Ok(nodes)
 }

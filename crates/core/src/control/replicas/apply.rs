@@ -7,8 +7,8 @@ use eunoe_types::{Fault, GroupId, NodeId};
 use super::command::{ReplicaCommand, ReplicaReport};
 use super::table::{GroupReplicas, NodeSet, ReplicaSettings, ReplicaTable, ReplicaTarget, replica_table};
 use crate::control::erasure::apply::purge;
-use crate::control::membership::recovery::recovery_holders;
-use crate::control::query::{admitted, cluster_version, genesis};
+use crate::control::membership::recovery::storing_nodes;
+use crate::control::query::{cluster_version, genesis};
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::residency::suspension::suspended;
 use crate::{Txn, VERSION_14};
@@ -24,14 +24,9 @@ pub(crate) fn apply(txn: &mut Txn<'_>, command: &ReplicaCommand) -> Result<Answe
     let (Some(genesis), true) = (genesis(txn)?, cluster_version(txn)? >= Some(VERSION_14)) else {
         return Ok(Err(Rejection::WrongVersion));
     };
-    let recovery = recovery_holders(txn)?;
-    let storing = admitted(txn)?
-        .into_iter()
-        .filter(|node| !recovery.contains(node))
-        .collect();
     let (nodes, before) = (
         Nodes {
-            storing,
+            storing: storing_nodes(txn)?.into_iter().collect(),
             suspended: suspended(txn)?,
         },
         replica_table(txn)?,

@@ -102,6 +102,11 @@ impl GroupReplicas {
         !self.joining.is_empty() || !self.leaving.is_empty()
     }
 
+    /// Whether a move, or the deletion of the copies that it left, has yet to end.
+    pub fn is_changing(&self) -> bool {
+        self.is_moving() || !self.deleting.is_empty()
+    }
+
     /// Starts a move, or redirects the one in progress.
     pub fn place(&mut self, target: &ReplicaTarget) {
         self.joining.extend(&target.nodes - &self.replicas);

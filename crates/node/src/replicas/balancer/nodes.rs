@@ -136,10 +136,10 @@ pub fn domain(site: &str, settings: ReplicaSettings) -> &str {
 
 /// Returns each node's row, whether it is suspended, and whether its removal has started.
 fn storing_nodes(view: &dyn StateView) -> Result<Vec<(NodeRow, bool, bool)>, Fault> {
-    let (recovery, suspended) = (control::recovery_holders(view)?, control::suspended(view)?);
+    let (storing, suspended) = (control::storing_nodes(view)?, control::suspended(view)?);
     let rows = control::nodes(view)?
         .into_iter()
-        .filter(|row| row.state.is_admitted() && !recovery.contains(&row.id));
+        .filter(|row| storing.contains(&row.id));
     rows.map(|row| {
         let (is_suspended, leaves) = (
             suspended.contains(&row.id),

@@ -15,10 +15,7 @@ use super::Cluster;
 
 /// Describes the operator's choices and the moves.
 pub(super) fn replication(table: &ReplicaTable) -> proto::Replication {
-    let moving = table
-        .groups
-        .iter()
-        .filter(|group| group.is_moving() || !group.deleting.is_empty());
+    let moving = table.groups.iter().filter(|group| group.is_changing());
     let domain = if table.settings.spreads_over_places {
         FailureDomain::Place
     } else {

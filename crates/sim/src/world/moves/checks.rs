@@ -118,7 +118,7 @@ impl World {
                             .contains(&node)
                             .then(|| (3, group.replicas.clone()))
                 });
-            matches && !group.is_moving() && group.deleting.is_empty()
+            matches && !group.is_changing()
         };
         self.table().is_some_and(|table| table.by_id().all(is_done))
     }
