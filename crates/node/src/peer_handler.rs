@@ -21,7 +21,7 @@ use crate::chat::TypingNotice;
 use crate::context::NodeContext;
 use crate::custody::{install, lease, release};
 use crate::env;
-use crate::groups::{Groups, change_locally, may_propose, needs_voter, serve};
+use crate::groups::{Groups, change_locally, may_propose, needs_voter, propose_as_leader, serve};
 use crate::membership::{admission, bootstrap, drain, peer_entries, retire};
 use crate::peer::handler::{PeerHandler, TransferSigner};
 use crate::peer::outcome::{
@@ -128,7 +128,7 @@ impl PeerHandler for Handler {
             true => Turn::default(),
             false => group.turn().await,
         };
-        match group.propose_in(&mut turn, command).await {
+        match propose_as_leader(&group, &mut turn, command).await {
             Ok(reply) => ProposeOutcome::Reply(reply),
             Err(ProposeError::NotLeader { leader }) => ProposeOutcome::NotLeader(leader.map(|(id, _)| id)),
             Err(ProposeError::Overloaded) => ProposeOutcome::Overloaded,

@@ -99,7 +99,14 @@ fn check(txn: &Txn<'_>, message: &Append<'_>, head: &HeadRow) -> Result<Result<(
         ParticipantRef::Number(_) => false,
     };
     Ok(
-        if is_erased || uses_erased_key(txn, &message.conversation, head, &message.sections)? {
+        if is_erased
+            || uses_erased_key(
+                txn,
+                &message.conversation,
+                head.usable.erased_before,
+                &message.sections,
+            )?
+        {
             Err(Rejection::KeyErased)
         } else {
             Ok(())
@@ -108,16 +115,16 @@ fn check(txn: &Txn<'_>, message: &Append<'_>, head: &HeadRow) -> Result<Result<(
 }
 
 /// Whether any section is encrypted under an erased key whose ciphertext is being purged. A lookup is needed
-/// only for key sets that are new to the conversation or predate a purge in it.
+/// only for key sets that are new to the conversation or below `erased_before`, which its head has.
 pub(super) fn uses_erased_key(
     txn: &Txn<'_>,
     conversation: &ConversationId,
-    head: &HeadRow,
+    erased_before: u32,
     sections: &[Section<'_>],
 ) -> Result<bool, Fault> {
     for section in sections {
         let is_erased = match &section.keys {
-            KeySetRef::Number(number) if *number >= head.usable.erased_before => false,
+            KeySetRef::Number(number) if *number >= erased_before => false,
             KeySetRef::Number(number) => {
                 let key = KeySetRow::key(conversation, *number);
                 txn.decoded(&key, KeySetRow::decode)?.is_none_or(|set| set.erased)

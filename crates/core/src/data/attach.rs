@@ -121,7 +121,7 @@ pub(super) fn store(txn: &mut Txn<'_>, chunk: &StoreChunk<'_>) -> Result<Answer,
         return Ok(Err(rejection));
     }
     let sections = std::slice::from_ref(&chunk.section);
-    if uses_erased_key(txn, id, &head, sections)? {
+    if uses_erased_key(txn, id, head.usable.erased_before, sections)? {
         return Ok(Err(Rejection::KeyErased));
     }
     let before = head.clone();

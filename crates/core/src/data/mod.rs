@@ -19,6 +19,7 @@ mod invariant;
 mod key_range;
 mod key_set_use;
 mod last_head;
+mod late;
 mod obsolete;
 mod purge;
 mod purge_row;
@@ -43,6 +44,7 @@ pub use desk::query::{Activity, ActivityBefore, ChangesAfter, DeskOf, IndexStatu
 pub use desk::row::DeskRow;
 pub(crate) use invariant::check_row;
 pub use key_range::{KeyRange, key_ranges};
+pub use late::without_erased_ciphertext;
 pub use obsolete::ObsoleteKeys;
 pub use purge_row::ClosedConversation;
 pub use queries::{

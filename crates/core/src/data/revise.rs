@@ -110,7 +110,7 @@ pub(super) fn edit(txn: &mut Txn<'_>, edit: &Edit<'_>, is_rectification: bool) -
     if let Err(rejection) = check(edit, &head, &row) {
         return Ok(Err(rejection));
     }
-    if uses_erased_key(txn, id, &head, &edit.sections)? {
+    if uses_erased_key(txn, id, head.usable.erased_before, &edit.sections)? {
         return Ok(Err(Rejection::KeyErased));
     }
     if let Err(rejection) = attach::may_link(txn, id, seq, &edit.attachments)? {

@@ -35,6 +35,7 @@ pub(crate) use held::while_held;
 pub use membership::{ChangeError, change, change_locally, transfer_leadership};
 use pacer::Pacer;
 
+pub(crate) use proposal::propose_as_leader;
 pub use proposer::may_propose;
 pub(crate) use proposer::needs_voter;
 pub use query_error::{QueryError, RemoteError};

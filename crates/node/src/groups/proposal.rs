@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use eunoe_core::control::{self, Command};
+use eunoe_core::data;
 use eunoe_raft::{GroupHandle, ProposeError, Turn};
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -96,7 +97,7 @@ async fn attempt(
             // here.
             tokio::select! {
                 biased;
-                proposed = group.propose_in(turn, command) => local(proposed),
+                proposed = propose_as_leader(group, turn, command) => local(proposed),
                 () = sleep_until(deadline) => Attempt::Unknown,
             }
         }
@@ -111,6 +112,21 @@ async fn attempt(
         }
         None => Attempt::NoEffect,
     }
+}
+
+/// Appends a command to the log of a group that this node leads, without the ciphertext of keys that it has purged.
+pub(crate) async fn propose_as_leader(
+    group: &GroupHandle,
+    turn: &mut Turn,
+    mut command: Bytes,
+) -> Result<Bytes, ProposeError> {
+    // If the state cannot be read, `apply` stops the node.
+    if !group.id().is_control()
+        && let Ok(Ok(Some(emptied))) = group.with_view(|view| data::without_erased_ciphertext(view, &command))
+    {
+        command = emptied.into();
+    }
+    group.propose_in(turn, command).await
 }
 
 /// Returns whether, according to local state, the leader accepts this command only from another node.

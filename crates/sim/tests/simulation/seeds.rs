@@ -294,15 +294,30 @@ mod failpoints {
         assert_all_points_are_survived(2_000..2_014, with_moves());
     }
 
-    /// In this seed, a leader that had completed its own removal went on to change the members.
+    /// Regression seeds with moves, each with the bug that it found.
+    const REGRESSIONS_MOVING: &[(u64, &str)] = &[
+        (
+            64,
+            "a leader that had completed its own removal went on to change the members",
+        ),
+        (
+            104,
+            "a forwarded change kept a stopped replica from being deleted",
+        ),
+        (
+            852,
+            "a retried append put ciphertext into the log after the purge",
+        ),
+    ];
+
     #[test]
-    fn a_leader_that_is_no_voter_changes_no_members() {
+    fn regression_seeds_with_moves_pass() {
         let options = Options {
             failpoints: true,
             moves: true,
             ..Options::default()
         };
-        assert_no_violations(64..=64, options);
+        assert_no_violations(REGRESSIONS_MOVING.iter().map(|(seed, _)| *seed), options);
     }
 
     fn assert_all_points_are_survived(seeds: std::ops::Range<u64>, options: Options) {

@@ -13,7 +13,7 @@ use eunoe_types::{
 };
 use proptest::prelude::*;
 
-use super::generate::{DAYS, bucket, command, commands, history, kid, refs, replies};
+use super::generate::{DAYS, bucket, command, commands, desk_history, history, kid, refs, replies};
 use super::stream::{CONVERSATION, created};
 use crate::support::records::version;
 use crate::support::{Rows, run};
@@ -87,6 +87,43 @@ fn ciphertexts(rows: &Rows) -> Vec<(Vec<Kid>, ConversationId, Location, Vec<u8>)
 }
 
 proptest! {
+    #[test]
+    fn a_late_write_loses_its_ciphertext_and_keeps_its_outcome(
+        operations in prop_oneof![history(), desk_history()],
+        (stored, keys) in (any::<prop::sample::Index>(), prop::collection::vec(some_key(), 1..3)),
+    ) {
+        let mut rows = Rows::default();
+        let mut first = operations[..stored.index(operations.len() + 1)].to_vec();
+        // The keys below get the first numbers.
+        first.retain(|operation| !matches!(operation, Operation::Purge(_)));
+        apply(&mut rows, &first);
+        purge_all(&mut rows, &keys);
+        // The first operations are retries. All are checked before any is applied.
+        let late = commands(&operations);
+        let emptied = Vec::from_iter(late.iter().map(|command| {
+            let emptied = data::without_erased_ciphertext(&rows, command).expect("reads");
+            emptied.unwrap_or_else(|| command.clone())
+        }));
+        let mut expected = rows.clone();
+        let outputs = run(&DataMachine, &mut expected, &late, 1);
+        for (operation, emptied) in operations.iter().zip(&emptied) {
+            let (Operation::Append(message) | Operation::Annotated(message, _)) = operation else { continue };
+            let is_late = message.sections.iter().any(|section| match &section.keys {
+                KeySetRef::Inline { refs, .. } => keys.iter().any(|kid| refs.contains(*kid)),
+                KeySetRef::Number(number) => data::key_set(&rows, &message.conversation, *number)
+                    .expect("decodes")
+                    .is_some_and(|set| set.erased),
+            });
+            let decoded = data::decode_command(emptied).expect("decodes");
+            let [Operation::Append(logged) | Operation::Annotated(logged, _)] = &decoded[..] else {
+                panic!("another operation");
+            };
+            prop_assert!(!is_late || logged.sections.iter().all(|section| section.envelope.is_empty()));
+        }
+        prop_assert_eq!(run(&DataMachine, &mut rows, &emptied, 1), outputs);
+        prop_assert_eq!(rows, expected);
+    }
+
     #[test]
     fn purge_removes_exactly_the_ciphertext_of_erased_keys(
         operations in history(),

@@ -1,10 +1,10 @@
 //! Records in a data group.
 
-use eunoe_core::data::{DataMachine, Operation, Purge, Rejection, Reply};
+use eunoe_core::data::{self, DataMachine, Operation, Purge, Rejection, Reply};
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_types::{Kid, limits};
 
-use super::generate::{commands, replies};
+use super::generate::{command, commands, replies};
 use crate::support::records::{count, put, version};
 use crate::support::{Rows, run};
 
@@ -70,5 +70,24 @@ fn purge_deletes_records_in_batches_and_refuses_new_ones() {
     assert_eq!(
         (count(&rows, 0x90), count(&rows, 0x91), version(&rows, &kept)),
         (1, 1, Some(1))
+    );
+}
+
+#[test]
+fn a_late_record_is_logged_without_its_ciphertext() {
+    let (mut rows, keys) = (Rows::default(), vec![OWNER]);
+    let mut writes = [OWNER, Kid([0x51; 16])].map(|owner| put(&name(owner, 0), Expected::Any, 1));
+    let late = command(&[Operation::WriteRecords(writes.to_vec())]);
+    assert_eq!(
+        data::without_erased_ciphertext(&rows, &late).expect("reads"),
+        None
+    );
+    apply(&mut rows, Operation::Purge(Purge { first: 1, keys }));
+    writes[0].sealed.as_mut().expect("is stored").envelope.clear();
+    let emptied = command(&[Operation::WriteRecords(writes.to_vec())]);
+    assert_ne!(emptied, late);
+    assert_eq!(
+        data::without_erased_ciphertext(&rows, &late).expect("reads"),
+        Some(emptied)
     );
 }
