@@ -21,6 +21,8 @@ use crate::pages::page_name;
 
 /// Target size of one chunk. A replicated entry should be small enough not to delay heartbeats.
 const CHUNK_BYTES: usize = 200 * 1024;
+/// The size of the leaf pages that one re-key rewrites. A holder verifies it in about a second, and has 30.
+const PAGE_BYTES_MAX: usize = 64 << 20;
 /// Number of rows of a page to read per batch.
 pub(crate) const ROWS: usize = 512;
 
@@ -46,29 +48,53 @@ pub struct PreparedEpoch {
 }
 
 impl Unsealed {
-    /// Finds the pages that hold the rows of fenced `keys`. If there are more keys than one epoch can erase,
-    /// only the first are included. If there are none, the plan covers the next pages of a full re-key, if
-    /// one is in progress.
-    pub fn plan_epoch(&self, view: &dyn StateView, mut keys: Vec<Kid>) -> Result<EpochPlan, KeyringError> {
+    /// Finds the pages that hold the rows of fenced `keys`. If there are more keys or larger pages than one epoch
+    /// can rewrite, only the first keys are included. If there are none, the plan covers the next pages of a full
+    /// re-key, if one is in progress.
+    pub fn plan_epoch(&self, view: &dyn StateView, keys: Vec<Kid>) -> Result<EpochPlan, KeyringError> {
+        self.plan_epoch_within(view, keys, PAGE_BYTES_MAX)
+    }
+
+    /// Like [`Self::plan_epoch`], with pages of at most `bytes_max` in total. The first key or page is always included.
+    pub fn plan_epoch_within(
+        &self,
+        view: &dyn StateView,
+        mut keys: Vec<Kid>,
+        bytes_max: usize,
+    ) -> Result<EpochPlan, KeyringError> {
         // A command with more keys would fail to decode, which stops every node.
         keys.truncate(limits::EPOCH_ERASURES_MAX);
         let levels = self.pages().levels();
-        let mut pages = BTreeSet::new();
+        let mut pages = PlannedPages {
+            pages: BTreeSet::new(),
+            bytes: 0,
+            bytes_max,
+        };
         if keys.is_empty() {
-            pages.extend(control::next_to_replace(view)?);
+            for page in control::next_to_replace(view)? {
+                if !pages.add(view, vec![page])? {
+                    break;
+                }
+            }
         }
+        let mut included = 0;
         for kid in &keys {
             let record = self
                 .record(view, *kid)?
                 .ok_or_else(|| Fault::broken("a fenced key has no record"))?;
-            pages.insert((Tree::Key.tag(), levels.leaf(&LeafName::Key(*kid)).index));
+            let mut own = vec![(Tree::Key.tag(), levels.leaf(&LeafName::Key(*kid)).index)];
             if let Some(locator) = record.locator {
-                pages.insert((Tree::Index.tag(), levels.leaf(&LeafName::Index(locator)).index));
+                own.push((Tree::Index.tag(), levels.leaf(&LeafName::Index(locator)).index));
             }
+            if !pages.add(view, own)? {
+                break;
+            }
+            included += 1;
         }
+        keys.truncate(included);
         Ok(EpochPlan {
             keys,
-            pages: pages.into_iter().collect(),
+            pages: pages.pages.into_iter().collect(),
         })
     }
 
@@ -119,6 +145,52 @@ impl Unsealed {
     }
 }
 
+/// The leaf pages of a plan, and the size of their rows.
+struct PlannedPages {
+    pages: BTreeSet<(u8, u32)>,
+    bytes: usize,
+    bytes_max: usize,
+}
+
+impl PlannedPages {
+    /// Adds these pages if all of them fit or are the first, and returns whether it did.
+    fn add(&mut self, view: &dyn StateView, mut pages: Vec<(u8, u32)>) -> Result<bool, Fault> {
+        pages.retain(|page| !self.pages.contains(page));
+        let mut bytes = self.bytes;
+        for &(tree, index) in &pages {
+            for_each_row(view, (tree, index), |_, sealed| {
+                bytes += sealed.len();
+                Ok::<_, Fault>(())
+            })?;
+        }
+        let fits = bytes <= self.bytes_max || self.pages.is_empty();
+        if fits {
+            self.pages.extend(pages);
+            self.bytes = bytes;
+        }
+        Ok(fits)
+    }
+}
+
+/// Visits the encrypted rows of a leaf page's current generation.
+fn for_each_row<E: From<Fault>>(
+    view: &dyn StateView,
+    (tree, index): (u8, u32),
+    mut visit: impl FnMut(RowTag, &[u8]) -> Result<(), E>,
+) -> Result<(), E> {
+    let (generation, mut after) = (control::page_generation(view, tree, index)?, None);
+    loop {
+        let rows = control::leaf_rows(view, (tree, index, generation), after.as_ref(), ROWS)?;
+        let Some((last, _)) = rows.last() else {
+            return Ok(());
+        };
+        after = Some(*last);
+        for (tag, sealed) in &rows {
+            visit(RowTag(*tag), sealed)?;
+        }
+    }
+}
+
 struct EpochBuilder<'a> {
     keys: &'a Unsealed,
     view: &'a dyn StateView,
@@ -142,17 +214,9 @@ impl EpochBuilder<'_> {
         let old = self.keys.pages().leaf(self.view, page)?;
         let key = self.fresh_key()?;
         let new = PageKeys::derive(&key);
-        let generation = control::page_generation(self.view, page.tree.tag(), page.index)?;
-        let page_generation = (page.tree.tag(), page.index, generation);
-        let mut after = None;
-        loop {
-            let rows = control::leaf_rows(self.view, page_generation, after.as_ref(), ROWS)?;
-            let Some((last, _)) = rows.last() else { break };
-            after = Some(*last);
-            for (tag, sealed) in &rows {
-                self.row(page, (&old, &new), RowTag(*tag), sealed)?;
-            }
-        }
+        for_each_row(self.view, (page.tree.tag(), page.index), |tag, sealed| {
+            self.row(page, (&old, &new), tag, sealed)
+        })?;
         self.fresh.insert(page, key);
         Ok(())
     }

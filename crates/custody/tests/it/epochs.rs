@@ -5,7 +5,8 @@ use crate::support::people::{
     Message, bucket, new_bucket, new_conversation, new_subject, new_tenant, tenant,
 };
 use crate::support::{Cluster, Seeded, keyring, tenant_id};
-use eunoe_core::control::{self, Reply};
+use eunoe_core::VERSION_2;
+use eunoe_core::control::{self, Command, Reply};
 use eunoe_custody::{Keyring, Unsealed};
 use eunoe_types::{ConversationId, Kid};
 
@@ -272,4 +273,81 @@ fn key_fenced_during_a_rekey_waits_for_the_next() {
             .expect("reads")
             .is_some()
     );
+}
+
+#[test]
+fn an_erasure_with_more_bytes_than_an_epoch_allows_ends_in_later_epochs() {
+    let World {
+        mut cluster,
+        keyring,
+        mut entropy,
+        survivors,
+    } = world(9);
+    let erased = erased_person(
+        &mut cluster,
+        &keyring,
+        survivors.tenant,
+        "visitor/2",
+        &mut entropy,
+    );
+    let plan = |cluster: &Cluster, keys: &[Kid], bytes_max| {
+        let unsealed = keyring.unsealed().expect("unsealed");
+        let planned = unsealed.plan_epoch_within(&cluster.rows, keys.to_vec(), bytes_max);
+        planned.expect("plans")
+    };
+    let first_two = plan(&cluster, &erased[..2], usize::MAX);
+    let bytes = first_two
+        .pages
+        .iter()
+        .map(|page| page_bytes(&cluster, *page))
+        .sum();
+    let bounded = plan(&cluster, &erased[..2], bytes);
+    assert_eq!((bounded.keys, bounded.pages), (first_two.keys, first_two.pages));
+    assert_eq!(plan(&cluster, &erased, bytes - 1).keys, erased[..1]);
+
+    for done in 0..erased.len() {
+        let keys = plan(&cluster, &erased[done..], 0).keys;
+        assert_eq!(keys, erased[done..=done]);
+        epoch(&mut cluster, &keyring, keys, &mut entropy);
+        survivors.assert_found(&cluster, &keyring);
+    }
+    assert_erased(&cluster, &keyring, "visitor/2", &erased);
+}
+
+#[test]
+fn a_full_rekey_ends_an_epoch_at_the_first_page_that_does_not_fit() {
+    let World {
+        mut cluster,
+        keyring,
+        mut entropy,
+        ..
+    } = world(9);
+    let keys = keyring.unsealed().expect("unsealed");
+    for number in 0..40 {
+        new_subject(
+            &mut cluster,
+            &keys,
+            &tenant_id(),
+            &format!("other/{number}"),
+            &mut entropy,
+        );
+    }
+    let now = control::epoch(&cluster.rows).expect("decodes").expect("exists");
+    cluster.propose(&Command::RaiseVersion(VERSION_2).encode());
+    assert_eq!(
+        cluster.propose(&Command::RotateRoot(now.epoch).encode()),
+        Reply::Done
+    );
+    let next = control::next_to_replace(&cluster.rows).expect("decodes");
+    let filled = (0..next.len()).filter(|at| page_bytes(&cluster, next[*at]) > 0);
+    let filled = Vec::from_iter(filled.take(2));
+    let bytes = page_bytes(&cluster, next[filled[0]]);
+    let plan = keys.plan_epoch_within(&cluster.rows, Vec::new(), bytes);
+    assert_eq!(plan.expect("plans").pages, next[..filled[1]]);
+}
+
+fn page_bytes(cluster: &Cluster, (tree, index): (u8, u32)) -> usize {
+    let generation = control::page_generation(&cluster.rows, tree, index).expect("decodes");
+    let rows = control::leaf_rows(&cluster.rows, (tree, index, generation), None, 512);
+    rows.expect("reads").iter().map(|(_, sealed)| sealed.len()).sum()
 }
