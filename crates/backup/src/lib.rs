@@ -24,10 +24,11 @@ mod manifest;
 mod removal;
 mod s3;
 mod transfer;
+mod unchanged;
 
 pub use destination::{Destination, DestinationLocation};
 pub use error::BackupError;
 pub use listing::{ListedBackupSet, newest_if_damaged};
 pub use manifest::{Header, Part, SetManifest};
 pub use s3::{KeyFiles, KeyId, S3Credentials, S3Location, read_secret};
-pub use transfer::{Source, WrittenBackupSet};
+pub use transfer::{Source, Stored, WrittenBackupSet};

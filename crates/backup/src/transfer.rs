@@ -1,5 +1,6 @@
 //! Uploads and downloads backup sets. Every byte is hashed in both directions.
 
+use std::collections::BTreeSet;
 use std::path::Path as Directory;
 
 use bytes::{Bytes, BytesMut};
@@ -31,6 +32,15 @@ pub struct Source<'a> {
     pub snapshot: &'a Snapshot,
 }
 
+/// What the destination already has of a new backup set.
+#[derive(Debug, Default)]
+pub struct Stored<'a> {
+    /// The parts that other nodes have uploaded.
+    pub parts: Vec<Part>,
+    /// An earlier backup set. The files that it has too are copied within the destination, without being read.
+    pub earlier: Option<&'a SetManifest>,
+}
+
 /// A complete and durable backup set.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WrittenBackupSet {
@@ -40,6 +50,8 @@ pub struct WrittenBackupSet {
     pub sha256: [u8; 32],
     /// The total size of its files.
     pub bytes: u64,
+    /// Its manifest.
+    pub manifest: SetManifest,
 }
 
 impl Destination {
@@ -52,7 +64,7 @@ impl Destination {
         sources: &[Source<'_>],
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<WrittenBackupSet, BackupError> {
-        self.complete(header, sources, Vec::new(), progress).await
+        self.complete(header, sources, Stored::default(), progress).await
     }
 
     /// Creates the directory of a backup set, so that other nodes can upload parts.
@@ -73,25 +85,28 @@ impl Destination {
 
     /// Uploads one group of a backup set of data that another node has started.
     pub async fn write_part(&self, name: &str, source: &Source<'_>) -> Result<(), BackupError> {
-        self.send_part(&self.set_dir(BackupSetKind::Data, name), source, &|_| ())
-            .await
+        let set = self.set_dir(BackupSetKind::Data, name);
+        self.send_part(&set, source, &BTreeSet::new(), &|_| ()).await
     }
 
     async fn send_part(
         &self,
         set: &Path,
         source: &Source<'_>,
+        copied: &BTreeSet<Path>,
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<(), BackupError> {
         for file in &source.snapshot.manifest().files {
             let from = source.snapshot.state_dir().join(&file.name);
-            let to = set.clone().join(part_name(source.group)).join(file.name.as_str());
-            self.send(&from, to, file, progress).await?;
+            let to = file_path(set, source.group, file);
+            if !copied.contains(&to) {
+                self.send(&from, to, file, progress).await?;
+            }
         }
         Ok(())
     }
 
-    async fn size_of(&self, path: &Path) -> Result<Option<u64>, BackupError> {
+    pub(crate) async fn size_of(&self, path: &Path) -> Result<Option<u64>, BackupError> {
         match self.store.head(path).await {
             Ok(found) => Ok(Some(found.size)),
             Err(object_store::Error::NotFound { .. }) => Ok(None),
@@ -99,16 +114,16 @@ impl Destination {
         }
     }
 
-    /// Like [`Self::write`], for a backup set of which other nodes have `uploaded` some parts. It checks that their
-    /// files are at this destination.
+    /// Like [`Self::write`], for a backup set of which some files are `stored`. It checks that they are at this
+    /// destination. `progress` counts only uploads.
     pub async fn complete(
         &self,
         header: Header,
         sources: &[Source<'_>],
-        mut uploaded: Vec<Part>,
+        stored: Stored<'_>,
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<WrittenBackupSet, BackupError> {
-        let name = header.name();
+        let (name, mut uploaded) = (header.name(), stored.parts);
         let dir = self.set_dir(header.kind, &name);
         self.store
             .put(
@@ -116,13 +131,16 @@ impl Destination {
                 PutPayload::from(format!("{}\n", header.realm)),
             )
             .await?;
+        let copied = match stored.earlier {
+            Some(earlier) => self.copy_unchanged(&dir, sources, earlier).await,
+            None => BTreeSet::new(),
+        };
         for source in sources {
-            self.send_part(&dir, source, progress).await?;
+            self.send_part(&dir, source, &copied, progress).await?;
         }
         for part in &uploaded {
             for file in &part.snapshot.files {
-                let path = dir.clone().join(part_name(part.group)).join(file.name.as_str());
-                if self.size_of(&path).await? != Some(file.bytes) {
+                if self.size_of(&file_path(&dir, part.group, file)).await? != Some(file.bytes) {
                     return Err(BackupError::Refused(
                         "a file that another node uploaded is missing or truncated",
                     ));
@@ -151,6 +169,7 @@ impl Destination {
             name,
             sha256,
             bytes: manifest.bytes(),
+            manifest,
         })
     }
 
@@ -250,6 +269,11 @@ impl Destination {
         let size = self.store.head(&manifest).await.ok()?.size;
         (size == set.encode().len() as u64).then_some(BackupError::Refused(why))
     }
+}
+
+/// The path of a file in the backup set with the directory `set`.
+pub(crate) fn file_path(set: &Path, group: GroupId, file: &FileEntry) -> Path {
+    set.clone().join(part_name(group)).join(file.name.as_str())
 }
 
 fn part_name(group: GroupId) -> String {

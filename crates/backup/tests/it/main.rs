@@ -9,3 +9,4 @@ mod minio;
 mod mock;
 mod s3;
 mod sets;
+mod unchanged;

@@ -11,6 +11,7 @@ use tempfile::TempDir;
 use crate::bucket::{
     KEY_ID, REALM, SECRET, access_key, build_snapshot, free_port, header, location, program, source,
 };
+use crate::unchanged::assert_only_changes_are_uploaded;
 
 /// As in scripts/tools/minio.sh.
 const VERSION: &str = "2025.01.20.14.49.07";
@@ -144,6 +145,15 @@ async fn sets_are_written_and_removed_under_object_lock() {
     assert_removal_is_final(&minio, "locked").await;
     let path = format!("locked/keys/{}/MANIFEST?retention=", header(2_000).name());
     assert!(minio.request("GET", &path, &[]).unwrap().contains("COMPLIANCE"));
+}
+
+#[tokio::test]
+async fn unchanged_files_are_copied_within_a_locked_bucket() {
+    let minio = Minio::start();
+    let lock = ["--header", "x-amz-bucket-object-lock-enabled: true"];
+    minio.request("PUT", "locked", &lock).unwrap();
+    minio.configure("locked?object-lock=", RETENTION);
+    assert_only_changes_are_uploaded(&minio.destination("locked", access_key())).await;
 }
 
 #[tokio::test]

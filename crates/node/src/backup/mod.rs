@@ -21,7 +21,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use eunoe_backup::{
-    BackupError, Destination, DestinationLocation, Header, ListedBackupSet, Part, Source, WrittenBackupSet,
+    BackupError, Destination, DestinationLocation, Header, ListedBackupSet, SetManifest, Source, Stored,
+    WrittenBackupSet,
 };
 use eunoe_core::control::{self, BackupSetKind, Command, RecordBackup, Rejection, Reply};
 use eunoe_core::placement::Site;
@@ -85,8 +86,9 @@ pub struct Backups {
     /// Allows one operator backup at a time. The export of an epoch's key trees does not take this lock,
     /// because erasures wait for that export.
     create_lock: Mutex<()>,
-    /// Allows one backup set of key trees at a time, so that their names are unique.
-    saving_keys: Mutex<()>,
+    /// Allows one backup set of key trees at a time, so that their names are unique. It has the last one that this
+    /// process wrote.
+    last_keys: Mutex<Option<SetManifest>>,
     /// Allows one drill at a time.
     drilling: Arc<Mutex<()>>,
 }
@@ -106,7 +108,7 @@ impl Backups {
             destination: Destination::open(&parts.location, parts.realm)?,
             parts,
             create_lock: Mutex::new(()),
-            saving_keys: Mutex::new(()),
+            last_keys: Mutex::default(),
             drilling: Arc::default(),
         })
     }
@@ -144,7 +146,10 @@ impl Backups {
             ));
         }
         let data = self.save_data(written).await?;
-        let keys = self.save_keys(written).await;
+        // In full, so that damage at the destination is not copied from one export to the next for ever.
+        let mut last = self.last_keys.lock().await;
+        *last = None;
+        let keys = self.save_keys(&mut last, written).await;
         let keys = keys.map_err(|error| error.partial("the data was saved but the key trees were not"))?;
         Ok(vec![data, keys])
     }
@@ -163,7 +168,8 @@ impl Backups {
                 ));
             }
         }
-        self.save_keys(&AtomicU64::new(0)).await
+        let mut last = self.last_keys.lock().await;
+        self.save_keys(&mut last, &AtomicU64::new(0)).await
     }
 
     /// Returns the destination's directory, if it is one and the cluster has exported key trees before.
@@ -253,7 +259,7 @@ impl Backups {
                 .iter()
                 .map(|(id, nodes)| self.request_part(&name, *id, nodes, written)),
         );
-        let uploaded = stream::iter(requests)
+        let parts = stream::iter(requests)
             .buffer_unordered(UPLOADS)
             .try_collect()
             .await?;
@@ -264,14 +270,18 @@ impl Backups {
         self.write(
             BackupSetKind::Data,
             (epoch, index, created),
-            (&pinned, uploaded),
+            (&pinned, Stored { parts, earlier: None }),
             written,
         )
         .await
     }
 
-    async fn save_keys(&self, written: &AtomicU64) -> ApiResult<CreatedBackup> {
-        let _guard = self.saving_keys.lock().await;
+    /// Uploads only the files that the `last` backup set of key trees does not have, and becomes the last.
+    async fn save_keys(
+        &self,
+        last: &mut Option<SetManifest>,
+        written: &AtomicU64,
+    ) -> ApiResult<CreatedBackup> {
         for _ in 0..ATTEMPTS {
             let before = self.epoch()?;
             let pinned = self.snapshot(self.control()).await?;
@@ -280,14 +290,20 @@ impl Backups {
                 let index = pinned.index();
                 let pinned = [(GroupId::CONTROL, pinned)];
                 let created = self.time_of(BackupSetKind::Keys).await?;
-                return self
+                let stored = Stored {
+                    parts: Vec::new(),
+                    earlier: last.as_ref(),
+                };
+                let saved = self
                     .write(
                         BackupSetKind::Keys,
                         (before, index, created),
-                        (&pinned, Vec::new()),
+                        (&pinned, stored),
                         written,
                     )
-                    .await;
+                    .await?;
+                *last = Some(saved.written.manifest.clone());
+                return Ok(saved);
             }
         }
         let message = "epochs are starting too quickly for their key trees to be saved; retry";
@@ -315,7 +331,7 @@ impl Backups {
         &self,
         kind: BackupSetKind,
         (epoch, index, created): (u64, u64, TimeMs),
-        (pinned, uploaded): (&[(GroupId, PinnedSnapshot)], Vec<Part>),
+        (pinned, stored): (&[(GroupId, PinnedSnapshot)], Stored<'_>),
         written: &AtomicU64,
     ) -> ApiResult<CreatedBackup> {
         let genesis = self.control().with_view(control::genesis)??;
@@ -336,18 +352,19 @@ impl Backups {
             snapshot: pinned.files(),
         });
         let sources: Vec<_> = sources.collect();
+        let uploaded = AtomicU64::new(0);
         let count = |bytes| {
             written.fetch_add(bytes, Ordering::Relaxed);
+            uploaded.fetch_add(bytes, Ordering::Relaxed);
         };
-        let result = self
-            .destination
-            .complete(header, &sources, uploaded, &count)
-            .await;
+        let result = self.destination.complete(header, &sources, stored, &count).await;
         let written = result.map_err(api_error)?;
         tracing::info!(
             set = kind.name(),
             name = written.name,
             epoch,
+            bytes = written.bytes,
+            uploaded_bytes = uploaded.into_inner(),
             "a backup set is complete"
         );
         let recorded = self.record(header, &written).await;

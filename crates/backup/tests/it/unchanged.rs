@@ -1,0 +1,90 @@
+//! A backup set that copies files from an earlier one is complete by itself.
+
+use std::fs;
+use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use eunoe_backup::{Destination, DestinationLocation, SetManifest, Stored};
+use eunoe_core::control::BackupSetKind;
+use eunoe_store::{Snapshot, snapshot};
+
+use crate::bucket::{REALM, header, source};
+
+const TABLE: u64 = 2 << 20;
+const SMALL: u64 = 100;
+
+/// Builds a snapshot with one small file, and a table for each of these contents.
+fn tables(dir: &Path, contents: &[u8]) -> Snapshot {
+    let built = snapshot::build_with(&dir.join(format!("made-{}", contents[0])), "1", |into| {
+        fs::create_dir(into).unwrap();
+        fs::write(into.join("CURRENT"), [0; SMALL as usize]).unwrap();
+        // The same name has another content in each snapshot.
+        for (number, content) in contents.iter().enumerate() {
+            fs::write(into.join(format!("{number}.sst")), vec![*content; TABLE as usize]).unwrap();
+        }
+        Ok(Vec::new())
+    });
+    built.unwrap()
+}
+
+/// Returns the new backup set and the uploaded bytes.
+async fn write(
+    destination: &Destination,
+    created: u64,
+    snapshot: &Snapshot,
+    earlier: Option<&SetManifest>,
+) -> (SetManifest, u64) {
+    let uploaded = AtomicU64::new(0);
+    let count = |bytes| {
+        uploaded.fetch_add(bytes, Ordering::Relaxed);
+    };
+    let (sources, parts) = ([source(snapshot)], Vec::new());
+    let written = destination.complete(header(created), &sources, Stored { parts, earlier }, &count);
+    (written.await.unwrap().manifest, uploaded.into_inner())
+}
+
+async fn assert_fetched(destination: &Destination, set: &SetManifest, snapshot: &Snapshot) {
+    let back = tempfile::tempdir().unwrap();
+    let fetched = destination.fetch(set, back.path(), &|_| {}).await.unwrap();
+    fetched[0].1.verify().unwrap();
+    assert_eq!(fetched[0].1.manifest(), snapshot.manifest());
+}
+
+pub(crate) async fn assert_only_changes_are_uploaded(destination: &Destination) {
+    let dir = tempfile::tempdir().unwrap();
+    let (old, new) = (tables(dir.path(), &[1, 2, 3]), tables(dir.path(), &[2, 3, 4]));
+    let (first, uploaded) = write(destination, 1_000, &old, None).await;
+    assert_eq!(uploaded, 3 * TABLE + SMALL);
+    let (second, uploaded) = write(destination, 2_000, &new, Some(&first)).await;
+    assert_eq!(uploaded, TABLE + SMALL);
+    assert_fetched(destination, &first, &old).await;
+
+    let name = first.header.name();
+    destination.remove(BackupSetKind::Keys, &name).await.unwrap();
+    assert_fetched(destination, &second, &new).await;
+    let (third, uploaded) = write(destination, 3_000, &new, Some(&first)).await;
+    assert_eq!(uploaded, 3 * TABLE + SMALL, "the earlier set is pruned");
+    assert_fetched(destination, &third, &new).await;
+}
+
+fn directory(dir: &Path) -> Destination {
+    Destination::open(&DestinationLocation::Directory(dir.to_owned()), REALM).unwrap()
+}
+
+#[tokio::test]
+async fn only_changed_files_are_written_to_a_directory_and_pruning_keeps_the_others() {
+    let dir = tempfile::tempdir().unwrap();
+    assert_only_changes_are_uploaded(&directory(dir.path())).await;
+}
+
+#[tokio::test]
+async fn a_truncated_file_is_uploaded_again() {
+    let dir = tempfile::tempdir().unwrap();
+    let (destination, snapshot) = (directory(&dir.path().join("there")), tables(dir.path(), &[1]));
+    let (first, _) = write(&destination, 1_000, &snapshot, None).await;
+    let table = format!("there/keys/{}/group-0/0.sst", first.header.name());
+    fs::write(dir.path().join(table), [1; 10]).unwrap();
+    let (second, uploaded) = write(&destination, 2_000, &snapshot, Some(&first)).await;
+    assert_eq!(uploaded, TABLE + SMALL);
+    assert_fetched(&destination, &second, &snapshot).await;
+}
