@@ -29,7 +29,9 @@ const IDLE: Duration = Duration::from_secs(10);
 
 /// The largest figures among the nodes.
 struct Busiest {
-    /// The size of the states, the control group's included.
+    /// The size of the data groups' states. Messages add only to this.
+    data_bytes: f64,
+    /// The size of all states. New people add their keys to the control group, which every node stores.
     state_bytes: f64,
     /// Bytes written to the Raft log for each message.
     log_bytes: f64,
@@ -46,15 +48,15 @@ pub(crate) async fn run(plan: &Plan) -> Result<(), Failure> {
     let (mut record, mut measured) = (Record::from_env(), Vec::new());
     for (nodes, ..) in SIZES {
         let it = Box::pin(measure(plan, nodes)).await?;
-        let figures = json!({"state_bytes": it.state_bytes, "log_bytes": it.log_bytes, "cpu_us": it.cpu_us, "total_cpu_us": it.total_cpu_us, "p99_ms": it.p99_ms});
+        let figures = json!({"data_bytes": it.data_bytes, "state_bytes": it.state_bytes, "log_bytes": it.log_bytes, "cpu_us": it.cpu_us, "total_cpu_us": it.total_cpu_us, "p99_ms": it.p99_ms});
         record.add(&format!("{nodes} nodes"), figures)?;
         measured.push(it);
     }
     println!("\nThe busiest node under one load. Log bytes and CPU time above idle are for each message.\n");
     println!(
-        "| nodes | stored MB | ratio | log bytes | ratio | CPU µs | ratio | CPU µs, all nodes | p99 ms |"
+        "| nodes | data groups, MB | ratio | with the control group, MB | ratio | log bytes | ratio | CPU µs | ratio | CPU µs, all nodes | p99 ms |"
     );
-    println!("|--:|--:|--:|--:|--:|--:|--:|--:|--:|");
+    println!("|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|");
     let verdict = |ratio: f64, target: f64| {
         format!(
             "{ratio:.2} ({} {target})",
@@ -64,7 +66,9 @@ pub(crate) async fn run(plan: &Plan) -> Result<(), Failure> {
     for ((nodes, stored, cpu), it) in SIZES.into_iter().zip(&measured) {
         let first = &measured[0];
         println!(
-            "| {nodes} | {:.1} | {} | {:.0} | {:.2} | {:.0} | {} | {:.0} | {:.0} |",
+            "| {nodes} | {:.1} | {} | {:.1} | {} | {:.0} | {:.2} | {:.0} | {} | {:.0} | {:.0} |",
+            it.data_bytes / 1e6,
+            verdict(it.data_bytes / first.data_bytes, stored),
             it.state_bytes / 1e6,
             verdict(it.state_bytes / first.state_bytes, stored),
             it.log_bytes,
@@ -125,13 +129,20 @@ async fn measure(plan: &Plan, nodes: u64) -> Result<Busiest, Failure> {
     drop(chat);
     // A node that stops writes its memory tables to disk.
     cluster.terminate();
-    let states =
-        (1..=nodes).map(|node| processes::disk_bytes(&cluster.dir().join(format!("node-{node}/state"))));
+    let states = (1..=nodes).map(|node| {
+        let dir = cluster.dir().join(format!("node-{node}/state"));
+        let (all, control) = (
+            processes::disk_bytes(&dir)?,
+            processes::disk_bytes(&dir.join("group-0"))?,
+        );
+        Ok((all as f64, control as f64))
+    });
     let states = states.collect::<Result<Vec<_>, _>>().map_err(to_failure)?;
     let [cpu_us, total_cpu_us, log_bytes, p99_ms] =
         std::array::from_fn(|at| median(rounds.iter().map(|round| round[at]).collect()));
     Ok(Busiest {
-        state_bytes: largest(states.into_iter().map(|bytes| bytes as f64)),
+        data_bytes: largest(states.iter().map(|(all, control)| all - control)),
+        state_bytes: largest(states.iter().map(|(all, _)| *all)),
         log_bytes,
         cpu_us,
         total_cpu_us,
