@@ -20,7 +20,7 @@ use super::{TENANT, identity};
 
 /// The node under attack.
 const NODE: u64 = 1;
-/// The default connection limit per address, plus a margin for other clients.
+/// The configured connection limit per address, plus a margin for other clients.
 const EXTRA_OPEN_FILES_MAX: u64 = 1_024 + 256;
 /// Far above what the attacks should cost, and far below what they would cost if the node retained their
 /// data.

@@ -14,8 +14,8 @@ use super::caller::{Address, Caller, Identity};
 use super::issuer::Issuer;
 use super::{OTHER, PURPOSE, TENANT, revisions};
 
-/// Limit on the messages per second that a tenant may send to a node.
-const QUOTA: &str = "tenant_messages_per_second = 100";
+/// The limits that the tests exceed. The default for connections depends on the machine's memory.
+const LIMITS: &str = "tenant_messages_per_second = 100\nclient_connections_per_address = 1024";
 
 /// The cluster and the ids of its test data.
 pub(super) struct World {
@@ -69,7 +69,7 @@ impl World {
         let keys = tempfile::tempdir().unwrap();
         let (issuer, tables) = Issuer::publish(&keys.path().join("jwks.json"));
         let cluster = Cluster::start_with(Setup {
-            limits: QUOTA,
+            limits: LIMITS,
             tables,
             // With this period only an urgent erasure starts a re-key, so the erasure's state does not
             // change.
