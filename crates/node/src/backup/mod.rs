@@ -146,7 +146,7 @@ impl Backups {
             ));
         }
         let data = self.save_data(written).await?;
-        // In full, so that damage at the destination is not copied from one export to the next for ever.
+        // In full, so that damage at the destination is not copied from one export to the next indefinitely.
         let mut last = self.last_keys.lock().await;
         *last = None;
         let keys = self.save_keys(&mut last, written).await;

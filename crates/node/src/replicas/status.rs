@@ -132,7 +132,7 @@ mod tests {
         ];
         let reporter = |own| placed(GroupId(1), &nodes, &views, NodeId(own)).reported_by;
         assert_eq!([1, 3, 4, 9].map(reporter), [1, 3, 2, 2]);
-        let silent = placed(GroupId(2), &nodes, &views, NodeId(9));
-        assert_eq!((silent.leader, silent.replicas), (None, vec![1, 2, 3, 4]));
+        let undescribed = placed(GroupId(2), &nodes, &views, NodeId(9));
+        assert_eq!((undescribed.leader, silent.replicas), (None, vec![1, 2, 3, 4]));
     }
 }
