@@ -133,6 +133,9 @@ mod tests {
         let reporter = |own| placed(GroupId(1), &nodes, &views, NodeId(own)).reported_by;
         assert_eq!([1, 3, 4, 9].map(reporter), [1, 3, 2, 2]);
         let undescribed = placed(GroupId(2), &nodes, &views, NodeId(9));
-        assert_eq!((undescribed.leader, silent.replicas), (None, vec![1, 2, 3, 4]));
+        assert_eq!(
+            (undescribed.leader, undescribed.replicas),
+            (None, vec![1, 2, 3, 4])
+        );
     }
 }
