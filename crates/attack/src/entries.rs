@@ -75,6 +75,7 @@ fn add_command(evidence: &mut Evidence, group: u32, command: &[u8]) -> Option<()
             | Operation::Redact(_)
             | Operation::DropUpload(_)
             | Operation::BuildIndex
+            | Operation::Split(_)
             | Operation::Purge(_) => {}
         }
     }

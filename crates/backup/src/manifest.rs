@@ -1,6 +1,8 @@
 //! The manifest of a backup set, format version 1: `version · kind · header · number of parts · (group ·
-//! index · manifest of its snapshot)… · SHA-256 of all before`.
+//! index · manifest of its snapshot)… · SHA-256 of all before`. Version 2 is only for data whose groups were split,
+//! and has `number of splits · the group that was split…` after the parts.
 
+use eunoe_core::ShardMap;
 use eunoe_core::control::BackupSetKind;
 use eunoe_store::snapshot::Manifest;
 use eunoe_types::limits::DATA_GROUPS_MAX;
@@ -10,6 +12,7 @@ use sha2::{Digest as _, Sha256};
 use crate::BackupError;
 
 const VERSION: u8 = 1;
+const VERSION_WITH_SPLITS: u8 = 2;
 const HASH_BYTES: usize = 32;
 /// The maximum number of groups in one backup set.
 const PARTS_MAX: usize = DATA_GROUPS_MAX as usize;
@@ -23,7 +26,7 @@ pub struct Header {
     pub realm: Realm,
     /// The incarnation of the data.
     pub incarnation: Incarnation,
-    /// The number of data groups in the realm.
+    /// The number of data groups with which the realm was created.
     pub data_groups: u32,
     /// The root's epoch at creation. If the backup set holds the key trees, that root decrypts them.
     pub epoch: u64,
@@ -54,6 +57,8 @@ pub struct SetManifest {
     pub header: Header,
     /// Its groups, in the order of their ids.
     pub parts: Vec<Part>,
+    /// The data groups that had been split, in that order. Empty for key trees.
+    pub splits: Vec<GroupId>,
 }
 
 impl SetManifest {
@@ -126,26 +131,27 @@ impl Header {
             node: NodeId(d.varint()?),
         })
     }
-
-    /// The groups that a backup set of this kind contains.
-    fn groups(&self) -> impl Iterator<Item = GroupId> {
-        match self.kind {
-            BackupSetKind::Keys => 0..=0,
-            BackupSetKind::Data => 1..=self.data_groups,
-        }
-        .map(GroupId)
-    }
 }
 
 impl SetManifest {
     /// Encodes the manifest.
     pub fn encode(&self) -> Vec<u8> {
         let mut e = Encoder::new();
-        self.header.encode(e.u8(VERSION));
+        self.header.encode(e.u8(if self.splits.is_empty() {
+            VERSION
+        } else {
+            VERSION_WITH_SPLITS
+        }));
         e.varint(self.parts.len() as u64);
         for part in &self.parts {
             e.varint(part.group.0.into()).varint(part.index);
             e.bytes(&part.snapshot.encode());
+        }
+        if !self.splits.is_empty() {
+            e.varint(self.splits.len() as u64);
+            for group in &self.splits {
+                e.varint(group.0.into());
+            }
         }
         let hash: [u8; HASH_BYTES] = Sha256::digest(e.as_slice()).into();
         e.fixed(&hash);
@@ -160,20 +166,32 @@ impl SetManifest {
         if Sha256::digest(body)[..] != *hash {
             return Err(refused("its manifest is damaged"));
         }
-        if body.first() != Some(&VERSION) {
+        if !matches!(body.first(), Some(&(VERSION | VERSION_WITH_SPLITS))) {
             return Err(refused("its manifest's version is unknown"));
         }
         let manifest = Self::decode_body(body).map_err(|_| refused("its manifest cannot be decoded"))?;
-        let groups = manifest.parts.iter().map(|part| part.group);
-        if manifest.header.data_groups > DATA_GROUPS_MAX || !groups.eq(manifest.header.groups()) {
+        if !manifest.has_all_groups() {
             return Err(refused("its groups do not match the realm's"));
         }
         Ok(manifest)
     }
 
+    fn has_all_groups(&self) -> bool {
+        let (initial, groups) = (
+            self.header.data_groups,
+            self.parts.iter().map(|part| part.group.0),
+        );
+        initial <= DATA_GROUPS_MAX
+            && match self.header.kind {
+                BackupSetKind::Keys => self.splits.is_empty() && groups.eq([0]),
+                BackupSetKind::Data => ShardMap::after(initial, self.splits.iter().copied())
+                    .is_some_and(|shards| shards.initial_count() == initial && groups.eq(1..=shards.count())),
+            }
+    }
+
     fn decode_body(body: &[u8]) -> Result<Self, DecodeError> {
         let mut d = Decoder::new(body);
-        d.u8()?;
+        let version = d.u8()?;
         let header = Header::decode(&mut d)?;
         let parts = (0..d.count(PARTS_MAX)?).map(|_| {
             Ok(Part {
@@ -183,8 +201,19 @@ impl SetManifest {
             })
         });
         let parts = parts.collect::<Result<_, DecodeError>>()?;
+        let splits = match version {
+            VERSION => Vec::new(),
+            _ => d.list(PARTS_MAX, |d| d.varint_u32().map(GroupId))?,
+        };
         d.finish()?;
-        Ok(Self { header, parts })
+        match (version == VERSION) == splits.is_empty() {
+            true => Ok(Self {
+                header,
+                parts,
+                splits,
+            }),
+            false => Err(DecodeError::Range),
+        }
     }
 
     /// The total size of all files.

@@ -10,6 +10,7 @@ const GOLDEN: &str = "0102a0a0a0a0a0a0a0a0a0a0a0a0a0a0a0a00204072a80d095ffbc3103
 
 fn keys() -> SetManifest {
     SetManifest {
+        splits: Vec::new(),
         header: Header {
             kind: BackupSetKind::Keys,
             realm: Realm([0xa0; 16]),
@@ -103,4 +104,23 @@ proptest! {
     fn arbitrary_bytes_are_refused_without_a_panic(bytes: Vec<u8>) {
         prop_assert!(SetManifest::decode(&bytes).is_err());
     }
+}
+
+#[test]
+fn data_with_splits_has_version_2_and_a_part_for_each_group() {
+    let with = |groups: u32, splits: &[u32]| {
+        let mut set = keys();
+        (set.header.kind, set.splits) = (BackupSetKind::Data, splits.iter().copied().map(GroupId).collect());
+        set.parts = Vec::from_iter((1..=groups).map(|id| Part {
+            group: GroupId(id),
+            ..set.parts[0].clone()
+        }));
+        let bytes = set.encode();
+        SetManifest::decode(&bytes)
+            .ok()
+            .filter(|decoded| *decoded == set)
+            .map(|_| bytes[0])
+    };
+    assert_eq!([with(4, &[]), with(6, &[2, 5])], [Some(1), Some(2)]);
+    assert_eq!([with(5, &[]), with(4, &[2]), with(5, &[5])], [None; 3]);
 }

@@ -39,6 +39,8 @@ pub struct Stored<'a> {
     pub parts: Vec<Part>,
     /// An earlier backup set. The files that it has too are copied within the destination, without being read.
     pub earlier: Option<&'a SetManifest>,
+    /// The splits from which the groups of a backup set of data resulted.
+    pub splits: Vec<GroupId>,
 }
 
 /// A complete and durable backup set.
@@ -157,6 +159,7 @@ impl Destination {
         let manifest = SetManifest {
             header,
             parts: uploaded,
+            splits: stored.splits,
         };
         let bytes = manifest.encode();
         // Never write a manifest that cannot be read back.
@@ -217,44 +220,54 @@ impl Destination {
         into: &Directory,
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<Vec<(GroupId, Snapshot)>, BackupError> {
-        let dir = self.set_dir(set.header.kind, &set.header.name());
         let mut fetched = Vec::with_capacity(set.parts.len());
         for part in &set.parts {
-            let name = part_name(part.group);
-            let (dir, into) = (dir.clone().join(name.as_str()), into.to_owned());
-            let (manifest, bytes) = (part.snapshot.encode(), part.snapshot.bytes());
-            let started = blocking(move || Ok(Incoming::start(&into, &name, &manifest, bytes)?));
-            let mut incoming = started.await?;
-            for (number, file) in (0u32..).zip(&part.snapshot.files) {
-                let path = dir.clone().join(file.name.as_str());
-                let mut offset = 0;
-                while offset < file.bytes {
-                    let end = file.bytes.min(offset + CHUNK_BYTES as u64);
-                    let data: Bytes = match self.store.get_range(&path, offset..end).await {
-                        Ok(data) => data,
-                        Err(error) => {
-                            return Err(self.damage(set, &path, file).await.unwrap_or(error.into()));
-                        }
-                    };
-                    let bytes = data.len() as u64;
-                    let chunk = Chunk {
-                        file: number,
-                        offset,
-                        data,
-                    };
-                    incoming = blocking(move || {
-                        incoming.write(&chunk)?;
-                        Ok(incoming)
-                    })
-                    .await?;
-                    offset += bytes;
-                    progress(bytes);
-                }
-            }
-            let finished = blocking(move || Ok(incoming.finish()?));
-            fetched.push((part.group, finished.await?));
+            fetched.push((part.group, self.fetch_part(set, part, into, progress).await?));
         }
         Ok(fetched)
+    }
+
+    /// Like [`Self::fetch`], for one part.
+    pub async fn fetch_part(
+        &self,
+        set: &SetManifest,
+        part: &Part,
+        into: &Directory,
+        progress: &(dyn Fn(u64) + Send + Sync),
+    ) -> Result<Snapshot, BackupError> {
+        let dir = self.set_dir(set.header.kind, &set.header.name());
+        let name = part_name(part.group);
+        let (dir, into) = (dir.join(name.as_str()), into.to_owned());
+        let (manifest, bytes) = (part.snapshot.encode(), part.snapshot.bytes());
+        let started = blocking(move || Ok(Incoming::start(&into, &name, &manifest, bytes)?));
+        let mut incoming = started.await?;
+        for (number, file) in (0u32..).zip(&part.snapshot.files) {
+            let path = dir.clone().join(file.name.as_str());
+            let mut offset = 0;
+            while offset < file.bytes {
+                let end = file.bytes.min(offset + CHUNK_BYTES as u64);
+                let data: Bytes = match self.store.get_range(&path, offset..end).await {
+                    Ok(data) => data,
+                    Err(error) => {
+                        return Err(self.damage(set, &path, file).await.unwrap_or(error.into()));
+                    }
+                };
+                let bytes = data.len() as u64;
+                let chunk = Chunk {
+                    file: number,
+                    offset,
+                    data,
+                };
+                incoming = blocking(move || {
+                    incoming.write(&chunk)?;
+                    Ok(incoming)
+                })
+                .await?;
+                offset += bytes;
+                progress(bytes);
+            }
+        }
+        blocking(move || Ok(incoming.finish()?)).await
     }
 
     /// Explains a failed download if the file is missing or too short although its backup set is still there.

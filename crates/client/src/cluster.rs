@@ -10,8 +10,8 @@ use eunoe_proto::cluster::{
     PromoteNodeRequest, ReadmitNodeRequest, RecordDocumentRequest, RecordSiteRequest, RecordTransferRequest,
     RemoveNodeRequest, Replication, RevokeKeyRequest, RevokeKeyResponse, RevokeTokensRequest,
     RevokeTokensResponse, RotateRootRequest, RotateRootResponse, SealRequest, SetNodeAddressRequest,
-    SetReplicasRequest, ShardRange, SuspendNodeRequest, SuspensionReason, TransferLeaderRequest,
-    UnsealRequest,
+    SetReplicasRequest, ShardRange, SplitGroupsRequest, SuspendNodeRequest, SuspensionReason,
+    TransferLeaderRequest, UnsealRequest,
 };
 
 use crate::channels::Connection;
@@ -218,6 +218,14 @@ impl<'a> Cluster<'a> {
             to_node_id,
         };
         self.client.call(Repeat::Safe, request, rpc).await.map(drop)
+    }
+
+    /// Starts the next split unless the cluster has this many data groups, and returns their number. Repeat the call
+    /// until that is enough.
+    pub async fn split_groups(&self, groups: u32) -> Result<u32, ClientError> {
+        let rpc = |channel, request| async move { stub(channel).split_groups(request).await };
+        let request = SplitGroupsRequest { groups };
+        Ok(self.client.call(Repeat::Safe, request, rpc).await?.groups)
     }
 
     /// Starts to move all replicas off a node, or cancels that. Returns the groups of which it still has files.

@@ -164,8 +164,8 @@ pub mod cluster_types {
     pub use eunoe_proto::cluster::{
         AddNodeRequest, BackupKind, BackupSet, BackupStatus, Clock, ConfirmTimeRequest, CreateBackupResponse,
         DeclareNodeRequest, DecommissionNodeRequest, DocumentKind, DrillResult, EvidenceKind, FailureDomain,
-        GetStatusResponse, Group, Limit, ListBackupsResponse, ListRevocationsResponse, Node, NodeClock,
-        NodeLoad, NodeState, PruneBackupsResponse, RecordSiteRequest, RecordTransferRequest,
+        GetStatusResponse, Group, GroupPhase, Limit, ListBackupsResponse, ListRevocationsResponse, Node,
+        NodeClock, NodeLoad, NodeState, PruneBackupsResponse, RecordSiteRequest, RecordTransferRequest,
         RemoveNodeRequest, Replication, Revocation, RevokeKeyResponse, RevokeTokensRequest,
         RevokeTokensResponse, Root, RotateRootResponse, SetNodeAddressRequest, SetReplicasRequest,
         ShardRange, Survival, Suspension, SuspensionReason, TransferInstrument, Voters,

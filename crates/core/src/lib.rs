@@ -15,11 +15,13 @@ pub mod invariant;
 mod machine;
 pub mod placement;
 pub mod record;
+mod shards;
 mod state_view;
 mod table;
 mod txn;
 
 pub use machine::{AppendedRow, Applied, Effect, Machine};
+pub use shards::{ShardMap, ShardRange};
 pub use state_view::{Row, RowVisitor, ScanRange, StateView};
 pub use txn::{Changes, Txn};
 
@@ -30,7 +32,7 @@ pub const FORMAT: u8 = 1;
 
 /// The latest cluster version that this release supports. The replicated cluster version gates which commands
 /// are used.
-pub const CLUSTER_VERSION: u32 = 14;
+pub const CLUSTER_VERSION: u32 = 15;
 
 /// Cluster version 2: cancelling a tenant's erasure requires knowing the newest tenant, and nodes beyond the
 /// distance limit can be suspended.
@@ -73,6 +75,9 @@ pub const VERSION_13: u32 = 13;
 
 /// Cluster version 14: the rules listed in docs/reference/storage-format.md#cluster-version-14.
 pub const VERSION_14: u32 = 14;
+
+/// Cluster version 15: the rules listed in docs/reference/storage-format.md#cluster-version-15.
+pub const VERSION_15: u32 = 15;
 
 /// Consumes and checks the format version byte of an encoded value.
 fn known_format(d: &mut eunoe_types::Decoder<'_>) -> Result<(), eunoe_types::DecodeError> {

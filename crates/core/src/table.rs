@@ -228,6 +228,8 @@ pub(crate) const LISTING: u8 = 0x9d;
 pub(crate) const ACTIVITY: u8 = 0x9e;
 /// Data groups: conversations by tenant, and by the number of their last change.
 pub(crate) const CHANGE: u8 = 0x9f;
+/// Data groups: the shards of a group that took part in a split. It has one row.
+pub(crate) const SPLIT: u8 = 0xa6;
 
 /// Control group: revoked TLS keys of clients and nodes.
 pub(crate) const REVOKED_KEY: u8 = 0xa0;

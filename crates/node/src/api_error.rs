@@ -225,6 +225,9 @@ impl From<RemoteError> for ApiError {
         match error {
             RemoteError::Read(error) => error.into(),
             RemoteError::Sealed => KeyringError::Sealed.into(),
+            RemoteError::Split => {
+                Self::unavailable("GROUP_SPLIT", "a data group was split during the call; try again")
+            }
             RemoteError::Malformed => Self::unavailable(
                 "REPLICA_DAMAGED",
                 "the node that stores the data returned damaged rows; try again",

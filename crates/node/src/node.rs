@@ -30,7 +30,7 @@ use crate::peer::calls::Peers;
 use crate::peer::handler::PeerHandler;
 use crate::peer_handler::Handler;
 use crate::replicas::local::{self, LocalReplicas};
-use crate::replicas::{balancer, disk};
+use crate::replicas::{balancer, disk, split};
 use crate::residency::{latency, placement};
 use crate::retention::{compaction, expiry, purge, upload_gc};
 use crate::scrub;
@@ -210,6 +210,7 @@ impl Node {
         shared.spawn(drain::step_down_while_suspended(Arc::clone(shared)));
         shared.spawn(disk::watch(Arc::clone(shared)));
         shared.spawn(balancer::balance(Arc::clone(shared)));
+        shared.spawn(split::follow_table(Arc::clone(shared)));
         shared.spawn(resume::resume_changes(Arc::clone(shared)));
         shared.spawn(verify::verify_attempts(Arc::clone(shared)));
         shared.spawn(unseal::keep_unsealed(Arc::clone(shared)));
@@ -241,7 +242,7 @@ impl Node {
         // The configuration may name a retired key, which must not reach a group.
         peer_entries::update_directory(shared, &control)?;
         let replicas = (
-            self.replicas.data_groups(),
+            shared.config.data_groups,
             self.replicas.start_stored(&control).await?,
         );
         let (traffic, peers) = (shared.traffic.clone(), shared.peers.clone());
@@ -250,7 +251,7 @@ impl Node {
             keyring: Arc::clone(&shared.keyring),
             is_only_route: self.replicas.reads_remotely,
         };
-        let groups = Groups::new(control, replicas, &remote, traffic, peers, &self.tasks);
+        let groups = Groups::new(control, replicas, remote, traffic, peers, &self.tasks);
         groups.reload_table()?;
         shared.set_groups(Arc::clone(&groups));
         // No notification reached the groups until now.

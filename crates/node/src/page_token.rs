@@ -4,9 +4,10 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use eunoe_core::record::RecordName;
-use eunoe_types::limits;
+use eunoe_types::{VirtualShard, limits};
 
 use crate::api_error::{ApiError, ApiResult};
+use crate::groups::Groups;
 
 /// Returns the token of the page after a record.
 pub(crate) fn encode_token(last: Option<&RecordName>) -> String {
@@ -33,7 +34,27 @@ pub(crate) fn encode_cursor(list: usize, position: &[u8]) -> String {
     URL_SAFE_NO_PAD.encode([&[u8::try_from(list).unwrap_or(u8::MAX)], position].concat())
 }
 
-/// Parses such a token. The empty token is the start of the first list, and any other must satisfy
+/// The number of lists that the data groups form in a token. Each is the shards of one group with which the realm was
+/// created, so that a token stays valid when groups split.
+pub(crate) fn data_lists(groups: &Groups) -> usize {
+    groups.shards().initial_count() as usize
+}
+
+/// Returns the one of those lists that has a shard.
+pub(crate) fn list_of(groups: &Groups, shard: VirtualShard) -> usize {
+    shard.group(groups.shards().initial_count()).0 as usize - 1
+}
+
+/// Returns the first shard of one of those lists.
+pub(crate) fn start_of(groups: &Groups, list: usize) -> VirtualShard {
+    let count = groups.shards().initial_count();
+    let first = (0..=u8::MAX)
+        .map(VirtualShard)
+        .find(|shard| shard.group(count).0 as usize > list);
+    first.unwrap_or_default()
+}
+
+/// Parses the token of a position in one of several lists. The empty token is the start of the first list, and any other must satisfy
 /// `is_valid`.
 pub(crate) fn decode_cursor(
     token: &str,

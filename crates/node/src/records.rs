@@ -112,7 +112,7 @@ impl<'a> Records<'a> {
     }
 
     /// The data group that stores a record. `None` if the control group does.
-    pub(crate) fn group(self, name: &RecordName) -> Option<&'a DataGroup> {
+    pub(crate) fn group(self, name: &RecordName) -> Option<DataGroup<'a>> {
         (!name.collection.is_control()).then(|| self.groups.of_shard(name.shard()))
     }
 
@@ -232,20 +232,9 @@ impl<'a> Records<'a> {
         self,
         prefix: &RecordName,
         after: Option<&RecordName>,
-        size: usize,
-    ) -> ApiResult<Vec<(RecordName, StoredRecord)>> {
-        self.fetch_rows_in(self.group(prefix), prefix, after, size).await
-    }
-
-    /// Like [`rows`](Self::rows), in one data group or else in the control group.
-    pub(crate) async fn fetch_rows_in(
-        self,
-        group: Option<&DataGroup>,
-        prefix: &RecordName,
-        after: Option<&RecordName>,
         rows: usize,
     ) -> ApiResult<Vec<(RecordName, StoredRecord)>> {
-        let Some(group) = group else {
+        let Some(group) = self.group(prefix) else {
             return self.rows(prefix, after, rows);
         };
         let (prefix, after) = (prefix.clone(), after.cloned());

@@ -79,6 +79,10 @@ struct Restore {
     /// voters. If the node does run again, the realm has two incarnations.
     #[arg(long, value_name = "ID")]
     lost: Vec<u64>,
+    /// Only verify the data, one group at a time. The nodes that you add load it after `eunoe cluster set-replicas`, so
+    /// that none needs space for all of it. Keep the backup set until they have.
+    #[arg(long)]
+    spread: bool,
 }
 
 #[derive(Args)]
@@ -186,6 +190,7 @@ fn restore(args: &Restore) -> Outcome {
         data: args.data.clone(),
         keys: args.keys.clone(),
         lost: args.lost.clone(),
+        spread: args.spread,
     };
     let restored = runtime.block_on(restore::restore(config, &options))?;
     let nodes = |nodes: &[u64]| {
@@ -197,6 +202,12 @@ fn restore(args: &Restore) -> Outcome {
          add others",
         restored.data, restored.incarnation
     );
+    if restored.spread {
+        eprintln!(
+            "the data is verified but not loaded: add all nodes with this backup destination, then run `eunoe cluster \
+             set-replicas 3`; keep the backup set until `eunoe cluster status` shows no UNLOADED group"
+        );
+    }
     let time = |ms: u64| prost_types::Timestamp {
         seconds: i64::try_from(ms / 1_000).unwrap_or_default(),
         nanos: 0,

@@ -36,6 +36,9 @@ struct Arguments {
     /// Run up to seven nodes, among which the data groups move.
     #[arg(long)]
     moves: bool,
+    /// Like --moves, and an operator also splits groups. The failpoints are then those of splits
+    #[arg(long)]
+    splits: bool,
     /// Run the model test of rights instead, without faults.
     #[arg(long)]
     model: bool,
@@ -60,7 +63,8 @@ fn main() -> ExitCode {
         safety_ms: arguments.safety_ms,
         keeps_trace: arguments.trace,
         wide: !arguments.narrow,
-        moves: arguments.moves,
+        moves: arguments.moves || arguments.splits,
+        splits: arguments.splits,
         #[cfg(feature = "failpoints")]
         failpoints: arguments.failpoints,
         ..Options::default()
@@ -103,7 +107,7 @@ fn main() -> ExitCode {
     let failed = failed
         .into_inner()
         .unwrap_or_else(std::sync::PoisonError::into_inner);
-    let missing = coverage.missing(arguments.moves);
+    let missing = coverage.missing(arguments.moves || arguments.splits, arguments.splits);
     let seconds = started.elapsed().as_secs_f64();
     let ran = next.load(Ordering::Relaxed).min(end) - arguments.first;
     if !arguments.model {

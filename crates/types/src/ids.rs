@@ -33,9 +33,7 @@ pub struct Incarnation(pub u32);
 pub struct VirtualShard(pub u8);
 
 impl VirtualShard {
-    /// The data group that holds this shard when there are `data_groups` of them.
-    ///
-    /// The number of data groups is fixed at genesis, so the map needs no table.
+    /// The data group that holds this shard in a realm that was created with `data_groups`, until that group splits.
     pub fn group(self, data_groups: u32) -> GroupId {
         GroupId(1 + u32::from(self.0) * data_groups.max(1) / 256)
     }

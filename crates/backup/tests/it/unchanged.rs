@@ -39,7 +39,16 @@ async fn write(
         uploaded.fetch_add(bytes, Ordering::Relaxed);
     };
     let (sources, parts) = ([source(snapshot)], Vec::new());
-    let written = destination.complete(header(created), &sources, Stored { parts, earlier }, &count);
+    let written = destination.complete(
+        header(created),
+        &sources,
+        Stored {
+            splits: Vec::new(),
+            parts,
+            earlier,
+        },
+        &count,
+    );
     (written.await.unwrap().manifest, uploaded.into_inner())
 }
 

@@ -87,7 +87,8 @@ pub use query::{
 };
 pub use replicas::command::{ReplicaCommand, ReplicaReport};
 pub use replicas::table::{
-    GroupReplicas, NodeSet, ReplicaSettings, ReplicaTable, ReplicaTarget, replica_table,
+    GroupPhase, GroupReplicas, NodeSet, ReplicaSettings, ReplicaTable, ReplicaTarget, RestoreSource,
+    replica_table,
 };
 pub use reply::{KeyOutcome, Rejection, Reply};
 pub use residency::distance_limit::{LimitDistance, distance_limit};

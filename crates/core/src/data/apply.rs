@@ -10,8 +10,9 @@ use super::purge_row::ClosedConversation;
 use super::query::head;
 use super::reply::{Rejection, Reply, encode_replies};
 use super::row::{ConversationRow, ConversationState, HeadRow, ParticipantRow, SubjectRow, UsableKeySets};
-use super::{append, attach, desk, purge, records, revise};
-use crate::{Applied, Machine, Txn};
+use super::split::row::SplitRow;
+use super::{append, attach, desk, purge, records, revise, split};
+use crate::{Applied, Machine, ShardRange, Txn};
 
 /// The state machine of a data group.
 #[derive(Clone, Copy, Debug, Default)]
@@ -21,12 +22,17 @@ pub struct DataMachine;
 pub(super) type Answer = Result<Reply, Rejection>;
 
 impl Machine for DataMachine {
-    fn apply(&self, txn: &mut Txn<'_>, _at: LogPosition, command: &[u8]) -> Result<Applied, Fault> {
+    fn apply(&self, txn: &mut Txn<'_>, at: LogPosition, command: &[u8]) -> Result<Applied, Fault> {
         let operations = decode_command(command)?;
         let mut replies = Vec::with_capacity(operations.len());
         let mut hints = Hints::default();
         let (mut last, mut changed) = (LastHead::default(), desk::index::Changed::new());
+        let mut own = SplitRow::read(txn)?;
         for operation in &operations {
+            if let Some(rejection) = own.as_ref().and_then(|own| own.refuses(operation)) {
+                replies.push(Reply::Rejected(rejection));
+                continue;
+            }
             if !matches!(operation, Operation::Append(_)) {
                 last.write(txn);
             }
@@ -45,7 +51,14 @@ impl Machine for DataMachine {
                     desk::apply::annotated(txn, message, *annotation)?
                 }
                 Operation::Desk(conversation, action) => desk::apply::change(txn, conversation, action)?,
-                Operation::BuildIndex => desk::index::build(txn).map(|()| Ok(Reply::Done))?,
+                Operation::BuildIndex => {
+                    let shards = own.as_ref().map_or(ShardRange::ALL, |own| own.shards);
+                    desk::index::build(txn, shards).map(|()| Ok(Reply::Done))?
+                }
+                Operation::Split(step) => {
+                    desk::index::update(txn, &std::mem::take(&mut changed))?;
+                    split::apply::step(txn, &mut own, *step, at.index).map(|()| Ok(Reply::Done))?
+                }
             };
             if let Ok(reply) = &answer
                 && let Some(conversation) = operation.conversation()
@@ -68,7 +81,7 @@ impl Machine for DataMachine {
 impl Operation<'_> {
     /// Returns the conversation that the operation changes for readers. A purge changes none, because the
     /// purged data was already unreadable, and neither does an upload that no message refers to.
-    fn conversation(&self) -> Option<ConversationId> {
+    pub(super) fn conversation(&self) -> Option<ConversationId> {
         match self {
             Operation::Create(new) => Some(new.id),
             Operation::Append(message) | Operation::Annotated(message, _) => Some(message.conversation),
@@ -79,7 +92,8 @@ impl Operation<'_> {
             | Operation::DropUpload(_)
             | Operation::Purge(_)
             | Operation::WriteRecords(_)
-            | Operation::BuildIndex => None,
+            | Operation::BuildIndex
+            | Operation::Split(_) => None,
         }
     }
 }

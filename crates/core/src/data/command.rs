@@ -9,6 +9,7 @@ use super::attach::{AttachmentLink, DropUpload, StoreChunk};
 use super::desk::command::{Annotation, DeskAction};
 use super::revise::{Edit, Redact};
 use super::row::{HeadRow, ParticipantKind, Profile};
+use super::split::row::SplitStep;
 use crate::FORMAT;
 use crate::record::RecordWrite;
 
@@ -46,6 +47,8 @@ pub enum Operation<'a> {
     Desk(ConversationId, DeskAction<'a>),
     /// Starts the activity index, or lists the next batch of conversations in it.
     BuildIndex,
+    /// Takes the group one step through a split.
+    Split(SplitStep),
 }
 
 /// Erased keys to purge. All erased keys have sequence numbers from 1, which are the same in every group.
@@ -169,6 +172,7 @@ pub fn encode_operation(operation: &Operation<'_>) -> Vec<u8> {
         }
         Operation::Desk(conversation, action) => action.encode(conversation, e.u8(32)),
         Operation::BuildIndex => drop(e.u8(33)),
+        Operation::Split(step) => step.encode(e.u8(40)),
     }
     e.finish()
 }
@@ -232,6 +236,7 @@ impl<'a> Operation<'a> {
             )),
             32 => Ok(Self::Desk(ConversationId(d.array()?), DeskAction::decode(d)?)),
             33 => Ok(Self::BuildIndex),
+            40 => Ok(Self::Split(SplitStep::decode(d)?)),
             unknown => Err(DecodeError::UnknownTag(unknown)),
         }
     }

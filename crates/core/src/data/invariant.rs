@@ -33,6 +33,7 @@ pub(crate) fn check_row(
         table::SUBJECT => subject(pass, view, &Kid(part(key, 0)?), &id(16)?, value),
         table::ERASED_KEY => Ok(()),
         table::PURGE => Ok(PurgeRow::decode(value).map(|_| ())?),
+        table::SPLIT => Ok(super::SplitRow::decode(value).map(|_| ())?),
         table::CLOSED => closed(pass, view, &ClosedConversation::read(key)?),
         table::OUT_OF_ORDER_USE => {
             let (id, key_set, used) = OutOfOrderUse::read(key)?;

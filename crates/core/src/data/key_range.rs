@@ -1,20 +1,16 @@
 //! Splits a group's keys into ranges, so that its files can be rewritten in steps.
 
-use eunoe_types::{GroupId, VirtualShard};
-
-use crate::table;
+use crate::{ShardRange, table};
 
 /// The keys from the first, up to but excluding the second.
 pub type KeyRange = (Vec<u8>, Vec<u8>);
 
-/// Splits the whole key space into consecutive ranges. The messages and the attachments of `group` are each
-/// cut into `steps` parts of similar size. The control group has neither, so `steps` does not affect it.
-pub fn key_ranges(group: GroupId, data_groups: u32, steps: u64) -> Vec<KeyRange> {
+/// Splits the whole key space into consecutive ranges. The messages and the attachments of `shards` are each
+/// cut into `steps` parts of similar size.
+pub fn key_ranges(shards: ShardRange, steps: u64) -> Vec<KeyRange> {
     // A conversation's id starts with its shard, and the rest is random. Cuts use two bytes of it, because a
     // group may have only a few shards.
-    let shards = || (0..=u8::MAX).filter(|shard| VirtualShard(*shard).group(data_groups) == group);
-    let start = u64::from(shards().next().unwrap_or(0)) << 8;
-    let width = (shards().count() as u64) << 8;
+    let (start, width) = (u64::from(shards.first().0) << 8, (shards.count() as u64) << 8);
     let steps = steps.min(width).max(1);
     let cut = |table: u8| {
         let inside = (1..steps).map(move |number| {
@@ -33,13 +29,20 @@ pub fn key_ranges(group: GroupId, data_groups: u32, steps: u64) -> Vec<KeyRange>
 
 #[cfg(test)]
 mod tests {
+    use eunoe_types::{GroupId, VirtualShard};
+
     use super::*;
+    use crate::ShardMap;
+
+    fn shards(group: u32, data_groups: u32) -> ShardRange {
+        ShardMap::initial(data_groups).shards(GroupId(group)).unwrap()
+    }
 
     #[test]
     fn ranges_cover_every_key_once() {
-        for (group, data_groups) in [(0, 4), (1, 1), (2, 3), (4, 4), (64, 64)] {
+        for (group, data_groups) in [(1, 1), (2, 3), (4, 4), (64, 64)] {
             for steps in [0, 1, 7, 300, u64::MAX] {
-                let ranges = key_ranges(GroupId(group), data_groups, steps);
+                let ranges = key_ranges(shards(group, data_groups), steps);
                 assert_eq!(ranges[0].0, [0]);
                 assert_eq!(ranges[ranges.len() - 1].1, [u8::MAX]);
                 assert!(ranges.iter().all(|(from, to)| from < to));
@@ -51,7 +54,7 @@ mod tests {
     #[test]
     fn steps_hold_equal_parts_of_the_groups_own_shards() {
         for (group, data_groups, steps) in [(1, 1, 5), (2, 3, 7), (4, 4, 8), (64, 64, 300)] {
-            let ranges = key_ranges(GroupId(group), data_groups, steps);
+            let ranges = key_ranges(shards(group, data_groups), steps);
             for table in [table::MESSAGE, table::ATTACHMENT] {
                 let mut counts = vec![0u64; ranges.len()];
                 for [shard, next] in (0..=u16::MAX).map(u16::to_be_bytes) {
@@ -69,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn the_control_group_has_no_steps_for_messages() {
-        assert_eq!(key_ranges(GroupId::CONTROL, 4, 100).len(), 3);
+    fn one_step_does_not_cut_the_messages() {
+        assert_eq!(key_ranges(ShardRange::ALL, 1).len(), 3);
     }
 }

@@ -1,7 +1,7 @@
 //! Keeps the ciphertext of purged keys out of the Raft log. A retried or delayed write can arrive after the purge.
 //! `apply` stores nothing of it, but the log would have it in files that were attested as purged.
 
-use eunoe_types::{ConversationId, Fault};
+use eunoe_types::{ConversationId, Fault, TimeMs};
 
 use super::append::uses_erased_key;
 use super::command::{
@@ -10,6 +10,7 @@ use super::command::{
 use super::desk::command::DeskAction;
 use super::purge::is_erased;
 use super::query::{head, purged};
+use super::split::row::SplitRow;
 use crate::record::RecordWrite;
 use crate::{StateView, Txn};
 
@@ -24,7 +25,13 @@ pub fn without_erased_ciphertext(view: &dyn StateView, command: &[u8]) -> Result
         return Ok(None);
     };
     let (txn, mut is_changed) = (Txn::new(view), false);
+    let own = SplitRow::read(view)?;
     for operation in &mut operations {
+        // This group no longer knows which keys another group's conversation uses.
+        if let Some(shard) = own.as_ref().and_then(|own| own.foreign_shard(operation)) {
+            let (conversation, time) = (ConversationId([shard.0; 16]), TimeMs(0));
+            (*operation, is_changed) = (Operation::Close { conversation, time }, true);
+        }
         is_changed |= empty(&txn, operation)?;
     }
     Ok(is_changed.then(|| {
@@ -66,7 +73,8 @@ fn empty(txn: &Txn<'_>, operation: &mut Operation<'_>) -> Result<bool, Fault> {
         | Operation::Purge(_)
         | Operation::Redact(_)
         | Operation::DropUpload(_)
-        | Operation::BuildIndex => Ok(false),
+        | Operation::BuildIndex
+        | Operation::Split(_) => Ok(false),
     }
 }
 

@@ -30,6 +30,7 @@ mod reply;
 mod revise;
 mod revision_state;
 mod row;
+mod split;
 
 pub use apply::DataMachine;
 pub use attach::{AttachmentLink, DropUpload, StoreChunk};
@@ -67,3 +68,6 @@ pub use row::{
     ConversationRow, ConversationState, HeadRow, KeySetRow, MessageRow, ParticipantKind, ParticipantRow,
     Profile, StoredSection, UsableKeySets,
 };
+pub use split::apply::inherit;
+pub use split::row::{SplitRow, SplitStage, SplitStep};
+pub use split::view::{read_own, read_shards};

@@ -5,11 +5,11 @@
 
 use std::collections::BTreeSet;
 
-use eunoe_types::{AttachmentId, ConversationId, Fault, GroupId};
+use eunoe_types::{AttachmentId, ConversationId, Fault};
 
 use super::key_range::{KeyRange, key_ranges};
 use super::row::MessageRow;
-use crate::{Changes, StateView, table};
+use crate::{Changes, ShardRange, StateView, table};
 
 /// The table and the next two bytes of a key.
 type Prefix = [u8; 3];
@@ -21,7 +21,7 @@ const ATTACHMENT_KEY_BYTES: usize = 1 + size_of::<ConversationId>() + size_of::<
 
 /// Tables whose values never contain ciphertext, so overwriting one leaves nothing to purge. A table that is
 /// missing here costs a lookup for each write. One that is listed wrongly makes PURGED untrue.
-const TABLES_WITHOUT_CIPHERTEXT: [u8; 17] = [
+const TABLES_WITHOUT_CIPHERTEXT: [u8; 18] = [
     table::HEAD,
     table::MESSAGE_ID,
     table::KEY_SET,
@@ -39,6 +39,7 @@ const TABLES_WITHOUT_CIPHERTEXT: [u8; 17] = [
     table::LISTING,
     table::ACTIVITY,
     table::CHANGE,
+    table::SPLIT,
 ];
 
 /// A superset of the keys under which the files hold overwritten ciphertext or a deleted row.
@@ -114,8 +115,8 @@ impl ObsoleteKeys {
 
     /// Returns ordered ranges that cover these keys: the steps of [`key_ranges`] that contain one, each
     /// narrowed to its first and last.
-    pub fn ranges(&self, group: GroupId, data_groups: u32, steps: u64) -> Vec<KeyRange> {
-        let all = key_ranges(group, data_groups, steps);
+    pub fn ranges(&self, shards: ShardRange, steps: u64) -> Vec<KeyRange> {
+        let all = key_ranges(shards, steps);
         let Some(prefixes) = &self.prefixes else {
             return all;
         };
@@ -174,6 +175,10 @@ mod tests {
         fn scan(&self, _: &ScanRange<'_>) -> Result<Vec<Row>, Fault> {
             Ok(Vec::new())
         }
+    }
+
+    fn quarter() -> ShardRange {
+        ShardRange::new(0, 63).unwrap()
     }
 
     fn is_recorded(before: &Uniform, key: &[u8], value: Vec<u8>) -> bool {
@@ -245,10 +250,10 @@ mod tests {
             (vec![0x14, 2, 0], vec![0x14, 4]),
             (vec![0x14, 0x3f, 7], vec![0x14, 0x3f, 8]),
         ];
-        assert_eq!(obsolete.ranges(GroupId(1), 4, 8), expected);
+        assert_eq!(obsolete.ranges(quarter(), 8), expected);
         let single: [KeyRange; 1] = [(vec![0x10, 1, 1], vec![0x14, 0x3f, 8])];
-        assert_eq!(obsolete.ranges(GroupId(1), 4, 1), single);
-        assert!(ObsoleteKeys::none().ranges(GroupId(1), 4, 8).is_empty());
+        assert_eq!(obsolete.ranges(quarter(), 1), single);
+        assert!(ObsoleteKeys::none().ranges(quarter(), 8).is_empty());
     }
 
     #[test]
@@ -257,7 +262,7 @@ mod tests {
         let mut merged = ObsoleteKeys::none();
         merged.merge(ObsoleteKeys::all());
         for obsolete in [deleted([vec![table::PURGE]]), deleted(too_many), merged] {
-            assert_eq!(obsolete.ranges(GroupId(1), 4, 8), key_ranges(GroupId(1), 4, 8));
+            assert_eq!(obsolete.ranges(quarter(), 8), key_ranges(quarter(), 8));
         }
     }
 }

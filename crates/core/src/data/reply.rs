@@ -43,7 +43,7 @@ pub enum Reply {
     UploadDropped,
     /// The records were written, now or earlier.
     RecordsWritten,
-    /// An operation of a desk took effect.
+    /// An operation of a desk or of a split took effect.
     Done,
 }
 
@@ -126,10 +126,14 @@ pub enum Rejection {
     RecordConflict,
     /// The conversation has the maximum number of private notes.
     TooManyNotes,
+    /// A split has given a shard that the operation changes to another group.
+    OtherGroup,
+    /// The group accepts the operation again when its split has advanced.
+    Splitting,
 }
 
 impl Rejection {
-    const ALL: [(u8, Rejection); 15] = [
+    const ALL: [(u8, Rejection); 17] = [
         (1, Self::NoSuchConversation),
         (2, Self::ConversationDiffers),
         (3, Self::ConversationClosed),
@@ -145,6 +149,8 @@ impl Rejection {
         (24, Self::AttachmentInUse),
         (30, Self::RecordConflict),
         (31, Self::TooManyNotes),
+        (40, Self::OtherGroup),
+        (41, Self::Splitting),
     ];
 
     fn tag(self) -> u8 {

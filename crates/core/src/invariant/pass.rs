@@ -34,6 +34,13 @@ impl Pass {
 
     /// Checks the next `rows_max` rows. A violation is not a fault, but an unreadable store is.
     pub fn step(&mut self, view: &dyn StateView, rows_max: usize) -> Result<Progress, Fault> {
+        match self.group.is_control() {
+            true => self.check_next(view, rows_max),
+            false => data::read_own(view, |view| self.check_next(view, rows_max)),
+        }
+    }
+
+    fn check_next(&mut self, view: &dyn StateView, rows_max: usize) -> Result<Progress, Fault> {
         let rows = view.scan(&ScanRange {
             from: &self.next,
             to: &[u8::MAX],

@@ -115,6 +115,12 @@ impl Collection {
         matches!(self, Self::Settings | Self::Status)
     }
 
+    /// Where the id has the shard, in a collection that is not spread by owner.
+    pub(crate) fn shard_in_id(self) -> Option<usize> {
+        let spread = [(Self::ImportedLine, 0), (Self::Update, RECIPIENT_TAG_BYTES)];
+        spread.into_iter().find(|(it, _)| *it == self).map(|(_, at)| at)
+    }
+
     pub(crate) fn from_tag(tag: u8) -> Result<Self, DecodeError> {
         let known = Self::ALL.iter().find(|known| **known as u8 == tag);
         known.copied().ok_or(DecodeError::UnknownTag(tag))
@@ -145,12 +151,7 @@ impl RecordName {
     /// The shard of a record that a data group stores. Imported lines and updates all belong to the tenant,
     /// so a byte of the id is their shard: a random one, or that of the subject after the recipient's tag.
     pub fn shard(&self) -> VirtualShard {
-        let at = [
-            (Collection::ImportedLine, 0),
-            (Collection::Update, RECIPIENT_TAG_BYTES),
-        ];
-        let at = at.iter().find(|(collection, _)| *collection == self.collection);
-        let byte = at.and_then(|(_, at)| self.id.get(*at));
+        let byte = self.collection.shard_in_id().and_then(|at| self.id.get(at));
         byte.map_or(self.owner.shard(), |byte| VirtualShard(*byte))
     }
 

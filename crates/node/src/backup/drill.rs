@@ -333,7 +333,8 @@ fn open_keys(
         check_continue()?;
         // Hold the keys for only one page, so that the node can drop them when its lease expires.
         let keys = keyring.unsealed()?;
-        let page = data::conversation_heads(&view, after.as_ref(), ROWS).map_err(damaged)?;
+        let page = data::read_own(&view, |view| data::conversation_heads(view, after.as_ref(), ROWS))
+            .map_err(damaged)?;
         let Some((last, _)) = page.last() else {
             return Ok(());
         };

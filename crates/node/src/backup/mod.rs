@@ -9,6 +9,7 @@ pub mod comparison;
 mod drill;
 pub mod inventory;
 pub mod key_export;
+mod loading;
 pub(crate) mod parts;
 mod prune;
 pub(crate) mod report;
@@ -33,7 +34,7 @@ use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use tokio::sync::Mutex;
 
 use crate::api_error::{ApiError, ApiResult};
-use crate::groups::{DataGroup, Groups};
+use crate::groups::{Groups, RemoteError};
 use crate::identity::site::allowed;
 use crate::peer::calls::Peers;
 
@@ -238,7 +239,8 @@ impl Backups {
         // The handles keep a replica that moves away from being deleted during the upload.
         let (mut replicas, mut pinned, mut remote) = (Vec::new(), Vec::new(), Vec::new());
         let created = self.time_of(BackupSetKind::Data).await?;
-        for id in groups.data().iter().map(DataGroup::id) {
+        let shards = self.settled_shards().await?;
+        for id in (1..=shards.count()).map(GroupId) {
             match (groups.nodes_of(id), groups.replica(id)) {
                 (nodes, Some(replica)) if nodes.as_ref().is_none_or(|nodes| nodes.is_settled_on(own)) => {
                     pinned.push((id, self.snapshot(&replica).await?));
@@ -265,12 +267,24 @@ impl Backups {
             .await?;
         // Everything that the snapshots refer to was committed in the control group before they were built.
         self.control().read_barrier(BARRIER_TIMEOUT).await?;
+        // A split is in the table before it changes a state.
+        if groups.shards() != shards {
+            return Err(RemoteError::Split.into());
+        }
+        let (splits, earlier) = (shards.parents().to_vec(), None);
         let index = self.control().applied().unwrap_or_default().index;
         let epoch = self.epoch()?;
         self.write(
             BackupSetKind::Data,
             (epoch, index, created),
-            (&pinned, Stored { parts, earlier: None }),
+            (
+                &pinned,
+                Stored {
+                    parts,
+                    earlier,
+                    splits,
+                },
+            ),
             written,
         )
         .await
@@ -291,8 +305,8 @@ impl Backups {
                 let pinned = [(GroupId::CONTROL, pinned)];
                 let created = self.time_of(BackupSetKind::Keys).await?;
                 let stored = Stored {
-                    parts: Vec::new(),
                     earlier: last.as_ref(),
+                    ..Stored::default()
                 };
                 let saved = self
                     .write(

@@ -1,21 +1,42 @@
 //! The parts of a backup set whose groups this node does not store. A replica of each uploads it.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use eunoe_backup::{Header, Part, Source};
-use eunoe_core::control::GroupReplicas;
+use eunoe_core::ShardMap;
+use eunoe_core::control::{GroupPhase, GroupReplicas};
 use eunoe_proto::peer::{UploadPartRequest, UploadPartResponse};
 use eunoe_raft::TransportError;
 use eunoe_types::{ErrorCode, GroupId, NodeId};
 
-use super::{Backups, api_error};
+use super::{BARRIER_TIMEOUT, Backups, api_error};
 use crate::api_error::{ApiError, ApiResult};
+use crate::groups::RemoteError;
 
 /// How long one replica may take to upload its part.
 const UPLOAD_TIMEOUT: Duration = Duration::from_secs(12 * 3_600);
 
 impl Backups {
+    /// Returns the groups that a backup set of data must have. It waits for a split, because a frozen state and a
+    /// child without a state cannot be restored.
+    pub(super) async fn settled_shards(&self) -> ApiResult<Arc<ShardMap>> {
+        self.control().read_barrier(BARRIER_TIMEOUT).await?;
+        self.check_loaded()?;
+        let (mut table, groups) = (self.parts.groups.watch_table(), &self.parts.groups);
+        let settled = table.wait_for(|table| {
+            table
+                .as_ref()
+                .is_none_or(|it| !it.has_phase(GroupPhase::Splitting))
+        });
+        match tokio::time::timeout(BARRIER_TIMEOUT, settled).await {
+            Ok(Ok(Some(table))) => Ok(Arc::new(table.shards())),
+            Ok(Ok(None)) => Ok(Arc::new(ShardMap::initial(groups.shards().initial_count()))),
+            Ok(Err(_)) | Err(_) => Err(RemoteError::Split.into()),
+        }
+    }
+
     /// Has a replica upload a group's part of the backup set `name`.
     pub(super) async fn request_part(
         &self,

@@ -25,6 +25,7 @@ fn set(
         node: NodeId(1),
     };
     let manifest = SetManifest {
+        splits: Vec::new(),
         header,
         parts: Vec::new(),
     };

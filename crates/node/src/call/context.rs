@@ -108,7 +108,7 @@ impl CallContext {
     }
 
     /// Passes the barrier of one group.
-    pub(crate) async fn barrier_of(&self, group: &DataGroup) -> ApiResult<()> {
+    pub(crate) async fn barrier_of(&self, group: DataGroup<'_>) -> ApiResult<()> {
         let barrier = group.barrier(BARRIER_TIMEOUT);
         // Boxed, like the control group's barrier.
         Box::pin(self.keys.while_held(barrier)).await??;
@@ -117,7 +117,7 @@ impl CallContext {
 
     /// Passes the barriers of all groups.
     pub(crate) async fn barrier_of_all(&self) -> ApiResult<()> {
-        let data = try_join_all(self.groups.data().iter().map(|group| self.barrier_of(group)));
+        let data = try_join_all(self.groups.data().into_iter().map(|group| self.barrier_of(group)));
         tokio::try_join!(biased; self.keys.barrier(), data)?;
         Ok(())
     }

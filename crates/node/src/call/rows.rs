@@ -2,7 +2,7 @@
 
 use eunoe_core::data::RecordsIn;
 use eunoe_core::record::{Collection, RecordName, StoredRecord};
-use eunoe_types::{Kid, limits};
+use eunoe_types::{Kid, VirtualShard, limits};
 
 use crate::api_error::ApiResult;
 use crate::groups::Groups;
@@ -11,8 +11,8 @@ use crate::groups::Groups;
 pub(crate) struct Rows {
     pub(crate) tenant: Kid,
     pub(crate) collection: Collection,
-    /// The index of the current data group.
-    pub(crate) group: usize,
+    /// The first shard of the group to read while `after` is `None`. `None` after the last group.
+    shard: Option<VirtualShard>,
     pub(crate) after: Option<RecordName>,
     /// The number of rows read so far, including those of other tenants.
     pub(crate) scanned: u64,
@@ -23,7 +23,7 @@ impl Rows {
         Self {
             tenant,
             collection,
-            group: 0,
+            shard: Some(VirtualShard(0)),
             after: None,
             scanned: 0,
         }
@@ -34,19 +34,19 @@ impl Rows {
         &mut self,
         groups: &Groups,
     ) -> ApiResult<Option<Vec<(RecordName, StoredRecord)>>> {
-        let Some(group) = groups.data().get(self.group) else {
+        let Some(shard) = self.after.as_ref().map(RecordName::shard).or(self.shard) else {
             return Ok(None);
         };
         tokio::task::yield_now().await;
-        let query = RecordsIn {
+        let query = || RecordsIn {
             collection: self.collection,
             after: self.after.clone(),
             rows: limits::PAGE_MAX,
         };
-        let mut rows = group.ask(query).await?;
+        let (mut rows, next) = groups.ask_from(shard, query).await?;
         self.scanned += rows.len() as u64;
         self.after = rows.last().map(|(name, _)| name.clone());
-        self.group += usize::from(rows.is_empty());
+        self.shard = next;
         rows.retain(|(_, row)| row.sealed.refs.contains(self.tenant));
         Ok(Some(rows))
     }

@@ -190,7 +190,7 @@ impl ChatService {
             .context
             .groups
             .data()
-            .iter()
+            .into_iter()
             .map(|group| group.ask(ConversationIdsOf { kid, after, rows: 1 }));
         Ok(try_join_all(first).await?.into_iter().flatten().min())
     }

@@ -200,7 +200,7 @@ impl ConversationCache {
     /// Caches conversations of one group, with as few calls to a replica as possible.
     pub(crate) async fn preload(
         &self,
-        group: &DataGroup,
+        group: DataGroup<'_>,
         ids: impl Iterator<Item = ConversationId>,
     ) -> ApiResult<()> {
         let missing = Vec::from_iter(ids.filter(|id| !self.entries.contains_key(id)));

@@ -40,7 +40,13 @@ pub(crate) async fn extend(groups: &Groups, tenant: Kid) -> ApiResult<()> {
         return Ok(());
     }
     // A key exists before its data, so the control group's barrier comes second.
-    futures::future::try_join_all(groups.data().iter().map(|group| group.barrier(BARRIER_TIMEOUT))).await?;
+    futures::future::try_join_all(
+        groups
+            .data()
+            .into_iter()
+            .map(|group| group.barrier(BARRIER_TIMEOUT)),
+    )
+    .await?;
     groups.control().read_barrier(BARRIER_TIMEOUT).await?;
     let mut has_pinned = false;
     for (_, id, hold) in holds.into_iter().filter(|(_, _, hold)| !hold.is_released) {
@@ -73,7 +79,7 @@ pub(crate) async fn erasures_in_progress(groups: &Groups, target: Kid) -> ApiRes
         add_erasures(groups, &ConversationId(target.0), &mut erasures).await?;
     }
     for person in people {
-        let mut conversations = Conversations::of(groups.data(), person);
+        let mut conversations = Conversations::of(groups, person);
         while let Some((id, _)) = conversations.next().await? {
             add_erasures(groups, &id, &mut erasures).await?;
         }
@@ -122,7 +128,7 @@ impl Pins<'_> {
             if groups.control().with_view(is_missing)?? {
                 self.pin(vec![person], true).await?;
             }
-            let mut conversations = Conversations::of(groups.data(), person);
+            let mut conversations = Conversations::of(groups, person);
             while let Some((conversation, _)) = conversations.next().await? {
                 self.add(&conversation).await?;
             }

@@ -4,6 +4,7 @@ use eunoe_core::data;
 use eunoe_types::{ErrorCode, Outcome, Retry};
 
 use crate::api_error::ApiError;
+use crate::groups::SubmitError;
 
 /// Converts a rejection into an API error.
 pub(crate) fn rejection_error(rejection: &data::Rejection) -> ApiError {
@@ -67,6 +68,7 @@ pub(crate) fn rejection_error(rejection: &data::Rejection) -> ApiError {
         },
         data::Rejection::RecordConflict => crate::records::conflict(),
         data::Rejection::TooManyNotes => too_many_notes(),
+        data::Rejection::OtherGroup | data::Rejection::Splitting => SubmitError::Unknown.into(),
         data::Rejection::KeyErased => ApiError::erased(),
         data::Rejection::TooManyParticipants => ApiError::new(
             ErrorCode::ResourceExhausted,

@@ -1,18 +1,18 @@
 //! Scans a key's conversations and their messages in batches, without decrypting anything. A scan passes no
 //! barrier.
 
-use eunoe_core::control;
 use eunoe_core::data::{
     self, AttachmentOf, ConversationRow, ConversationsOf, FirstVisitor, MessageRow, MessagesFrom, Operation,
     Page, ParticipantByKey, ParticipantKind, ParticipantRow, Profile, ReadLimit, Redact, RedactionReason,
     Start, Viewer,
 };
+use eunoe_core::{ShardRange, control};
 
 use eunoe_types::{ConversationId, Fault, KeyRefs, Kid, Seq};
 
 use super::held::legal_hold;
 use crate::api_error::ApiResult;
-use crate::groups::{DataGroup, Groups};
+use crate::groups::Groups;
 
 /// Number of conversations read per batch.
 const CONVERSATIONS: usize = 64;
@@ -24,8 +24,9 @@ const MESSAGES: ReadLimit = ReadLimit {
 
 /// The conversations that a subject, purpose or bucket key takes part in.
 pub(crate) struct Conversations<'a> {
-    /// The groups that are left.
-    groups: &'a [DataGroup],
+    groups: &'a Groups,
+    /// The shards that are left.
+    shards: Option<ShardRange>,
     kid: Kid,
     after: Option<ConversationId>,
     /// The rest of the current batch, the next one last.
@@ -33,9 +34,15 @@ pub(crate) struct Conversations<'a> {
 }
 
 impl<'a> Conversations<'a> {
-    pub(crate) fn of(groups: &'a [DataGroup], kid: Kid) -> Self {
+    pub(crate) fn of(groups: &'a Groups, kid: Kid) -> Self {
+        Self::within(groups, ShardRange::ALL, kid)
+    }
+
+    /// Scans only the shards that one group has, or had.
+    pub(crate) fn within(groups: &'a Groups, shards: ShardRange, kid: Kid) -> Self {
         Self {
             groups,
+            shards: Some(shards),
             kid,
             after: None,
             batch: Vec::new(),
@@ -45,22 +52,21 @@ impl<'a> Conversations<'a> {
     /// Returns the next conversation and its row.
     pub(crate) async fn next(&mut self) -> ApiResult<Option<(ConversationId, ConversationRow)>> {
         while self.batch.is_empty()
-            && let Some((group, later)) = self.groups.split_first()
+            && let Some(shards) = self.shards
         {
-            if self.after.is_some() {
+            let (kid, after, rows) = (self.kid, self.after, CONVERSATIONS);
+            if after.is_some() {
                 tokio::task::yield_now().await;
             }
-            self.batch = group
-                .ask(ConversationsOf {
-                    kid: self.kid,
-                    after: self.after,
-                    rows: CONVERSATIONS,
-                })
+            let from = after.map_or(shards.first(), |id| id.shard());
+            let (batch, next) = self
+                .groups
+                .ask_from(from, || ConversationsOf { kid, after, rows })
                 .await?;
-            self.after = self.batch.get(CONVERSATIONS - 1).map(|(last, _)| *last);
-            self.batch.reverse();
+            self.after = batch.get(rows - 1).map(|(last, _)| *last);
+            self.batch.extend(batch.into_iter().rev());
             if self.after.is_none() {
-                self.groups = later;
+                self.shards = next.and_then(|next| ShardRange::new(next.0, shards.last().0));
             }
         }
         Ok(self.batch.pop())
@@ -105,7 +111,7 @@ impl<'a> Participations<'a> {
         while let Some((&person, others)) = self.people.split_first() {
             let conversations = self
                 .conversations
-                .get_or_insert_with(|| Conversations::of(groups.data(), person));
+                .get_or_insert_with(|| Conversations::of(groups, person));
             let Some((id, row)) = conversations.next().await? else {
                 (self.people, self.conversations) = (others, None);
                 continue;

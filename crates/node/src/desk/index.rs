@@ -4,15 +4,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_core::data::{self, Activity, ActivityBefore, IndexStatus, Operation};
+use eunoe_core::{ShardMap, ShardRange};
 
-use eunoe_types::{ConversationId, Kid, TimeMs};
+use eunoe_types::{ConversationId, GroupId, Kid, TimeMs};
 use futures::future::try_join_all;
 use tokio::time::Instant;
 
 use super::DeskService;
 use crate::api_error::{ApiError, ApiResult};
 use crate::error::NodeError;
-use crate::groups::{DataGroup, Groups};
+use crate::groups::{DataGroup, Groups, QueryError, RemoteError};
 
 /// How long a call, or a round of the control group's leader, builds the index.
 const BUILD_TIME: Duration = Duration::from_secs(2);
@@ -43,9 +44,26 @@ pub(crate) fn run(desk: &Arc<DeskService>) -> impl Future<Output = Result<(), No
     async move { stopping.run_until_cancelled(rounds).await.unwrap_or(Ok(())) }
 }
 
+/// Returns the data groups in the order of their ids, and extends the numbers of their last changes to them. A child
+/// continues the numbers of its parent.
+pub(super) fn by_id<'a>(groups: &'a Groups, changes: &mut Vec<u64>) -> Vec<DataGroup<'a>> {
+    let map = groups.shards();
+    extend(&map, changes);
+    let ranges = (1..=map.count()).filter_map(|id| map.shards(GroupId(id)));
+    ranges.map(|shards| groups.of_shards(shards)).collect()
+}
+
+/// Gives each group that was split off since `changes` were read the number of its parent.
+pub(super) fn extend(map: &ShardMap, changes: &mut Vec<u64>) {
+    let next = |changes: &[u64]| map.parent(GroupId(u32::try_from(changes.len() + 1).ok()?));
+    while let Some(parent) = next(changes) {
+        changes.push(changes[parent.0 as usize - 1]);
+    }
+}
+
 impl DeskService {
-    /// Passes all barriers, and returns the number of each data group's last change. The index is then
-    /// complete.
+    /// Passes all barriers, and returns the number of each data group's last change, in the order of their ids. The index
+    /// is then complete.
     pub(crate) async fn indexed(&self) -> ApiResult<Vec<u64>> {
         self.context.barrier_of_all().await?;
         if let Some(changes) = self.last_changes().await? {
@@ -56,7 +74,7 @@ impl DeskService {
             self.context
                 .groups
                 .data()
-                .iter()
+                .into_iter()
                 .map(|group| self.build_index(group)),
         )
         .await?;
@@ -67,15 +85,16 @@ impl DeskService {
     }
 
     async fn last_changes(&self) -> ApiResult<Option<Vec<u64>>> {
-        let statuses = try_join_all(
-            self.context
-                .groups
-                .data()
-                .iter()
-                .map(|group| group.ask(IndexStatus)),
-        )
-        .await?;
-        Ok(statuses
+        let (groups, mut statuses) = (&self.context.groups, Err(RemoteError::Split.into()));
+        while statuses.as_ref().is_err_and(QueryError::is_split) {
+            statuses = try_join_all(
+                by_id(groups, &mut Vec::new())
+                    .into_iter()
+                    .map(|group| group.ask(IndexStatus)),
+            )
+            .await;
+        }
+        Ok(statuses?
             .into_iter()
             .map(|it| it.filter(|it| it.is_complete).map(|it| it.changes))
             .collect())
@@ -95,11 +114,9 @@ impl DeskService {
         Ok(())
     }
 
-    async fn build_index(&self, group: &DataGroup) -> ApiResult<()> {
+    async fn build_index(&self, group: DataGroup<'_>) -> ApiResult<()> {
         // Operations are routed by conversation, of which only the first byte counts.
-        let mut routes = (0..=u8::MAX).map(|shard| ConversationId([shard; 16]));
-        let route = routes.find(|id| self.context.groups.of(id).id() == group.id());
-        let route = route.ok_or_else(|| ApiError::internal("a data group has no shard"))?;
+        let route = ConversationId([group.shards().first().0; 16]);
         let end = Instant::now() + BUILD_TIME;
         while Instant::now() < end
             && group
@@ -119,12 +136,14 @@ impl DeskService {
 /// The conversations of a tenant or an agent in all groups, newest activity first.
 pub(super) struct Activities {
     groups: Vec<Batch>,
+    /// The shards of each.
+    shards: Vec<ShardRange>,
 }
 
 /// The query for a group's next batch, unless it has no more, and the rest of the current one.
 type Batch = (Option<ActivityBefore>, Vec<Activity>);
 
-async fn refill((next, batch): &mut Batch, group: &DataGroup) -> ApiResult<()> {
+async fn refill((next, batch): &mut Batch, group: DataGroup<'_>) -> ApiResult<()> {
     if let Some(query @ ActivityBefore { owner, rows, .. }) = next.take_if(|_| batch.is_empty()) {
         *batch = group.ask(query).await?;
         *next = batch.get(rows - 1).map(|last| ActivityBefore {
@@ -149,8 +168,10 @@ impl Activities {
                 Vec::new(),
             )
         };
+        let shards = groups.shards().ranges();
         Self {
-            groups: groups.data().iter().map(start).collect(),
+            groups: shards.iter().map(start).collect(),
+            shards,
         }
     }
 
@@ -169,8 +190,8 @@ impl Activities {
             try_join_all(
                 self.groups
                     .iter_mut()
-                    .zip(groups.data())
-                    .map(|(own, group)| refill(own, group)),
+                    .zip(&self.shards)
+                    .map(|(own, shards)| refill(own, groups.of_shards(*shards))),
             )
             .await?;
         }

@@ -8,8 +8,7 @@ use eunoe_core::data::IndexStatus;
 use eunoe_types::GroupId;
 use tokio::time::Instant;
 
-use crate::api_error::ApiResult;
-use crate::groups::DataGroup;
+use crate::groups::{DataGroup, QueryError};
 
 /// When a group last answered, and its last change.
 type Poll = tokio::sync::Mutex<Option<(Instant, u64)>>;
@@ -21,7 +20,11 @@ pub(crate) struct Polls(Mutex<BTreeMap<GroupId, Arc<Poll>>>);
 impl Polls {
     /// Returns the number of a group's last change as of at most `age_max` ago. `None` if the poll is slow, and for a
     /// local group, where a query costs no more than this.
-    pub(super) async fn last_change(&self, group: &DataGroup, age_max: Duration) -> ApiResult<Option<u64>> {
+    pub(super) async fn last_change(
+        &self,
+        group: DataGroup<'_>,
+        age_max: Duration,
+    ) -> Result<Option<u64>, QueryError> {
         if !group.is_remote() {
             return Ok(None);
         }

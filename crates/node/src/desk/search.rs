@@ -18,7 +18,7 @@ use zeroize::Zeroizing;
 use super::DeskService;
 use super::entry::texts;
 use super::inbox::{PAGE_MAX, Place, decode_place, encode_place};
-use super::index::Activities;
+use super::index::{self, Activities};
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::page_size::RESPONSE_BYTES_MAX;
 use crate::cipher::decrypt::MessageView;
@@ -259,7 +259,10 @@ impl Search<'_> {
             return Ok(false);
         };
         let newest = self.cursors.peek().copied();
-        for (group, after) in self.desk.context.groups.data().iter().zip(changes) {
+        for (group, after) in index::by_id(&self.desk.context.groups, changes)
+            .into_iter()
+            .zip(changes)
+        {
             loop {
                 let query = ChangesAfter {
                     tenant: *tenant,

@@ -17,7 +17,9 @@ use tokio::time::Instant;
 
 use super::DeskService;
 use super::entry::{Inbox, InboxEntry};
+use super::index;
 use crate::api_error::{ApiError, ApiResult};
+use crate::groups::QueryError;
 use crate::identity::caller::{Caller, Reader};
 
 /// Interval at which a stream looks for changes.
@@ -52,7 +54,7 @@ pub(super) struct Position {
     erasures: u64,
     /// The last change of any policy or status.
     rule_change: u64,
-    /// The last change in each data group.
+    /// The last change in each data group, in the order of their ids.
     changes: Vec<u64>,
 }
 
@@ -138,7 +140,10 @@ impl DeskService {
                 .decode(&request.position)
                 .ok()
                 .and_then(|bytes| Position::decode(&bytes).ok());
-            let given = given.ok_or_else(invalid)?;
+            let mut given = given.ok_or_else(invalid)?;
+            let map = self.context.groups.shards();
+            index::extend(&map, &mut given.changes);
+            index::extend(&map, &mut position.changes);
             self.context.check_incarnation(given.incarnation)?;
             position = Some(given)
                 .filter(|given| given.precedes(&position))
@@ -171,7 +176,10 @@ impl Watch {
                 // A node that is cut off fails here, so that the caller resumes elsewhere.
                 self.desk.context.barrier_of_all().await?;
             }
-            let mut ids = self.changed(is_due).await?;
+            let mut ids = BTreeSet::new();
+            while let Err(error) = self.changed(is_due, &mut ids).await {
+                error.is_split().then_some(()).ok_or(error)?;
+            }
             ids.extend(self.affected(&mut changes).await?);
             if !is_due && ids.is_empty() && !changes.reload {
                 tokio::time::sleep(INTERVAL).await;
@@ -200,12 +208,14 @@ impl Watch {
         }
     }
 
-    /// Advances through the data groups' changes, and returns their conversations.
-    async fn changed(&mut self, is_due: bool) -> ApiResult<BTreeSet<ConversationId>> {
-        let (mut ids, groups) = (BTreeSet::new(), self.desk.context.groups.data());
+    /// Advances through the data groups' changes, and adds their conversations to `ids`.
+    async fn changed(&mut self, is_due: bool, ids: &mut BTreeSet<ConversationId>) -> Result<(), QueryError> {
+        let groups = index::by_id(&self.desk.context.groups, &mut self.position.changes);
+        // A new group has been read up to its position.
+        self.drained.extend(&self.position.changes[self.drained.len()..]);
         let rows = BATCH.div_ceil(groups.len());
         for ((group, after), drained) in groups
-            .iter()
+            .into_iter()
             .zip(&mut self.position.changes)
             .zip(&mut self.drained)
         {
@@ -228,7 +238,7 @@ impl Watch {
                 ids.insert(id);
             }
         }
-        Ok(ids)
+        Ok(())
     }
 
     /// Advances through the erasures and changes of status, and returns the conversations that they affect. If
@@ -271,7 +281,10 @@ impl Watch {
         };
         let queries = Vec::from_iter(people.into_iter().take(BATCH).map(of_person));
         for group in groups.data() {
-            ids.extend(group.ask_all(&queries).await?.into_iter().flatten());
+            match group.ask_all(&queries).await {
+                Err(error) if error.is_split() => changes.reload = true,
+                found => ids.extend(found?.into_iter().flatten()),
+            }
         }
         changes.reload |= ids.len() > BATCH;
         ids.truncate(BATCH);

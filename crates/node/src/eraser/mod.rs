@@ -102,8 +102,8 @@ pub(crate) async fn erase_unasked(
 }
 
 /// Removes what an erased visitor's key did not encrypt in one group, unless a legal hold keeps it.
-pub(crate) async fn remove_unkeyed(groups: &Groups, group: &DataGroup, person: Kid) -> ApiResult<()> {
-    let mut conversations = Conversations::of(std::slice::from_ref(group), person);
+pub(crate) async fn remove_unkeyed(groups: &Groups, group: DataGroup<'_>, person: Kid) -> ApiResult<()> {
+    let mut conversations = Conversations::within(groups, group.shards(), person);
     while let Some((id, row)) = conversations.next().await? {
         match place(groups, person, &id, &row).await? {
             None => {}
@@ -164,7 +164,7 @@ pub(crate) struct Survey {
 
 /// Scans the conversations in use of a person's keys.
 pub(crate) async fn survey(groups: &Groups, people: &[Kid]) -> Result<Survey, Fault> {
-    let scan = async |group: &DataGroup| {
+    let scan = async |group: DataGroup<'_>| {
         let (mut part, is_current) = (Survey::default(), group.barrier(DATA_TIMEOUT).await.is_ok());
         match survey_group(groups, group, people, &mut part).await {
             Ok(coverage) => part.coverage = is_current.then_some(coverage),
@@ -176,7 +176,7 @@ pub(crate) async fn survey(groups: &Groups, people: &[Kid]) -> Result<Survey, Fa
         coverage: Some(Coverage::default()),
         ..Survey::default()
     };
-    for part in try_join_all(groups.data().iter().map(scan)).await? {
+    for part in try_join_all(groups.data().into_iter().map(scan)).await? {
         survey.coverage = survey.coverage.zip(part.coverage).map(|(sum, part)| Coverage {
             conversations: sum.conversations + part.conversations,
             shared: sum.shared + part.shared,
@@ -190,13 +190,13 @@ pub(crate) async fn survey(groups: &Groups, people: &[Kid]) -> Result<Survey, Fa
 
 async fn survey_group(
     groups: &Groups,
-    group: &DataGroup,
+    group: DataGroup<'_>,
     people: &[Kid],
     survey: &mut Survey,
 ) -> ApiResult<Coverage> {
     let (mut coverage, mut seen) = (Coverage::default(), HashSet::new());
     for person in people.iter().copied() {
-        let mut conversations = Conversations::of(std::slice::from_ref(group), person);
+        let mut conversations = Conversations::within(groups, group.shards(), person);
         while let Some((id, row)) = conversations.next().await? {
             if !groups.is_in_use(id.kid())? {
                 continue;

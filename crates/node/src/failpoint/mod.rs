@@ -1,5 +1,5 @@
-//! Failpoints: steps in the processing of a message, an erasure or a move at which a test kills or stops a node. They
-//! require the `failpoints` feature, which no distributed build enables. Without it, they compile to nothing.
+//! Failpoints: steps in the processing of a message, an erasure, a move or a split at which a test kills or stops a
+//! node. They require the `failpoints` feature, which no distributed build enables. Without it, they compile to nothing.
 
 #[cfg(feature = "failpoints")]
 mod armed;
@@ -68,12 +68,29 @@ steps! {
     MoveEnded "move-ended";
     /// This node has deleted a replica, but not yet reported that.
     ReplicaDeleted "replica-deleted";
+    /// A split is in the replica table.
+    SplitStarted "split-started";
+    /// The parent's leader has frozen it.
+    ParentFrozen "parent-frozen";
+    /// This node has copied the parent's state, but not yet started the child.
+    ChildCopied "child-copied";
+    /// The parent's leader has resumed it, but not yet reported that.
+    ParentResumed "parent-resumed";
+    /// It has reported that.
+    SplitEnded "split-ended";
+    /// A group's leader has trimmed some rows.
+    RowsTrimmed "rows-trimmed";
 }
 
 impl Failpoint {
-    /// Returns whether this is a step of moving a replica.
+    /// Returns whether this is a step of moving a replica or of splitting a group.
     pub fn is_of_move(self) -> bool {
         self >= Self::MoveStarted
+    }
+
+    /// Returns whether this is a step of splitting a group.
+    pub fn is_of_split(self) -> bool {
+        self >= Self::SplitStarted
     }
 
     /// Returns whether only the control group's leader reaches this step.

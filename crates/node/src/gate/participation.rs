@@ -38,7 +38,7 @@ impl PolicyGate {
         &self,
         tenant: &Tenant,
         reader: &Reader,
-        group: &DataGroup,
+        group: DataGroup<'_>,
         ids: &[ConversationId],
     ) -> ApiResult<Vec<Option<Viewer>>> {
         let (Reader::Participant(subject) | Reader::Visitor(subject)) = reader else {

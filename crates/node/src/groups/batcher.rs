@@ -178,19 +178,19 @@ async fn send(group: &Routes, peers: &Peers, turn: &mut Turn, batch: Vec<Pending
     let span = batch.iter().find_map(|pending| pending.span.clone());
     metrics::values(&metrics::BATCH, count as f64, &[]);
     let (started, labels) = (Instant::now(), [Attribute::Group(group.remote.id())]);
-    let proposed = proposal::propose(|| group.now(), peers, turn, command.into(), deadline);
+    let proposed = proposal::propose_data(group, peers, turn, command.into(), deadline);
     let response = trace::under(span, Stage::Propose, &labels, proposed).await;
     metrics::record_duration(&metrics::PROPOSE, started.elapsed(), &[]);
-    let mut replies = response.and_then(|bytes| match data::decode_replies(&bytes) {
-        Ok(replies) if replies.len() == count => Ok(replies.into_iter()),
-        // The command took effect, but its reply cannot be decoded.
-        Ok(_) | Err(_) => Err(SubmitError::Unknown),
+    let mut replies = response.and_then(|replies| match replies.len() == count {
+        true => Ok(replies.into_iter()),
+        // The command took effect, but its reply is malformed.
+        false => Err(SubmitError::Unknown),
     });
     for pending in batch {
         let reply = replies.as_mut().map_err(|error| *error).and_then(|replies| {
             let leading = pending.leading.as_ref().and_then(|_| replies.next());
             let rejection = leading.filter(|reply| matches!(reply, data::Reply::Rejected(_)));
-            rejection.or(replies.next()).ok_or(SubmitError::Unknown)
+            proposal::in_this_group(rejection.or(replies.next()).ok_or(SubmitError::Unknown)?)
         });
         // If the caller has disconnected, the reply is not needed.
         let _gone = pending.reply.send(reply);

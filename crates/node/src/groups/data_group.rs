@@ -1,116 +1,145 @@
-//! A data group as the services reach it: through queries and proposals, wherever it is stored.
+//! The data of some shards as the services reach it: through queries and proposals, wherever it is stored.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use eunoe_core::data::Query;
+use eunoe_core::ShardRange;
+use eunoe_core::data::{self, Query};
 use eunoe_raft::{GroupHandle, ReadError, Turn};
 use eunoe_types::{Fault, GroupId, NodeId};
 use tokio::time::Instant;
-use tokio_util::task::TaskTracker;
 
-use super::batcher::ProposalBatcher;
-use super::proposal;
-use super::query_error::QueryError;
+use super::clients::{Client, Clients};
+use super::query_error::{QueryError, RemoteError};
 use super::remote::RemoteGroup;
-use super::route::Routes;
-use super::{COMMAND_TIMEOUT, SubmitError};
-use crate::peer::calls::Peers;
+use super::{COMMAND_TIMEOUT, SubmitError, proposal};
 
-/// One data group.
-pub struct DataGroup {
-    routes: Arc<Routes>,
-    peers: Peers,
-    /// It has one command in flight at a time, so that a conversation's operations stay in order even when
-    /// commands are forwarded. More batchers would produce smaller commands, and a command costs far more than a
-    /// message in it (ADR 0015).
-    pub(super) batcher: ProposalBatcher,
-    /// A second batcher for large, non-urgent operations, so that they and messages do not delay each other.
-    pub(super) bulk: ProposalBatcher,
+/// The data group of one shard, or one group with all the shards that it had when this value was made. The first
+/// follows its shard through a split. A query of the second then fails with [`RemoteError::Split`].
+#[derive(Clone, Copy)]
+pub struct DataGroup<'a> {
+    pub(super) clients: &'a Clients,
+    pub(super) shards: ShardRange,
 }
 
-impl DataGroup {
-    pub(super) fn start(
-        remote: RemoteGroup,
-        control: &GroupHandle,
-        peers: &Peers,
-        tasks: &TaskTracker,
-    ) -> Self {
-        let routes = Arc::new(Routes::new(remote));
-        Self {
-            batcher: ProposalBatcher::start(Arc::clone(&routes), control, peers.clone(), tasks),
-            bulk: ProposalBatcher::start_bulk(Arc::clone(&routes), peers.clone(), tasks),
-            peers: peers.clone(),
-            routes,
-        }
+/// Answers a query from a replica. `None` if that has given up some of the `shards`.
+fn run<Q: Query>(
+    replica: &GroupHandle,
+    shards: Option<ShardRange>,
+    query: &Q,
+) -> Option<Result<Q::Answer, Fault>> {
+    let answer = replica.with_view(|view| data::read_shards(view, shards, |view| query.run(view)));
+    answer.and_then(|read| read?.transpose()).transpose()
+}
+
+impl<'a> DataGroup<'a> {
+    pub(super) fn client(self) -> &'a Client {
+        self.clients.of(self.shards.first())
     }
 
     /// Its id.
-    pub fn id(&self) -> GroupId {
-        self.routes.remote.id()
+    pub fn id(self) -> GroupId {
+        self.remote().id()
+    }
+
+    /// The shards that this value stands for.
+    pub(crate) fn shards(self) -> ShardRange {
+        self.shards
+    }
+
+    /// The group of the first shard, with all the shards that it has now.
+    pub(crate) fn whole(self) -> Self {
+        let map = self.clients.shards.borrow();
+        let shards = map
+            .shards(map.group_of(self.shards.first()))
+            .unwrap_or(self.shards);
+        Self { shards, ..self }
     }
 
     /// The client of its replicas on other nodes.
-    pub(crate) fn remote(&self) -> &Arc<RemoteGroup> {
-        &self.routes.remote
+    pub(crate) fn remote(self) -> &'a Arc<RemoteGroup> {
+        &self.client().routes.remote
     }
 
     /// Whether queries go to other nodes now.
-    pub(crate) fn is_remote(&self) -> bool {
-        self.routes.local().is_none()
+    pub(crate) fn is_remote(self) -> bool {
+        self.client().routes.local().is_none()
     }
 
     /// Uses this replica from now on, or those of other nodes. `then` runs before [`Self::if_local`] sees the change.
-    pub(crate) fn switch(&self, replica: Option<GroupHandle>, then: impl FnOnce()) -> Result<(), Fault> {
-        self.routes.switch(replica, then)
+    pub(crate) fn switch(self, replica: Option<GroupHandle>, then: impl FnOnce()) -> Result<(), Fault> {
+        self.client().routes.switch(replica, then)
     }
 
     /// Runs `run` if this node's own replica is in use.
-    pub(crate) fn if_local<T>(&self, run: impl FnOnce(&GroupHandle) -> T) -> Option<T> {
-        self.routes.local().as_ref().map(run)
+    pub(crate) fn if_local<T>(self, run: impl FnOnce(&GroupHandle) -> T) -> Option<T> {
+        self.client().routes.local().as_ref().map(run)
     }
 
     /// Answers a query. It sees at least what every earlier query and barrier on this node saw.
-    pub(crate) async fn ask<Q: Query>(&self, query: Q) -> Result<Q::Answer, QueryError> {
-        match self
-            .routes
-            .read(|replica| replica.with_view(|view| query.run(view)))
-        {
-            Some(answer) => Ok(answer??),
-            // Boxed, so that a local read does not reserve the memory.
-            None => Box::pin(self.remote().ask(&query)).await,
+    pub(crate) async fn ask<Q: Query>(self, query: Q) -> Result<Q::Answer, QueryError> {
+        let (client, shards) = self.clients.resolve(self.shards)?;
+        if let Some(answer) = client.routes.read(|replica| run(replica, shards, &query)) {
+            return Ok(answer?);
         }
+        // Boxed, so that a local read does not reserve the memory.
+        let answer = Box::pin(self.ask_replicas(std::slice::from_ref(&query), 0))
+            .await?
+            .pop();
+        Ok(answer.ok_or(RemoteError::Malformed)?)
     }
 
     /// Answers the first of these queries, and as many more as fit into about `bytes_max`. `size` returns the bytes
     /// of an answer. A replica gets all in one call.
     pub(crate) async fn ask_some<Q: Query>(
-        &self,
+        self,
         queries: &[Q],
         bytes_max: usize,
         size: impl Fn(&Q::Answer) -> usize,
     ) -> Result<Vec<Q::Answer>, QueryError> {
-        let local = self.routes.read(|replica| {
+        let (client, shards) = self.clients.resolve(self.shards)?;
+        let local = client.routes.read(|replica| {
             let (mut answers, mut bytes) = (Vec::new(), 0);
             for query in queries {
-                let answer = replica.with_view(|view| query.run(view))??;
+                let answer = match run(replica, shards, query)? {
+                    Ok(answer) => answer,
+                    Err(fault) => return Some(Err(fault.into())),
+                };
                 bytes += size(&answer);
                 answers.push(answer);
                 if bytes >= bytes_max {
                     break;
                 }
             }
-            Ok(answers)
+            Some(Ok(answers))
         });
         match local {
             Some(answers) => answers,
-            None => Box::pin(self.remote().ask_some(queries, bytes_max)).await,
+            None => Box::pin(self.ask_replicas(queries, bytes_max)).await,
+        }
+    }
+
+    /// Replicas do not answer a node that has missed a split, so the call starts again when this node learns of one.
+    async fn ask_replicas<Q: Query>(
+        self,
+        queries: &[Q],
+        bytes_max: usize,
+    ) -> Result<Vec<Q::Answer>, QueryError> {
+        loop {
+            let mut map = self.clients.shards.subscribe();
+            map.mark_unchanged();
+            let (client, shards) = self.clients.resolve(self.shards)?;
+            tokio::select! {
+                biased;
+                answers = client.routes.remote.ask_some(shards, queries, bytes_max) => return answers,
+                Ok(()) = map.changed() => {}
+            }
         }
     }
 
     /// Answers queries with small answers, in as few calls as possible.
-    pub(crate) async fn ask_all<Q: Query>(&self, queries: &[Q]) -> Result<Vec<Q::Answer>, QueryError> {
+    pub(crate) async fn ask_all<Q: Query>(self, queries: &[Q]) -> Result<Vec<Q::Answer>, QueryError> {
         let mut answers = Vec::with_capacity(queries.len());
         while answers.len() < queries.len() {
             answers.extend(
@@ -121,39 +150,50 @@ impl DataGroup {
         Ok(answers)
     }
 
-    /// Waits until queries see everything that was committed at the time of the call.
-    pub(crate) async fn barrier(&self, timeout: Duration) -> Result<(), ReadError> {
-        self.routes.barrier(timeout).await
+    /// Waits until queries see everything that was committed at the time of the call. That includes the child of a
+    /// split of which this node learns later, because its first query of a group passes a barrier.
+    pub(crate) async fn barrier(self, timeout: Duration) -> Result<(), ReadError> {
+        self.client().routes.barrier(timeout).await
     }
 
-    /// Proposes a command to the leader, bypassing the batchers. It may be retried, so the command must be
+    /// Proposes encoded operations to the leader, bypassing the batchers. They may be retried, so they must be
     /// idempotent.
-    pub(crate) async fn propose(&self, command: Bytes) -> Result<Bytes, SubmitError> {
+    pub(crate) async fn propose(self, command: Bytes) -> Result<(), SubmitError> {
+        let (routes, peers) = (&self.client().routes, &self.clients.parts.peers);
         let deadline = Instant::now() + COMMAND_TIMEOUT;
-        proposal::propose(
-            || self.routes.now(),
-            &self.peers,
-            &mut Turn::default(),
-            command,
-            deadline,
-        )
-        .await
+        let replies = proposal::propose_data(routes, peers, &mut Turn::default(), command, deadline).await?;
+        replies
+            .into_iter()
+            .try_for_each(|reply| proposal::in_this_group(reply).map(drop))
+    }
+
+    /// Proposes one operation in that way.
+    pub(crate) async fn propose_one(self, operation: &data::Operation<'_>) -> Result<(), SubmitError> {
+        let operation = data::encode_operation(operation);
+        self.propose(data::encode_command([&operation[..]].into_iter()).into())
+            .await
+    }
+
+    /// Commits an entry that changes nothing.
+    pub(crate) async fn propose_nothing(self) -> Result<(), SubmitError> {
+        self.propose(data::encode_command(std::iter::empty()).into())
+            .await
     }
 
     /// Returns the leader if it is known and is another node.
-    pub(crate) fn other_leader(&self) -> Option<NodeId> {
+    pub(crate) fn other_leader(self) -> Option<NodeId> {
         self.if_local(GroupHandle::remote_leader)
             .unwrap_or_else(|| self.remote().other_leader())
     }
 
     /// Whether queries see every acknowledged write without a barrier, unless the leader has just changed.
-    pub(crate) fn is_led_here(&self) -> bool {
+    pub(crate) fn is_led_here(self) -> bool {
         self.if_local(|replica| replica.confirmed_leader() == Some(replica.node_id())) == Some(true)
     }
 
     /// Returns the error for rows of this group that contradict each other or do not decrypt. Only damage to its
     /// own state stops a node, so it does not stop if the rows may have come from another.
-    pub(crate) fn damaged(&self, fault: Fault) -> QueryError {
+    pub(crate) fn damaged(self, fault: Fault) -> QueryError {
         match self.is_remote() || self.remote().has_answered() {
             true => self.remote().damaged(&fault),
             false => fault.into(),

@@ -2,6 +2,7 @@
 //! batched into shared log entries. A data group is read through queries, which run on this node or on another.
 
 mod batcher;
+mod clients;
 mod data_group;
 mod held;
 mod membership;
@@ -21,7 +22,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use eunoe_core::control::{GroupReplicas, ReplicaTable};
-use eunoe_core::{control, data};
+use eunoe_core::data::Query;
+use eunoe_core::{ShardMap, ShardRange, control, data};
 use eunoe_raft::{GroupHandle, Turn, watch};
 use eunoe_types::{ConversationId, Fault, GroupId, Kid, VirtualShard};
 use tokio::sync::oneshot;
@@ -30,6 +32,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::clock::cluster_clock::ClusterClock;
 use crate::peer::calls::Peers;
+use clients::{ClientParts, Clients};
 pub use data_group::DataGroup;
 pub(crate) use held::while_held;
 pub use membership::{ChangeError, change, change_locally, transfer_leadership};
@@ -41,7 +44,6 @@ pub(crate) use proposer::needs_voter;
 pub use query_error::{QueryError, RemoteError};
 pub(crate) use ranking::{Ranking, Reachability};
 pub(crate) use remote::Following;
-use remote::RemoteGroup;
 pub use remote::RemoteParts;
 use route::Route;
 use serve::ChangeStreams;
@@ -99,40 +101,35 @@ pub struct Groups {
     control: GroupHandle,
     replicas: RwLock<BTreeMap<GroupId, GroupHandle>>,
     table: watch::Sender<Table>,
-    has_only_remote_routes: bool,
-    data: Vec<DataGroup>,
+    clients: Clients,
     /// Reports the changes in this node's replicas to other nodes.
     pub(crate) changes: ChangeStreams,
     /// Admits the chunks of uploads.
     pub(crate) pacer: Pacer,
-    peers: Peers,
     clock: ClusterClock,
 }
 
 impl Groups {
-    /// Wraps this node's replicas of the `count` data groups. Every route is remote until it is switched. The batchers'
-    /// tasks end when the groups are dropped.
+    /// Wraps this node's replicas, in a realm that was created with `count` data groups. Every route is remote until it
+    /// is switched. The batchers' tasks end when the groups are dropped.
     pub fn new(
         control: GroupHandle,
         (count, replicas): (u32, Vec<GroupHandle>),
-        remote: &RemoteParts,
+        remote: RemoteParts,
         traffic: Traffic,
         peers: Peers,
         tasks: &TaskTracker,
     ) -> Arc<Self> {
         let table = watch::Sender::default();
-        let data = (1..=count).map(|id| {
-            let remote = RemoteGroup::new(
-                GroupId(id),
-                control.clone(),
-                table.subscribe(),
-                peers.clone(),
-                remote,
-            );
-            DataGroup::start(remote, &control, &peers, tasks)
-        });
+        let parts = ClientParts {
+            control: control.clone(),
+            table: table.subscribe(),
+            peers,
+            remote,
+            tasks: tasks.clone(),
+        };
         Arc::new(Self {
-            data: data.collect(),
+            clients: Clients::start(count, parts),
             control,
             replicas: RwLock::new(
                 replicas
@@ -141,10 +138,8 @@ impl Groups {
                     .collect(),
             ),
             table,
-            has_only_remote_routes: remote.is_only_route,
             changes: ChangeStreams::default(),
             pacer: Pacer::new(traffic),
-            peers,
             clock: ClusterClock::default(),
         })
     }
@@ -169,9 +164,19 @@ impl Groups {
         &self.clock
     }
 
-    /// All data groups, wherever they are stored.
-    pub fn data(&self) -> &[DataGroup] {
-        &self.data
+    /// All data groups, wherever they are stored, in the order of their shards.
+    pub fn data(&self) -> Vec<DataGroup<'_>> {
+        let ranges = self.shards().ranges();
+        ranges.into_iter().map(|shards| self.of_shards(shards)).collect()
+    }
+
+    /// The shards of the data groups. After a control barrier, they are current.
+    pub fn shards(&self) -> Arc<ShardMap> {
+        Arc::clone(&self.clients.shards.borrow())
+    }
+
+    pub(crate) fn watch_shards(&self) -> watch::Receiver<Arc<ShardMap>> {
+        self.clients.shards.subscribe()
     }
 
     /// This node's replicas of data groups, for work on its own files and on the groups that it leads.
@@ -242,9 +247,17 @@ impl Groups {
     /// Reads the table from the control group's state again.
     pub(crate) fn reload_table(&self) -> Result<(), Fault> {
         let read = self.control.with_view(control::replica_table)??;
+        let version = |table: Option<&ReplicaTable>| table.map(|it| it.version);
+        if let Some(newer) = read
+            .as_ref()
+            .filter(|it| Some(it.version) > version(self.table().as_deref()))
+        {
+            // First, so that every group in the table can be reached.
+            self.clients.grow(newer.shards());
+        }
         self.table.send_if_modified(|table| {
             // Two callers may overtake each other.
-            let is_newer = read.as_ref().map(|it| it.version) > table.as_ref().map(|it| it.version);
+            let is_newer = version(read.as_ref()) > version(table.as_deref());
             if is_newer {
                 *table = read.map(Arc::new);
             }
@@ -255,27 +268,45 @@ impl Groups {
 
     /// Whether a query of a serving node may have gone to another node.
     pub(crate) fn may_be_remote(&self) -> bool {
-        self.has_only_remote_routes || self.table.borrow().is_some()
+        self.clients.parts.remote.is_only_route || self.table.borrow().is_some()
     }
 
-    /// Number of data groups.
-    pub fn data_groups(&self) -> u32 {
-        u32::try_from(self.data.len()).unwrap_or(u32::MAX)
+    /// The data group that has, or had, exactly these shards.
+    pub(crate) fn of_shards(&self, shards: ShardRange) -> DataGroup<'_> {
+        let clients = &self.clients;
+        DataGroup { clients, shards }
     }
 
     /// The data group of a virtual shard.
-    pub fn of_shard(&self, shard: VirtualShard) -> &DataGroup {
-        self.with_id(shard.group(self.data_groups()))
+    pub fn of_shard(&self, shard: VirtualShard) -> DataGroup<'_> {
+        self.of_shards(ShardRange::of(shard))
     }
 
     /// The data group of a conversation.
-    pub fn of(&self, conversation: &ConversationId) -> &DataGroup {
+    pub fn of(&self, conversation: &ConversationId) -> DataGroup<'_> {
         self.of_shard(conversation.shard())
     }
 
-    /// The data group with an id, which must be that of a data group.
-    pub(crate) fn with_id(&self, id: GroupId) -> &DataGroup {
-        &self.data[id.0 as usize - 1]
+    /// The data group with an id, which must be in the table or that of a local replica.
+    pub(crate) fn with_id(&self, id: GroupId) -> DataGroup<'_> {
+        let shards = self.clients.shards.borrow().shards(id);
+        self.of_shards(shards.expect("the map has every group of the table"))
+    }
+
+    /// Asks the whole group that has a shard. Also returns the first shard of the next group, so that a scan in the
+    /// order of the shards misses and repeats nothing when a group splits.
+    pub(crate) async fn ask_from<Q: Query>(
+        &self,
+        shard: VirtualShard,
+        query: impl Fn() -> Q,
+    ) -> Result<(Q::Answer, Option<VirtualShard>), QueryError> {
+        loop {
+            let group = self.of_shard(shard).whole();
+            match group.ask(query()).await {
+                Err(error) if error.is_split() => {}
+                answer => return Ok((answer?, group.shards().last().0.checked_add(1).map(VirtualShard))),
+            }
+        }
     }
 
     /// Sorts items into the groups of their conversations, and keeps their order in each.
@@ -283,17 +314,15 @@ impl Groups {
         &self,
         items: impl IntoIterator<Item = T>,
         conversation: impl Fn(&T) -> ConversationId,
-    ) -> Vec<(&DataGroup, Vec<T>)> {
-        let mut sorted = BTreeMap::<GroupId, Vec<T>>::new();
+    ) -> Vec<(DataGroup<'_>, Vec<T>)> {
+        let mut sorted = BTreeMap::<ShardRange, Vec<T>>::new();
         for item in items {
-            sorted
-                .entry(self.of(&conversation(&item)).id())
-                .or_default()
-                .push(item);
+            let shards = self.of(&conversation(&item)).whole().shards();
+            sorted.entry(shards).or_default().push(item);
         }
         sorted
             .into_iter()
-            .map(|(id, items)| (self.with_id(id), items))
+            .map(|(shards, items)| (self.of_shards(shards), items))
             .collect()
     }
 
@@ -306,6 +335,7 @@ impl Groups {
         deadline: Instant,
     ) -> Result<Submitted, SubmitError> {
         self.of(conversation)
+            .client()
             .batcher
             .submit(None, operation, deadline)
             .await
@@ -321,6 +351,7 @@ impl Groups {
         deadline: Instant,
     ) -> Result<Submitted, SubmitError> {
         self.of(conversation)
+            .client()
             .batcher
             .submit(Some(first), second, deadline)
             .await
@@ -333,7 +364,11 @@ impl Groups {
         operation: Vec<u8>,
         deadline: Instant,
     ) -> Result<Submitted, SubmitError> {
-        self.of(conversation).bulk.submit(None, operation, deadline).await
+        self.of(conversation)
+            .client()
+            .bulk
+            .submit(None, operation, deadline)
+            .await
     }
 
     /// Submits an operation if the queue has capacity now.
@@ -342,7 +377,7 @@ impl Groups {
         conversation: &ConversationId,
         operation: Vec<u8>,
     ) -> Result<Submitted, SubmitError> {
-        self.of(conversation).batcher.try_submit(operation)
+        self.of(conversation).client().batcher.try_submit(operation)
     }
 
     /// Proposes a command to the control group's leader. It may be retried, so the command must be
@@ -359,7 +394,7 @@ impl Groups {
     ) -> Result<Bytes, SubmitError> {
         proposal::propose(
             || Route::Local(self.control.clone()),
-            &self.peers,
+            &self.clients.parts.peers,
             turn,
             command,
             Instant::now() + COMMAND_TIMEOUT,

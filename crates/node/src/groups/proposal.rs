@@ -9,7 +9,7 @@ use eunoe_raft::{GroupHandle, ProposeError, Turn};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::proposer::needs_other_proposer;
-use super::route::Route;
+use super::route::{Route, Routes};
 use super::{SubmitError, wait_changed};
 use crate::peer::calls::Peers;
 use crate::peer::outcome::ProposeOutcome;
@@ -72,6 +72,42 @@ pub(super) async fn propose(
             None => sleep(backoff).await,
         }
         backoff = (backoff * 2).min(BACKOFF_MAX);
+    }
+}
+
+/// Like [`propose`], for a data group. It waits while a split has frozen the group.
+pub(super) async fn propose_data(
+    routes: &Routes,
+    peers: &Peers,
+    turn: &mut Turn,
+    command: Bytes,
+    deadline: Instant,
+) -> Result<Vec<data::Reply>, SubmitError> {
+    let mut backoff = BACKOFF_MIN;
+    loop {
+        let response = propose(|| routes.now(), peers, turn, command.clone(), deadline).await;
+        // An attempt may have taken effect before the group was frozen.
+        let is_retry = backoff > BACKOFF_MIN;
+        let response = response.map_err(|error| if is_retry { SubmitError::Unknown } else { error })?;
+        let replies = data::decode_replies(&response).map_err(|_| SubmitError::Unknown)?;
+        if !replies.contains(&data::Reply::Rejected(data::Rejection::Splitting)) {
+            return Ok(replies);
+        }
+        turn.leave();
+        if Instant::now() + backoff >= deadline {
+            return Err(SubmitError::Unknown);
+        }
+        sleep(backoff).await;
+        backoff = (backoff * 2).min(BACKOFF_MAX);
+    }
+}
+
+/// Fails for an operation whose shard a split has given to another group. It is not passed on, because later operations
+/// of its conversation may have overtaken it. An earlier attempt may have taken effect.
+pub(super) fn in_this_group(reply: data::Reply) -> Result<data::Reply, SubmitError> {
+    match reply == data::Reply::Rejected(data::Rejection::OtherGroup) {
+        true => Err(SubmitError::Unknown),
+        false => Ok(reply),
     }
 }
 

@@ -17,7 +17,7 @@ pub fn may_propose(from: NodeId, is_suspended: bool, command: &[u8]) -> bool {
                 | Command::RaiseVersion(_)
                 | Command::StartIncarnation(_)
                 | Command::ResetPurged(_)
-                | Command::Replicas(ReplicaCommand::Arrange(_))
+                | Command::Replicas(ReplicaCommand::Arrange(_) | ReplicaCommand::Restore { .. })
         );
         !is_leader_only
             && required_sender(&command).is_none_or(|node| node == from)
@@ -28,8 +28,12 @@ pub fn may_propose(from: NodeId, is_suspended: bool, command: &[u8]) -> bool {
 /// Returns whether only a voter of the control group may propose this command. Otherwise a learner's key would be
 /// enough to assign a data group to its node, and to lead it.
 pub(crate) fn needs_voter(command: &[u8]) -> bool {
-    let is_report =
-        |change: &ReplicaCommand| matches!(change, ReplicaCommand::Moved(_) | ReplicaCommand::Deleted(_));
+    let is_report = |change: &ReplicaCommand| {
+        matches!(
+            change,
+            ReplicaCommand::Moved(_) | ReplicaCommand::Deleted(_) | ReplicaCommand::PhaseEnded(_)
+        )
+    };
     matches!(Command::decode(command), Ok(Command::Replicas(change)) if !is_report(&change))
 }
 
@@ -51,9 +55,11 @@ fn required_sender(command: &Command<'_>) -> Option<NodeId> {
         Command::ApproveNode(report) => Some(report.node),
         Command::TlsKey(KeyCommand::Adopt(report)) => Some(report.node),
         Command::Egress(EgressCommand::Reads(report)) => Some(report.node),
-        Command::Replicas(ReplicaCommand::Moved(report) | ReplicaCommand::Deleted(report)) => {
-            Some(report.node)
-        }
+        Command::Replicas(
+            ReplicaCommand::Moved(report)
+            | ReplicaCommand::Deleted(report)
+            | ReplicaCommand::PhaseEnded(report),
+        ) => Some(report.node),
         Command::GrantRoot { process, .. } => Some(process.node),
         _ => None,
     }
@@ -76,7 +82,7 @@ fn is_self_report(from: NodeId, command: &Command<'_>) -> bool {
         Command::VerifyEpoch(_)
             | Command::GrantRoot { .. }
             | Command::ApproveNode(_)
-            | Command::Replicas(ReplicaCommand::Moved(_))
+            | Command::Replicas(ReplicaCommand::Moved(_) | ReplicaCommand::PhaseEnded(_))
     );
     matches!(command, Command::Sweep) || (required_sender(command) == Some(from) && !requires_trust)
 }

@@ -26,4 +26,14 @@ pub enum RemoteError {
     /// This node lost its keys during the wait.
     #[error("this node holds no usable keys")]
     Sealed,
+    /// The group was split after the caller had listed the groups.
+    #[error("the group was split")]
+    Split,
+}
+
+impl QueryError {
+    /// Whether the query succeeds in the groups that the caller finds when it lists them again.
+    pub(crate) fn is_split(&self) -> bool {
+        matches!(self, Self::Remote(RemoteError::Split))
+    }
 }

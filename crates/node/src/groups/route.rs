@@ -55,11 +55,11 @@ impl Routes {
     }
 
     /// Reads the replica in use, unless this node has seen a newer state on another.
-    pub(super) fn read<T>(&self, read: impl FnOnce(&GroupHandle) -> T) -> Option<T> {
+    pub(super) fn read<T>(&self, read: impl FnOnce(&GroupHandle) -> Option<T>) -> Option<T> {
         let local = self.local();
         let is_current =
             |replica: &&GroupHandle| replica.applied().unwrap_or_default().index >= self.remote.seen();
-        local.as_ref().filter(is_current).map(read)
+        local.as_ref().filter(is_current).and_then(read)
     }
 
     /// Waits until reads see everything that was committed at the time of the call.

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
-use eunoe_core::Effect;
 use eunoe_core::data::{self, AnswerError};
+use eunoe_core::{Effect, ShardRange};
 use eunoe_proto::peer::{FollowRequest, FollowResponse, QueryRequest, QueryResponse};
 use eunoe_raft::{GroupHandle, READER_SPAN, WeakGroupHandle};
 use eunoe_types::{ConversationId, Fault, GroupId};
@@ -27,6 +27,11 @@ pub(crate) async fn answer(
     replica: &GroupHandle,
     request: QueryRequest,
 ) -> Result<Option<QueryResponse>, Fault> {
+    let shards = match request.shards[..] {
+        [] => None,
+        [first, last] if first <= last => ShardRange::new(first, last),
+        _ => return Ok(None),
+    };
     if request.queries.len() > QUERIES_MAX || !catch_up(replica, &request).await {
         return Ok(None);
     }
@@ -34,10 +39,11 @@ pub(crate) async fn answer(
         usize::try_from(request.bytes_max).map_or(RESPONSE_BYTES_MAX, |it| it.min(RESPONSE_BYTES_MAX));
     let (mut answers, mut bytes) = (Vec::new(), 0);
     for query in &request.queries {
-        let rows = match replica.with_view(|view| data::answer(view, query))? {
-            Ok(rows) => rows,
-            Err(AnswerError::Request(_)) => return Ok(None),
-            Err(AnswerError::Fault(fault)) => return Err(fault),
+        let answer = |view: &dyn eunoe_core::StateView| data::answer(view, query);
+        let rows = match replica.with_view(|view| data::read_shards(view, shards, answer))?? {
+            Some(Ok(rows)) => rows,
+            None | Some(Err(AnswerError::Request(_))) => return Ok(None),
+            Some(Err(AnswerError::Fault(fault))) => return Err(fault),
         };
         bytes += rows.len();
         if bytes > bytes_max && !answers.is_empty() {

@@ -86,7 +86,7 @@ impl AccessLedger {
             }
         }
         let groups = &self.context.groups;
-        let mut conversations = Conversations::of(groups.data(), kid);
+        let mut conversations = Conversations::of(groups, kid);
         for _ in 0..CONVERSATIONS_MAX {
             let Some((id, _)) = conversations.next().await? else {
                 break;

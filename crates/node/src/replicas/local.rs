@@ -1,14 +1,15 @@
 //! Starts and deletes this node's replicas as the replica table assigns them, and chooses the route to each group.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use eunoe_core::Machine;
-use eunoe_core::control::{self, ReplicaCommand, ReplicaReport};
+use eunoe_core::control::{self, GroupPhase, GroupReplicas, ReplicaCommand, ReplicaReport};
 use eunoe_raft::{GroupHandle, RaftNode, ReadError};
 use eunoe_types::{Fault, GroupId};
 
-use super::{BARRIER_TIMEOUT, RETRY, confirmed, members, propose};
+use super::{BARRIER_TIMEOUT, RETRY, confirmed, end_phase, members, propose, split};
+use crate::api_error::ApiError;
 use crate::context::NodeContext;
 use crate::error::NodeError;
 use crate::failpoint::{self, Failpoint};
@@ -16,6 +17,8 @@ use crate::groups::{Groups, wait_changed};
 
 /// Interval between warnings while recovery to the committed index is in progress.
 const RECOVERY_REPORT: Duration = Duration::from_secs(30);
+/// The delay after a group could not be loaded from a backup.
+const LOAD_RETRY: Duration = Duration::from_secs(5);
 
 /// This node's replicas of the data groups.
 #[derive(Clone)]
@@ -38,20 +41,21 @@ pub(crate) async fn recover(group: &GroupHandle) {
     }
 }
 
-impl LocalReplicas {
-    /// The number of data groups that this node can reach.
-    pub(crate) fn data_groups(&self) -> u32 {
-        match self.shared.config.recovery {
-            true => 0,
-            false => self.shared.config.data_groups,
-        }
-    }
+/// The child of the split in progress has the highest id, and its parent may be the child of an earlier one.
+fn is_child(groups: &Groups, id: GroupId) -> bool {
+    groups.shards().count() == id.0
+}
 
-    /// Starts the replicas that are on disk, or all of them unless this node knows of a replica table.
+impl LocalReplicas {
+    /// Starts the replicas that are on disk, or all of them unless this node knows of a replica table. The child of a
+    /// split that it does not know of yet starts when it does.
     pub(crate) async fn start_stored(&self, control: &GroupHandle) -> Result<Vec<GroupHandle>, NodeError> {
-        let has_table = control.with_view(control::replica_table)??.is_some();
-        let mut replicas = Vec::new();
-        for id in (1..=self.data_groups()).map(GroupId) {
+        let (table, config) = (control.with_view(control::replica_table)??, &self.shared.config);
+        let count = table
+            .as_ref()
+            .map_or(config.data_groups, |table| table.shards().count());
+        let (has_table, mut replicas) = (table.is_some(), Vec::new());
+        for id in (1..=count).map(GroupId).filter(|_| !config.recovery) {
             let stored = self.raft.stored(id);
             if stored.has_entries || !(has_table || stored.was_deleted) {
                 replicas.push(self.raft.start_group(id, Arc::clone(&self.machine)).await?);
@@ -63,21 +67,32 @@ impl LocalReplicas {
     /// Follows the table from now on. Without one, it first waits for the replicas to recover, because no other
     /// node needs to be able to answer queries then. The control group must have recovered.
     pub(crate) async fn follow_table(&self) -> Result<(), NodeError> {
-        let groups = self.shared.groups()?;
-        for id in (1..=self.data_groups()).map(GroupId) {
-            if let Some(replica) = groups.replica(id) {
-                let mut table = groups.watch_table();
-                let has_table = async { table.wait_for(Option::is_some).await.is_ok() };
-                tokio::select! {
-                    biased;
-                    _ = has_table => {}
-                    () = recover(&replica) => self.route(&groups, id, Some(replica.clone()))?,
-                }
-            }
-            self.shared.spawn(self.clone().follow(id));
-            self.shared
-                .spawn(members::follow_table(Arc::clone(&self.shared), id));
+        if self.shared.config.recovery {
+            return Ok(());
         }
+        let groups = self.shared.groups()?;
+        for replica in groups.replicas() {
+            let mut table = groups.watch_table();
+            let has_table = async { table.wait_for(Option::is_some).await.is_ok() };
+            tokio::select! {
+                biased;
+                _ = has_table => {}
+                () = recover(&replica) => self.route(&groups, replica.id(), Some(replica.clone()))?,
+            }
+        }
+        let (mut shards, local, mut followed) = (groups.watch_shards(), self.clone(), 0);
+        self.shared.spawn(async move {
+            while let Ok(map) = shards.wait_for(|map| map.count() > followed).await {
+                for id in (followed + 1..=map.count()).map(GroupId) {
+                    local.shared.spawn(local.clone().follow(id));
+                    local
+                        .shared
+                        .spawn(members::follow_table(Arc::clone(&local.shared), id));
+                }
+                followed = map.count();
+            }
+            Ok(())
+        });
         Ok(())
     }
 
@@ -106,16 +121,21 @@ impl LocalReplicas {
             self.route(groups, id, None)?;
         }
         let replica = groups.replica(id);
-        if replica.is_some() != nodes.is_holder(own) || nodes.deleting.contains(&own) {
+        let (is_unloaded, deletes) = (nodes.phase == GroupPhase::Unloaded, nodes.deleting.contains(&own));
+        let (runs, loads) = (
+            nodes.is_holder(own) && !is_unloaded,
+            nodes.is_settled_on(own) && is_unloaded,
+        );
+        if replica.is_some() != runs || deletes || loads {
+            let is_running = replica.is_some();
             drop(replica);
-            if confirmed(groups, id).await.as_ref() == Some(&nodes) {
-                match nodes.is_holder(own) {
-                    true => self.create(groups, id).await?,
-                    false => {
-                        self.delete(groups, id, nodes.deleting.contains(&own).then_some(nodes.version))
-                            .await?
-                    }
-                }
+            if confirmed(groups, id).await.as_ref() != Some(&nodes) {
+                return Ok(false);
+            }
+            match (runs, loads && !is_running) {
+                (true, _) => self.create(groups, id, &nodes).await?,
+                (false, true) => self.load(groups, id, &nodes).await?,
+                (false, false) => self.delete(groups, id, deletes.then_some(nodes.version)).await?,
             }
             return Ok(false);
         }
@@ -137,13 +157,47 @@ impl LocalReplicas {
         group.switch(replica, || self.shared.hub.replaced())
     }
 
-    async fn create(&self, groups: &Groups, id: GroupId) -> Result<(), NodeError> {
+    async fn create(&self, groups: &Groups, id: GroupId, nodes: &GroupReplicas) -> Result<(), NodeError> {
         // Its log may get entries with ciphertext that the other files are purged of.
         self.shared.record_snapshot_install();
+        // During a split, the child runs only with a copy of the parent. Later, its leader sends a snapshot.
+        if nodes.phase == GroupPhase::Splitting && !self.raft.stored(id).has_entries && is_child(groups, id) {
+            let Some(parent) = nodes.parent.and_then(|parent| groups.replica(parent)) else {
+                return Ok(());
+            };
+            if !(split::await_frozen(&parent, id).await? && self.raft.copy_group(&parent, id).await?) {
+                return Ok(());
+            }
+            failpoint::reached(Failpoint::ChildCopied);
+        }
         groups.add_replica(self.raft.start_group(id, Arc::clone(&self.machine)).await?);
         self.shared.record_snapshot_install();
         tracing::info!(group = %id, "started a replica");
         failpoint::reached(Failpoint::ReplicaStarted);
+        Ok(())
+    }
+
+    /// Loads a group from the backup that is being restored. The group starts once the table has the report, because
+    /// until then another node may be told to load it.
+    async fn load(&self, groups: &Groups, id: GroupId, nodes: &GroupReplicas) -> Result<(), NodeError> {
+        let loaded = match self.shared.backups.get().and_then(Weak::upgrade) {
+            Some(backups) => backups.load_part(id).await,
+            None => Err(ApiError::precondition(
+                "NO_BACKUP_DESTINATION",
+                "this node has no backup destination",
+            )),
+        };
+        match loaded {
+            Ok(()) if end_phase(groups, id, nodes).await => {
+                tracing::info!(group = %id, "loaded a group from the backup")
+            }
+            Ok(()) => {}
+            Err(error) => {
+                tracing::warn!(group = %id, cause = %error.message, "failed to load a group from the backup; retrying");
+                error.fault.map_or(Ok(()), Err)?;
+                tokio::time::sleep(LOAD_RETRY).await;
+            }
+        }
         Ok(())
     }
 

@@ -7,12 +7,13 @@ pub mod disk;
 pub(crate) mod local;
 mod members;
 pub mod operator;
+pub(crate) mod split;
 pub mod status;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_core::control::{Command, GroupReplicas, ReplicaCommand, Reply};
+use eunoe_core::control::{Command, GroupReplicas, ReplicaCommand, ReplicaReport, Reply};
 use eunoe_types::GroupId;
 
 use crate::groups::Groups;
@@ -35,4 +36,14 @@ async fn propose(groups: &Groups, change: ReplicaCommand) -> bool {
         .await;
     let is_done = reply.is_ok_and(|reply| matches!(Reply::decode(&reply), Ok(Reply::Done)));
     groups.control().read_barrier(BARRIER_TIMEOUT).await.is_ok() && is_done
+}
+
+/// Reports that the phase of this version of a group has ended, and returns whether the table has that now.
+pub(crate) async fn end_phase(groups: &Groups, group: GroupId, nodes: &GroupReplicas) -> bool {
+    let (node, version) = (groups.control().node_id(), nodes.version);
+    propose(
+        groups,
+        ReplicaCommand::PhaseEnded(ReplicaReport { node, group, version }),
+    )
+    .await
 }

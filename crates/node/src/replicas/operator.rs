@@ -2,18 +2,20 @@
 
 use std::sync::Arc;
 
-use eunoe_core::VERSION_14;
 use eunoe_core::control::{
-    self, Command, GroupReplicas, NodeSet, Rejection, ReplicaCommand, ReplicaSettings, ReplicaTable,
+    self, Command, GroupPhase, GroupReplicas, Rejection, ReplicaCommand, ReplicaSettings, ReplicaTable,
     ReplicaTarget, Reply,
 };
+use eunoe_core::{VERSION_14, VERSION_15};
+use eunoe_types::limits::DATA_GROUPS_MAX;
 use eunoe_types::{ErrorCode, Fault, GroupId, NodeId, Retry};
 
 pub use super::balancer::nodes::domain;
 use super::balancer::nodes::{Absences, Candidates, Status};
-use super::balancer::plan;
+use super::balancer::{plan, splits};
 use crate::api_error::{ApiError, ApiResult};
 use crate::context::NodeContext;
+use crate::failpoint::{self, Failpoint};
 use crate::groups::Groups;
 use crate::membership::changes::{CHANGE_TIMEOUT, check_may_change, check_quorum, running};
 
@@ -24,20 +26,14 @@ pub async fn set_replicas(
 ) -> ApiResult<()> {
     let groups = caught_up(shared).await?;
     let settings = change(groups.table().map(|table| table.settings).unwrap_or_default());
-    if groups.control().with_view(control::cluster_version)?? < Some(VERSION_14) {
-        return Err(ApiError::precondition(
-            "UPGRADE_UNDER_WAY",
-            "not all nodes run a release that supports this yet",
-        ));
-    }
+    check_version(&groups, VERSION_14)?;
     let (nodes, table) = (
         Absences::default().survey(shared, &groups, settings).await?,
         groups.table(),
     );
-    if table
-        .as_ref()
-        .is_none_or(|table| table.settings.replicas < settings.replicas)
-    {
+    if table.as_ref().is_none_or(|table| {
+        table.settings.replicas < settings.replicas || table.source.as_ref().is_some_and(|it| !it.is_started)
+    }) {
         check_enough(nodes.filter(|node| nodes.stays(node)).len(), settings)?;
     }
     let command = match table {
@@ -72,14 +68,12 @@ fn first_table(groups: usize, nodes: &Candidates, settings: ReplicaSettings) -> 
         ..GroupReplicas::default()
     };
     let mut table = ReplicaTable {
-        version: 0,
         settings: ReplicaSettings {
             is_manual: false,
             ..settings
         },
-        drained: NodeSet::new(),
-        sets: Vec::new(),
         groups: vec![group; groups],
+        ..ReplicaTable::default()
     };
     plan::settle(&mut table, &nodes);
     let targets = table.groups.into_iter().map(|group| ReplicaTarget {
@@ -128,6 +122,9 @@ pub async fn move_replica(shared: &NodeContext, id: GroupId, from: NodeId, to: N
             "the balancer would move the replica back; turn it off with `eunoe cluster set-replicas --manual`",
         ));
     }
+    if matches!(group.phase, GroupPhase::Splitting | GroupPhase::Unloaded) {
+        return Err(in_progress("the group is being split or loaded; try again"));
+    }
     let mut nodes = group.target();
     match (nodes.remove(&from), nodes.insert(to)) {
         (false, false) => return Ok(()),
@@ -172,6 +169,39 @@ pub async fn move_replica(shared: &NodeContext, id: GroupId, from: NodeId, to: N
         },
     )
     .await
+}
+
+/// Starts the next split unless there are `wanted` data groups or none can split now, and returns their number.
+pub async fn split_groups(shared: &NodeContext, wanted: u32) -> ApiResult<u32> {
+    if !(1..=DATA_GROUPS_MAX).contains(&wanted) {
+        return Err(ApiError::invalid(
+            "groups",
+            format!("must be 1 to {DATA_GROUPS_MAX}"),
+        ));
+    }
+    let groups = caught_up(shared).await?;
+    let table = table(&groups)?;
+    check_version(&groups, VERSION_15)?;
+    if table.shards().count() < wanted {
+        let nodes = Absences::default()
+            .survey(shared, &groups, table.settings)
+            .await?;
+        if let Some(command) = splits::of_widest(&table, &nodes) {
+            propose(&groups, command).await?;
+            failpoint::reached(Failpoint::SplitStarted);
+        }
+    }
+    Ok(groups.shards().count())
+}
+
+fn check_version(groups: &Groups, needed: u32) -> ApiResult<()> {
+    if groups.control().with_view(control::cluster_version)?? < Some(needed) {
+        return Err(ApiError::precondition(
+            "UPGRADE_UNDER_WAY",
+            "not all nodes run a release that supports this yet",
+        ));
+    }
+    Ok(())
 }
 
 async fn caught_up(shared: &NodeContext) -> ApiResult<Arc<Groups>> {

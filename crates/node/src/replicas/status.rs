@@ -1,6 +1,6 @@
 //! Raft groups as they are reported to operators.
 
-use eunoe_core::control::{GroupReplicas, NodeSet};
+use eunoe_core::control::{GroupPhase, GroupReplicas, NodeSet};
 use eunoe_proto::cluster as proto;
 use eunoe_raft::GroupHandle;
 use eunoe_types::{Fault, GroupId, LogPosition, NodeId};
@@ -86,6 +86,13 @@ fn placed(id: GroupId, nodes: &GroupReplicas, views: &[proto::Group], own: NodeI
         leaving: ids(&nodes.leaving),
         deleting: ids(&nodes.deleting),
         preferred_leader: Some(nodes.leader.0),
+        phase: match nodes.phase {
+            GroupPhase::Running => proto::GroupPhase::Unspecified,
+            GroupPhase::Splitting => proto::GroupPhase::Splitting,
+            GroupPhase::Trimming => proto::GroupPhase::Trimming,
+            GroupPhase::Unloaded => proto::GroupPhase::Unloaded,
+        }
+        .into(),
         ..best.cloned().unwrap_or_default()
     }
 }

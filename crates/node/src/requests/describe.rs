@@ -78,7 +78,7 @@ impl RequestService {
             .ok_or_else(|| ApiError::unavailable("NO_QUORUM", "a data group did not respond; try again"))?;
         let (mut period, mut names, mut has_records) = (None::<(TimeMs, TimeMs)>, BTreeSet::new(), false);
         for kid in own {
-            let mut conversations = Conversations::of(groups.data(), *kid);
+            let mut conversations = Conversations::of(groups, *kid);
             while let Some((id, row)) = conversations.next().await? {
                 let head = groups.of(&id).ask(data::HeadOf(id)).await?;
                 if let (Some(head), true) = (head, groups.is_in_use(id.kid())?) {

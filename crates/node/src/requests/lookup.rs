@@ -15,7 +15,7 @@ use crate::call::rows::Rows;
 use crate::gate::permitted::Permitted;
 use crate::identity::caller::Caller;
 use crate::ledger::buffer::Object;
-use crate::page_token::{decode_cursor, encode_cursor};
+use crate::page_token::{data_lists, decode_cursor, encode_cursor, list_of};
 use crate::rights::attributes::attribute_id;
 use crate::wire::required;
 
@@ -116,8 +116,8 @@ impl RequestService {
         found: &mut Found,
     ) -> ApiResult<String> {
         let groups = &self.context.groups;
-        let (group, owner) = decode_cursor(token, |group, kid| {
-            group < groups.data().len() && kid.len() == size_of::<Kid>()
+        let (_, owner) = decode_cursor(token, |group, kid| {
+            group < data_lists(groups) && kid.len() == size_of::<Kid>()
         })?;
         let rules = self.gate.rules(tenant)?;
         let purposes = rules.settings.policy.iter().flat_map(|policy| &policy.purposes);
@@ -129,7 +129,6 @@ impl RequestService {
             return Ok(String::new());
         }
         let mut rows = Rows::new(tenant, Collection::Attribute);
-        rows.group = group;
         rows.after = Kid::try_from(&owner[..])
             .ok()
             .map(|kid| RecordName::new(Collection::Attribute, kid, []));
@@ -152,7 +151,7 @@ impl RequestService {
                 .map(|name| name.owner)
                 .filter(|kid| Some(*kid) != first);
             if let Some(last) = last.filter(|_| rows.scanned >= BUDGET || found.len() >= PEOPLE) {
-                return Ok(encode_cursor(rows.group, &last.0));
+                return Ok(encode_cursor(list_of(groups, last.shard()), &last.0));
             }
         }
         Ok(String::new())

@@ -2,7 +2,7 @@
 //! last change, so one that changes meanwhile is scanned again and never missed.
 
 use eunoe_core::data::{self, ChangesAfter, ParticipantKind, Profile, Viewer};
-use eunoe_types::{ConversationId, Kid, Seq, limits};
+use eunoe_types::{ConversationId, Kid, Seq, VirtualShard, limits};
 
 use super::RequestService;
 use super::address::Address;
@@ -11,7 +11,7 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::conversations::scan::{messages_after, served_person};
 use crate::desk::entry::texts;
 use crate::gate::permitted::Permitted;
-use crate::page_token::{decode_cursor, encode_cursor};
+use crate::page_token::{data_lists, decode_cursor, encode_cursor, list_of, start_of};
 use crate::wire::{stored_time, timestamp};
 
 /// The cost of each batch, for the keys and rows of its conversation. A message costs 1.
@@ -24,21 +24,31 @@ struct Position {
     change: u64,
     /// The next conversation, and its last scanned message.
     within: Option<(ConversationId, Seq)>,
+    /// The group's first shard, unless the token's list starts there.
+    shard: Option<VirtualShard>,
 }
 
 impl Position {
     fn encode(&self) -> Vec<u8> {
         let (id, seq) = self.within.unwrap_or((ConversationId([0; 16]), Seq(0)));
-        [&self.change.to_be_bytes()[..], &id.0, &seq.0.to_be_bytes()].concat()
+        [
+            &self.change.to_be_bytes()[..],
+            &id.0,
+            &seq.0.to_be_bytes(),
+            self.shard.map(|it| it.0).as_slice(),
+        ]
+        .concat()
     }
 
     fn decode(bytes: &[u8]) -> Option<Self> {
         let (change, rest) = bytes.split_first_chunk()?;
         let (id, seq) = rest.split_first_chunk()?;
-        let seq = Some(u64::from_be_bytes(seq.try_into().ok()?)).filter(|seq| *seq < u64::MAX / 2)?;
+        let (seq, shard) = seq.split_first_chunk().filter(|(_, shard)| shard.len() <= 1)?;
+        let seq = Some(u64::from_be_bytes(*seq)).filter(|seq| *seq < u64::MAX / 2)?;
         Some(Self {
             change: u64::from_be_bytes(*change),
             within: Some((ConversationId(*id), Seq(seq))),
+            shard: shard.first().copied().map(VirtualShard),
         })
     }
 }
@@ -58,15 +68,17 @@ impl RequestService {
                 "must be an e-mail address or a phone number",
             ));
         }
-        let groups = self.context.groups.data();
+        let groups = &self.context.groups;
         let (first, at) = decode_cursor(token, |group, at| {
-            group < groups.len() && Position::decode(at).is_some()
+            group < data_lists(groups) && Position::decode(at).is_some()
         })?;
         // Without a policy, no ledger would record the search.
         self.gate.policy_of(tenant)?;
         self.desk.indexed().await?;
         let (mut at, mut spent) = (Position::decode(&at).unwrap_or_default(), 0);
-        for (number, group) in groups.iter().enumerate().skip(first) {
+        // If that group has been split since, its upper half is scanned from its start.
+        let first = at.shard.unwrap_or(start_of(groups, first));
+        for group in groups.data().into_iter().filter(|it| it.shards().last() >= first) {
             loop {
                 let batch = group
                     .ask(ChangesAfter {
@@ -83,6 +95,9 @@ impl RequestService {
                     loop {
                         if spent >= BUDGET || found.len() >= PEOPLE {
                             at.within = Some((id, after));
+                            let (shard, number) =
+                                (group.shards().first(), list_of(groups, group.shards().first()));
+                            at.shard = Some(shard).filter(|it| *it != start_of(groups, number));
                             return Ok(encode_cursor(number, &at.encode()));
                         }
                         spent += BATCH_COST;
@@ -92,7 +107,10 @@ impl RequestService {
                         };
                         (spent, after) = (spent + last.0.saturating_sub(after.0), last);
                     }
-                    at = Position { change, within: None };
+                    at = Position {
+                        change,
+                        ..Position::default()
+                    };
                 }
             }
             at = Position::default();

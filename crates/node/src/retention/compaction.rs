@@ -9,13 +9,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_core::control::{self, AttestPurged, Command, PurgeStatusRow, ReplicaTable, Reply};
-use eunoe_core::{VERSION_7, data};
+use eunoe_core::control::{self, AttestPurged, Command, GroupPhase, PurgeStatusRow, ReplicaTable, Reply};
+use eunoe_core::{ShardRange, VERSION_7, data};
 use eunoe_raft::{CompactionError, GroupHandle, RaftNode};
 use eunoe_types::Fault;
 use eunoe_types::sabotage::{self, Sabotage};
 use tokio::time::{Instant, sleep, timeout};
 
+use super::trimmed::Trimmed;
 use crate::backup::key_export;
 use crate::context::NodeContext;
 use crate::custody::attester;
@@ -56,7 +57,7 @@ struct ForcedCompaction {
 
 /// Why a compaction has not completed.
 #[derive(Debug, thiserror::Error)]
-enum StepError {
+pub(super) enum StepError {
     #[error("a group has no leader")]
     NoLeader,
     #[error("timed out")]
@@ -88,9 +89,10 @@ impl From<CompactionError> for StepError {
 pub(crate) async fn compact(shared: Arc<NodeContext>, raft: RaftNode) -> Result<(), NodeError> {
     let deadline = Duration::from_secs(shared.config.erasure.purge_deadline_s.into());
     let mut compaction = ForcedCompaction::new(deadline);
-    let mut changed = shared.custodian.watch();
+    let (mut changed, mut trimmed) = (shared.custodian.watch(), Trimmed::default());
     loop {
         changed.mark_unchanged();
+        trimmed.rewrite(&shared).await?;
         match compaction.step(&shared, &raft).await {
             Ok(true) => continue,
             Ok(false) => {}
@@ -261,11 +263,8 @@ impl ForcedCompaction {
         let stored = Vec::from_iter(shared.groups()?.local().iter().map(GroupHandle::id));
         // One handle at a time, because a replica is not deleted while it is held.
         for group in stored.into_iter().filter_map(|id| shared.group(id)) {
-            let (group, obsolete) = (&group, group.start_rewrite());
-            ranges += rewrite_state(shared, group, &obsolete).await?;
-            group.finish_rewrite();
-            whole_groups += usize::from(obsolete.is_all());
-            replace_snapshots(shared, group).await?;
+            let (count, is_whole) = compact_group(shared, &group).await?;
+            (ranges, whole_groups) = (ranges + count, whole_groups + usize::from(is_whole));
         }
         let compacted = timeout(COMPACTION_MAX, raft.compact_log()).await;
         compacted.map_err(|_| StepError::TooLong)??;
@@ -284,13 +283,15 @@ impl ForcedCompaction {
 }
 
 /// Returns the number of erased keys that all replicas of this node have purged from their states. One that the table
-/// assigns to it, and that does not run yet, has purged none.
+/// assigns to it, and that does not run yet, has purged none. Any node may have to load an unloaded group.
 fn purged_from_states(groups: &Groups, table: Option<&ReplicaTable>) -> Result<u64, Fault> {
     let mut assigned = table
         .iter()
         .flat_map(|table| table.by_id())
         .filter(|(_, nodes)| nodes.is_holder(groups.control().node_id()));
-    if assigned.any(|(id, _)| groups.replica(id).is_none()) {
+    if assigned.any(|(id, _)| groups.replica(id).is_none())
+        || table.is_some_and(|it| it.has_phase(GroupPhase::Unloaded))
+    {
         return Ok(0);
     }
     let mut purged = groups.control().with_view(control::erased_count)??;
@@ -309,14 +310,18 @@ fn has_received_files(groups: &[GroupHandle]) -> Result<bool, Fault> {
     Ok(false)
 }
 
-/// Rewrites the ranges of a group's state that contain the `obsolete` keys, and returns their number.
-async fn rewrite_state(
+/// Rewrites the obsolete ranges of a group's state, and replaces its snapshots. Returns the number of ranges, and
+/// whether they were the whole state.
+pub(super) async fn compact_group(
     shared: &Arc<NodeContext>,
     group: &GroupHandle,
-    obsolete: &data::ObsoleteKeys,
-) -> Result<usize, StepError> {
-    let steps = group.state_bytes()? / STEP_BYTES;
-    let ranges = obsolete.ranges(group.id(), shared.groups()?.data_groups(), steps);
+) -> Result<(usize, bool), StepError> {
+    let obsolete = group.start_rewrite();
+    let ranges = match shared.groups()?.shards().shards(group.id()) {
+        Some(shards) => obsolete.ranges(shards, group.state_bytes()? / STEP_BYTES),
+        // The control group has no messages to cut into steps.
+        None => obsolete.ranges(ShardRange::ALL, 1),
+    };
     let count = ranges.len();
     for (from, to) in ranges {
         let (started, rewritten) = (Instant::now(), group.clone());
@@ -324,7 +329,9 @@ async fn rewrite_state(
         // Leave the disk to other work for as long as the step took.
         sleep(started.elapsed()).await;
     }
-    Ok(count)
+    group.finish_rewrite();
+    replace_snapshots(shared, group).await?;
+    Ok((count, obsolete.is_all()))
 }
 
 /// Replaces all snapshots of a group with a new one. This is needed even if no range was rewritten: the Raft
@@ -342,8 +349,7 @@ async fn replace_snapshots(shared: &Arc<NodeContext>, group: &GroupHandle) -> Re
                 .await
                 .map(drop)
         } else {
-            let nothing = data::encode_command(std::iter::empty());
-            groups.with_id(group.id()).propose(nothing.into()).await.map(drop)
+            groups.with_id(group.id()).propose_nothing().await
         };
         proposed.map_err(|_| StepError::NoLeader)?;
         let at = group.read_barrier(BARRIER_TIMEOUT).await?;

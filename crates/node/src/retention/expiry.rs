@@ -44,7 +44,7 @@ enum Source<'a> {
     /// Buckets, in the control group.
     Buckets(&'a GroupHandle),
     /// Closed conversations, in a data group.
-    Closed(&'a DataGroup),
+    Closed(DataGroup<'a>),
 }
 
 /// An item that eventually expires.
@@ -103,7 +103,7 @@ impl Round {
             // clock reads.
             self.propose(shared, Vec::new()).await?;
         }
-        let closed = groups.data().iter().map(Source::Closed);
+        let closed = groups.data().into_iter().map(Source::Closed);
         for source in [Source::Buckets(groups.control())].into_iter().chain(closed) {
             match self.expire_source(shared, &source).await {
                 // A group that does not answer must not hold up the others.
@@ -173,7 +173,7 @@ impl Round {
             let page = source.page(class, after.as_ref()).await?;
             let mut expired_keys = control.with_view(|view| self.expired_keys(view, class, &page))??;
             if let Source::Closed(group) = source {
-                forget_reopened(group, &mut expired_keys).await?;
+                forget_reopened(*group, &mut expired_keys).await?;
             }
             if expired_keys.iter().any(Option::is_some) && self.protect_held(shared, class.0).await? {
                 let expired = expired_keys.iter().flatten().map(|(target, closed)| {
@@ -230,7 +230,7 @@ impl Round {
 
 /// Drops the conversations that were reopened, which the scan may not have shown. None can
 /// be reopened later, because that is refused shortly before the period ends.
-async fn forget_reopened(group: &DataGroup, expired: &mut [Option<ExpiredKey>]) -> Result<(), QueryError> {
+async fn forget_reopened(group: DataGroup<'_>, expired: &mut [Option<ExpiredKey>]) -> Result<(), QueryError> {
     if expired.iter().all(Option::is_none) {
         return Ok(());
     }

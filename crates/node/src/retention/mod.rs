@@ -4,4 +4,5 @@ pub(crate) mod compaction;
 pub(crate) mod expiry;
 pub(crate) mod purge;
 pub mod rules;
+mod trimmed;
 pub(crate) mod upload_gc;

@@ -1,13 +1,13 @@
 //! Purges ciphertext of erased keys from the data groups. Each group's leader processes the erased keys in
 //! numerical order, from the position recorded in the group's state. This only reclaims space: the data was
-//! already unreadable.
+//! already unreadable. After a split, the leader first trims the rows of the other half.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_core::control;
-use eunoe_core::data::{self, Operation, Purge};
+use eunoe_core::control::{self, GroupPhase};
+use eunoe_core::data::{self, Operation, Purge, SplitRow, SplitStage, SplitStep};
 use eunoe_raft::GroupHandle;
 use eunoe_types::KeyKind;
 use tokio::time::{Instant, sleep};
@@ -15,6 +15,7 @@ use tokio::time::{Instant, sleep};
 use crate::context::NodeContext;
 use crate::eraser;
 use crate::error::NodeError;
+use crate::failpoint::{self, Failpoint};
 use crate::groups::wait_changed;
 
 /// How often a leader polls without a change notification.
@@ -53,13 +54,27 @@ pub(crate) async fn purge(shared: Arc<NodeContext>) -> Result<(), NodeError> {
 /// of the last key whose owner's other messages are known to be redacted.
 async fn step(shared: &Arc<NodeContext>, group: &GroupHandle, redacted: &mut u64) -> Result<bool, NodeError> {
     let groups = shared.groups()?;
+    // In this order, so that `data` has no fewer shards than the state that the purge will find.
+    let data = groups.with_id(group.id());
+    let is_splitting = groups
+        .nodes_of(group.id())
+        .is_some_and(|nodes| nodes.phase == GroupPhase::Splitting);
+    match group.with_view(SplitRow::read)??.map(|own| own.stage) {
+        Some(SplitStage::Trimming(_)) => {
+            let trimmed = data.propose_one(&Operation::Split(SplitStep::Trim)).await;
+            failpoint::reached_if(Failpoint::RowsTrimmed, || trimmed.is_ok());
+            return Ok(true);
+        }
+        Some(SplitStage::Done) | None if !is_splitting => {}
+        Some(_) | None => return Ok(false),
+    }
     let done = group.with_view(data::purged)??;
     let control = groups.control();
     let keys = control.with_view(|view| control::erased_keys(view, done, STEP_KEYS))??;
     if keys.is_empty() {
         return Ok(false);
     }
-    let (first, data) = (done + 1, groups.with_id(group.id()));
+    let first = done + 1;
     data.remote().observe(group)?;
     // The purge deletes the rows that lead from a key to its conversations, so this must come first.
     for (number, kid) in (first..).zip(&keys) {
@@ -73,9 +88,7 @@ async fn step(shared: &Arc<NodeContext>, group: &GroupHandle, redacted: &mut u64
         }
         *redacted = number.max(*redacted);
     }
-    let operation = data::encode_operation(&Operation::Purge(Purge { first, keys }));
-    let command = data::encode_command([&operation[..]].into_iter());
-    if let Err(error) = data.propose(command.into()).await {
+    if let Err(error) = data.propose_one(&Operation::Purge(Purge { first, keys })).await {
         tracing::debug!(group = %group.id(), %error, "a purge step got no reply; retrying");
     }
     Ok(true)

@@ -35,7 +35,8 @@ async fn scan(groups: &Groups, before: TimeMs) -> Result<(), NodeError> {
     for group in groups.replicas() {
         let mut last = None;
         while group.leadership().is_leader {
-            let page = group.with_view(|view| data::uploads(view, last.as_ref(), PAGE))??;
+            let page = group
+                .with_view(|view| data::read_own(view, |view| data::uploads(view, last.as_ref(), PAGE)))??;
             let Some((newest, _)) = page.last() else { break };
             last = Some(*newest);
             for ((conversation, attachment), time) in page {

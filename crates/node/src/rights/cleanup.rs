@@ -132,7 +132,7 @@ impl RightsService {
             all_attributes: target.job.remove_unheld,
         };
         is_clean &= self.delete_obsolete(sweep, cleanup).await?;
-        let mut conversations = Conversations::of(groups.data(), target.kid);
+        let mut conversations = Conversations::of(groups, target.kid);
         while let Some((id, row)) = conversations.next().await? {
             let has_ended =
                 |purpose: &String| permit::entry(Some(&status), purpose).is_some_and(|it| it.has_ended);

@@ -32,13 +32,15 @@ pub(crate) fn decode_applied(bytes: &[u8]) -> Result<(Option<LogId>, StoredMembe
 /// New entries follow `index`. The position has term 0, so that any term in which the member is elected is
 /// later.
 pub fn single_member_applied(index: u64, member: NodeId, node: Node) -> Result<Vec<u8>, DecodeError> {
-    let last = LogId::new(LeaderId::new(0, 0), index);
     let (voters, nodes) = (BTreeSet::from([member.0]), BTreeMap::from([(member.0, node)]));
     let members = Membership::new(vec![voters], nodes).map_err(|_| DecodeError::Range)?;
-    Ok(encode_applied(
-        Some(&last),
-        &StoredMembership::new(Some(last), members),
-    ))
+    Ok(first_applied(index, members))
+}
+
+/// Encodes the applied position of a state from which a new log starts.
+pub(crate) fn first_applied(index: u64, members: Membership) -> Vec<u8> {
+    let last = LogId::new(LeaderId::new(0, 0), index);
+    encode_applied(Some(&last), &StoredMembership::new(Some(last), members))
 }
 
 /// Extracts the log position from a state engine's encoded applied position.

@@ -2,6 +2,7 @@
 
 mod compaction;
 mod deletion;
+mod first_state;
 mod frames;
 mod maintenance;
 mod pinned_snapshot;

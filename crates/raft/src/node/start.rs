@@ -9,7 +9,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use openraft::errors::Fatal;
 
-use super::{NodeParts, StoredLog, recovery};
+use super::{NodeParts, StoredLog, first_state, recovery};
 use crate::admission::Admission;
 use crate::group::{
     Barrier, GroupFailure, GroupInner, LeaderContact, Senders, Tombstone, campaign_at_startup,
@@ -26,6 +26,7 @@ use crate::usage::{UsageToken, UsageWaiter, usage_token};
 use crate::{GroupHandle, Leadership, Panicked, StartError, watch};
 
 type Failures = watch::Sender<Option<GroupFailure>>;
+type OpenedState = (Arc<dyn GroupState>, Arc<Snapshots>);
 
 /// Starts groups, hiding the engine types.
 pub(super) trait Starter: Send + Sync + 'static {
@@ -36,6 +37,9 @@ pub(super) trait Starter: Send + Sync + 'static {
         machine: Arc<dyn Machine>,
         failures: Failures,
     ) -> BoxFuture<'_, Result<GroupHandle, StartError>>;
+
+    /// Opens the state and the snapshots of a group that does not run.
+    fn open_state(&self, group: GroupId) -> BoxFuture<'_, Result<OpenedState, Fault>>;
 
     /// Returns what the log has of a group.
     fn stored(&self, group: GroupId) -> StoredLog;
@@ -76,6 +80,21 @@ impl<L: LogEngine, F: StateFactory> Starter for Parts<L, F> {
         self.start_group(group, machine, failures).boxed()
     }
 
+    fn open_state(&self, group: GroupId) -> BoxFuture<'_, Result<OpenedState, Fault>> {
+        let states = Arc::clone(&self.parts.states);
+        let rows = if group.is_control() {
+            0
+        } else {
+            self.parts.config.cached_rows
+        };
+        Box::pin(async move {
+            let open = move || Slot::open(group, states).map(|slot| slot.with_cached_rows(rows));
+            let state: Arc<dyn GroupState> = self.open(open).await?;
+            let (root, blocking) = (state.snapshot_dir(), self.parts.blocking);
+            Ok((state, self.open(move || Snapshots::open(root, blocking)).await?))
+        })
+    }
+
     fn stored(&self, group: GroupId) -> StoredLog {
         let log = self.parts.log.group(group);
         StoredLog {
@@ -107,16 +126,8 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
         machine: Arc<dyn Machine>,
         failures: Failures,
     ) -> Result<GroupHandle, StartError> {
-        let states = Arc::clone(&self.parts.states);
-        let rows = if group.is_control() {
-            0
-        } else {
-            self.parts.config.cached_rows
-        };
-        let open = move || Slot::open(group, states).map(|slot| slot.with_cached_rows(rows));
-        let state: Arc<dyn GroupState> = self.open(open).await?;
-        let (root, blocking) = (state.snapshot_dir(), self.parts.blocking);
-        let snapshots = self.open(move || Snapshots::open(root, blocking)).await?;
+        let (state, snapshots) = self.open_state(group).await?;
+        first_state::inherit(group, &*state)?;
         let (handles, users) = usage_token();
         let (usage, usage_waiter) = handles.nested();
         let observer = Arc::clone(&self.parts.observer);

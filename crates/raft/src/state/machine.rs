@@ -183,7 +183,7 @@ pub(crate) fn stored_position(state: &dyn GroupState) -> Result<(Option<LogId>, 
 }
 
 /// Runs a long blocking call and converts a panic into a fault.
-pub(super) async fn blocking<T: Send + 'static>(
+pub(crate) async fn blocking<T: Send + 'static>(
     mode: Blocking,
     run: impl FnOnce() -> Result<T, Fault> + Send + 'static,
 ) -> Result<T, Fault> {

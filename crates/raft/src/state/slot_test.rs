@@ -25,7 +25,7 @@ fn write(slot: &Slot<RocksStates>, shard: u8, value: Option<&[u8]>) {
 /// Rewrites the state as a node does, and returns whether that was a full rewrite.
 fn purge(slot: &Slot<RocksStates>) -> bool {
     let obsolete = slot.start_rewrite();
-    for (from, to) in obsolete.ranges(GROUP, 1, 1) {
+    for (from, to) in obsolete.ranges(eunoe_core::ShardRange::ALL, 1) {
         slot.rewrite(&from, &to).unwrap();
     }
     slot.finish_rewrite();

@@ -19,6 +19,8 @@ use crate::Blocking;
 const ARRIVED: &str = "arrived-";
 /// Directory for the copy of a snapshot that the state engine consumes.
 const INSTALLING: &str = "tmp-install";
+/// Directory for the files from which a replica gets its first state.
+const SCRATCH: &str = "tmp-first";
 
 /// The snapshots of one group.
 pub(crate) struct Snapshots {
@@ -61,7 +63,7 @@ impl Snapshots {
     }
 
     /// Where long blocking calls run.
-    pub(super) fn blocking(&self) -> Blocking {
+    pub(crate) fn blocking(&self) -> Blocking {
         self.blocking
     }
 
@@ -75,8 +77,30 @@ impl Snapshots {
         &self,
         checkpoint: impl FnOnce(&Path) -> Result<Vec<u8>, Fault>,
     ) -> Result<SnapshotDir, Fault> {
+        self.build_like(self, checkpoint)
+    }
+
+    /// Like [`Self::build`], for a state that has tables of the snapshots in `other`. They are not hashed again.
+    pub(crate) fn build_like(
+        &self,
+        other: &Self,
+        checkpoint: impl FnOnce(&Path) -> Result<Vec<u8>, Fault>,
+    ) -> Result<SnapshotDir, Fault> {
         let name = self.new_name();
-        self.publish(snapshot::build_with(&self.root, &name, checkpoint).map_err(unusable)?)
+        self.publish(snapshot::build_like(&other.root, &self.root, &name, checkpoint).map_err(unusable)?)
+    }
+
+    /// Returns an unused path on the state's file system. What remains there is deleted when the group next starts.
+    pub(crate) fn scratch(&self) -> Result<PathBuf, Fault> {
+        std::fs::create_dir_all(&self.root)
+            .map_err(|error| Fault::io("create a snapshot directory", error))?;
+        self.clean()?;
+        Ok(self.root.join(SCRATCH))
+    }
+
+    /// Deletes everything that is unfinished. The group must not be running.
+    pub(crate) fn clean(&self) -> Result<(), Fault> {
+        snapshot::clean(&self.root)
     }
 
     /// Makes a finished snapshot the current one, unless a newer one was published in the meantime. Returns

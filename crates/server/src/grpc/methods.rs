@@ -231,6 +231,7 @@ const METHODS: &[(&str, &[Row])] = &[
             ("TransferLeader", OPERATORS),
             ("SetReplicas", OPERATORS),
             ("MoveReplica", OPERATORS),
+            ("SplitGroups", OPERATORS),
             ("DrainReplicas", OPERATORS),
             ("DecommissionNode", OPERATORS),
             ("Seal", OPERATORS),

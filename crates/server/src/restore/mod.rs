@@ -5,7 +5,8 @@
 //! trees and the data come from the backup destination, and the root from the shares that old-cluster nodes
 //! hand over. The control group's state machine then runs as it would in a cluster: it retires the old nodes,
 //! admits this one and re-keys to a root that only this node has. Once started, the node is a single-node
-//! cluster that others join as usual.
+//! cluster that others join as usual. If the data is too large for it, it only verifies the data, and the nodes that
+//! join load it (ADR 0040).
 //!
 //! Erased subjects stay erased: the current key trees cannot unwrap their keys, and the shares of the roots
 //! that could are destroyed.
@@ -29,8 +30,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use self::trees::OfferedShare;
-use eunoe_backup::Destination;
-use eunoe_core::control::{self, BackupSetKind, RootRow};
+use eunoe_backup::{Destination, SetManifest};
+use eunoe_core::control::{self, BackupSetKind, RestoreSource, RootRow};
 use eunoe_crypto::{KeyArena, Locking, RootKey};
 use eunoe_custody::{ShareCombiner, open_deferred};
 use eunoe_node::config::Config;
@@ -38,7 +39,7 @@ use eunoe_node::custody::attester::Signer;
 use eunoe_node::custody::vaults;
 use eunoe_node::error::NodeError;
 use eunoe_raft::Node;
-use eunoe_store::{Snapshot, StateEngine as _, StateFactory as _};
+use eunoe_store::{RocksStates, Snapshot, StateEngine as _, StateFactory as _};
 use eunoe_types::{BootId, Fault, GroupId, NodeId};
 use eunoe_vault::Slot;
 use serde::{Deserialize, Serialize};
@@ -64,6 +65,8 @@ pub struct RestoreOptions {
     pub keys: Option<String>,
     /// Old-cluster nodes that the operator claims will never run again.
     pub lost: Vec<u64>,
+    /// Whether the data is only verified, and is loaded later by the nodes that will store it.
+    pub spread: bool,
 }
 
 /// The result of a restore.
@@ -76,6 +79,9 @@ pub struct Restored {
     /// When the data backup set was started, in milliseconds since 1970. Later changes of conversations may be lost.
     #[serde(default)]
     pub data_saved_ms: u64,
+    /// Whether the data is still to be loaded by the nodes that will store it.
+    #[serde(default)]
+    pub spread: bool,
     /// Name of the key trees.
     pub keys: String,
     /// When the key trees were saved, in milliseconds since 1970. Erasures requested after that are unknown
@@ -194,17 +200,7 @@ async fn prepare_node(context: &RestoreContext<'_>, sets: CandidateSets) -> Resu
     for name in &skipped_data {
         tracing::warn!(name, "skipping a data backup set with a later date");
     }
-    let fetched = context.fetch(&data).await?;
-    for part in &data.0.parts {
-        let from = fetched
-            .get(&part.group)
-            .ok_or(RestoreError::Damaged("it lacks a group"))?;
-        let engine = states.replace(part.group, states.open(part.group)?, &from.state_dir())?;
-        let applied = eunoe_raft::single_member_applied(part.index, config.node_id, node.clone())
-            .map_err(Fault::from)?;
-        engine.commit(BTreeMap::new(), &applied)?;
-        engine.flush()?;
-    }
+    context.restore_data(&states, &node, &data.0).await?;
 
     let arena = arena(config)?;
     let (old_root, mut given) = reconstruct_root(&holders, &root, slot, &arena).await?;
@@ -222,6 +218,12 @@ async fn prepare_node(context: &RestoreContext<'_>, sets: CandidateSets) -> Resu
         &vault,
         (&signer.map_err(NodeError::from)?, boot()?),
     )?;
+    let source = context.options.spread.then(|| RestoreSource {
+        name: data.0.header.name(),
+        manifest: data.1,
+        is_started: false,
+    });
+    offline.assign_groups(data.0.splits.clone(), source)?;
     offline.flush()?;
     let genesis = control::genesis(&offline.view())?;
     let givers = holders.iter().chain(&others);
@@ -231,6 +233,7 @@ async fn prepare_node(context: &RestoreContext<'_>, sets: CandidateSets) -> Resu
         keys: keys.0.header.name(),
         data_saved_ms: data.0.header.created.0,
         keys_saved_ms: keys.0.header.created.0,
+        spread: context.options.spread,
         passed_over,
         skipped_data,
         spoke: Vec::new(),
@@ -243,6 +246,38 @@ async fn prepare_node(context: &RestoreContext<'_>, sets: CandidateSets) -> Resu
 }
 
 impl RestoreContext<'_> {
+    /// Fetches and verifies one data group at a time. It becomes this node's state, unless other nodes will load it.
+    async fn restore_data(
+        &self,
+        states: &RocksStates,
+        node: &Node,
+        set: &SetManifest,
+    ) -> Result<(), RestoreError> {
+        let (name, into) = (
+            set.header.name(),
+            self.target.scratch().join(set.header.kind.name()),
+        );
+        tracing::info!(
+            set = set.header.kind.name(),
+            name,
+            bytes = set.bytes(),
+            "fetching a backup set"
+        );
+        for part in &set.parts {
+            let from = self.destination.fetch_part(set, part, &into, &|_| {}).await?;
+            let engine = states.replace(part.group, states.open(part.group)?, &from.state_dir())?;
+            if self.options.spread {
+                drop(engine);
+                states.remove(part.group)?;
+                continue;
+            }
+            let applied = eunoe_raft::single_member_applied(part.index, self.config.node_id, node.clone());
+            engine.commit(BTreeMap::new(), &applied.map_err(Fault::from)?)?;
+            engine.flush()?;
+        }
+        Ok(())
+    }
+
     /// Fetches a backup set and verifies all of it.
     async fn fetch(&self, (set, _): &backup_sets::Set) -> Result<BTreeMap<GroupId, Snapshot>, RestoreError> {
         let name = set.header.name();

@@ -4,10 +4,10 @@
 use std::sync::Arc;
 
 use eunoe_core::control::{
-    self, Command, ControlMachine, NodeRow, NodeState, Process, Rejection, Reply, RootRow, ShareEpoch,
-    Sharing, StartEpoch, StartIncarnation, SwitchEpoch, VerifyEpoch,
+    self, Command, ControlMachine, NodeRow, NodeState, Process, Rejection, ReplicaCommand, Reply,
+    RestoreSource, RootRow, ShareEpoch, Sharing, StartEpoch, StartIncarnation, SwitchEpoch, VerifyEpoch,
 };
-use eunoe_core::{Machine as _, StateView, Txn};
+use eunoe_core::{Machine as _, StateView, Txn, VERSION_15};
 use eunoe_crypto::{KeyArena, RootKey};
 use eunoe_custody::{
     Keyring, KeyringLimits, ShareCombiner, VerifyError, root_commitments, share_among, sharing_params,
@@ -20,7 +20,7 @@ use eunoe_node::error::NodeError;
 use eunoe_node::transparency::log_key;
 use eunoe_raft::Node;
 use eunoe_store::{RocksState, StateEngine as _};
-use eunoe_types::{BootId, Fault, LogPosition, NodeId, limits};
+use eunoe_types::{BootId, Fault, GroupId, LogPosition, NodeId, limits};
 use eunoe_vault::Slot;
 
 use super::{RestoreError, Vault};
@@ -113,6 +113,30 @@ impl OfflineControl {
         };
         self.propose(&Command::StartIncarnation(command).encode())?;
         self.purge_again()
+    }
+
+    /// Creates the replica table, if the data's groups were split or other nodes will load them from `source`.
+    pub(super) fn assign_groups(
+        &mut self,
+        parents: Vec<GroupId>,
+        source: Option<RestoreSource>,
+    ) -> Result<(), RestoreError> {
+        if parents.is_empty() && source.is_none() {
+            return Ok(());
+        }
+        // No node of an earlier release is left, so the version would be raised at the start anyway.
+        if control::cluster_version(&self.view())? < Some(VERSION_15) {
+            self.propose(&Command::RaiseVersion(VERSION_15).encode())?;
+        }
+        let node = self.node.0;
+        self.propose(
+            &Command::Replicas(ReplicaCommand::Restore {
+                node,
+                parents,
+                source,
+            })
+            .encode(),
+        )
     }
 
     /// The data may predate its purges, so no file of this incarnation counts as purged yet.

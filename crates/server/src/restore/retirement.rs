@@ -50,13 +50,18 @@ pub(super) async fn retire_old_cluster(
 /// Opens the state that the node will start with, and verifies that its vault can decrypt the key trees.
 fn open(config: &Config, target: &Target) -> Result<OfflineControl, RestoreError> {
     let states = target.states(config)?;
-    for group in 1..=config.data_groups {
+    let offline = OfflineControl::reopen(states.open(GroupId::CONTROL)?, config)?;
+    let stored = match control::replica_table(&offline.view())? {
+        Some(table) if table.source.is_some() => 0,
+        Some(table) => table.shards().count(),
+        None => config.data_groups,
+    };
+    for group in 1..=stored {
         let state = states.open(GroupId(group))?;
         if state.applied()?.is_none() {
             return Err(Fault::broken("the state of a data group is missing").into());
         }
     }
-    let offline = OfflineControl::reopen(states.open(GroupId::CONTROL)?, config)?;
     offline.check_root(&arena(config)?, &vaults::open(config, false)?)?;
     Ok(offline)
 }

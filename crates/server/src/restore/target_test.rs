@@ -18,6 +18,7 @@ const SLOT: Slot = Slot { epoch: 8, attempt: 1 };
 
 fn restored() -> Restored {
     Restored {
+        spread: false,
         incarnation: 2,
         data: "000001700000000-1".to_owned(),
         keys: "000001700000001-1".to_owned(),

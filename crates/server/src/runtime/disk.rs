@@ -49,8 +49,10 @@ impl Disk {
         }
         let vault = vaults::open(config, is_new)?;
         let log = SegmentLog::open(&log_dir, &SegmentLogOptions::default())?;
+        // Splits add groups.
+        let stored = std::fs::read_dir(root.join(STATE_DIR)).map_or(0, Iterator::count);
         let options = RocksOptions {
-            groups: config.data_groups + 1,
+            groups: (config.data_groups + 1).max(u32::try_from(stored).unwrap_or(u32::MAX)),
             cache_bytes: config.limits.block_cache_bytes,
             memtables_bytes: config.limits.memtable_bytes,
             memtable_bytes: config.limits.memtable_bytes / 4,

@@ -104,7 +104,7 @@ fn observe_replicas(shared: &Arc<NodeContext>) {
     of_node(shared, &metrics::GROUP_MOVING, |shared, observed| {
         let Ok(groups) = shared.groups() else { return };
         let table = groups.table();
-        for id in groups.data().iter().map(|group| group.id()) {
+        for id in (1..=groups.shards().count()).map(GroupId) {
             let nodes = table.as_ref().and_then(|table| table.group(id));
             let is_moving = nodes.is_some_and(|nodes| nodes.is_changing());
             observed.set(f64::from(u8::from(is_moving)), &[Attribute::Group(id)]);

@@ -199,6 +199,8 @@ events! {
     ReplicaReturned "a replica moved back";
     /// All disks were searched for ciphertext that had just become PURGED.
     PurgedWithMoves "a purge checked while groups move";
+    /// An operator asked for a split. It needs splits.
+    SplitRequested "a split requested";
 }
 
 /// Counts events. Clones share the counts.
@@ -229,12 +231,13 @@ impl Coverage {
         }
     }
 
-    /// The events that never occurred: with `moves` those that need moves, and otherwise the others.
-    pub fn missing(&self, moves: bool) -> Vec<Event> {
+    /// The events that never occurred: with moves those that need moves, and otherwise the others.
+    pub fn missing(&self, moves: bool, splits: bool) -> Vec<Event> {
         Event::ALL
             .iter()
             .copied()
             .filter(|event| self.times(*event) == 0 && (*event >= Event::MoveRequested) == moves)
+            .filter(|event| splits || *event != Event::SplitRequested)
             .collect()
     }
 }

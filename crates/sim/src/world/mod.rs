@@ -102,6 +102,8 @@ struct World {
     desk: Option<workload::desk::Desk>,
     /// The state of the checks of moves, if groups move.
     moves: Option<moves::MoveChecks>,
+    /// Whether an operator splits groups too.
+    splits: bool,
 }
 
 impl Drop for World {

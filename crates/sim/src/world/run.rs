@@ -59,6 +59,8 @@ pub struct Options {
     pub remote: bool,
     /// Whether the cluster has up to seven nodes, among which the data groups move.
     pub moves: bool,
+    /// With `moves`: an operator also splits groups, and the failpoints are those of splits.
+    pub splits: bool,
     /// A bug to inject into the nodes' code.
     #[cfg(feature = "sabotage")]
     pub sabotage: Option<eunoe_types::sabotage::Sabotage>,
@@ -76,6 +78,7 @@ impl Default for Options {
             remote: eunoe_node::env::tests_remote_groups(),
             wide: true,
             moves: false,
+            splits: false,
             #[cfg(feature = "sabotage")]
             sabotage: None,
             #[cfg(feature = "failpoints")]
@@ -181,6 +184,7 @@ impl World {
             rights: rights.map(Rights::new),
             desk: has_desk.then(|| Desk::new(optional_rng)),
             moves: options.moves.then(Default::default),
+            splits: options.splits,
         }
     }
 

@@ -18,6 +18,8 @@ use tracing::level_filters::LevelFilter;
 
 /// Number of data groups.
 pub(super) const DATA_GROUPS: u32 = 2;
+/// No run splits them into more than these, because it has at most as many nodes.
+pub(super) const GROUPS_MAX: u32 = 8;
 /// The key lease duration in seconds: the shortest that a configuration allows.
 pub(super) const LEASE_S: u32 = 3;
 /// How long a non-urgent erasure waits for a re-key, in seconds.

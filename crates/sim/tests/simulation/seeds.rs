@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::thread;
 
-use eunoe_sim::world::coverage::Coverage;
+use eunoe_sim::world::coverage::{Coverage, Event};
 use eunoe_sim::world::faults::interrupted_changes::{Interruption, interrupted_change};
 use eunoe_sim::world::faults::scenarios::half_removed;
 use eunoe_sim::world::faults::unfenced_tail::unfenced_tail;
@@ -143,7 +143,7 @@ fn assert_no_violations(seeds: impl Iterator<Item = u64> + Send, options: Option
 #[test]
 fn guarantees_hold_under_all_faults() {
     let coverage = assert_no_violations(ALWAYS, Options::default());
-    let removing = REMOVING.take_while(|_| !coverage.missing(false).is_empty());
+    let removing = REMOVING.take_while(|_| !coverage.missing(false, false).is_empty());
     for seed in removing {
         coverage.add(&assert_no_violations(
             seed..=seed,
@@ -153,7 +153,7 @@ fn guarantees_hold_under_all_faults() {
             },
         ));
     }
-    let missing = coverage.missing(false);
+    let missing = coverage.missing(false, false);
     assert!(missing.is_empty(), "never happened: {missing:?}\n{coverage}");
 }
 
@@ -167,8 +167,24 @@ fn with_moves() -> Options {
 #[test]
 fn guarantees_hold_while_groups_move() {
     let coverage = assert_no_violations(MOVING, with_moves());
-    let missing = coverage.missing(true);
+    let missing = coverage.missing(true, false);
     assert!(missing.is_empty(), "never happened: {missing:?}\n{coverage}");
+}
+
+fn with_splits() -> Options {
+    Options {
+        splits: true,
+        ..with_moves()
+    }
+}
+
+#[test]
+fn guarantees_hold_while_groups_split() {
+    let coverage = assert_no_violations(1..5, with_splits());
+    assert!(
+        !coverage.missing(true, true).contains(&Event::SplitRequested),
+        "{coverage}"
+    );
 }
 
 #[test]
@@ -294,6 +310,11 @@ mod failpoints {
         assert_all_points_are_survived(2_000..2_014, with_moves());
     }
 
+    #[test]
+    fn guarantees_hold_with_a_crash_after_every_step_of_a_split() {
+        assert_all_points_are_survived(2_000..2_008, with_splits());
+    }
+
     /// Regression seeds with moves, each with the bug that it found.
     const REGRESSIONS_MOVING: &[(u64, &str)] = &[
         (
@@ -338,7 +359,7 @@ mod failpoints {
                 *crashes.entry(point).or_insert(0) += times;
             }
         }
-        let missing: Vec<_> = crash_points(options.moves)
+        let missing: Vec<_> = crash_points(options.moves, options.splits)
             .into_iter()
             .filter(|point| !crashes.contains_key(point))
             .collect();

@@ -187,10 +187,20 @@ pub fn build_with(
     name: &str,
     checkpoint: impl FnOnce(&Path) -> Result<Vec<u8>, Fault>,
 ) -> Result<Snapshot, SnapshotError> {
+    build_like(dir, dir, name, checkpoint)
+}
+
+/// Like [`build_with`], but takes the hashes of unchanged tables from the snapshots in `hashed_in`.
+pub fn build_like(
+    hashed_in: &Path,
+    dir: &Path,
+    name: &str,
+    checkpoint: impl FnOnce(&Path) -> Result<Vec<u8>, Fault>,
+) -> Result<Snapshot, SnapshotError> {
     let draft = create_draft(dir, name)?;
     let state = draft.join(STATE_DIR);
     let meta = checkpoint(&state)?;
-    let hashes = hashed_files(dir);
+    let hashes = hashed_files(hashed_in);
     let mut files = Vec::new();
     for path in disk::list(&state)? {
         let (bytes, hash) = match immutable_inode(&path).and_then(|inode| hashes.get(&inode)) {

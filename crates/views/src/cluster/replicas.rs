@@ -32,7 +32,13 @@ pub fn replication_text(replication: &Replication) -> String {
     )
 }
 
-/// Describes a group's move. Returns an empty string if there is none.
+/// Returns the name of a group's phase, if it has one.
+pub fn phase_name(group: &Group) -> Option<&'static str> {
+    let name = group.phase().as_str_name().strip_prefix("GROUP_PHASE_");
+    name.filter(|_| group.phase != 0)
+}
+
+/// Describes a group's phase and its move. Returns an empty string if there is neither.
 pub fn move_text(group: &Group) -> String {
     let steps = [
         ("joining", &group.joining),
@@ -45,9 +51,12 @@ pub fn move_text(group: &Group) -> String {
             .filter(|(_, nodes)| !nodes.is_empty())
             .map(|(step, nodes)| format!("{step} {}", list(nodes))),
     );
+    let phase = phase_name(group)
+        .map(|name| format!(", {name}"))
+        .unwrap_or_default();
     match steps.is_empty() {
-        true => String::new(),
-        false => format!(", MOVING ({})", steps.join("; ")),
+        true => phase,
+        false => format!("{phase}, MOVING ({})", steps.join("; ")),
     }
 }
 
@@ -64,5 +73,10 @@ mod tests {
             ..Group::default()
         };
         assert_eq!(move_text(&group), ", MOVING (joining 4; deleting 1)");
+        let trimming = Group {
+            phase: 2,
+            ..Group::default()
+        };
+        assert_eq!(move_text(&trimming), ", TRIMMING");
     }
 }

@@ -84,6 +84,7 @@ fn group_json(group: &Group) -> Value {
         "joining": group.joining,
         "leaving": group.leaving,
         "deleting": group.deleting,
+        "phase": super::replicas::phase_name(group),
         "preferred_leader": group.preferred_leader,
         "reported_by": group.reported_by,
         "term": group.term,
@@ -350,7 +351,7 @@ mod tests {
         );
         assert_eq!(
             json["groups"][0].to_string(),
-            r#"{"applied":9,"deleting":[],"id":0,"joining":[],"joint":[],"kind":"control","last_log":9,"leader":1,"learners":[],"leaving":[],"log_bytes":700,"preferred_leader":null,"purged":0,"replicas":[],"reported_by":0,"snapshot":0,"state_bytes":0,"term":2,"voters":[1,2,3]}"#
+            r#"{"applied":9,"deleting":[],"id":0,"joining":[],"joint":[],"kind":"control","last_log":9,"leader":1,"learners":[],"leaving":[],"log_bytes":700,"phase":null,"preferred_leader":null,"purged":0,"replicas":[],"reported_by":0,"snapshot":0,"state_bytes":0,"term":2,"voters":[1,2,3]}"#
         );
         assert_eq!(json["epoch"], 1);
     }

@@ -3,6 +3,7 @@
 mod absent;
 mod commands;
 mod data;
+mod growth;
 mod interface;
 mod oldest;
 mod records;

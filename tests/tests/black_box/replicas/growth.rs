@@ -49,7 +49,7 @@ async fn four_nodes_share_their_groups_and_rebuild_those_of_a_dead_one() {
 #[ignore = "for make test-all"]
 async fn a_cluster_under_load_grows_to_nine_nodes_loses_one_drains_one_and_shrinks_to_three() {
     let mut cluster = Cluster::start_with(Setup {
-        data_groups: Some(6),
+        data_groups: Some(9),
         ..Setup::default()
     })
     .await;
@@ -89,6 +89,31 @@ async fn a_cluster_under_load_grows_to_nine_nodes_loses_one_drains_one_and_shrin
         &cluster,
         &until_settled(&cluster, |groups| is_even(groups, &[1, 2, 3])).await,
     );
+    load.progress().advance(50).await;
+    load.end_and_check(&cluster).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn one_group_under_load_splits_and_spreads_over_nine_nodes() {
+    let mut cluster = Cluster::start_with(Setup {
+        data_groups: Some(1),
+        ..Setup::default()
+    })
+    .await;
+    set_replicas(&cluster, "3").await;
+    let load = Load::start(&cluster.client(TENANT).await).await;
+    load.progress().limit_rate(40);
+    for _ in 4..=9 {
+        cluster.add_learner().await;
+    }
+    let uses_all = |groups: &[Group]| {
+        loads(groups, &cluster.nodes())
+            .iter()
+            .all(|load| (2..=4).contains(load))
+    };
+    let groups = until_settled(&cluster, |groups| groups.len() == 9 && uses_all(groups)).await;
+    assert_files_match(&cluster, &groups);
     load.progress().advance(50).await;
     load.end_and_check(&cluster).await;
 }

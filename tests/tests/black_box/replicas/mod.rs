@@ -36,13 +36,13 @@ pub(crate) async fn status(cluster: &Cluster) -> GetStatusResponse {
     cluster.status_of(cluster.alive()[0]).await
 }
 
-/// Waits until no group is moving, each has its replicas as voters and its preferred leader, and `holds`. It waits for
+/// Waits until no group is moving or splitting, each has its replicas as voters and its preferred leader, and `holds`. It waits for
 /// as long as the groups change. Returns the data groups.
 pub(crate) async fn until_settled(cluster: &Cluster, holds: impl Fn(&[Group]) -> bool) -> Vec<Group> {
     let nodes = |groups: &[Group]| Vec::from_iter(groups.iter().map(|it| (it.replicas.clone(), it.leader)));
     let is_settled = |group: &Group| {
         let deletes = group.deleting.iter().any(|node| cluster.alive().contains(node));
-        let is_moving = !group.joining.is_empty() || !group.leaving.is_empty() || deletes;
+        let is_moving = !group.joining.is_empty() || !group.leaving.is_empty() || deletes || group.phase != 0;
         !is_moving
             && group.voters == group.replicas
             && group.learners.is_empty()

@@ -53,6 +53,7 @@ async fn requests_that_cannot_be_met_are_refused_with_their_cause() {
     let mut cluster = Cluster::start().await;
     cluster.until_newest_version(1).await;
     assert_eq!(refusal(&cluster, "drain 3 --replicas").await, "REPLICAS_NOT_SET");
+    assert_eq!(refusal(&cluster, "split-groups 5").await, "REPLICAS_NOT_SET");
     assert_eq!(refusal(&cluster, "set-replicas 5").await, "TOO_FEW_NODES");
     cluster.kill(3).await;
     assert_eq!(refusal(&cluster, "set-replicas 3").await, "NODE_SILENT");

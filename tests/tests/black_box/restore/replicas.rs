@@ -1,11 +1,16 @@
 //! Backups of a cluster in which no node has every group.
 
+use eunoe_client::Client;
+use eunoe_client::cluster_types::{GroupPhase, SetReplicasRequest};
 use eunoe_tests::cluster::{Cluster, Setup};
+use eunoe_tests::wait::until_true;
 
 use super::world::{HandOverProcess, NewNode};
 use super::{World, to_directory};
-use crate::erasure::{SHORT_LEASE, TENANT, assert_intact, create_chat};
-use crate::replicas::{set_replicas, until_settled};
+use crate::erasure::{
+    SHORT_LEASE, TENANT, assert_erased, assert_intact, create_chat, erase, subject, until_destroyed,
+};
+use crate::replicas::{operate, set_replicas, until_settled};
 
 /// Returns four nodes, each of which lacks one of the four groups. `separate` gives the others than node 1 their own
 /// destination.
@@ -34,28 +39,38 @@ async fn four_nodes(separate: bool) -> World {
     World { cluster, temp_dir }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn replicas_upload_their_parts_and_the_backup_restores_onto_one_node() {
-    let world = four_nodes(false).await;
-    let (client, mut chats, mut groups) = (
-        world.client().await,
-        Vec::new(),
-        std::collections::BTreeSet::new(),
-    );
-    while groups.len() < 4 {
-        let chat = create_chat(&client, &format!("person-{}", chats.len())).await;
-        groups.insert(u8::from_str_radix(&chat[..2], 16).unwrap() / 64);
+/// Creates conversations until each eighth of the shards has one.
+async fn chats_in_all_groups(client: &Client) -> Vec<String> {
+    let (mut chats, mut eighths) = (Vec::new(), std::collections::BTreeSet::new());
+    while eighths.len() < 8 {
+        let chat = create_chat(client, &format!("person-{}", chats.len())).await;
+        eighths.insert(u8::from_str_radix(&chat[..2], 16).unwrap() / 32);
         chats.push(chat);
     }
-    world.operate(&["backup"]).await;
-    world.operate(&["drill", "restore"]).await;
+    chats
+}
+
+/// Stops the cluster, and restores it into a new node 5.
+async fn restore(world: &World, arguments: &[&str]) -> NewNode {
     world.cluster.stop().await;
-    let mut new = NewNode::configure(&world.cluster, 5, &[]);
-    let mut holders = Vec::new();
-    for node in 1..=3 {
+    let (new, mut holders) = (NewNode::configure(&world.cluster, 5, &[]), Vec::new());
+    for node in world.cluster.nodes() {
         holders.push(HandOverProcess::start(&world.cluster, node, &new).await);
     }
-    new.restore(&[]).await.unwrap();
+    new.restore(arguments).await.unwrap();
+    new
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn replicas_upload_their_parts_after_a_split_and_the_backup_restores_onto_one_node() {
+    let world = four_nodes(false).await;
+    let chats = chats_in_all_groups(&world.client().await).await;
+    set_replicas(&world.cluster, "3 --manual").await;
+    operate(&world.cluster, "split-groups 5").await;
+    world.operate(&["backup"]).await;
+    let drill = world.operate(&["drill", "restore"]).await;
+    assert_eq!(drill["conversations"], chats.len());
+    let mut new = restore(&world, &[]).await;
     new.start();
     let client = new.client(&world.cluster, "platform", TENANT).await;
     for chat in &chats {
@@ -80,4 +95,78 @@ async fn a_replica_with_another_destination_writes_nothing_and_the_backup_fails(
         "{refused}"
     );
     assert!(!world.temp_dir.path().join("other/data").exists());
+}
+
+/// Returns the number of data groups of which a node has files.
+fn groups_on(node: &NewNode) -> usize {
+    (1..=6)
+        .filter(|id| node.data_dir.join(format!("state/group-{id}")).exists())
+        .count()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn a_backup_restores_onto_six_nodes_of_which_none_holds_all_of_it() {
+    let world = four_nodes(false).await;
+    let (cluster, client) = (&world.cluster, world.client().await);
+    let chats = chats_in_all_groups(&client).await;
+    operate(cluster, "split-groups 6").await;
+    until_settled(cluster, |_| true).await;
+    world.operate(&["backup"]).await;
+    until_destroyed(&client, &erase(&client, subject("person-0", true)).await.id).await;
+
+    let mut nodes = vec![restore(&world, &["--spread"]).await];
+    assert_eq!(groups_on(&nodes[0]), 0);
+    nodes[0].start();
+    let operator = nodes[0].client(cluster, "operator", TENANT).await;
+    for id in 6..=10 {
+        let mut node = NewNode::configure(cluster, id, &Vec::from_iter(&nodes));
+        node.join(&operator).await;
+        nodes.push(node);
+    }
+    let data_groups = async || operator.cluster().status().await.unwrap().groups.split_off(1);
+    assert!(
+        data_groups()
+            .await
+            .iter()
+            .all(|group| group.phase() == GroupPhase::Unloaded)
+    );
+    let endpoint = nodes[0].endpoint();
+    for command in [&["backup"][..], &["backups", "prune", "--keep", "1"]] {
+        let refused = world
+            .operate_refused(&[command, &["--endpoint", &endpoint]].concat())
+            .await;
+        assert_eq!(refused["reason"], "RESTORE_UNDER_WAY");
+    }
+
+    until_true("the empty replicas of the new nodes are gone", async || {
+        nodes.iter().all(|node| groups_on(node) == 0)
+    })
+    .await;
+    let request = SetReplicasRequest {
+        replicas: 3,
+        ..SetReplicasRequest::default()
+    };
+    operator.cluster().set_replicas(request).await.unwrap();
+    until_true("every group is loaded and has three voters", async || {
+        assert!(nodes.iter().all(|node| groups_on(node) <= 4));
+        data_groups()
+            .await
+            .iter()
+            .all(|group| group.phase == 0 && group.voters.len() == 3 && group.joining.is_empty())
+    })
+    .await;
+    for node in [&nodes[0], &nodes[5]] {
+        let client = node.client(cluster, "platform", TENANT).await;
+        assert_erased(&client, &chats[0]).await;
+        for chat in &chats[1..] {
+            assert_intact(&client, chat).await;
+        }
+        assert_intact(
+            &client,
+            &create_chat(&client, &format!("through-{}", node.id)).await,
+        )
+        .await;
+    }
+    world.operate(&["backup", "--endpoint", &endpoint]).await;
 }

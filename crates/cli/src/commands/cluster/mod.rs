@@ -145,6 +145,11 @@ pub(crate) enum ClusterCommand {
     SetReplicas(replicas::SetReplicasArgs),
     /// Move one replica of a data group to another node. It needs `set-replicas --manual`
     MoveReplica(replicas::MoveArgs),
+    /// Split data groups until the cluster has this many. This cannot be undone. It needs `set-replicas`
+    SplitGroups {
+        /// Number of data groups, at most 64
+        groups: u32,
+    },
     /// Transfer the leadership of one group
     TransferLeader {
         /// Id of the group; 0 is the control group
@@ -335,6 +340,7 @@ pub(crate) async fn run(global: &Global, command: ClusterCommand) -> Result<(), 
         ClusterCommand::Drain(args) => drain(global, &cluster, &args).await,
         ClusterCommand::SetReplicas(args) => replicas::set(global, &cluster, &args).await,
         ClusterCommand::MoveReplica(args) => replicas::start_move(global, &cluster, &args).await,
+        ClusterCommand::SplitGroups { groups } => replicas::split(global, &cluster, groups).await,
         ClusterCommand::TransferLeader { group, to } => transfer(global, &cluster, group, to).await,
     }
 }

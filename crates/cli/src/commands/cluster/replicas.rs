@@ -13,7 +13,7 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// A drain is blocked if no group moves for this long. It allows for an election.
+/// A drain or a split is blocked if no group changes for this long. It allows for an election.
 const BLOCKED_AFTER: Duration = Duration::from_secs(20);
 
 /// What the replicas of a group are spread over.
@@ -108,6 +108,36 @@ pub(super) async fn start_move(
             )
         },
     )
+}
+
+/// Starts one split after another. The last one, and the trimming of its halves, continue after the command.
+pub(super) async fn split(global: &Global, cluster: &Cluster<'_>, wanted: u32) -> Result<(), Failure> {
+    let (mut groups, mut changed) = (cluster.split_groups(wanted).await?, Instant::now());
+    while groups < wanted {
+        sleep(POLL_INTERVAL).await;
+        let before = std::mem::replace(&mut groups, cluster.split_groups(wanted).await?);
+        if global.output == Output::Text && groups > before && groups < wanted {
+            output::note(&format!("{groups} of {wanted} data groups"));
+        }
+        if groups > before
+            || cluster
+                .status()
+                .await?
+                .replication
+                .is_some_and(|it| it.moving_groups > 0)
+        {
+            changed = Instant::now();
+        } else if changed.elapsed() >= BLOCKED_AFTER {
+            return Err(Failure::local(format!(
+                "the cluster has {groups} data groups: the next one lacks a majority or disk space; see `eunoe doctor`"
+            )));
+        }
+    }
+    output::result(global.output, &json!({"groups": groups}), || {
+        format!(
+            "the cluster has {groups} data groups; `eunoe cluster status` shows when the last split has ended"
+        )
+    })
 }
 
 pub(super) async fn cancel_drain(global: &Global, cluster: &Cluster<'_>, id: u64) -> Result<(), Failure> {

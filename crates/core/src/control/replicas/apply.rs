@@ -5,13 +5,16 @@ use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{Fault, GroupId, NodeId};
 
 use super::command::{ReplicaCommand, ReplicaReport};
-use super::table::{GroupReplicas, NodeSet, ReplicaSettings, ReplicaTable, ReplicaTarget, replica_table};
+use super::table::{
+    GroupPhase, GroupReplicas, NodeSet, ReplicaSettings, ReplicaTable, ReplicaTarget, RestoreSource,
+    replica_table,
+};
 use crate::control::erasure::apply::purge;
 use crate::control::membership::recovery::storing_nodes;
 use crate::control::query::{cluster_version, genesis};
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::residency::suspension::suspended;
-use crate::{Txn, VERSION_14};
+use crate::{ShardMap, Txn, VERSION_14, VERSION_15};
 
 /// The nodes that a command may name.
 struct Nodes {
@@ -21,7 +24,12 @@ struct Nodes {
 }
 
 pub(crate) fn apply(txn: &mut Txn<'_>, command: &ReplicaCommand) -> Result<Answer, Fault> {
-    let (Some(genesis), true) = (genesis(txn)?, cluster_version(txn)? >= Some(VERSION_14)) else {
+    let is_new = matches!(
+        command,
+        ReplicaCommand::Split { .. } | ReplicaCommand::PhaseEnded(_) | ReplicaCommand::Restore { .. }
+    );
+    let version = if is_new { VERSION_15 } else { VERSION_14 };
+    let (Some(genesis), true) = (genesis(txn)?, cluster_version(txn)? >= Some(version)) else {
         return Ok(Err(Rejection::WrongVersion));
     };
     let (nodes, before) = (
@@ -43,6 +51,20 @@ pub(crate) fn apply(txn: &mut Txn<'_>, command: &ReplicaCommand) -> Result<Answe
             true => create(&nodes, *settings, sets, targets),
             false => Err(Rejection::BadReplicas),
         },
+        (
+            ReplicaCommand::Restore {
+                node,
+                parents,
+                source,
+            },
+            None,
+        ) => {
+            let shards = ShardMap::after(genesis.data_groups, parents.iter().copied());
+            let shards = shards.filter(|_| nodes.storing.contains(node));
+            shards
+                .map(|shards| restored(*node, &shards, source.clone()))
+                .ok_or(Rejection::BadReplicas)
+        }
         (_, None) => Err(Rejection::ReplicasChanged),
         (_, Some(table)) => change(&nodes, table.clone(), command),
     };
@@ -74,7 +96,7 @@ pub(crate) fn forget(txn: &mut Txn<'_>, node: NodeId) -> Result<(), Fault> {
     Ok(())
 }
 
-/// Removes the table, because a restored cluster starts with one node that has every group.
+/// Removes the table, because a restored cluster has other nodes, and the groups of its backup set of data.
 pub(crate) fn reset(txn: &mut Txn<'_>) -> Result<(), Fault> {
     if txn.contains(&ReplicaTable::key())? {
         txn.delete(ReplicaTable::key());
@@ -106,7 +128,27 @@ fn create(
         drained: NodeSet::new(),
         sets: checked_sets(nodes, sets)?,
         groups: targets.iter().map(group).collect::<Result<_, _>>()?,
+        source: None,
     })
+}
+
+fn restored(node: NodeId, shards: &ShardMap, source: Option<RestoreSource>) -> ReplicaTable {
+    let (replicas, phase) = match source {
+        Some(_) => (NodeSet::new(), GroupPhase::Unloaded),
+        None => (NodeSet::from([node]), GroupPhase::Running),
+    };
+    let group = |id| GroupReplicas {
+        replicas: replicas.clone(),
+        leader: node,
+        parent: shards.parent(GroupId(id)),
+        phase,
+        ..GroupReplicas::default()
+    };
+    ReplicaTable {
+        groups: (1..=shards.count()).map(group).collect(),
+        source,
+        ..ReplicaTable::default()
+    }
 }
 
 fn change(
@@ -115,8 +157,16 @@ fn change(
     command: &ReplicaCommand,
 ) -> Result<ReplicaTable, Rejection> {
     match command {
-        ReplicaCommand::Create { .. } => return Err(Rejection::ReplicasChanged),
-        ReplicaCommand::Configure(settings) => table.settings = checked(*settings)?,
+        ReplicaCommand::Create { .. } | ReplicaCommand::Restore { .. } => {
+            return Err(Rejection::ReplicasChanged);
+        }
+        ReplicaCommand::Configure(settings) => {
+            table.settings = checked(*settings)?;
+            table
+                .source
+                .iter_mut()
+                .for_each(|source| source.is_started = true);
+        }
         ReplicaCommand::Drain(node, _) if !nodes.storing.contains(node) => return Err(Rejection::NoSuchNode),
         ReplicaCommand::Drain(node, true) => drop(table.drained.insert(*node)),
         ReplicaCommand::Drain(node, false) => drop(table.drained.remove(node)),
@@ -126,9 +176,14 @@ fn change(
             version,
             target,
         } => place(nodes, next_version(&mut table, *group, *version)?, target)?,
+        ReplicaCommand::Split { group, version } => {
+            next_version(&mut table, *group, *version)?;
+            table.split(*group).ok_or(Rejection::BadReplicas)?;
+        }
+        ReplicaCommand::PhaseEnded(report) => end_phase(&mut table, *report)?,
         ReplicaCommand::Moved(ReplicaReport { node, group, version }) => {
             let group = next_version(&mut table, *group, *version)?;
-            if !group.target().contains(node) {
+            if !group.target().contains(node) || group.phase == GroupPhase::Unloaded {
                 return Err(Rejection::BadReplicas);
             }
             group.finish_move();
@@ -141,6 +196,29 @@ fn change(
         }
     }
     Ok(table)
+}
+
+fn end_phase(table: &mut ReplicaTable, report: ReplicaReport) -> Result<(), Rejection> {
+    let child = table.child_of(report.group);
+    let group = next_version(table, report.group, report.version)?;
+    if !group.is_holder(report.node) {
+        return Err(Rejection::BadReplicas);
+    }
+    group.phase = match group.phase {
+        GroupPhase::Splitting if child.is_some() => GroupPhase::Trimming,
+        GroupPhase::Trimming => GroupPhase::Running,
+        GroupPhase::Unloaded if group.replicas.contains(&report.node) => GroupPhase::Running,
+        GroupPhase::Running | GroupPhase::Splitting | GroupPhase::Unloaded => {
+            return Err(Rejection::BadReplicas);
+        }
+    };
+    if let Some(child) = child.and_then(|child| table.group_mut(child)) {
+        (child.version, child.phase) = (child.version + 1, GroupPhase::Trimming);
+    }
+    if !table.has_phase(GroupPhase::Unloaded) {
+        table.source = None;
+    }
+    Ok(())
 }
 
 fn next_version(
@@ -160,15 +238,27 @@ fn place(nodes: &Nodes, group: &mut GroupReplicas, target: &ReplicaTarget) -> Re
     let may_join = |node: &NodeId| {
         nodes.storing.contains(node) && !nodes.suspended.contains(node) && !group.deleting.contains(node)
     };
+    let is_allowed = match group.phase {
+        GroupPhase::Running | GroupPhase::Trimming => true,
+        // The child starts with the parent's members.
+        GroupPhase::Splitting => false,
+        // A node that has loaded the group would run it alone, so it cannot join under another.
+        GroupPhase::Unloaded => (&group.replicas & &target.nodes)
+            .iter()
+            .all(|node| *node == target.leader),
+    };
     let is_valid = target.nodes.len() <= VOTERS_MAX
         && target.nodes.contains(&target.leader)
         && target
             .nodes
             .iter()
             .all(|node| group.is_holder(*node) || may_join(node));
-    is_valid
-        .then(|| group.place(target))
-        .ok_or(Rejection::BadReplicas)
+    if !(is_allowed && is_valid) {
+        return Err(Rejection::BadReplicas);
+    }
+    group.place(target);
+    group.deleting.retain(|node| nodes.storing.contains(node));
+    Ok(())
 }
 
 fn checked(settings: ReplicaSettings) -> Result<ReplicaSettings, Rejection> {

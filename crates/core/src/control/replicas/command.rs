@@ -3,7 +3,7 @@
 use eunoe_types::limits::DATA_GROUPS_MAX;
 use eunoe_types::{DecodeError, Decoder, Encoder, GroupId, NodeId};
 
-use super::table::{NodeSet, ReplicaSettings, ReplicaTarget, decode_sets, encode_sets};
+use super::table::{NodeSet, ReplicaSettings, ReplicaTarget, RestoreSource, decode_sets, encode_sets};
 
 /// A node's report about one version of a group's nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,6 +47,24 @@ pub enum ReplicaCommand {
     Moved(ReplicaReport),
     /// A node reports that it has deleted its copy.
     Deleted(ReplicaReport),
+    /// Gives the upper half of a group's shards to a new group on the same nodes.
+    Split {
+        /// The group.
+        group: GroupId,
+        /// The version that this replaces.
+        version: u64,
+    },
+    /// A replica reports that its group's phase has ended. The parent reports for both groups of a split.
+    PhaseEnded(ReplicaReport),
+    /// Creates the table of a restored realm.
+    Restore {
+        /// The first node. It has every group, unless there is a `source`.
+        node: NodeId,
+        /// The groups that had been split when the data was backed up, in that order.
+        parents: Vec<GroupId>,
+        /// The backup set from which the groups are loaded later.
+        source: Option<RestoreSource>,
+    },
 }
 
 impl ReplicaReport {
@@ -88,6 +106,19 @@ impl ReplicaCommand {
             } => target.encode(e.u8(5).varint(group.0.into()).varint(*version)),
             Self::Moved(report) => report.encode(e.u8(6)),
             Self::Deleted(report) => report.encode(e.u8(7)),
+            Self::Split { group, version } => drop(e.u8(8).varint(group.0.into()).varint(*version)),
+            Self::PhaseEnded(report) => report.encode(e.u8(9)),
+            Self::Restore {
+                node,
+                parents,
+                source,
+            } => {
+                e.u8(10).varint(node.0).varint(parents.len() as u64);
+                for parent in parents {
+                    e.varint(parent.0.into());
+                }
+                RestoreSource::encode(source.as_ref(), e);
+            }
         }
     }
 
@@ -108,6 +139,16 @@ impl ReplicaCommand {
             },
             6 => Self::Moved(ReplicaReport::decode(d)?),
             7 => Self::Deleted(ReplicaReport::decode(d)?),
+            8 => Self::Split {
+                group: GroupId(d.varint_u32()?),
+                version: d.varint()?,
+            },
+            9 => Self::PhaseEnded(ReplicaReport::decode(d)?),
+            10 => Self::Restore {
+                node: NodeId(d.varint()?),
+                parents: d.list(DATA_GROUPS_MAX as usize, |d| d.varint_u32().map(GroupId))?,
+                source: RestoreSource::decode(d)?,
+            },
             unknown => return Err(DecodeError::UnknownTag(unknown)),
         })
     }

@@ -7,7 +7,7 @@ use eunoe_types::{DecodeError, Decoder, Encoder, Fault, GroupId, NodeId};
 
 use crate::control::row::NODES_MAX;
 use crate::state_view::decoded;
-use crate::{FORMAT, StateView, known_format, table};
+use crate::{FORMAT, ShardMap, StateView, known_format, table};
 
 /// A set of nodes.
 pub type NodeSet = BTreeSet<NodeId>;
@@ -34,6 +34,31 @@ pub struct ReplicaTarget {
     pub leader: NodeId,
 }
 
+/// What a group waits for, apart from a move.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum GroupPhase {
+    /// Nothing.
+    #[default]
+    Running,
+    /// It is the parent or the child of a split, and the child's replicas are being copied from the parent's.
+    Splitting,
+    /// Its files still have the rows of the other half of a split.
+    Trimming,
+    /// Its state is only in the backup that is being restored. Its one replica, if it has one, loads it.
+    Unloaded,
+}
+
+/// The backup set from which groups are still to be loaded.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RestoreSource {
+    /// Its name.
+    pub name: String,
+    /// The SHA-256 of its manifest.
+    pub manifest: [u8; 32],
+    /// Whether an operator has set the replicas, which starts the loading.
+    pub is_started: bool,
+}
+
 /// The nodes of one data group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GroupReplicas {
@@ -49,10 +74,14 @@ pub struct GroupReplicas {
     pub deleting: NodeSet,
     /// The preferred leader.
     pub leader: NodeId,
+    /// The group that it was split from.
+    pub parent: Option<GroupId>,
+    /// What it waits for.
+    pub phase: GroupPhase,
 }
 
 /// Where all data groups are. Without it, every node but the recovery holders stores every group.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReplicaTable {
     /// Counts its changes.
     pub version: u64,
@@ -64,6 +93,8 @@ pub struct ReplicaTable {
     pub sets: Vec<NodeSet>,
     /// The groups in the order of their ids, from 1.
     pub groups: Vec<GroupReplicas>,
+    /// Present while a group is [`GroupPhase::Unloaded`].
+    pub source: Option<RestoreSource>,
 }
 
 /// Returns the replica table, if the cluster has one.
@@ -102,13 +133,17 @@ impl GroupReplicas {
         !self.joining.is_empty() || !self.leaving.is_empty()
     }
 
-    /// Whether a move, or the deletion of the copies that it left, has yet to end.
+    /// Whether a move, the deletion of the copies that it left, a split or its loading has yet to end.
     pub fn is_changing(&self) -> bool {
-        self.is_moving() || !self.deleting.is_empty()
+        self.is_moving() || !self.deleting.is_empty() || self.phase != GroupPhase::Running
     }
 
-    /// Starts a move, or redirects the one in progress.
+    /// Starts a move, or redirects the one in progress. The leader of an unloaded group is the node that loads it.
     pub fn place(&mut self, target: &ReplicaTarget) {
+        if self.phase == GroupPhase::Unloaded {
+            self.deleting.extend(&self.holders() - &target.nodes);
+            (self.replicas, self.joining) = ([target.leader].into(), NodeSet::new());
+        }
         self.joining.extend(&target.nodes - &self.replicas);
         self.leaving = &self.holders() - &target.nodes;
         self.leader = target.leader;
@@ -136,7 +171,35 @@ impl GroupReplicas {
             joining: decode_nodes(d)?,
             leaving: decode_nodes(d)?,
             deleting: decode_nodes(d)?,
+            ..Self::default()
         })
+    }
+}
+
+impl GroupPhase {
+    /// In the order of their stored tags.
+    const ALL: [Self; 4] = [Self::Running, Self::Splitting, Self::Trimming, Self::Unloaded];
+}
+
+impl RestoreSource {
+    pub(super) fn encode(source: Option<&Self>, e: &mut Encoder) {
+        e.u8(source.is_some().into());
+        if let Some(source) = source {
+            e.text(&source.name)
+                .fixed(&source.manifest)
+                .u8(source.is_started.into());
+        }
+    }
+
+    pub(super) fn decode(d: &mut Decoder<'_>) -> Result<Option<Self>, DecodeError> {
+        if !d.flag()? {
+            return Ok(None);
+        }
+        Ok(Some(Self {
+            name: d.text()?.to_owned(),
+            manifest: d.array()?,
+            is_started: d.flag()?,
+        }))
     }
 }
 
@@ -156,6 +219,56 @@ impl ReplicaTable {
         (1..).map(GroupId).zip(&self.groups)
     }
 
+    /// The shards of the groups.
+    pub fn shards(&self) -> ShardMap {
+        self.checked_shards()
+            .expect("the splits are checked when the table is changed or decoded")
+    }
+
+    fn checked_shards(&self) -> Option<ShardMap> {
+        let initial = self.groups.iter().take_while(|group| group.parent.is_none());
+        let (initial, children) = self.groups.split_at(initial.count());
+        let parents = children
+            .iter()
+            .map(|group| group.parent.unwrap_or(GroupId::CONTROL));
+        ShardMap::after(u32::try_from(initial.len()).ok()?, parents)
+    }
+
+    /// The group that is being copied from `parent`.
+    pub fn child_of(&self, parent: GroupId) -> Option<GroupId> {
+        let (child, last) = self.by_id().last()?;
+        (last.phase == GroupPhase::Splitting && last.parent == Some(parent)).then_some(child)
+    }
+
+    /// Whether a group is in a phase.
+    pub fn has_phase(&self, phase: GroupPhase) -> bool {
+        self.groups.iter().any(|group| group.phase == phase)
+    }
+
+    /// Whether a group can split now. One splits at a time.
+    pub fn may_split(&self, id: GroupId) -> bool {
+        let is_ready = |group: &GroupReplicas| group.phase == GroupPhase::Running && !group.is_moving();
+        self.group(id).is_some_and(is_ready)
+            && !self.has_phase(GroupPhase::Splitting)
+            && self.source.is_none()
+            && self.shards().split(id).is_some()
+    }
+
+    /// Adds the child of a split, on the parent's nodes. `None` if the group cannot split.
+    pub fn split(&mut self, id: GroupId) -> Option<()> {
+        self.may_split(id).then_some(())?;
+        let parent = self.group_mut(id)?;
+        parent.phase = GroupPhase::Splitting;
+        let child = GroupReplicas {
+            version: 0,
+            deleting: NodeSet::new(),
+            parent: Some(id),
+            ..parent.clone()
+        };
+        self.groups.push(child);
+        Some(())
+    }
+
     /// Whether a node has a copy that it must delete.
     pub fn is_deleting(&self, node: NodeId) -> bool {
         self.groups.iter().any(|group| group.deleting.contains(&node))
@@ -172,21 +285,39 @@ impl ReplicaTable {
         encode_sets(&mut e, &self.sets);
         e.varint(self.groups.len() as u64);
         self.groups.iter().for_each(|group| group.encode(&mut e));
+        // Without splits and restores, the row is that of cluster version 14.
+        if self.source.is_some() || self.groups.iter().any(|group| group.parent.is_some()) {
+            for group in &self.groups {
+                e.varint(group.parent.map_or(0, |id| id.0.into()))
+                    .u8(group.phase as u8);
+            }
+            RestoreSource::encode(self.source.as_ref(), &mut e);
+        }
         e.finish()
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut d = Decoder::new(bytes);
         known_format(&mut d)?;
-        let table = Self {
+        let mut table = Self {
             version: d.varint()?,
             settings: ReplicaSettings::decode(&mut d)?,
             drained: decode_nodes(&mut d)?,
             sets: decode_sets(&mut d)?,
             groups: d.list(DATA_GROUPS_MAX as usize, GroupReplicas::decode)?,
+            source: None,
         };
+        if !d.is_empty() {
+            for group in &mut table.groups {
+                group.parent = Some(GroupId(d.varint_u32()?)).filter(|id| !id.is_control());
+                group.phase = *GroupPhase::ALL
+                    .get(usize::from(d.u8()?))
+                    .ok_or(DecodeError::Range)?;
+            }
+            table.source = RestoreSource::decode(&mut d)?;
+        }
         d.finish()?;
-        Ok(table)
+        table.checked_shards().map(|_| table).ok_or(DecodeError::Range)
     }
 }
 

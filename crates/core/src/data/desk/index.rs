@@ -7,10 +7,10 @@ use eunoe_types::{ConversationId, Fault, Kid};
 
 use super::listing::{IndexRow, Listing, change_key};
 use super::row::DeskRow;
-use crate::Txn;
 use crate::data::purge_row::erased_marker_key;
 use crate::data::query::{conversation, conversation_heads, head, participants};
 use crate::data::row::{HeadRow, ParticipantKind};
+use crate::{ShardRange, Txn};
 
 /// Number of existing conversations that one operation lists.
 const BUILD_STEP: usize = 256;
@@ -20,15 +20,15 @@ const AGENTS_MAX: usize = 32;
 /// The conversations that a command changed, each with whether more than its messages may have changed.
 pub(in crate::data) type Changed = BTreeMap<ConversationId, bool>;
 
-/// Lists the next batch of existing conversations.
-pub(in crate::data) fn build(txn: &mut Txn<'_>) -> Result<(), Fault> {
+/// Lists the next batch of existing conversations of the group's shards.
+pub(in crate::data) fn build(txn: &mut Txn<'_>, shards: ShardRange) -> Result<(), Fault> {
     let mut index = txn.decoded(&IndexRow::KEY, IndexRow::decode)?.unwrap_or_default();
     if index.is_complete {
         return Ok(());
     }
     let batch = conversation_heads(txn, index.after.as_ref(), BUILD_STEP)?;
     for (id, _) in &batch {
-        if !txn.contains(&Listing::key(id))? {
+        if shards.contains(id.shard()) && !txn.contains(&Listing::key(id))? {
             relist(txn, &mut index, id, true)?;
         }
     }

@@ -1,10 +1,10 @@
 //! The replica table.
 
 use eunoe_core::control::{
-    self, Command, GroupReplicas, NodeSet, Rejection, ReplicaCommand, ReplicaReport, ReplicaSettings,
-    ReplicaTarget, Reply,
+    self, Command, GroupPhase, GroupReplicas, NodeSet, Rejection, ReplicaCommand, ReplicaReport,
+    ReplicaSettings, ReplicaTable, ReplicaTarget, Reply, RestoreSource,
 };
-use eunoe_core::{VERSION_13, VERSION_14};
+use eunoe_core::{VERSION_13, VERSION_14, VERSION_15};
 use eunoe_types::{GroupId, NodeId};
 
 use super::backups::start_incarnation;
@@ -29,12 +29,19 @@ impl Group {
         self.propose(&Command::Replicas(command))
     }
 
-    fn first(&self) -> GroupReplicas {
+    fn table(&self) -> ReplicaTable {
         control::replica_table(&self.rows)
             .expect("decodes")
             .expect("exists")
-            .groups
-            .remove(0)
+    }
+
+    fn first(&self) -> GroupReplicas {
+        self.table().groups.remove(0)
+    }
+
+    fn split(&mut self, id: u32) -> Reply {
+        let (group, version) = (GroupId(id), self.table().groups[id as usize - 1].version);
+        self.change(ReplicaCommand::Split { group, version })
     }
 
     /// Creates the table with every group on these nodes.
@@ -199,4 +206,84 @@ fn a_restored_cluster_has_no_table() {
     let mut group = with_table();
     assert_eq!(group.propose(&start_incarnation(9, false)), Reply::Done);
     assert_eq!(control::replica_table(&group.rows).unwrap(), None);
+}
+
+const BAD: Reply = Reply::Rejected(Rejection::BadReplicas);
+
+#[test]
+fn one_group_splits_at_a_time_and_keeps_its_nodes_meanwhile() {
+    let mut group = with_table();
+    assert_eq!(group.split(1), Reply::Rejected(Rejection::WrongVersion));
+    group.propose(&Command::RaiseVersion(VERSION_15));
+    group.place(&[2, 3, 4]);
+    assert_eq!(group.split(1), BAD, "it is moving");
+    group.place(&[1, 2, 3]);
+    group.report(ReplicaCommand::Moved, 1);
+    let round = control::purge_round(&group.rows).unwrap();
+    assert_eq!(group.split(1), Reply::Done);
+    assert!(control::purge_round(&group.rows).unwrap() > round);
+    let (table, child) = (group.table(), GroupId(2));
+    assert_eq!(table.child_of(FIRST), Some(child));
+    assert_eq!(table.groups[1].replicas, nodes(&[1, 2, 3]));
+    assert_eq!([group.split(1), group.split(2), group.place(&[2, 3])], [BAD; 3]);
+    let of_child = ReplicaReport {
+        node: NodeId(1),
+        group: child,
+        version: 0,
+    };
+    assert_eq!(group.change(ReplicaCommand::PhaseEnded(of_child)), BAD);
+    assert_eq!(
+        group.report(ReplicaCommand::PhaseEnded, 4),
+        BAD,
+        "it has no replica"
+    );
+
+    for phases in [
+        [GroupPhase::Trimming; 2],
+        [GroupPhase::Running, GroupPhase::Trimming],
+    ] {
+        assert_eq!(group.report(ReplicaCommand::PhaseEnded, 2), Reply::Done);
+        assert_eq!([0, 1].map(|at| group.table().groups[at].phase), phases);
+    }
+    assert_eq!(group.report(ReplicaCommand::PhaseEnded, 2), BAD);
+    assert_eq!(group.split(1), Reply::Done);
+    assert_eq!(group.table().shards().parents(), [FIRST; 2]);
+}
+
+#[test]
+fn only_the_assigned_node_loads_a_restored_group() {
+    let mut group = Group::bootstrapped();
+    group.admit(4);
+    group.propose(&Command::RaiseVersion(VERSION_15));
+    let restore = |parent| ReplicaCommand::Restore {
+        node: NodeId(1),
+        parents: vec![GroupId(parent)],
+        source: Some(RestoreSource {
+            name: "set".into(),
+            manifest: [7; 32],
+            is_started: false,
+        }),
+    };
+    assert_eq!(
+        [group.change(restore(9)), group.change(restore(1))],
+        [BAD, Reply::Done]
+    );
+    assert_eq!(group.table().groups.len(), 2);
+    group.change(ReplicaCommand::Configure(ReplicaSettings::default()));
+    assert!(group.table().source.unwrap().is_started);
+
+    assert_eq!(group.place(&[1, 2, 3]), Reply::Done);
+    assert_eq!(
+        (group.first().replicas, group.first().joining),
+        (nodes(&[1]), nodes(&[2, 3]))
+    );
+    assert_eq!(group.report(ReplicaCommand::PhaseEnded, 2), BAD);
+    assert_eq!(group.report(ReplicaCommand::Moved, 1), BAD);
+    assert_eq!(group.place(&[2, 1, 3]), BAD, "node 1 may have loaded it");
+    assert_eq!(group.place(&[2, 3, 4]), Reply::Done);
+    assert_eq!(group.first().deleting, nodes(&[1]));
+    assert_eq!(group.report(ReplicaCommand::PhaseEnded, 1), BAD);
+    assert_eq!(group.report(ReplicaCommand::PhaseEnded, 2), Reply::Done);
+    assert_eq!(group.first().phase, GroupPhase::Running);
+    assert!(group.table().source.is_some(), "other groups are not loaded");
 }

@@ -10,4 +10,5 @@ mod properties;
 mod purge;
 mod queries;
 mod records;
+mod split;
 mod stream;

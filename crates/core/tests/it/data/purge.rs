@@ -214,6 +214,7 @@ proptest! {
                 | Operation::Redact(_)
                 | Operation::Desk(..)
                 | Operation::BuildIndex
+                | Operation::Split(_)
                 | Operation::DropUpload(_) => false,
             };
             let reply = apply(&mut rows, std::slice::from_ref(operation)).remove(0);

@@ -19,4 +19,5 @@ mod residency;
 mod retention;
 mod revocation;
 mod rights;
+mod splits;
 mod tls_key;

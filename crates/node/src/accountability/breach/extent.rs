@@ -15,7 +15,7 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::call::rows::Rows;
 use crate::ledger::buffer::HOUR_MS;
 use crate::ledger::entry::{hour, is_change};
-use crate::page_token::{decode_cursor, encode_cursor};
+use crate::page_token::{data_lists, decode_cursor, encode_cursor, list_of};
 use crate::wire::stored_time;
 
 /// Number of rows after which a page of people ends.
@@ -161,9 +161,9 @@ impl AccountabilityService {
         tenant: &TenantId,
         request: ListAffectedRequest,
     ) -> ApiResult<ListAffectedResponse> {
-        let groups = self.context.groups.data().len();
-        let (group, position) = decode_cursor(&request.page_token, |group, position| {
-            group < groups && position.len() > size_of::<Kid>()
+        let groups = &self.context.groups;
+        let (_, position) = decode_cursor(&request.page_token, |group, position| {
+            group < data_lists(groups) && position.len() > size_of::<Kid>()
         })?;
         let read = self.named_breach(tenant, &request.breach_id).await?;
         let mut response = ListAffectedResponse::default();
@@ -182,7 +182,6 @@ impl AccountabilityService {
         let mut rows = Rows::new(read.name.owner, Collection::Access);
         let start = position.split_first_chunk::<16>();
         rows.after = start.map(|(owner, id)| RecordName::new(Collection::Access, Kid(*owner), id));
-        rows.group = group;
         let mut found = Vec::<(Kid, AffectedPerson)>::new();
         while let Some(batch) = self.next_in_scope(&mut rows, &read.value, &mut true).await? {
             for (owner, entry) in batch {
@@ -205,7 +204,8 @@ impl AccountabilityService {
                 // Skip the other entries of a person who is listed, to list each person once.
                 let is_listed = found.last().is_some_and(|(kid, _)| *kid == last.owner);
                 let id = if is_listed { &[u8::MAX; 8][..] } else { &last.id };
-                response.next_page_token = encode_cursor(rows.group, &[&last.owner.0, id].concat());
+                response.next_page_token =
+                    encode_cursor(list_of(groups, last.shard()), &[&last.owner.0, id].concat());
                 break;
             }
         }

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use eunoe_core::data::RecordsUnder;
 use eunoe_core::placement::Country;
-use eunoe_core::record::{Collection, Expected, RecordWrite};
+use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite, StoredRecord};
 use eunoe_proto::accountability::{
     Notification, NotificationKind as Kind, PullNotificationsRequest, PullNotificationsResponse,
     TransferBasis,
@@ -21,7 +22,7 @@ use crate::identity::caller::Caller;
 use crate::ledger::buffer::{Object, Visit};
 use crate::notifier::erasures::Readiness;
 use crate::notifier::item::{Outbox, notification_id, position};
-use crate::page_token::{decode_cursor, encode_cursor};
+use crate::page_token::{data_lists, decode_cursor, encode_cursor, list_of, start_of};
 use crate::records::{Opened, conflict};
 use crate::rights::family::stored_kid;
 use crate::wire::{page_size, timestamp};
@@ -66,7 +67,7 @@ impl AccountabilityService {
         caller.check_recipient(&request.recipient)?;
         let (size, groups) = (
             page_size(request.page_size)?,
-            1 + self.context.groups.data().len(),
+            1 + data_lists(&self.context.groups),
         );
         let start = decode_cursor(&request.page_token, |group, _| group < groups)?;
         let outbox = Outbox::named(self.context.start_call(tenant_id).await?, &request.recipient)?;
@@ -150,49 +151,75 @@ impl AccountabilityService {
 
 impl Pull<'_> {
     /// Reads the control group and then each data group, and returns the token of the next page.
-    async fn fill(&mut self, (first, mut start): (usize, Vec<u8>)) -> ApiResult<String> {
-        let groups = &self.accountability.context.groups;
-        let data = groups.data().iter().map(Some);
-        for (at, group) in [None].into_iter().chain(data).enumerate().skip(first) {
-            let collection = if at == 0 {
-                Collection::Outbox
-            } else {
-                Collection::Update
-            };
-            if let Some(group) = group {
-                if !self.may_disclose {
-                    break;
-                }
-                // A data group without a quorum must not hold up an erasure.
-                if at == 1 && !self.page.is_empty() {
-                    return Ok(encode_cursor(at, &[]));
-                }
-                self.accountability.context.barrier_of(group).await?;
-            }
-            let prefix = self.outbox.name(collection, &[]);
-            let mut after = self.outbox.name(collection, &std::mem::take(&mut start));
-            loop {
-                let rows = self
-                    .accountability
-                    .context
-                    .records()
-                    .fetch_rows_in(group, &prefix, Some(&after), self.size + 1)
-                    .await?;
-                if rows.is_empty() {
-                    break;
-                }
-                for (name, row) in rows {
-                    if self.page.len() == self.size || self.bytes >= PAGE_BYTES || self.scanned == SCAN_MAX {
-                        return Ok(encode_cursor(at, position(&after)));
-                    }
-                    (after, self.scanned) = (name.clone(), self.scanned + 1);
-                    if let Some(item) = self.accountability.context.records().open(name, row)? {
-                        self.add(item).await?;
-                    }
+    async fn fill(&mut self, (list, mut start): (usize, Vec<u8>)) -> ApiResult<String> {
+        let context = &self.accountability.context;
+        if list == 0 {
+            let prefix = self.outbox.name(Collection::Outbox, &[]);
+            let mut after = self.outbox.name(Collection::Outbox, &std::mem::take(&mut start));
+            while let rows @ [_, ..] = &context.records().rows(&prefix, Some(&after), self.size + 1)?[..] {
+                if !self.add_all(rows, &mut after).await? {
+                    return Ok(encode_cursor(0, position(&after)));
                 }
             }
         }
-        Ok(String::new())
+        if !self.may_disclose {
+            return Ok(String::new());
+        }
+        // A data group without a quorum must not hold up an erasure.
+        if !self.page.is_empty() {
+            return Ok(encode_cursor(1, &[]));
+        }
+        // The position of an update starts with its shard.
+        if start.is_empty() {
+            start.push(start_of(&context.groups, list.saturating_sub(1)).0);
+        }
+        let (prefix, rows) = (self.outbox.name(Collection::Update, &[]), self.size + 1);
+        let mut after = self.outbox.name(Collection::Update, &start);
+        context.barrier_of(context.groups.of_shard(after.shard())).await?;
+        loop {
+            let query = || RecordsUnder {
+                prefix: prefix.clone(),
+                after: Some(after.clone()),
+                rows,
+            };
+            let (page, next) = context.groups.ask_from(after.shard(), query).await?;
+            if !self.add_all(&page, &mut after).await? {
+                return Ok(encode_cursor(
+                    1 + list_of(&context.groups, after.shard()),
+                    position(&after),
+                ));
+            }
+            if page.is_empty() {
+                let Some(next) = next else {
+                    return Ok(String::new());
+                };
+                after = self.outbox.name(Collection::Update, &[next.0]);
+                context.barrier_of(context.groups.of_shard(next)).await?;
+            }
+        }
+    }
+
+    /// Adds rows and advances `after` over them. Returns whether the page had space for all.
+    async fn add_all(
+        &mut self,
+        rows: &[(RecordName, StoredRecord)],
+        after: &mut RecordName,
+    ) -> ApiResult<bool> {
+        for (name, row) in rows {
+            if self.page.len() == self.size || self.bytes >= PAGE_BYTES || self.scanned == SCAN_MAX {
+                return Ok(false);
+            }
+            (*after, self.scanned) = (name.clone(), self.scanned + 1);
+            if let Some(item) = self
+                .accountability
+                .context
+                .records()
+                .open(name.clone(), row.clone())?
+            {
+                self.add(item).await?;
+            }
+        }
+        Ok(true)
     }
 
     /// Adds an item to the page unless it is held back.

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use eunoe_core::Effect;
 use eunoe_core::data::ConversationKeys;
+use eunoe_core::{Effect, ShardMap};
 use eunoe_raft::{Moment, watch};
 use eunoe_types::{ConversationId, GroupId, Kid};
 
@@ -130,7 +130,7 @@ impl Hub {
     }
 
     /// Returns the data groups in which a conversation has a subscription.
-    pub(super) fn groups(&self, data_groups: u32) -> BTreeSet<GroupId> {
+    pub(super) fn groups(&self, map: &ShardMap) -> BTreeSet<GroupId> {
         let listeners = self.lock();
         let first_from = |shard| {
             let mut first = ConversationId([0; 16]);
@@ -142,7 +142,7 @@ impl Hub {
                 .map(|((id, _), _)| id.shard())
         };
         let shards = std::iter::successors(first_from(0), |shard| first_from(shard.0.checked_add(1)?));
-        shards.map(|shard| shard.group(data_groups)).collect()
+        shards.map(|shard| map.group_of(shard)).collect()
     }
 
     /// Passes a typing notice to the subscriptions of a conversation.
@@ -283,9 +283,12 @@ mod tests {
         let (hub, inbox) = (Arc::new(Hub::default()), Arc::new(Inbox::default()));
         let ids = [ONE, TWO, ConversationId([u8::MAX; 16])];
         let listeners = ids.map(|id| hub.listen(id, ACME, inbox.signal(7)));
-        assert_eq!(hub.groups(64), ids.map(|id| id.shard().group(64)).into());
+        assert_eq!(
+            hub.groups(&ShardMap::initial(64)),
+            ids.map(|id| id.shard().group(64)).into()
+        );
         drop(listeners);
-        assert_eq!(hub.groups(64), BTreeSet::new());
+        assert_eq!(hub.groups(&ShardMap::initial(64)), BTreeSet::new());
     }
 
     #[test]

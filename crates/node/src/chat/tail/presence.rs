@@ -3,7 +3,10 @@
 use std::sync::Arc;
 
 use eunoe_raft::READER_SPAN;
+use eunoe_types::GroupId;
+use futures::StreamExt as _;
 use futures::future::join_all;
+use futures::stream::FuturesUnordered;
 
 use crate::chat::ChatService;
 use crate::error::NodeError;
@@ -16,7 +19,7 @@ pub(crate) fn run(chat: &Arc<ChatService>) -> impl Future<Output = Result<(), No
     let local = async move {
         while let Some(mut replicas) = weak.upgrade().map(|chat| {
             let groups = &chat.context.groups;
-            let followed = chat.hub.groups(groups.data_groups());
+            let followed = chat.hub.groups(&groups.shards());
             Vec::from_iter(
                 followed
                     .into_iter()
@@ -33,11 +36,20 @@ pub(crate) fn run(chat: &Arc<ChatService>) -> impl Future<Output = Result<(), No
             tokio::join!(barriers, tokio::time::sleep(interval));
         }
     };
-    let remote = chat.context.groups.data().iter().map(|group| {
-        let (group, hub) = (Arc::clone(group.remote()), Arc::clone(&chat.hub));
-        async move { group.report_changes(|ids| hub.changed(ids)).await }
-    });
-    let remote = join_all(remote);
+    let (groups, hub) = (Arc::downgrade(&chat.context.groups), Arc::clone(&chat.hub));
+    let mut shards = chat.context.groups.watch_shards();
+    let remote = async move {
+        let mut reports = FuturesUnordered::new();
+        while let Some(groups) = groups.upgrade() {
+            let count = shards.borrow_and_update().count();
+            for id in (1..=count).skip(reports.len()).map(GroupId) {
+                let (group, hub) = (Arc::clone(groups.with_id(id).remote()), Arc::clone(&hub));
+                reports.push(async move { group.report_changes(|ids| hub.changed(ids)).await });
+            }
+            drop(groups);
+            tokio::select! { biased; Ok(()) = shards.changed() => {}, _ = reports.next() => {} }
+        }
+    };
     async move {
         // The first ends with the service.
         let both = async {

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use eunoe_core::ShardRange;
 use eunoe_core::data::{ConversationKeys, KeysAfter, News, NewsAfter};
-use eunoe_types::{Fault, GroupId};
+use eunoe_types::Fault;
 use futures::future::join_all;
 
 use super::cursor::news_bytes;
@@ -14,12 +15,12 @@ type Read = (NewsAfter, KeysAfter);
 
 /// For each group, the ids of subscriptions and their queries.
 #[derive(Default)]
-pub(super) struct Reads(BTreeMap<GroupId, (Vec<u64>, Vec<Read>)>);
+pub(super) struct Reads(BTreeMap<ShardRange, (Vec<u64>, Vec<Read>)>);
 
 /// The result of one subscription's read.
 pub(super) enum Answer {
     News((News, ConversationKeys)),
-    /// The round was full.
+    /// The round was full, or its group was split.
     Postponed,
     /// Its group did not answer. The subscriptions in other groups continue.
     Failed(RemoteError),
@@ -27,7 +28,7 @@ pub(super) enum Answer {
 
 impl Reads {
     pub(super) fn add(&mut self, groups: &Groups, id: u64, query: Read) {
-        let (ids, queries) = self.0.entry(groups.of(&query.0.id).id()).or_default();
+        let (ids, queries) = self.0.entry(groups.of(&query.0.id).whole().shards()).or_default();
         ids.push(id);
         queries.push(query);
     }
@@ -42,7 +43,7 @@ impl Reads {
         let asked = self
             .0
             .iter()
-            .map(|(group, (_, queries))| groups.with_id(*group).ask_some(queries, share, news_bytes));
+            .map(|(shards, (_, queries))| groups.of_shards(*shards).ask_some(queries, share, news_bytes));
         let (results, mut answers) = (join_all(asked).await, Vec::new());
         for ((ids, _), result) in self.0.into_values().zip(results) {
             let ids = ids.into_iter();
@@ -51,6 +52,7 @@ impl Reads {
                     let mut news = news.into_iter();
                     answers.extend(ids.map(|id| (id, news.next().map_or(Answer::Postponed, Answer::News))));
                 }
+                Err(error) if error.is_split() => answers.extend(ids.map(|id| (id, Answer::Postponed))),
                 Err(QueryError::Remote(error)) => answers.extend(ids.map(|id| (id, Answer::Failed(error)))),
                 Err(QueryError::Fault(fault)) => return Err(fault),
             }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use eunoe_core::ShardRange;
 use eunoe_proto::peer::FollowRequest;
 use eunoe_types::{ConversationId, NodeId};
 use futures::StreamExt as _;
@@ -36,6 +37,15 @@ struct Sets {
     unsent: BTreeSet<ConversationId>,
     /// Whether the route is local, so that no request will follow.
     is_idle: bool,
+    /// The shards that splits have given to other groups. Their subscriptions are counted there.
+    given: Vec<(ShardRange, Arc<Followed>)>,
+}
+
+impl Sets {
+    fn child_with(&self, id: ConversationId) -> Option<&Followed> {
+        let given = self.given.iter().find(|(shards, _)| shards.contains(id.shard()));
+        given.map(|(_, child)| &**child)
+    }
 }
 
 /// Keeps a conversation on the stream until it is dropped.
@@ -52,6 +62,11 @@ impl RemoteGroup {
     pub(crate) fn follow(self: &Arc<Self>, id: ConversationId) -> Following {
         self.followed.add(id);
         Following(Arc::clone(self), id)
+    }
+
+    /// Lets the child of a split report the changes in its shards.
+    pub(in crate::groups) fn give(&self, shards: ShardRange, child: &Self) {
+        self.followed.give(shards, &child.followed);
     }
 
     /// Passes the changed conversations to `wake` whenever the route is remote, until it is cancelled. Queries then
@@ -75,8 +90,25 @@ impl Followed {
         self.sets.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    pub(super) fn give(&self, shards: ShardRange, child: &Arc<Self>) {
+        let sets = &mut *self.lock();
+        let (given, kept) = std::mem::take(&mut sets.subscriptions)
+            .into_iter()
+            .partition(|(id, _)| shards.contains(id.shard()));
+        sets.subscriptions = kept;
+        for (id, count) in given {
+            (0..count).for_each(|_| child.add(id));
+            sets.unsent.extend((!sets.is_idle).then_some(id));
+        }
+        sets.given.push((shards, Arc::clone(child)));
+        self.changed.notify_one();
+    }
+
     pub(super) fn add(&self, id: ConversationId) {
         let mut sets = self.lock();
+        if let Some(child) = sets.child_with(id) {
+            return child.add(id);
+        }
         let count = sets.subscriptions.entry(id).or_default();
         *count += 1;
         if *count == 1 && !sets.is_idle {
@@ -87,6 +119,9 @@ impl Followed {
 
     pub(super) fn remove(&self, id: ConversationId) {
         let mut sets = self.lock();
+        if let Some(child) = sets.child_with(id) {
+            return child.remove(id);
+        }
         let count = sets.subscriptions.entry(id).or_insert(1);
         *count -= 1;
         if *count == 0 {

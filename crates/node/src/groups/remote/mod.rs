@@ -10,8 +10,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use eunoe_core::control;
 use eunoe_core::data::Query;
+use eunoe_core::{ShardRange, control};
 use eunoe_custody::Keyring;
 use eunoe_raft::{GroupHandle, ReadError, watch};
 use eunoe_types::{Fault, GroupId, NodeId};
@@ -43,7 +43,7 @@ pub struct RemoteParts {
 /// A data group that this node reaches through its peers.
 pub(crate) struct RemoteGroup {
     reader: Reader,
-    followed: Followed,
+    followed: Arc<Followed>,
     /// Whether the route to the group is remote.
     pub(super) is_used: watch::Sender<bool>,
     peers: Peers,
@@ -79,7 +79,7 @@ impl RemoteGroup {
         let replicas = Replicas::new(control.node_id(), Box::new(nodes), parts.is_only_route);
         Self {
             reader: Reader::new(id, replicas, peers.clone()),
-            followed: Followed::default(),
+            followed: Arc::default(),
             is_used: watch::Sender::new(true),
             peers,
             control,
@@ -121,18 +121,17 @@ impl RemoteGroup {
         self.reader.barrier(timeout).await
     }
 
-    pub(super) async fn ask<Q: Query>(&self, query: &Q) -> Result<Q::Answer, QueryError> {
-        let answer = self.ask_some(std::slice::from_ref(query), 0).await?.pop();
-        Ok(answer.ok_or(RemoteError::Malformed)?)
-    }
-
     pub(super) async fn ask_some<Q: Query>(
         &self,
+        shards: Option<ShardRange>,
         queries: &[Q],
         bytes_max: usize,
     ) -> Result<Vec<Q::Answer>, QueryError> {
         let answered = async {
-            let (answers, kids) = self.reader.ask_some(queries, bytes_max, QUERY_TIMEOUT).await?;
+            let (answers, kids) = self
+                .reader
+                .ask_some(shards, queries, bytes_max, QUERY_TIMEOUT)
+                .await?;
             let is_behind = self.control.with_view(|view| {
                 let mut states = kids.iter().map(|kid| control::key_state(view, kid));
                 states.find(|state| !matches!(state, Ok(Some(_)))).transpose()

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+use eunoe_core::ShardRange;
 use eunoe_core::data::{self, Query};
 use eunoe_proto::peer::{QueryRequest, QueryResponse};
 use eunoe_raft::ReadError;
@@ -79,6 +80,7 @@ impl Reader {
     /// Returns the answers to the first queries, at least one, and the keys that they name.
     pub(super) async fn ask_some<Q: Query>(
         &self,
+        shards: Option<ShardRange>,
         queries: &[Q],
         bytes_max: usize,
         limit: Duration,
@@ -87,6 +89,7 @@ impl Reader {
         let request = QueryRequest {
             queries: queries.iter().map(|query| query.to_bytes().into()).collect(),
             bytes_max: bytes_max as u64,
+            shards: shards.iter().flat_map(|it| [it.first().0, it.last().0]).collect(),
             ..self.request()
         };
         let (node, response) = self.call(&request, limit).await?;

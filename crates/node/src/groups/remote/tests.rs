@@ -120,7 +120,7 @@ fn reader(peers: [Peer; 3]) -> (Reader, Arc<Peers>) {
 }
 
 async fn ask(reader: &Reader) -> Result<usize, RemoteError> {
-    Ok(reader.ask_some(&[HeadOf(CHAT)], 0, LIMIT).await?.0.len())
+    Ok(reader.ask_some(None, &[HeadOf(CHAT)], 0, LIMIT).await?.0.len())
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,16 +4,19 @@
 pub(super) mod nodes;
 pub(super) mod plan;
 mod sets;
+pub(super) mod splits;
 #[cfg(test)]
 mod tests;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_core::VERSION_15;
 use eunoe_core::control::{self, ReplicaCommand, ReplicaTable};
 use eunoe_types::Fault;
+use tokio::time::Instant;
 
-use super::{BARRIER_TIMEOUT, propose};
+use super::{BARRIER_TIMEOUT, propose, status};
 use crate::context::NodeContext;
 use crate::env;
 use crate::error::NodeError;
@@ -24,6 +27,8 @@ use plan::Change;
 
 /// How often the nodes are surveyed.
 const INTERVAL: Duration = Duration::from_secs(1);
+/// How often the groups' sizes are read.
+const SIZE_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Balances whenever this node leads the control group, until it stops.
 pub(crate) async fn balance(shared: Arc<NodeContext>) -> Result<(), NodeError> {
@@ -31,6 +36,7 @@ pub(crate) async fn balance(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     if changed.wait_for(Option::is_some).await.is_err() {
         return Ok(());
     }
+    let mut sizes_due = Instant::now() + SIZE_INTERVAL;
     // The groups are gone when the node is shutting down.
     while let Ok(groups) = shared.groups() {
         changed.mark_unchanged();
@@ -49,6 +55,9 @@ pub(crate) async fn balance(shared: Arc<NodeContext>) -> Result<(), NodeError> {
                     && let Some(change) = plan::next_change(&now, &nodes, is_paused)
                     && make(&groups, &now, change).await
                 {}
+                if !is_paused {
+                    split(&shared, &groups, &nodes, &mut sizes_due).await?;
+                }
             }
             None => absences = Absences::default(),
         }
@@ -66,6 +75,35 @@ fn yields_to_purge(shared: &NodeContext, groups: &Groups, nodes: &Candidates) ->
         .with_view(|view| control::oldest_unpurged_ms(view, 0, env::now()))??;
     Ok(age_ms > u64::from(shared.config.erasure.purge_deadline_s) * 500
         && nodes.0.values().all(|node| node.responds))
+}
+
+/// Starts a split if the groups are too few or one is too large.
+async fn split(
+    shared: &NodeContext,
+    groups: &Groups,
+    nodes: &Candidates,
+    sizes_due: &mut Instant,
+) -> Result<(), Fault> {
+    let is_supported = groups.control().with_view(control::cluster_version)?? >= Some(VERSION_15);
+    let Some(table) = groups
+        .table()
+        .filter(|table| is_supported && !table.settings.is_manual)
+    else {
+        return Ok(());
+    };
+    let mut command = splits::of_widest(&table, nodes).filter(|_| splits::has_too_few_groups(&table));
+    if command.is_none() && Instant::now() >= *sizes_due {
+        *sizes_due = Instant::now() + SIZE_INTERVAL;
+        let described = status::all(shared, groups, |node| nodes.responds(node)).await?;
+        command = splits::of_oversized(&table, nodes, &described);
+    }
+    if let Some(command @ ReplicaCommand::Split { group, .. }) = command
+        && propose(groups, command).await
+    {
+        tracing::info!(%group, "splitting a group");
+        failpoint::reached(Failpoint::SplitStarted);
+    }
+    Ok(())
 }
 
 async fn make(groups: &Groups, table: &ReplicaTable, change: Change) -> bool {

@@ -4,7 +4,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use eunoe_core::control::{GroupReplicas, NodeSet, ReplicaTable, ReplicaTarget};
+use eunoe_core::ShardMap;
+use eunoe_core::control::{GroupPhase, GroupReplicas, NodeSet, ReplicaTable, ReplicaTarget};
 use eunoe_types::{GroupId, NodeId};
 
 use super::nodes::{Candidates, Status};
@@ -33,7 +34,7 @@ struct Cost {
     /// The pairs of replicas that share a failure domain.
     doubled: usize,
     spans_sets: bool,
-    /// The replicas of other groups on them.
+    /// The weight of other groups on them.
     load: usize,
 }
 
@@ -42,7 +43,8 @@ struct Planner<'a> {
     nodes: &'a Candidates,
     replicas: usize,
     repairs_only: bool,
-    /// The number of groups that each node will have once the moves end.
+    shards: ShardMap,
+    /// The weight of the groups that each node will have once the moves end.
     loads: BTreeMap<NodeId, usize>,
     /// The nodes that send or receive a copy.
     busy: NodeSet,
@@ -61,12 +63,20 @@ pub(crate) fn next_change(table: &ReplicaTable, nodes: &Candidates, is_paused: b
     let copies = |group: &&GroupReplicas| {
         !group.joining.is_empty() && group.target().iter().all(|node| nodes.responds(*node))
     };
+    let (shards, mut loads) = (table.shards(), BTreeMap::new());
+    for (id, group) in table.by_id() {
+        group
+            .target()
+            .into_iter()
+            .for_each(|node| *loads.entry(node).or_default() += weight(&shards, id));
+    }
     let planner = Planner {
         table,
         nodes,
         replicas,
         repairs_only: is_paused || table.settings.is_manual,
-        loads: count(table.groups.iter().flat_map(GroupReplicas::target)),
+        shards,
+        loads,
         busy: table
             .groups
             .iter()
@@ -74,7 +84,10 @@ pub(crate) fn next_change(table: &ReplicaTable, nodes: &Candidates, is_paused: b
             .flat_map(GroupReplicas::holders)
             .collect(),
     };
-    let (group, target) = planner.next_move().or_else(|| planner.next_leader())?;
+    let (group, target) = planner
+        .next_load()
+        .or_else(|| planner.next_move())
+        .or_else(|| planner.next_leader())?;
     Some(Change::Place(group, target))
 }
 
@@ -95,6 +108,11 @@ pub(crate) fn settle(table: &mut ReplicaTable, nodes: &Candidates) -> usize {
     changes
 }
 
+/// Conversations are spread evenly over the shards. The first groups count the same, although some have one more.
+fn weight(shards: &ShardMap, id: GroupId) -> usize {
+    256 >> shards.depth(id)
+}
+
 fn count(nodes: impl Iterator<Item = NodeId>) -> BTreeMap<NodeId, usize> {
     let mut counts = BTreeMap::new();
     nodes.for_each(|node| *counts.entry(node).or_default() += 1);
@@ -102,38 +120,69 @@ fn count(nodes: impl Iterator<Item = NodeId>) -> BTreeMap<NodeId, usize> {
 }
 
 impl Planner<'_> {
+    /// Returns the nodes for a restored group that no node is loading.
+    fn next_load(&self) -> Option<(GroupId, ReplicaTarget)> {
+        self.table.source.as_ref().filter(|source| source.is_started)?;
+        self.table.by_id().find_map(|(id, group)| {
+            if group.phase != GroupPhase::Unloaded
+                || group.replicas.iter().any(|node| self.nodes.stays(*node))
+            {
+                return None;
+            }
+            let blank = GroupReplicas {
+                deleting: group.deleting.clone(),
+                ..GroupReplicas::default()
+            };
+            Some((id, self.with_leader(&blank, self.best_nodes(&blank, 0)?.1)?))
+        })
+    }
+
+    /// The groups whose nodes can change.
+    fn movable(&self) -> impl Iterator<Item = (GroupId, &GroupReplicas)> {
+        let groups = self.table.by_id();
+        groups.filter(|(_, group)| matches!(group.phase, GroupPhase::Running | GroupPhase::Trimming))
+    }
+
+    /// Whether a group has a quorum with which to change its members.
+    fn has_quorum(&self, group: &GroupReplicas) -> bool {
+        let has_majority = |nodes: &NodeSet| {
+            2 * nodes.iter().filter(|node| self.nodes.responds(**node)).count() > nodes.len()
+        };
+        // During a move, its voters are anywhere between the two.
+        has_majority(&group.replicas) || has_majority(&group.target())
+    }
+
     /// Returns the move that repairs the worst damage, or else the cheapest one that helps most.
     fn next_move(&self) -> Option<(GroupId, ReplicaTarget)> {
-        let moves = self.table.by_id().filter_map(|(id, group)| {
-            let (current, (after, nodes)) = (group.target(), self.best_nodes(group)?);
-            let (before, added) = (self.cost(&current, &current), &nodes - &current);
-            let is_quiet = !group.is_moving()
-                && !group.deleting.iter().any(|node| self.nodes.responds(*node))
-                && current.iter().all(|node| self.nodes.responds(*node));
-            let helps = after.damage < before.damage || (after < before && is_quiet && !self.repairs_only);
-            let is_free = added.is_empty() || self.busy.is_disjoint(&(&nodes | &current));
-            let rank = (
-                Reverse(before.damage),
-                Reverse(before.doubled),
-                added.len(),
-                Reverse(before.load.saturating_sub(after.load)),
-            );
-            (helps && is_free).then(|| Some((rank, id, self.with_leader(group, nodes)?)))?
-        });
+        let moves = self
+            .movable()
+            .filter(|(_, group)| self.has_quorum(group))
+            .filter_map(|(id, group)| {
+                let weight = weight(&self.shards, id);
+                let (current, (after, nodes)) = (group.target(), self.best_nodes(group, weight)?);
+                let (before, added) = (self.cost(&current, &current, weight), &nodes - &current);
+                let is_quiet = !group.is_moving()
+                    && group.phase == GroupPhase::Running
+                    && !group.deleting.iter().any(|node| self.nodes.responds(*node))
+                    && current.iter().all(|node| self.nodes.responds(*node));
+                let helps =
+                    after.damage < before.damage || (after < before && is_quiet && !self.repairs_only);
+                let is_free = added.is_empty() || self.busy.is_disjoint(&(&nodes | &current));
+                let rank = (
+                    Reverse(before.damage),
+                    Reverse(before.doubled),
+                    added.len(),
+                    Reverse(before.load.saturating_sub(after.load)),
+                );
+                (helps && is_free).then(|| Some((rank, id, self.with_leader(group, nodes)?)))?
+            });
         moves
             .min_by_key(|(rank, ..)| *rank)
             .map(|(_, id, target)| (id, target))
     }
 
-    /// `None` if the group has no quorum with which to change its members, or too few nodes can take it.
-    fn best_nodes(&self, group: &GroupReplicas) -> Option<(Cost, NodeSet)> {
-        let has_majority = |nodes: &NodeSet| {
-            2 * nodes.iter().filter(|node| self.nodes.responds(**node)).count() > nodes.len()
-        };
-        // During a move, its voters are anywhere between the two.
-        if !has_majority(&group.replicas) && !has_majority(&group.target()) {
-            return None;
-        }
+    /// `None` if too few nodes can take the group.
+    fn best_nodes(&self, group: &GroupReplicas, weight: usize) -> Option<(Cost, NodeSet)> {
         let (current, all) = (
             group.target(),
             self.nodes
@@ -141,17 +190,22 @@ impl Planner<'_> {
         );
         let sets = self.table.sets.iter().filter(|_| !self.table.settings.is_manual);
         let choices = sets
-            .map(|set| self.choose(group, set, false))
-            .chain([self.choose(group, &all, true)]);
+            .map(|set| self.choose((group, weight), set, false))
+            .chain([self.choose((group, weight), &all, true)]);
         // It shrinks only if the cluster does.
         let choices = choices.filter(|nodes| nodes.len() >= self.replicas.min(all.len()).min(current.len()));
         choices
-            .map(|nodes| (self.cost(&nodes, &current), nodes))
+            .map(|nodes| (self.cost(&nodes, &current, weight), nodes))
             .min_by_key(|(cost, nodes)| (*cost, nodes.difference(&current).count()))
     }
 
     /// Chooses a group's nodes from `pool`. If they are too few, it keeps current ones from outside it.
-    fn choose(&self, group: &GroupReplicas, pool: &NodeSet, keeps_current: bool) -> NodeSet {
+    fn choose(
+        &self,
+        (group, weight): (&GroupReplicas, usize),
+        pool: &NodeSet,
+        keeps_current: bool,
+    ) -> NodeSet {
         let (current, nodes, mut chosen) = (group.target(), self.nodes, NodeSet::new());
         let is_wanted = |node: NodeId| pool.contains(&node) && nodes.stays(node);
         let mut rest = nodes.filter(|node| match current.contains(&node) {
@@ -164,7 +218,7 @@ impl Planner<'_> {
                     .iter()
                     .filter(|it| nodes.domain(**it) == nodes.domain(*node))
                     .count();
-                let (is_new, load) = (!current.contains(node), self.load(*node, &current));
+                let (is_new, load) = (!current.contains(node), self.load(*node, &current, weight));
                 (
                     !is_wanted(*node),
                     !nodes.stays(*node),
@@ -184,11 +238,11 @@ impl Planner<'_> {
     }
 
     /// Returns a node's load without the group that is on the `current` nodes.
-    fn load(&self, node: NodeId, current: &NodeSet) -> usize {
-        self.loads.get(&node).copied().unwrap_or_default() - usize::from(current.contains(&node))
+    fn load(&self, node: NodeId, current: &NodeSet, weight: usize) -> usize {
+        self.loads.get(&node).copied().unwrap_or_default() - weight * usize::from(current.contains(&node))
     }
 
-    fn cost(&self, nodes: &NodeSet, current: &NodeSet) -> Cost {
+    fn cost(&self, nodes: &NodeSet, current: &NodeSet, weight: usize) -> Cost {
         let with = |status| {
             nodes
                 .iter()
@@ -209,13 +263,13 @@ impl Planner<'_> {
             },
             doubled: nodes.iter().map(earlier_in_domain).sum(),
             spans_sets: !self.table.sets.iter().any(|set| nodes.is_subset(set)),
-            load: nodes.iter().map(|node| self.load(*node, current)).sum(),
+            load: nodes.iter().map(|node| self.load(*node, current, weight)).sum(),
         }
     }
 
     /// Returns the next change of a preferred leader.
     fn next_leader(&self) -> Option<(GroupId, ReplicaTarget)> {
-        let mut quiet = self.table.by_id().filter(|(_, group)| !group.is_moving());
+        let mut quiet = self.movable().filter(|(_, group)| !group.is_moving());
         quiet.find_map(|(id, group)| {
             Some((
                 id,

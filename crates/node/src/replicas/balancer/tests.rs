@@ -1,9 +1,13 @@
-use eunoe_core::control::{GroupReplicas, NodeSet, ReplicaSettings, ReplicaTable};
-use eunoe_types::NodeId;
+use eunoe_core::control::{
+    GroupPhase, GroupReplicas, NodeSet, ReplicaCommand, ReplicaSettings, ReplicaTable, RestoreSource,
+};
+use eunoe_proto::cluster as proto;
+use eunoe_types::{GroupId, NodeId};
 use proptest::prelude::*;
 
 use super::nodes::{Candidate, Candidates, Status};
 use super::plan::{Change, next_change, settle};
+use super::splits;
 
 /// Returns nodes from 1 on. Each letter is a failure domain.
 fn nodes(domains: &str) -> Candidates {
@@ -38,6 +42,7 @@ fn table(groups: usize, nodes: &Candidates) -> ReplicaTable {
         drained: NodeSet::new(),
         sets: Vec::new(),
         groups: vec![group; groups],
+        source: None,
     };
     settle(&mut table, nodes);
     table
@@ -196,6 +201,101 @@ fn a_node_takes_part_in_one_move_and_a_move_to_a_dead_node_is_redirected() {
             .iter()
             .all(|group| group.target() == (1..=3).map(NodeId).collect())
     );
+}
+
+#[test]
+fn one_or_four_groups_split_until_nine_nodes_have_nearly_equal_parts() {
+    for first in [1, 4] {
+        let all = nodes("abcabcabc");
+        let mut table = table(first, &all);
+        while let Some(ReplicaCommand::Split { group, .. }) =
+            splits::of_widest(&table, &all).filter(|_| splits::has_too_few_groups(&table))
+        {
+            table.split(group).unwrap();
+            table
+                .groups
+                .iter_mut()
+                .for_each(|group| group.phase = GroupPhase::Running);
+            settle(&mut table, &all);
+        }
+        let shards_on = |node: &NodeId| -> usize {
+            let own = table.by_id().filter(|(_, group)| group.is_holder(*node));
+            own.map(|(id, _)| table.shards().shards(id).unwrap().count())
+                .sum()
+        };
+        assert_eq!(
+            (table.groups.len(), all.0.keys().map(shards_on).max()),
+            (9, Some(96))
+        );
+    }
+    assert!(!splits::has_too_few_groups(&table(1, &nodes("abc"))));
+}
+
+#[test]
+fn a_large_group_splits_unless_it_is_being_trimmed_or_lacks_a_majority_or_space() {
+    let (all, table) = (nodes("aaa"), table(2, &nodes("aaa")));
+    let chosen = |nodes: &Candidates, phase: proto::GroupPhase| {
+        let described = [(0, 99), (1, 64), (2, 65)].map(|(id, gib): (u32, u64)| proto::Group {
+            id,
+            state_bytes: gib << 30,
+            phase: phase.into(),
+            ..proto::Group::default()
+        });
+        splits::of_oversized(&table, nodes, &described)
+    };
+    let (running, group) = (proto::GroupPhase::Unspecified, GroupId(2));
+    let one_away = edit(all.clone(), 3, dead);
+    assert_eq!(
+        chosen(&one_away, running),
+        Some(ReplicaCommand::Split { group, version: 0 })
+    );
+    assert_eq!(chosen(&all, proto::GroupPhase::Trimming), None);
+    assert_eq!(chosen(&edit(one_away, 2, dead), running), None);
+    assert_eq!(
+        chosen(&edit(all, 1, |node| node.has_space = false), running),
+        None
+    );
+}
+
+#[test]
+fn restored_groups_wait_for_the_operator_and_then_each_set_loads_its_part() {
+    let (all, phase) = (nodes("abcabc"), GroupPhase::Unloaded);
+    let source = |is_started| {
+        Some(RestoreSource {
+            name: String::new(),
+            manifest: [0; 32],
+            is_started,
+        })
+    };
+    let mut table = ReplicaTable {
+        groups: vec![
+            GroupReplicas {
+                phase,
+                ..GroupReplicas::default()
+            };
+            4
+        ],
+        source: source(false),
+        ..ReplicaTable::default()
+    };
+    settle(&mut table, &all);
+    assert_eq!(loads(&table, &all), [0; 6]);
+    table.source = source(true);
+    settle(&mut table, &all);
+    assert_eq!(loads(&table, &all), [2; 6]);
+
+    let loader = table.groups[0].leader;
+    table.groups[0].replicas = [loader].into();
+    let next = std::iter::from_fn(
+        || match next_change(&table, &edit(all.clone(), loader.0, dead), false)? {
+            Change::Arrange(sets) => {
+                table.sets = sets;
+                Some(None)
+            }
+            Change::Place(id, target) => Some(Some((id, target.nodes.len(), target.nodes.contains(&loader)))),
+        },
+    );
+    assert_eq!(next.flatten().next(), Some((GroupId(1), 3, false)));
 }
 
 /// Returns the fewest pairs in one failure domain that `count` of these nodes can have.

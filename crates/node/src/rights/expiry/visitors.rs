@@ -91,7 +91,7 @@ impl RightsService {
     /// Returns a digest of a person's records, unless they have a conversation or must be kept for another reason.
     async fn activity_if_unused(&self, tenant: Kid, kid: Kid) -> ApiResult<Option<u64>> {
         let (groups, records) = (&self.context.groups, self.context.records());
-        let mut conversations = Conversations::of(groups.data(), kid);
+        let mut conversations = Conversations::of(groups, kid);
         while let Some((id, _)) = conversations.next().await? {
             // The erasure of a fenced conversation may be cancelled.
             if !self.is_erased(id.kid())? {

@@ -58,7 +58,7 @@ pub(crate) async fn remove_unheld(
     pins::extend(groups, tenant).await?;
     for (day, _) in expired.iter().filter(|day| !done.contains(day)) {
         let is_of_day = |message: &SealedMessage<'_>| Ok(message.keys.iter().any(|refs| refs.contains(*day)));
-        let mut conversations = Conversations::of(groups.data(), *day);
+        let mut conversations = Conversations::of(groups, *day);
         while let Some((id, _)) = conversations.next().await? {
             let is_in_use = groups.is_in_use(id.kid())?;
             if is_in_use && !held::is_held(groups, tenant, &id).await? {

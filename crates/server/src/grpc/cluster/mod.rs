@@ -356,20 +356,13 @@ impl Cluster {
     }
 
     fn shards(&self) -> Vec<proto::ShardRange> {
-        let group_of = |shard: u8| eunoe_types::VirtualShard(shard).group(self.groups().data_groups());
-        let mut ranges: Vec<proto::ShardRange> = Vec::new();
-        for shard in 0..=u8::MAX {
-            let group = group_of(shard).0;
-            match ranges.last_mut().filter(|range| range.group == group) {
-                Some(range) => range.last = shard.into(),
-                None => ranges.push(proto::ShardRange {
-                    first: shard.into(),
-                    last: shard.into(),
-                    group,
-                }),
-            }
-        }
-        ranges
+        let map = self.groups().shards();
+        let describe = |shards: eunoe_core::ShardRange| proto::ShardRange {
+            first: shards.first().0.into(),
+            last: shards.last().0.into(),
+            group: map.group_of(shards.first()).0,
+        };
+        map.ranges().into_iter().map(describe).collect()
     }
 }
 

@@ -80,6 +80,14 @@ impl Cluster {
         Ok(proto::MoveReplicaResponse {})
     }
 
+    pub(super) async fn start_split(
+        &self,
+        request: proto::SplitGroupsRequest,
+    ) -> ApiResult<proto::SplitGroupsResponse> {
+        let groups = operator::split_groups(&self.context.shared, request.groups).await?;
+        Ok(proto::SplitGroupsResponse { groups })
+    }
+
     pub(super) async fn empty_node(
         &self,
         request: proto::DrainReplicasRequest,
@@ -119,7 +127,14 @@ pub(super) fn check(status: &GetStatusResponse) -> Vec<Finding> {
         let serves =
             |node: &&Node| group.replicas.contains(&node.id) && node.reachable && node.suspension.is_none();
         let (id, serving) = (group.id, Vec::from_iter(status.nodes.iter().filter(serves)));
-        if serving.len() < wanted {
+        if group.phase() == proto::GroupPhase::Unloaded {
+            let fix =
+                "Add the nodes, and run `eunoe cluster set-replicas`. If you have, see the log of its node.";
+            check.warn(
+                format!("Group {id} is not loaded from the restored backup yet."),
+                fix,
+            );
+        } else if serving.len() < wanted {
             let fix = format!(
                 "Start its nodes. After {} s, or after `eunoe cluster remove --lost`, the replicas are rebuilt if another node can take them.",
                 replication.replace_after_seconds
@@ -142,22 +157,26 @@ pub(super) fn check(status: &GetStatusResponse) -> Vec<Finding> {
             );
         }
     }
-    for node in &nodes {
+    check_nodes(&mut check, &nodes, is_quiet && !replication.manual);
+    check.or_passed(format!(
+        "Every data group has {wanted} replicas. Groups that are moving: {}.",
+        replication.moving_groups
+    ))
+}
+
+fn check_nodes(check: &mut Check, nodes: &[&Node], is_balanced: bool) {
+    for node in nodes {
         if node.disk_full {
             let message = format!(
                 "The disk of node {} is at least {DISK_PERCENT_MAX} % full, so it gets no more replicas.",
                 node.id
             );
             check.warn(message, "Enlarge it, or add nodes.");
-        } else if is_quiet && node.reachable && node.replica_of.is_empty() && !replication.manual {
-            let fix = "It still serves calls. The cluster has too few data groups to give every node one.";
+        } else if is_balanced && node.reachable && node.replica_of.is_empty() {
+            let fix = "It still serves calls. `eunoe cluster split-groups` makes more groups.";
             check.warn(format!("Node {} stores no data group.", node.id), fix);
         }
     }
-    check.or_passed(format!(
-        "Every data group has {wanted} replicas. Groups that are moving: {}.",
-        replication.moving_groups
-    ))
 }
 
 #[cfg(test)]

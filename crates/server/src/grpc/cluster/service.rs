@@ -49,6 +49,7 @@ service! {
         transfer_leader(TransferLeaderRequest) -> TransferLeaderResponse = transfer(body);
         set_replicas(SetReplicasRequest) -> SetReplicasResponse = configure_replicas(body);
         move_replica(MoveReplicaRequest) -> MoveReplicaResponse = start_move(body);
+        split_groups(SplitGroupsRequest) -> SplitGroupsResponse = start_split(body);
         drain_replicas(DrainReplicasRequest) -> DrainReplicasResponse = empty_node(body);
         decommission_node(DecommissionNodeRequest) -> DecommissionNodeResponse = decommission(body);
         suspend_node(SuspendNodeRequest) -> SuspendNodeResponse = suspend(body);

@@ -9,7 +9,7 @@ use eunoe_store::{LogEngine as _, StateEngine as _, StateFactory as _};
 use eunoe_types::{ConversationId, Fault, GroupId, Kid, Seq};
 
 use crate::world::node::Node;
-use crate::world::settings::DATA_GROUPS;
+use crate::world::settings::GROUPS_MAX;
 
 /// The last bytes of an envelope, which are unique to it.
 type Tag = [u8; 16];
@@ -106,7 +106,7 @@ impl ResidueSearch {
                 node.id
             )))
         };
-        for group in (0..=DATA_GROUPS).map(GroupId) {
+        for group in (0..=GROUPS_MAX).map(GroupId) {
             let all = ScanRange {
                 from: &[1],
                 to: &[u8::MAX],

@@ -23,13 +23,15 @@ const REARM_DELAY: std::ops::Range<Micros> = 500 * MS..2_000 * MS;
 pub type CrashPoint = (Failpoint, bool);
 
 /// All failpoints by role. The leader can reach all of them, and some only the leader reaches. With `moves`, those of
-/// moves instead, in which the role does not count.
-pub fn crash_points(moves: bool) -> Vec<CrashPoint> {
+/// moves instead, or with `splits` too those of splits, in which the role does not count.
+pub fn crash_points(moves: bool, splits: bool) -> Vec<CrashPoint> {
     let roles = |step: &Failpoint| {
         let other = (!step.is_leader_only()).then_some((*step, false));
         [Some((*step, true)), other].into_iter().flatten()
     };
-    let steps = Failpoint::ALL.iter().filter(|step| step.is_of_move() == moves);
+    let steps = Failpoint::ALL
+        .iter()
+        .filter(|step| (step.is_of_move(), step.is_of_split()) == (moves, splits));
     steps
         .flat_map(roles)
         .filter(|(_, leads)| *leads || !moves)
@@ -113,7 +115,7 @@ impl World {
             return;
         };
         if self.now >= armed.at {
-            let crash_points = crash_points(self.moves.is_some());
+            let crash_points = crash_points(self.moves.is_some(), self.splits);
             armed.point = Some(crash_points[armed.next % crash_points.len()]);
             armed.next += 1;
             armed.at = end.min(self.now + WAIT);

@@ -1,8 +1,11 @@
-//! Checks that hold at every instant while groups move, and those for the end of a run.
+//! Checks that hold at every instant while groups move and split, and those for the end of a run.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use eunoe_core::control::{self, GroupReplicas, NodeSet};
+use eunoe_core::data::{self, SplitRow};
+use eunoe_core::{ShardMap, ShardRange};
+use eunoe_raft::GroupHandle;
 use eunoe_types::{GroupId, LogPosition};
 
 use crate::world::World;
@@ -11,6 +14,7 @@ use crate::world::coverage::Event;
 use crate::world::faults::nemesis::MS;
 use crate::world::net::Micros;
 use crate::world::run::RECOVER_MAX;
+use crate::world::settings::DATA_GROUPS;
 
 /// Interval between checks of the table, of the applied entries and of the purged count.
 const CHECK_INTERVAL: Micros = 10 * MS;
@@ -27,8 +31,17 @@ pub(crate) struct MoveChecks {
     purged: u64,
     /// The newest entry that any replica has applied.
     applied: BTreeMap<GroupId, LogPosition>,
+    /// The shards for which each group accepts writes after that entry.
+    shards: BTreeMap<GroupId, ShardRange>,
     /// Each group's replicas, and the nodes that it has left.
     replicas: BTreeMap<GroupId, (NodeSet, NodeSet)>,
+}
+
+/// `None` if the state cannot be read.
+fn writable_shards(replica: &GroupHandle) -> Option<ShardRange> {
+    let own = replica.with_view(SplitRow::read).ok()?.ok()?;
+    own.map(|own| own.shards)
+        .or_else(|| ShardMap::initial(DATA_GROUPS).shards(replica.id()))
 }
 
 impl World {
@@ -54,9 +67,21 @@ impl World {
             if at.index > newest.index {
                 *newest = at;
             }
-            if self.now.is_multiple_of(SCAN_INTERVAL) && replica.leadership().is_leader {
-                let _retried_later = replica.with_view(|view| checks.envelopes.record(view));
+            if at == *newest
+                && let Some(shards) = writable_shards(&replica)
+            {
+                checks.shards.insert(id, shards);
             }
+            if self.now.is_multiple_of(SCAN_INTERVAL) && replica.leadership().is_leader {
+                let _retried_later =
+                    replica.with_view(|view| data::read_own(view, |view| checks.envelopes.record(view)));
+            }
+        }
+        let mut shards = Vec::from_iter(checks.shards.values());
+        shards.sort_unstable();
+        if shards.windows(2).any(|pair| pair[0].last() >= pair[1].first()) {
+            self.violations
+                .insert("a shard has two groups that accept writes".to_owned());
         }
         self.count_moves(&mut checks);
         self.check_purged(&mut checks);

@@ -1,5 +1,5 @@
 //! Clusters of up to seven nodes whose data groups move: by an operator's choice, for balance, and away from nodes that
-//! are drained or unreachable.
+//! are drained or unreachable. The balancer splits them, and with `splits` an operator does so during the faults.
 
 mod checks;
 pub mod scenarios;
@@ -19,7 +19,7 @@ use super::coverage::Event;
 use super::faults::nemesis::MS;
 use super::faults::scenarios::STEP_MAX;
 use super::net::Micros;
-use super::settings::DATA_GROUPS;
+use super::settings::GROUPS_MAX;
 use super::{BOOTSTRAP_NODES, Shape, World, membership};
 pub(super) use checks::MoveChecks;
 
@@ -35,7 +35,10 @@ impl World {
     pub(super) fn prepare_moves(&mut self) -> Result<(), String> {
         // A directed absence may have left a node down.
         self.await_step("all nodes serve before the moves", STEP_MAX, World::all_serve)?;
-        let (joining, is_manual) = (self.random.random_range(1..=JOINING_MAX), self.random.random());
+        let (joining, is_manual) = (
+            self.random.random_range(1..=JOINING_MAX),
+            self.random.random_ratio(if self.splits { 3 } else { 2 }, 4),
+        );
         let early = self.random.random_range(0..=joining);
         self.add_learners(early)?;
         self.create_table(is_manual, REPLACE_AFTER_S)?;
@@ -112,9 +115,11 @@ impl World {
         }
     }
 
-    /// Moves a replica, or with the balancer on, drains a node or cancels that.
+    /// Splits a group, moves a replica, or with the balancer on, drains a node or cancels that.
     fn request_move(&mut self) -> Option<()> {
-        let (table, group) = (self.table()?, GroupId(self.random.random_range(1..=DATA_GROUPS)));
+        let table = self.table()?;
+        let group = GroupId(self.random.random_range(1..=table.shards().count()));
+        let splits = self.splits && table.shards().count() < GROUPS_MAX && self.random.random_ratio(2, 3);
         let target = table.group(group)?.target();
         let from = *target.iter().choose(&mut self.random)?;
         let others = self
@@ -135,6 +140,10 @@ impl World {
         );
         tokio::spawn(async move {
             let (requested, event) = match table.drained.first() {
+                _ if splits => (
+                    operator::split_groups(&shared, GROUPS_MAX).await.map(drop),
+                    Event::SplitRequested,
+                ),
                 _ if table.settings.is_manual => (
                     operator::move_replica(&shared, group, from, to).await,
                     Event::MoveRequested,

@@ -7,7 +7,7 @@ use eunoe_proto::cluster::{
     LimitDistanceRequest, ListBackupsRequest, ListNodesRequest, ListRevocationsRequest, ListShardsRequest,
     MoveReplicaRequest, PromoteNodeRequest, PruneBackupsRequest, RecordDocumentRequest, RecordSiteRequest,
     RemoveNodeRequest, RevokeKeyRequest, RevokeTokensRequest, RotateRootRequest, SetNodeAddressRequest,
-    SetReplicasRequest, TransferLeaderRequest,
+    SetReplicasRequest, SplitGroupsRequest, TransferLeaderRequest,
 };
 use tonic::Code;
 
@@ -27,6 +27,7 @@ const REVOKE_TOKENS: &str = "/eunoe.cluster.v1.ClusterService/RevokeTokens";
 const REVOCATIONS: &str = "/eunoe.cluster.v1.ClusterService/ListRevocations";
 const DRAIN: &str = "/eunoe.cluster.v1.ClusterService/DrainNode";
 const SET_REPLICAS: &str = "/eunoe.cluster.v1.ClusterService/SetReplicas";
+const SPLIT_GROUPS: &str = "/eunoe.cluster.v1.ClusterService/SplitGroups";
 const MOVE_REPLICA: &str = "/eunoe.cluster.v1.ClusterService/MoveReplica";
 const DRAIN_REPLICAS: &str = "/eunoe.cluster.v1.ClusterService/DrainReplicas";
 const ROTATE: &str = "/eunoe.cluster.v1.ClusterService/RotateRoot";
@@ -101,6 +102,12 @@ fn replicas(rows: &mut Rows) {
         to_node_id: 1,
     };
     rows.invalid("to the same node", MOVE_REPLICA, &in_place, "to_node_id");
+    rows.invalid(
+        "too many groups",
+        SPLIT_GROUPS,
+        &SplitGroupsRequest { groups: 65 },
+        "groups",
+    );
     let unknown = DrainReplicasRequest {
         node_id: NO_NODE,
         cancel: false,
@@ -356,6 +363,7 @@ pub(super) fn unauthorised(world: &World) -> Vec<Row> {
     rows.refused("subject", DRAIN, &DrainNodeRequest { node_id }, refused);
     rows.refused("subject", SET_REPLICAS, &SetReplicasRequest::default(), refused);
     rows.refused("subject", MOVE_REPLICA, &MoveReplicaRequest::default(), refused);
+    rows.refused("subject", SPLIT_GROUPS, &SplitGroupsRequest::default(), refused);
     rows.refused(
         "subject",
         DRAIN_REPLICAS,
