@@ -37,8 +37,11 @@ pub struct RaftConfig {
     pub maintenance_interval: Duration,
     /// Size in bytes of a snapshot chunk on the wire.
     pub snapshot_chunk_bytes: usize,
-    /// Number of small rows that each data group keeps in memory for its state machine.
+    /// Number of small rows that the data groups together keep in memory for their state machines. Each gets the part
+    /// of its shards.
     pub cached_rows: usize,
+    /// The number of data groups with which the realm was created.
+    pub initial_groups: u32,
     /// The nodes that may lead a group until its log lists this node as a member.
     pub configured_members: Vec<NodeId>,
     /// The nodes that may lead every group, because the operator knows that they are voters.
@@ -61,6 +64,7 @@ impl Default for RaftConfig {
             maintenance_interval: Duration::from_millis(500),
             snapshot_chunk_bytes: 256 << 10,
             cached_rows: 0,
+            initial_groups: 1,
             configured_members: Vec::new(),
             trusted_voters: Vec::new(),
         }

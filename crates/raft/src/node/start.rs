@@ -87,8 +87,9 @@ impl<L: LogEngine, F: StateFactory> Starter for Parts<L, F> {
         } else {
             self.parts.config.cached_rows
         };
+        let groups = self.parts.config.initial_groups;
         Box::pin(async move {
-            let open = move || Slot::open(group, states).map(|slot| slot.with_cached_rows(rows));
+            let open = move || Slot::open(group, states).map(|slot| slot.with_cached_rows(rows, groups));
             let state: Arc<dyn GroupState> = self.open(open).await?;
             let (root, blocking) = (state.snapshot_dir(), self.parts.blocking);
             Ok((state, self.open(move || Snapshots::open(root, blocking)).await?))

@@ -6,8 +6,8 @@ use std::sync::{
 };
 use std::time::{Duration, Instant};
 
-use eunoe_core::data::ObsoleteKeys;
-use eunoe_core::{Changes, StateView};
+use eunoe_core::data::{ObsoleteKeys, SplitRow};
+use eunoe_core::{Changes, ShardRange, StateView};
 use eunoe_store::{StateEngine, StateFactory};
 use eunoe_types::{Fault, GroupId};
 
@@ -67,7 +67,8 @@ pub(crate) struct Slot<F: StateFactory> {
     engine: RwLock<Option<F::Engine>>,
     /// The row cache of that engine. Used only while the engine lock is held.
     recent: Mutex<RecentRows>,
-    cached_rows: usize,
+    /// The size of the row caches of all data groups together, and their number before any split.
+    cached_rows: (usize, u32),
     unpurged: Mutex<Unpurged>,
 }
 
@@ -89,7 +90,7 @@ impl<F: StateFactory> Slot<F> {
             factory,
             engine: RwLock::new(Some(engine)),
             recent: Mutex::default(),
-            cached_rows: 0,
+            cached_rows: (0, 1),
             unpurged: Mutex::new(Unpurged {
                 changed: ObsoleteKeys::all(),
                 rewriting: ObsoleteKeys::none(),
@@ -97,10 +98,21 @@ impl<F: StateFactory> Slot<F> {
         })
     }
 
-    /// Enlarges the row cache.
-    pub(crate) fn with_cached_rows(mut self, rows: usize) -> Self {
-        self.cached_rows = rows;
+    /// Enlarges the row cache to this group's part of `rows`, in a realm that was created with `groups` data groups.
+    pub(crate) fn with_cached_rows(mut self, rows: usize, groups: u32) -> Self {
+        self.cached_rows = (rows, groups);
         self
+    }
+
+    /// A split halves the cache, so that more groups need no more memory.
+    fn cache_size(&self, view: &dyn StateView) -> Result<usize, Fault> {
+        Ok(match self.cached_rows {
+            (0, _) => 0,
+            (rows, groups) => match SplitRow::read(view)? {
+                Some(own) => rows * own.shards.count() / ShardRange::ALL.count(),
+                None => rows / groups.max(1) as usize,
+            },
+        })
     }
 
     fn unpurged(&self) -> MutexGuard<'_, Unpurged> {
@@ -160,7 +172,8 @@ impl<F: StateFactory> GroupState for Slot<F> {
             // The cache is restored only if the commit succeeds.
             let mut recent = std::mem::take(&mut *self.recent());
             let view = engine.view();
-            let (changes, applied) = compute(&recent.wrap(&view, self.cached_rows))?;
+            let rows = self.cache_size(&recent.wrap(&view, usize::MAX))?;
+            let (changes, applied) = compute(&recent.wrap(&view, rows))?;
             // Before the commit, so that a rewrite includes every change that a view has shown. A rewrite
             // that starts between the two waits for the commit, which holds the engine lock.
             self.unpurged().changed.record(&view, &changes)?;

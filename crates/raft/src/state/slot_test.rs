@@ -25,7 +25,7 @@ fn write(slot: &Slot<RocksStates>, shard: u8, value: Option<&[u8]>) {
 /// Rewrites the state as a node does, and returns whether that was a full rewrite.
 fn purge(slot: &Slot<RocksStates>) -> bool {
     let obsolete = slot.start_rewrite();
-    for (from, to) in obsolete.ranges(eunoe_core::ShardRange::ALL, 1) {
+    for (from, to) in obsolete.ranges(ShardRange::ALL, 1) {
         slot.rewrite(&from, &to).unwrap();
     }
     slot.finish_rewrite();
@@ -148,4 +148,26 @@ fn the_control_group_is_always_rewritten_in_full() {
     let slot = open(&dir, GroupId::CONTROL);
     assert!(purge(&slot));
     assert!(purge(&slot));
+}
+
+#[test]
+fn a_split_halves_the_row_cache() {
+    use eunoe_core::data::{self, DataMachine, Operation, SplitStep};
+    use eunoe_core::{Machine as _, Txn};
+
+    let dir = TempDir::new().unwrap();
+    let slot = open(&dir, GROUP).with_cached_rows(1_000, 4);
+    let (child, shards) = (GroupId(5), ShardRange::new(0, 63).unwrap());
+    let freeze = data::encode_operation(&Operation::Split(SplitStep::Freeze { child, shards }));
+    let mut sizes = Vec::new();
+    slot.with_view(&mut |view| {
+        let (mut txn, command) = (Txn::new(view), data::encode_command([&freeze[..]].into_iter()));
+        sizes.push(slot.cache_size(&txn).unwrap());
+        DataMachine
+            .apply(&mut txn, eunoe_types::LogPosition::default(), &command)
+            .unwrap();
+        sizes.push(slot.cache_size(&txn).unwrap());
+    })
+    .unwrap();
+    assert_eq!(sizes, [250, 125]);
 }

@@ -109,7 +109,8 @@ fn parts(config: Config, disk: Disk, network: &NetworkStack) -> NodeComponents<S
         snapshot_log_bytes: limits.snapshot_log_bytes,
         log_tail_bytes: (limits.snapshot_log_bytes / 4).max(1 << 20),
         // A head and an erasure marker for each conversation.
-        cached_rows: 2 * limits.cached_conversations / config.data_groups as usize,
+        cached_rows: 2 * limits.cached_conversations,
+        initial_groups: config.data_groups,
         ..RaftConfig::default()
     };
     let (identity, material) = (config.clone(), network.material.clone());
