@@ -1,5 +1,6 @@
 //! The restore drill. It fetches the newest backup sets and lays them out as a restore would, checks every
-//! byte and row, and unwraps the key trees with the current root. It does not modify the cluster.
+//! byte and row, and unwraps the key trees with the current root. It has one data group at a time, and does
+//! not modify the cluster.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -7,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use eunoe_backup::{SetManifest, newest_if_damaged};
+use eunoe_backup::{Part, SetManifest, newest_if_damaged};
 use eunoe_core::control::{self, BackupSetKind};
 use eunoe_core::invariant::Pass;
 use eunoe_core::{StateView, data};
@@ -90,45 +91,52 @@ impl Backups {
     ) -> ApiResult<DrillReport> {
         // First remove the leftovers of an aborted drill.
         let scratch = blocking(move || remove_fetched(&scratch.dir).map(|()| scratch)).await??;
-        let bytes = sets.iter().map(|(set, _)| set.bytes()).sum();
-        let fetched = match scratch.check_space(bytes) {
-            Ok(()) => tokio::select! {
-                fetched = self.fetch(sets, &scratch.dir, read) => fetched,
-                error = scratch.wait_low_space() => Err(error),
-            },
-            Err(error) => Err(error),
+        let of_kind = |kind| {
+            sets.iter()
+                .map(|(set, _)| set)
+                .filter(move |set| set.header.kind == kind)
         };
-        let keyring = Arc::clone(&self.parts.keyring);
+        let largest = of_kind(BackupSetKind::Data)
+            .flat_map(|set| &set.parts)
+            .map(|part| part.snapshot.bytes())
+            .max();
+        let keys: u64 = of_kind(BackupSetKind::Keys).map(SetManifest::bytes).sum();
+        scratch.check_space(keys.saturating_add(largest.unwrap_or_default()))?;
         // Cancel the drill if its caller goes away.
-        let cancellation = CancellationToken::new();
-        let (cancelled, _cancel_guard) = (cancellation.clone(), cancellation.drop_guard());
-        let verify = move || {
-            let check_continue = || match cancelled.is_cancelled() {
-                true => Err(ApiError::stopping()),
-                false => scratch.check_space(0),
-            };
-            // The closure owns `scratch`, so the fetched files are removed when it returns, even if the fetch
-            // failed.
-            verify_states(&scratch.dir.join("state"), fetched?, &keyring, &check_continue)
+        let cancelled = CancellationToken::new();
+        let _cancel_guard = cancelled.clone().drop_guard();
+        let mut rehearsal = Rehearsal {
+            control: None,
+            keyring: Arc::clone(&self.parts.keyring),
+            report: DrillReport::default(),
+            cancelled,
+            scratch,
         };
-        blocking(verify).await?
+        for set in of_kind(BackupSetKind::Keys).chain(of_kind(BackupSetKind::Data)) {
+            for part in &set.parts {
+                let (fetched, group) = (self.fetch(set, part, &rehearsal.scratch, read).await, part.group);
+                // The closure owns the files, so a failure removes them on its thread.
+                rehearsal =
+                    blocking(move || rehearsal.verify(group, &fetched?).map(|()| rehearsal)).await??;
+            }
+        }
+        blocking(move || rehearsal.finish()).await
     }
 
     async fn fetch(
         &self,
-        sets: &[(SetManifest, [u8; 32])],
-        into: &Path,
+        set: &SetManifest,
+        part: &Part,
+        scratch: &Scratch,
         read: &AtomicU64,
-    ) -> ApiResult<Vec<(GroupId, Snapshot)>> {
-        let mut snapshots = Vec::new();
-        for (set, _) in sets {
-            let count = |bytes| {
-                read.fetch_add(bytes, Ordering::Relaxed);
-            };
-            let fetched = self.destination.fetch(set, into, &count).await;
-            snapshots.extend(fetched.map_err(api_error)?);
+    ) -> ApiResult<Snapshot> {
+        let count = |bytes| {
+            read.fetch_add(bytes, Ordering::Relaxed);
+        };
+        tokio::select! {
+            fetched = self.destination.fetch_part(set, part, &scratch.dir, &count) => fetched.map_err(api_error),
+            error = scratch.wait_low_space() => Err(error),
         }
-        Ok(snapshots)
     }
 
     /// Returns the backup sets of data and key trees that a restore would use, if there are any.
@@ -262,29 +270,42 @@ fn options() -> RocksOptions {
     }
 }
 
-/// Opens all states as a node would, and verifies them.
-fn verify_states(
-    root: &Path,
-    snapshots: Vec<(GroupId, Snapshot)>,
-    keyring: &Keyring,
-    check_continue: &dyn Fn() -> ApiResult<()>,
-) -> ApiResult<DrillReport> {
-    let states = RocksStates::new(root, &options())?;
-    let mut engines = Vec::new();
-    for (group, snapshot) in snapshots {
+/// A drill in progress.
+struct Rehearsal {
+    /// The key trees, which are verified first and then kept.
+    control: Option<RocksState>,
+    keyring: Arc<Keyring>,
+    report: DrillReport,
+    cancelled: CancellationToken,
+    /// Declared last, so that the state is closed before its files are removed.
+    scratch: Scratch,
+}
+
+impl Rehearsal {
+    /// Opens a state as a node would, and verifies it. That of a data group is removed again.
+    fn verify(&mut self, group: GroupId, snapshot: &Snapshot) -> ApiResult<()> {
+        let check_continue = || match self.cancelled.is_cancelled() {
+            true => Err(ApiError::stopping()),
+            false => self.scratch.check_space(0),
+        };
+        let states = RocksStates::new(&self.scratch.dir.join("state"), &options())?;
         let installed = states.replace(group, states.open(group)?, &snapshot.state_dir());
-        engines.push((group, installed.map_err(damaged)?));
-    }
-    let control = engines.iter().find(|(group, _)| group.is_control());
-    let control = control.ok_or_else(|| ApiError::internal("a backup has no control group"))?;
-    let mut report = DrillReport::default();
-    for (group, engine) in &engines {
-        check_rows(*group, engine, &mut report, check_continue)?;
-        if !group.is_control() {
-            open_keys(engine, &control.1, keyring, &mut report, check_continue)?;
+        let engine = installed.map_err(damaged)?;
+        check_rows(group, &engine, &mut self.report, &check_continue)?;
+        if group.is_control() {
+            self.control = Some(engine);
+            return Ok(());
         }
+        let control = self.control.as_ref();
+        let control = control.ok_or_else(|| ApiError::internal("a backup has no control group"))?;
+        open_keys(&engine, control, &self.keyring, &mut self.report, &check_continue)?;
+        drop(engine);
+        Ok(states.remove(group)?)
     }
-    Ok(report)
+
+    fn finish(mut self) -> DrillReport {
+        std::mem::take(&mut self.report)
+    }
 }
 
 /// Reports a backup that cannot be opened. That is not a fault of this node.
