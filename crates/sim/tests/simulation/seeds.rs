@@ -478,6 +478,20 @@ mod sabotage {
     }
 
     #[test]
+    fn ciphertext_in_the_other_half_of_a_split_is_found() {
+        assert_reported(Sabotage::UntrimmedRows, with_splits(), "PURGED, but");
+    }
+
+    #[test]
+    fn a_write_to_the_parent_of_a_split_is_found() {
+        let options = Options {
+            sabotage: Some(Sabotage::WriteToFormerGroup),
+            ..with_splits()
+        };
+        assert_detected("WriteToFormerGroup", options);
+    }
+
+    #[test]
     fn a_move_without_a_new_purge_round_is_found() {
         assert_trap_detected(Sabotage::MoveWithoutRound, Trap::UnpurgedGroups, "PURGED, but");
     }

@@ -1,5 +1,6 @@
 //! Applies the steps of a split, and refuses the operations that a split rules out.
 
+use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{Fault, GroupId, VirtualShard};
 
 use super::owner::{Owner, successor};
@@ -19,7 +20,7 @@ const TRIM_BATCH: usize = 16;
 impl SplitRow {
     /// Returns why the group does not accept an operation.
     pub(in crate::data) fn refuses(&self, operation: &Operation<'_>) -> Option<Rejection> {
-        if self.foreign_shard(operation).is_some() {
+        if self.foreign_shard(operation).is_some() && !sabotage::is(Sabotage::WriteToFormerGroup) {
             return Some(Rejection::OtherGroup);
         }
         match (&self.stage, operation) {
@@ -125,7 +126,7 @@ fn trim(txn: &mut Txn<'_>, shards: ShardRange, mut next: Vec<u8>) -> Result<Spli
             rows_max: TRIM_BATCH,
             bytes_max: usize::MAX,
         })?;
-        if batch.is_empty() {
+        if batch.is_empty() || sabotage::is(Sabotage::UntrimmedRows) {
             return Ok(SplitStage::Done);
         }
         for (key, value) in batch {
