@@ -228,6 +228,14 @@ impl From<RemoteError> for ApiError {
             RemoteError::Split => {
                 Self::unavailable("GROUP_SPLIT", "a data group was split during the call; try again")
             }
+            // Loading waits for an operator, and can take hours.
+            RemoteError::Unloaded => Self {
+                retry: Retry::Never,
+                ..Self::unavailable(
+                    "RESTORE_UNDER_WAY",
+                    "some data groups are not loaded from the restored backup yet; `eunoe cluster status` shows them",
+                )
+            },
             RemoteError::Malformed => Self::unavailable(
                 "REPLICA_DAMAGED",
                 "the node that stores the data returned damaged rows; try again",
@@ -252,6 +260,7 @@ impl From<SubmitError> for ApiError {
             SubmitError::NoLeader => Self::unavailable("NO_LEADER", "no leader accepted the write in time"),
             SubmitError::Unknown => Self::unknown("the write may or may not take effect"),
             SubmitError::Stopped => Self::unavailable("STOPPING", "this node is stopping"),
+            SubmitError::Unloaded => RemoteError::Unloaded.into(),
             SubmitError::OtherNode => Self {
                 retry: Retry::OtherNode,
                 ..Self::unavailable(

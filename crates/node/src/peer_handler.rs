@@ -4,7 +4,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
-use eunoe_core::{CLUSTER_VERSION, control, data};
+use eunoe_core::{CLUSTER_VERSION, control};
 use eunoe_crypto::SecretBytes;
 use eunoe_evidence::SignedCheckpoint;
 use eunoe_proto::peer::{
@@ -21,7 +21,9 @@ use crate::chat::TypingNotice;
 use crate::context::NodeContext;
 use crate::custody::{install, lease, release};
 use crate::env;
-use crate::groups::{Groups, change_locally, may_propose, needs_voter, propose_as_leader, serve};
+use crate::groups::{
+    Groups, change_locally, may_propose, may_propose_data, needs_voter, propose_as_leader, serve,
+};
 use crate::membership::{admission, bootstrap, drain, peer_entries, retire};
 use crate::peer::handler::{PeerHandler, TransferSigner};
 use crate::peer::outcome::{
@@ -120,8 +122,8 @@ impl PeerHandler for Handler {
                 tracing::error!(node = %from, in_doubt, "a node proposed a command that it is not allowed to propose");
                 return ProposeOutcome::NotLeader(None);
             }
-        } else if data::decode_command(&command).is_err() {
-            tracing::error!(node = %from, "a node proposed a malformed command, which would shut down every node that applies it");
+        } else if !may_propose_data(|| holds(&self.shared, from, group.id()), &command) {
+            tracing::error!(node = %from, "a node proposed a malformed command, or a split of a group that it does not store");
             return ProposeOutcome::NotLeader(None);
         }
         let mut turn = match group.id().is_control() || command.len() > ROUND_COMMAND_BYTES_MAX {
@@ -224,6 +226,12 @@ impl PeerHandler for Handler {
     fn state(&self, requester: NodeId) -> PeerState {
         state(&self.shared, requester)
     }
+}
+
+/// Returns whether the replica table names a node for a data group.
+fn holds(shared: &NodeContext, node: NodeId, group: GroupId) -> bool {
+    let nodes = shared.groups().ok().and_then(|groups| groups.nodes_of(group));
+    nodes.is_some_and(|nodes| nodes.is_holder(node))
 }
 
 /// Returns whether a node may request promotions in `group`: it is a voter there or in the control group.

@@ -5,6 +5,7 @@ use eunoe_types::{ErrorCode, Fault, GroupId};
 
 use super::{Backups, api_error};
 use crate::api_error::{ApiError, ApiResult};
+use crate::groups::RemoteError;
 
 impl Backups {
     /// Gives this node a group's state from the backup set that the table names, with itself as the only member.
@@ -55,9 +56,6 @@ impl Backups {
         {
             return Ok(());
         }
-        Err(ApiError::precondition(
-            "RESTORE_UNDER_WAY",
-            "some data groups are not loaded from the restored backup yet; `eunoe cluster status` shows them",
-        ))
+        Err(RemoteError::Unloaded.into())
     }
 }

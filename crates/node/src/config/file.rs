@@ -32,7 +32,7 @@ pub(super) struct File {
     site: String,
     /// The directory for all of this node's data.
     data_dir: PathBuf,
-    /// Number of data groups: 1 to 64. It is the same on all members and never changes.
+    /// Number of data groups at the bootstrap: 1 to 64. It is the same on all members, and stays when groups split.
     #[serde(default = "default_data_groups")]
     data_groups: u32,
     /// Relaxes requirements that a developer's machine cannot meet (locked memory).

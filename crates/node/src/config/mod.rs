@@ -52,7 +52,7 @@ pub struct Config {
     pub site: Site,
     /// The directory for all of its data.
     pub data_dir: PathBuf,
-    /// Number of data groups. It is the same on all members and never changes.
+    /// Number of data groups at the bootstrap. It is the same on all members, and stays when groups split.
     pub data_groups: u32,
     /// Relaxes requirements that a developer's machine cannot meet (locked memory).
     pub development: bool,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use eunoe_core::ShardRange;
 use eunoe_core::data::{self, Query};
-use eunoe_raft::{GroupHandle, ReadError, Turn};
+use eunoe_raft::{GroupHandle, Turn};
 use eunoe_types::{Fault, GroupId, NodeId};
 use tokio::time::Instant;
 
@@ -152,7 +152,7 @@ impl<'a> DataGroup<'a> {
 
     /// Waits until queries see everything that was committed at the time of the call. That includes the child of a
     /// split of which this node learns later, because its first query of a group passes a barrier.
-    pub(crate) async fn barrier(self, timeout: Duration) -> Result<(), ReadError> {
+    pub(crate) async fn barrier(self, timeout: Duration) -> Result<(), RemoteError> {
         self.client().routes.barrier(timeout).await
     }
 

@@ -40,7 +40,7 @@ use pacer::Pacer;
 
 pub(crate) use proposal::propose_as_leader;
 pub use proposer::may_propose;
-pub(crate) use proposer::needs_voter;
+pub(crate) use proposer::{may_propose_data, needs_voter};
 pub use query_error::{QueryError, RemoteError};
 pub(crate) use ranking::{Ranking, Reachability};
 pub(crate) use remote::Following;
@@ -77,6 +77,9 @@ pub enum SubmitError {
     /// readmitting itself. It had no effect.
     #[error("only another node may propose this command")]
     OtherNode,
+    /// The group is not loaded from the restored backup yet. It had no effect.
+    #[error("the group is not loaded yet")]
+    Unloaded,
 }
 
 /// Waits for `watched` to change, for at most `timeout`. If the sender is dropped, waits for the full

@@ -41,6 +41,7 @@ pub(super) async fn propose(
                 )
             }
             Route::Remote(group) => {
+                group.check_loaded().map_err(|_| SubmitError::Unloaded)?;
                 turn.leave();
                 (
                     forwarded(Box::pin(group.forward(command.clone(), || timeout(deadline))).await),

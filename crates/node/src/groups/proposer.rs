@@ -1,6 +1,7 @@
-//! Which commands the control group's leader accepts from other nodes.
+//! Which commands a group's leader accepts from other nodes.
 
 use eunoe_core::control::{Command, EgressCommand, KeyCommand, ReplicaCommand, RevocationCommand};
+use eunoe_core::data::{self, Operation};
 use eunoe_types::NodeId;
 
 /// Returns whether the control group's leader accepts this command from `from`. Only a node itself may
@@ -22,6 +23,16 @@ pub fn may_propose(from: NodeId, is_suspended: bool, command: &[u8]) -> bool {
         !is_leader_only
             && required_sender(&command).is_none_or(|node| node == from)
             && !needs_other_proposer(from, is_suspended, &command)
+    })
+}
+
+/// Returns whether a data group's leader accepts this command. A malformed one would shut down every node that applies
+/// it. The steps of a split come only from nodes that the replica table names for the group.
+pub(crate) fn may_propose_data(is_holder: impl FnOnce() -> bool, command: &[u8]) -> bool {
+    data::decode_command(command).is_ok_and(|all| {
+        !all.iter()
+            .any(|operation| matches!(operation, Operation::Split(_)))
+            || is_holder()
     })
 }
 
@@ -105,6 +116,18 @@ mod tests {
 
     fn accepts(is_suspended: bool, command: &Command<'_>) -> bool {
         may_propose(OWN, is_suspended, &command.encode())
+    }
+
+    #[test]
+    fn only_a_node_of_the_group_proposes_the_steps_of_a_split() {
+        let [split, other] = [Operation::Split(data::SplitStep::Trim), Operation::BuildIndex]
+            .map(|operation| data::encode_command([&data::encode_operation(&operation)[..]].into_iter()));
+        let accepted =
+            |is_holder| [&split[..], &other, &[0xff]].map(|command| may_propose_data(|| is_holder, command));
+        assert_eq!(
+            [true, false].map(accepted),
+            [[true, true, false], [false, true, false]]
+        );
     }
 
     /// Returns the commands in which `node` reports on itself.

@@ -29,6 +29,9 @@ pub enum RemoteError {
     /// The group was split after the caller had listed the groups.
     #[error("the group was split")]
     Split,
+    /// The group is not loaded from the restored backup yet.
+    #[error("the group is not loaded yet")]
+    Unloaded,
 }
 
 impl QueryError {

@@ -3,9 +3,10 @@
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
-use eunoe_raft::{GroupHandle, ReadError, watch};
+use eunoe_raft::{GroupHandle, watch};
 use eunoe_types::Fault;
 
+use super::query_error::RemoteError;
 use super::remote::RemoteGroup;
 
 /// The route to a group at one instant.
@@ -63,7 +64,7 @@ impl Routes {
     }
 
     /// Waits until reads see everything that was committed at the time of the call.
-    pub(super) async fn barrier(&self, timeout: Duration) -> Result<(), ReadError> {
+    pub(super) async fn barrier(&self, timeout: Duration) -> Result<(), RemoteError> {
         if let Route::Local(replica) = self.now() {
             // A replica that the group removes gets no more entries.
             let mut is_used = self.remote.is_used.subscribe();
@@ -77,7 +78,7 @@ impl Routes {
                     self.remote.observe_index(at.index);
                     return Ok(());
                 }
-                Some(Err(error)) if self.local().is_some() => return Err(error),
+                Some(Err(error)) if self.local().is_some() => return Err(error.into()),
                 Some(Err(_)) | None => {}
             }
         }

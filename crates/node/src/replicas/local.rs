@@ -9,7 +9,6 @@ use eunoe_raft::{GroupHandle, RaftNode, ReadError};
 use eunoe_types::{Fault, GroupId};
 
 use super::{BARRIER_TIMEOUT, RETRY, confirmed, end_phase, members, propose, split};
-use crate::api_error::ApiError;
 use crate::context::NodeContext;
 use crate::error::NodeError;
 use crate::failpoint::{self, Failpoint};
@@ -182,10 +181,11 @@ impl LocalReplicas {
     async fn load(&self, groups: &Groups, id: GroupId, nodes: &GroupReplicas) -> Result<(), NodeError> {
         let loaded = match self.shared.backups.get().and_then(Weak::upgrade) {
             Some(backups) => backups.load_part(id).await,
-            None => Err(ApiError::precondition(
-                "NO_BACKUP_DESTINATION",
-                "this node has no backup destination",
-            )),
+            None => {
+                tracing::warn!(group = %id, "this node must load a group, but has no backup destination");
+                tokio::time::sleep(LOAD_RETRY).await;
+                return Ok(());
+            }
         };
         match loaded {
             Ok(()) if end_phase(groups, id, nodes).await => {

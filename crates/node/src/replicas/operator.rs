@@ -16,7 +16,7 @@ use super::balancer::{plan, splits};
 use crate::api_error::{ApiError, ApiResult};
 use crate::context::NodeContext;
 use crate::failpoint::{self, Failpoint};
-use crate::groups::Groups;
+use crate::groups::{Groups, RemoteError};
 use crate::membership::changes::{CHANGE_TIMEOUT, check_may_change, check_quorum, running};
 
 /// Changes the number of replicas and the other choices. The first call creates the table.
@@ -182,6 +182,9 @@ pub async fn split_groups(shared: &NodeContext, wanted: u32) -> ApiResult<u32> {
     let groups = caught_up(shared).await?;
     let table = table(&groups)?;
     check_version(&groups, VERSION_15)?;
+    if table.source.is_some() {
+        return Err(RemoteError::Unloaded.into());
+    }
     if table.shards().count() < wanted {
         let nodes = Absences::default()
             .survey(shared, &groups, table.settings)

@@ -8,7 +8,8 @@ use eunoe_tests::wait::until_true;
 use super::world::{HandOverProcess, NewNode};
 use super::{World, to_directory};
 use crate::erasure::{
-    SHORT_LEASE, TENANT, assert_erased, assert_intact, create_chat, erase, subject, until_destroyed,
+    SHORT_LEASE, TENANT, append_text, assert_erased, assert_intact, create_chat, erase, subject,
+    until_destroyed,
 };
 use crate::replicas::{operate, set_replicas, until_settled};
 
@@ -132,12 +133,29 @@ async fn a_backup_restores_onto_six_nodes_of_which_none_holds_all_of_it() {
             .all(|group| group.phase() == GroupPhase::Unloaded)
     );
     let endpoint = nodes[0].endpoint();
-    for command in [&["backup"][..], &["backups", "prune", "--keep", "1"]] {
+    for command in [
+        &["backup"][..],
+        &["split-groups", "9"],
+        &["backups", "prune", "--keep", "1"],
+    ] {
         let refused = world
             .operate_refused(&[command, &["--endpoint", &endpoint]].concat())
             .await;
         assert_eq!(refused["reason"], "RESTORE_UNDER_WAY");
     }
+
+    let early = nodes[5].client(cluster, "platform", TENANT).await;
+    let refused = append_text(&early, &chats[1], "person-1", "too early")
+        .await
+        .unwrap_err();
+    assert_eq!(refused.reason, "RESTORE_UNDER_WAY");
+    let findings = operator.cluster().check().await.unwrap();
+    assert!(
+        findings
+            .iter()
+            .any(|it| it.message.starts_with("Group 1 is not loaded"))
+    );
+    assert!(!findings.iter().any(|it| it.message.contains("no quorum")));
 
     until_true("the empty replicas of the new nodes are gone", async || {
         nodes.iter().all(|node| groups_on(node) == 0)

@@ -104,7 +104,7 @@ pub(super) async fn start_move(
         &json!({"group": group, "from": from, "to": to}),
         || {
             format!(
-                "group {group} is moving from node {from} to node {to}; `eunoe cluster status` shows when that has ended"
+                "group {group} is assigned to node {to} and not to node {from}; `eunoe cluster status` shows whether it is still moving"
             )
         },
     )
@@ -135,7 +135,7 @@ pub(super) async fn split(global: &Global, cluster: &Cluster<'_>, wanted: u32) -
     }
     output::result(global.output, &json!({"groups": groups}), || {
         format!(
-            "the cluster has {groups} data groups; `eunoe cluster status` shows when the last split has ended"
+            "the cluster has {groups} data groups, which never merge; `eunoe cluster status` shows whether one is still splitting"
         )
     })
 }

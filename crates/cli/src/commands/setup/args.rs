@@ -92,8 +92,7 @@ pub(crate) struct ClusterArgs {
     /// Placement policy: EU27, EEA or EEA+ADEQUATE(<number of an adequacy decision>)
     #[arg(long, default_value = "EU27", value_parser = policy)]
     pub(super) policy: String,
-    /// Number of data groups, which never changes [default: 4]. To spread the data evenly, choose a multiple of the
-    /// largest number of nodes that you plan
+    /// Number of data groups at the bootstrap [default: 4]. They can be split later, but never merged
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(DATA_GROUPS_MAX)))]
     pub(super) data_groups: Option<u32>,
     /// Where a node's files will be on its machine; {id} stands for the node's id

@@ -257,7 +257,9 @@ fn place(nodes: &Nodes, group: &mut GroupReplicas, target: &ReplicaTarget) -> Re
         return Err(Rejection::BadReplicas);
     }
     group.place(target);
-    group.deleting.retain(|node| nodes.storing.contains(node));
+    if group.phase == GroupPhase::Unloaded {
+        group.deleting.retain(|node| nodes.storing.contains(node));
+    }
     Ok(())
 }
 

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use eunoe_core::data::Query;
 use eunoe_core::{ShardRange, control};
 use eunoe_custody::Keyring;
-use eunoe_raft::{GroupHandle, ReadError, watch};
+use eunoe_raft::{GroupHandle, watch};
 use eunoe_types::{Fault, GroupId, NodeId};
 
 use super::Table;
@@ -47,6 +47,7 @@ pub(crate) struct RemoteGroup {
     /// Whether the route to the group is remote.
     pub(super) is_used: watch::Sender<bool>,
     peers: Peers,
+    table: watch::Receiver<Table>,
     control: GroupHandle,
     keyring: Arc<Keyring>,
 }
@@ -59,12 +60,12 @@ impl RemoteGroup {
         peers: Peers,
         parts: &RemoteParts,
     ) -> Self {
-        let directory = parts.directory.clone();
+        let (directory, placed) = (parts.directory.clone(), table.clone());
         let nodes = move || {
             let may_store = |node: &NodeId| {
                 !directory.is_recovery_holder(*node) && directory.get(*node).is_some_and(|it| it.may_join(id))
             };
-            let table = table.borrow().clone();
+            let table = placed.borrow().clone();
             let mut nodes = match table.as_ref().and_then(|table| table.group(id)) {
                 Some(group) => {
                     let mut holders = Vec::from_iter(group.holders());
@@ -82,6 +83,7 @@ impl RemoteGroup {
             followed: Arc::default(),
             is_used: watch::Sender::new(true),
             peers,
+            table,
             control,
             keyring: Arc::clone(&parts.keyring),
         }
@@ -89,6 +91,15 @@ impl RemoteGroup {
 
     pub(super) fn id(&self) -> GroupId {
         self.reader.group
+    }
+
+    /// Fails while the group has no state on any node, so that a call does not wait for a quorum.
+    pub(super) fn check_loaded(&self) -> Result<(), RemoteError> {
+        let table = self.table.borrow();
+        match table.as_ref().and_then(|table| table.group(self.id())) {
+            Some(group) if group.phase == control::GroupPhase::Unloaded => Err(RemoteError::Unloaded),
+            Some(_) | None => Ok(()),
+        }
     }
 
     pub(super) fn other_leader(&self) -> Option<NodeId> {
@@ -117,8 +128,9 @@ impl RemoteGroup {
         self.reader.has_passed_barrier()
     }
 
-    pub(super) async fn barrier(&self, timeout: Duration) -> Result<(), ReadError> {
-        self.reader.barrier(timeout).await
+    pub(super) async fn barrier(&self, timeout: Duration) -> Result<(), RemoteError> {
+        self.check_loaded()?;
+        Ok(self.reader.barrier(timeout).await?)
     }
 
     pub(super) async fn ask_some<Q: Query>(
@@ -127,6 +139,7 @@ impl RemoteGroup {
         queries: &[Q],
         bytes_max: usize,
     ) -> Result<Vec<Q::Answer>, QueryError> {
+        self.check_loaded()?;
         let answered = async {
             let (answers, kids) = self
                 .reader

@@ -67,6 +67,13 @@ fn groups(status: &Status) -> Vec<Finding> {
     }
     let mut spare = usize::MAX;
     for group in &status.groups {
+        if group.phase() == eunoe_proto::cluster::GroupPhase::Unloaded {
+            check.fail(
+                format!("Group {} is not loaded from the restored backup yet.", group.id),
+                "Add the nodes, and run `eunoe cluster set-replicas`. If you have, see the log of the group's node.",
+            );
+            continue;
+        }
         let (up, majority) = (
             group.voters.iter().filter(is_up).count(),
             group.voters.len() / 2 + 1,

@@ -123,18 +123,15 @@ pub(super) fn check(status: &GetStatusResponse) -> Vec<Finding> {
         BTreeSet::from_iter(nodes.iter().map(|node| operator::domain(&node.site, settings))).len()
     };
     let (wanted, is_quiet) = (replication.replicas as usize, replication.moving_groups == 0);
-    for group in status.groups.iter().filter(|group| group.id != 0) {
+    for group in status
+        .groups
+        .iter()
+        .filter(|group| group.id != 0 && group.phase() != proto::GroupPhase::Unloaded)
+    {
         let serves =
             |node: &&Node| group.replicas.contains(&node.id) && node.reachable && node.suspension.is_none();
         let (id, serving) = (group.id, Vec::from_iter(status.nodes.iter().filter(serves)));
-        if group.phase() == proto::GroupPhase::Unloaded {
-            let fix =
-                "Add the nodes, and run `eunoe cluster set-replicas`. If you have, see the log of its node.";
-            check.warn(
-                format!("Group {id} is not loaded from the restored backup yet."),
-                fix,
-            );
-        } else if serving.len() < wanted {
+        if serving.len() < wanted {
             let fix = format!(
                 "Start its nodes. After {} s, or after `eunoe cluster remove --lost`, the replicas are rebuilt if another node can take them.",
                 replication.replace_after_seconds
