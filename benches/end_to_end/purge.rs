@@ -2,16 +2,20 @@
 //! and later ones only the key ranges with obsolete rows, so one run compares the two.
 
 use std::error::Error;
+use std::io::Cursor;
 use std::time::{Duration, Instant};
 
+use eunoe_benches::cases::PURPOSE;
 use eunoe_benches::cluster::{Cluster, NODES, reusable_setup};
 use eunoe_benches::erasures::{erase, is_purged, wait_for};
-use eunoe_benches::population::{fill, name};
+use eunoe_benches::population::{create_person, fill, name};
 use eunoe_benches::record::Record;
 use eunoe_benches::setting;
-use eunoe_client::Client;
+use eunoe_client::types::{AttachmentHeader, ParticipantKind};
+use eunoe_client::{Client, ClientError, input};
 use eunoe_harness::cluster::Setup;
 use eunoe_harness::processes;
+use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use serde_json::{Value, json};
 
 /// `EUNOE_BENCH_MESSAGES` overrides it.
@@ -19,6 +23,8 @@ const MESSAGES: usize = 1_000_000;
 /// The average number of messages of a person.
 const EACH: usize = 100;
 const ERASURES: usize = 3;
+/// The size of each of the `EUNOE_BENCH_FILES` attachments, which make a large state quickly.
+const FILE_BYTES: usize = 16 << 20;
 /// Nodes wait for up to half of it before they start.
 const DEADLINE_S: &str = "10";
 /// The time for the background work of the previous step to finish.
@@ -34,8 +40,11 @@ pub(crate) async fn run(record: &mut Record) -> Result<(), Box<dyn Error>> {
     let client = Client::connect(cluster.context()).await?;
     let messages = setting("EUNOE_BENCH_MESSAGES", MESSAGES);
     fill(&client, 0..(messages / EACH).max(ERASURES), EACH).await?;
+    let files = setting("EUNOE_BENCH_FILES", 0);
+    let uploads = stream::iter(0..files).map(|number| upload(&client, number));
+    uploads.buffer_unordered(4).try_collect::<()>().await?;
     println!(
-        "\n| purge, {messages} messages | s | CPU s, {NODES} nodes | MB written per node |\n|---|---|---|---|"
+        "\n| purge, {messages} messages, {files} files | s | CPU s, {NODES} nodes | MB written per node |\n|---|---|---|---|"
     );
     let mut rows = Vec::new();
     for person in 0..ERASURES {
@@ -50,6 +59,19 @@ pub(crate) async fn run(record: &mut Record) -> Result<(), Box<dyn Error>> {
     }
     record.add("purge", Value::from(rows))?;
     Ok(())
+}
+
+/// Stores an attachment in a new conversation, which is in a random group.
+async fn upload(client: &Client, number: usize) -> Result<(), ClientError> {
+    let name = format!("file/{number}");
+    let header = AttachmentHeader {
+        conversation_id: create_person(client, name.clone(), 0).await?.id,
+        author: Some(input::participant(ParticipantKind::Visitor, name)),
+        purpose: PURPOSE.into(),
+        ..AttachmentHeader::default()
+    };
+    let content = &mut Cursor::new(vec![0; FILE_BYTES]);
+    client.put_attachment(header, content, |_| ()).await.map(drop)
 }
 
 /// What a node has written to files and sockets, on average.

@@ -31,7 +31,8 @@ pub fn name(number: usize) -> String {
 
 /// A conversation, its person, and the number of messages to write to it.
 pub struct Chat {
-    id: String,
+    /// Its id.
+    pub id: String,
     person: Participant,
     messages: usize,
 }
