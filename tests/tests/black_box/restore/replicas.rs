@@ -98,6 +98,37 @@ async fn a_replica_with_another_destination_writes_nothing_and_the_backup_fails(
     assert!(!world.temp_dir.path().join("other/data").exists());
 }
 
+async fn assert_refuses_while_unloaded(world: &World, node: &NewNode, chat: &str) {
+    let endpoint = node.endpoint();
+    for command in [
+        &["backup"][..],
+        &["split-groups", "9"],
+        &["backups", "prune", "--keep", "1"],
+    ] {
+        let refused = world
+            .operate_refused(&[command, &["--endpoint", &endpoint]].concat())
+            .await;
+        assert_eq!(refused["reason"], "RESTORE_UNDER_WAY");
+    }
+
+    let (cluster, operator) = (
+        &world.cluster,
+        node.client(&world.cluster, "operator", TENANT).await,
+    );
+    let early = node.client(cluster, "platform", TENANT).await;
+    let refused = append_text(&early, chat, "person-1", "too early")
+        .await
+        .unwrap_err();
+    assert_eq!(refused.reason, "RESTORE_UNDER_WAY");
+    let findings = operator.cluster().check().await.unwrap();
+    assert!(
+        findings
+            .iter()
+            .any(|it| it.message.starts_with("Group 1 is not loaded"))
+    );
+    assert!(!findings.iter().any(|it| it.message.contains("no quorum")));
+}
+
 /// Returns the number of data groups of which a node has files.
 fn groups_on(node: &NewNode) -> usize {
     (1..=6)
@@ -132,30 +163,7 @@ async fn a_backup_restores_onto_six_nodes_of_which_none_holds_all_of_it() {
             .iter()
             .all(|group| group.phase() == GroupPhase::Unloaded)
     );
-    let endpoint = nodes[0].endpoint();
-    for command in [
-        &["backup"][..],
-        &["split-groups", "9"],
-        &["backups", "prune", "--keep", "1"],
-    ] {
-        let refused = world
-            .operate_refused(&[command, &["--endpoint", &endpoint]].concat())
-            .await;
-        assert_eq!(refused["reason"], "RESTORE_UNDER_WAY");
-    }
-
-    let early = nodes[5].client(cluster, "platform", TENANT).await;
-    let refused = append_text(&early, &chats[1], "person-1", "too early")
-        .await
-        .unwrap_err();
-    assert_eq!(refused.reason, "RESTORE_UNDER_WAY");
-    let findings = operator.cluster().check().await.unwrap();
-    assert!(
-        findings
-            .iter()
-            .any(|it| it.message.starts_with("Group 1 is not loaded"))
-    );
-    assert!(!findings.iter().any(|it| it.message.contains("no quorum")));
+    assert_refuses_while_unloaded(&world, &nodes[0], &chats[1]).await;
 
     until_true("the empty replicas of the new nodes are gone", async || {
         nodes.iter().all(|node| groups_on(node) == 0)
@@ -186,5 +194,7 @@ async fn a_backup_restores_onto_six_nodes_of_which_none_holds_all_of_it() {
         )
         .await;
     }
-    world.operate(&["backup", "--endpoint", &endpoint]).await;
+    world
+        .operate(&["backup", "--endpoint", &nodes[0].endpoint()])
+        .await;
 }
