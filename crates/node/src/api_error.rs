@@ -232,7 +232,7 @@ impl From<RemoteError> for ApiError {
             RemoteError::Unloaded => Self {
                 retry: Retry::Never,
                 ..Self::unavailable(
-                    "RESTORE_UNDER_WAY",
+                    "RESTORE_IN_PROGRESS",
                     "some data groups are not loaded from the restored backup yet; `eunoe cluster status` shows them",
                 )
             },

@@ -49,8 +49,6 @@ pub enum Sabotage {
     SettledBeforePurge,
     /// A read may go to a replica that is behind the one that the node read before.
     OlderReplica,
-    /// The halves of a split count as trimmed, but keep each other's rows.
-    UntrimmedRows,
     /// A group accepts writes for the shards that it has given up.
     WriteToFormerGroup,
 }

@@ -177,7 +177,7 @@ impl LocalReplicas {
     }
 
     /// Loads a group from the backup that is being restored. The group starts once the table has the report, because
-    /// until then another node may be told to load it.
+    /// until then the table may assign it to another node.
     async fn load(&self, groups: &Groups, id: GroupId, nodes: &GroupReplicas) -> Result<(), NodeError> {
         let loaded = match self.shared.backups.get().and_then(Weak::upgrade) {
             Some(backups) => backups.load_part(id).await,

@@ -11,6 +11,8 @@ use crate::support::{MemCluster as Cluster, TIMEOUT, config, eventually, peer};
 async fn the_members_show_a_change_as_soon_as_it_returns() {
     let cluster = Cluster::start(1, config()).await;
     let group = cluster.group(cluster.leader_among(&[1]).await);
+    // A single node leads before its first membership is committed.
+    cluster.acknowledge(&[1], 0, 100).await;
     for id in (2..250).map(NodeId) {
         group.add_learner(id, peer(id.0)).await.unwrap();
         assert!(group.leadership().members.nodes.contains_key(&id));

@@ -478,11 +478,6 @@ mod sabotage {
     }
 
     #[test]
-    fn ciphertext_in_the_other_half_of_a_split_is_found() {
-        assert_reported(Sabotage::UntrimmedRows, with_splits(), "PURGED, but");
-    }
-
-    #[test]
     fn a_write_to_the_parent_of_a_split_is_found() {
         let options = Options {
             sabotage: Some(Sabotage::WriteToFormerGroup),

@@ -108,7 +108,7 @@ async fn assert_refuses_while_unloaded(world: &World, node: &NewNode, chat: &str
         let refused = world
             .operate_refused(&[command, &["--endpoint", &endpoint]].concat())
             .await;
-        assert_eq!(refused["reason"], "RESTORE_UNDER_WAY");
+        assert_eq!(refused["reason"], "RESTORE_IN_PROGRESS");
     }
 
     let (cluster, operator) = (
@@ -119,7 +119,7 @@ async fn assert_refuses_while_unloaded(world: &World, node: &NewNode, chat: &str
     let refused = append_text(&early, chat, "person-1", "too early")
         .await
         .unwrap_err();
-    assert_eq!(refused.reason, "RESTORE_UNDER_WAY");
+    assert_eq!(refused.reason, "RESTORE_IN_PROGRESS");
     let findings = operator.cluster().check().await.unwrap();
     assert!(
         findings

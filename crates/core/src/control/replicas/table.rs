@@ -278,6 +278,11 @@ impl ReplicaTable {
         vec![table::REPLICAS]
     }
 
+    /// Without splits and restores, the row is that of cluster version 14.
+    fn has_phases(&self) -> bool {
+        self.source.is_some() || self.groups.iter().any(|group| group.parent.is_some())
+    }
+
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut e = Encoder::new();
         self.settings.encode(e.u8(FORMAT).varint(self.version));
@@ -285,8 +290,7 @@ impl ReplicaTable {
         encode_sets(&mut e, &self.sets);
         e.varint(self.groups.len() as u64);
         self.groups.iter().for_each(|group| group.encode(&mut e));
-        // Without splits and restores, the row is that of cluster version 14.
-        if self.source.is_some() || self.groups.iter().any(|group| group.parent.is_some()) {
+        if self.has_phases() {
             for group in &self.groups {
                 e.varint(group.parent.map_or(0, |id| id.0.into()))
                     .u8(group.phase as u8);
@@ -315,6 +319,7 @@ impl ReplicaTable {
                     .ok_or(DecodeError::Range)?;
             }
             table.source = RestoreSource::decode(&mut d)?;
+            table.has_phases().then_some(()).ok_or(DecodeError::Range)?;
         }
         d.finish()?;
         table.checked_shards().map(|_| table).ok_or(DecodeError::Range)

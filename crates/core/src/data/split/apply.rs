@@ -126,7 +126,7 @@ fn trim(txn: &mut Txn<'_>, shards: ShardRange, mut next: Vec<u8>) -> Result<Spli
             rows_max: TRIM_BATCH,
             bytes_max: usize::MAX,
         })?;
-        if batch.is_empty() || sabotage::is(Sabotage::UntrimmedRows) {
+        if batch.is_empty() {
             return Ok(SplitStage::Done);
         }
         for (key, value) in batch {

@@ -60,7 +60,7 @@ impl Owner {
         Self { at: None, ..self }
     }
 
-    /// The record's own key begins at `start`.
+    /// The record's own key is at the offset `start`.
     fn of_record(key: &[u8], start: usize) -> Option<Self> {
         let owner = Self::at(key, start + 2)?;
         Some(match Collection::from_tag(key[start + 1]).ok()?.shard_in_id() {
