@@ -14,6 +14,7 @@ mod ranking;
 mod remote;
 mod route;
 pub(crate) mod serve;
+pub(crate) mod table_change;
 mod traffic;
 
 use std::collections::BTreeMap;

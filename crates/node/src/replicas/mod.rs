@@ -13,13 +13,12 @@ pub mod status;
 use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_core::control::{Command, GroupReplicas, ReplicaCommand, ReplicaReport, Reply};
+use eunoe_core::control::GroupReplicas;
 use eunoe_types::GroupId;
 
 use crate::groups::Groups;
+use crate::groups::table_change::{BARRIER_TIMEOUT, end_phase, propose};
 
-/// How long a step waits for a barrier.
-const BARRIER_TIMEOUT: Duration = Duration::from_secs(3);
 /// The delay before a step is repeated.
 const RETRY: Duration = Duration::from_millis(200);
 
@@ -27,23 +26,4 @@ const RETRY: Duration = Duration::from_millis(200);
 async fn confirmed(groups: &Arc<Groups>, id: GroupId) -> Option<GroupReplicas> {
     groups.control().read_barrier(BARRIER_TIMEOUT).await.ok()?;
     groups.nodes_of(id)
-}
-
-/// Proposes a change of the table, and returns whether it was made and this node has applied it.
-async fn propose(groups: &Groups, change: ReplicaCommand) -> bool {
-    let reply = groups
-        .propose_control(Command::Replicas(change).encode().into())
-        .await;
-    let is_done = reply.is_ok_and(|reply| matches!(Reply::decode(&reply), Ok(Reply::Done)));
-    groups.control().read_barrier(BARRIER_TIMEOUT).await.is_ok() && is_done
-}
-
-/// Reports that the phase of this version of a group has ended, and returns whether the table has that now.
-pub(crate) async fn end_phase(groups: &Groups, group: GroupId, nodes: &GroupReplicas) -> bool {
-    let (node, version) = (groups.control().node_id(), nodes.version);
-    propose(
-        groups,
-        ReplicaCommand::PhaseEnded(ReplicaReport { node, group, version }),
-    )
-    .await
 }

@@ -12,7 +12,7 @@ use eunoe_types::GroupId;
 use super::compaction::{StepError, compact_group};
 use crate::context::NodeContext;
 use crate::error::NodeError;
-use crate::replicas::end_phase;
+use crate::groups::table_change::end_phase;
 
 /// The shards that each replica had when this process rewrote it.
 #[derive(Default)]
