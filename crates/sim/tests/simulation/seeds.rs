@@ -97,9 +97,9 @@ const REGRESSIONS_WIDE: &[(u64, &str)] = &[
 
 /// Seeds that always run, in addition to the regression seeds.
 const ALWAYS: std::ops::Range<u64> = 1_000..1_030;
-/// Seeds that run until the rare events have occurred, such as a completed removal. Any change to the node can alter
-/// in which seed that happens, so they inject faults for longer, which completes one in about every fourth.
-const REMOVING: std::ops::Range<u64> = 3..40;
+/// Seeds that run until the rare events have occurred. Any change to the node can alter in which seed that happens.
+const UNTIL_COVERED: std::ops::Range<u64> = 3..100;
+/// With faults for this long, about every fourth seed completes a removal.
 const REMOVING_MS: u64 = 36_000;
 /// Seeds in which groups move.
 const MOVING: std::ops::Range<u64> = 1..9;
@@ -143,15 +143,16 @@ fn assert_no_violations(seeds: impl Iterator<Item = u64> + Send, options: Option
 #[test]
 fn guarantees_hold_under_all_faults() {
     let coverage = assert_no_violations(ALWAYS, Options::default());
-    let removing = REMOVING.take_while(|_| !coverage.missing(false, false).is_empty());
-    for seed in removing {
-        coverage.add(&assert_no_violations(
-            seed..=seed,
-            Options {
+    for seed in UNTIL_COVERED.take_while(|_| !coverage.missing(false, false).is_empty()) {
+        // Some rare events, such as the return of a suspended holder, occur only with the default options.
+        let options = match coverage.times(Event::NodeRemoved) {
+            0 => Options {
                 safety_ms: REMOVING_MS,
                 ..narrow()
             },
-        ));
+            _ => Options::default(),
+        };
+        coverage.add(&assert_no_violations(seed..=seed, options));
     }
     let missing = coverage.missing(false, false);
     assert!(missing.is_empty(), "never happened: {missing:?}\n{coverage}");
