@@ -16,9 +16,9 @@ pub struct RelayArgs {
     #[arg(long)]
     pub(crate) url: String,
     /// File with the Standard Webhooks signing secret of at least 24 bytes: whsec_ followed by base64, or the
-    /// secret itself
-    #[arg(long, value_name = "FILE")]
-    pub(crate) secret_file: PathBuf,
+    /// secret itself. Give it twice to sign with two secrets during a rotation
+    #[arg(long, value_name = "FILE", required = true)]
+    pub(crate) secret_file: Vec<PathBuf>,
     /// CA certificates with which to verify the endpoint, instead of the system's
     #[arg(long, value_name = "PEM")]
     pub(crate) ca_file: Option<PathBuf>,

@@ -4,6 +4,7 @@
 
 mod args;
 mod outbox;
+mod proxy;
 mod schedule;
 mod secret;
 mod webhook;
@@ -24,7 +25,6 @@ use tokio::sync::oneshot;
 use tokio::time::sleep;
 
 use schedule::{Schedule, delays};
-use secret::Secret;
 use webhook::{Answer, Webhook};
 
 pub use args::RelayArgs;
@@ -37,13 +37,13 @@ const PAGE_SIZE: usize = 50;
 const CLUSTER_RETRY_MIN: Duration = Duration::from_millis(200);
 const CLUSTER_RETRY_MAX: Duration = Duration::from_secs(5);
 
-/// Relays until SIGTERM or SIGINT, or with `--drain` until nothing is left.
+/// Relays until SIGTERM, SIGINT or the status 410, or with `--drain` until nothing is left.
 pub async fn run(global: &Global, arguments: RelayArgs) -> Result<(), Failure> {
     let mut stop_signals = StopSignals::of_service()?;
-    let secret = Secret::read(&arguments.secret_file)?;
+    let secrets = secret::read_all(&arguments.secret_file, global.output)?;
     let webhook = Webhook::new(
         &arguments.url,
-        secret,
+        secrets,
         arguments.ca_file.as_deref(),
         global.output,
     )?;
@@ -136,6 +136,12 @@ impl Relay {
             Answer::Failed(_) => (false, None),
         };
         print_attempt(self.format, notification, &answer, is_delivered)?;
+        if matches!(answer, Answer::Status { code: 410, .. }) {
+            return Err(Failure::local(
+                "the webhook is gone (HTTP 410). The notifications stay in the outbox: correct --url, or remove the \
+                 recipient from the policy",
+            ));
+        }
         if !is_delivered {
             self.schedule.failed(notification, retry_after, Instant::now());
             return Ok(());

@@ -107,7 +107,7 @@ impl Schedule {
         (self.pauses, self.paused_until) = (delays(PAUSE_MIN, PAUSE_MAX), None);
     }
 
-    /// Records a failed attempt. `retry_after` is the delay that the endpoint asked for.
+    /// Records a failed attempt. `retry_after` is the delay that the endpoint asked for, which pauses all requests.
     pub(crate) fn failed(
         &mut self,
         notification: &Notification,
@@ -117,7 +117,8 @@ impl Schedule {
         let earlier = self.backoffs.remove(&notification.id);
         let mut own = earlier.map_or_else(|| delays(BACKOFF_MIN, BACKOFF_MAX), |backoff| backoff.delays);
         let delay = own.next().unwrap_or(BACKOFF_MAX);
-        let due = now + retry_after.unwrap_or_default().max(delay).min(BACKOFF_MAX);
+        let asked = retry_after.unwrap_or_default().min(BACKOFF_MAX);
+        let due = now + asked.max(delay);
         if self.backoffs.len() < BACKOFFS_MAX {
             let backoff = Backoff {
                 delays: own,
@@ -128,7 +129,7 @@ impl Schedule {
         }
         self.round.attempted.insert(notification.id.clone());
         self.round.hold(notification, Some(due));
-        self.paused_until = Some(now + self.pauses.next().unwrap_or(PAUSE_MAX));
+        self.paused_until = Some(now + asked.max(self.pauses.next().unwrap_or(PAUSE_MAX)));
     }
 
     /// Returns whether the round must end before the outbox does, to bound its memory.
@@ -227,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn retry_after_applies_within_the_limits() {
+    fn retry_after_pauses_all_requests_within_the_limits() {
         let minute = Duration::from_secs(60);
         for (asked, expected) in [
             (Duration::ZERO, BACKOFF_MIN),
@@ -238,6 +239,10 @@ mod tests {
             let item = item("bad", "anna", &[]);
             assert!(schedule.admit(&item, now));
             schedule.failed(&item, Some(asked), now);
+            assert_eq!(
+                schedule.pause(now),
+                if asked.is_zero() { PAUSE_MIN } else { expected }
+            );
             assert_eq!(schedule.end_round(DAY, now), Some(expected));
         }
     }

@@ -1,11 +1,12 @@
 //! Signs webhooks with the symmetric scheme of the Standard Webhooks specification.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::files;
+use eunoe_cli_common::output::{self, Output};
 use eunoe_types::text_file;
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use sha2::Sha256;
@@ -13,13 +14,62 @@ use zeroize::Zeroizing;
 
 const SECRET_BYTES_MIN: usize = 24;
 const FILE_BYTES_MAX: u64 = 4_096;
+/// The old and the new secret of a rotation.
+const SECRETS_MAX: usize = 2;
 
 /// A signing secret.
-pub(crate) struct Secret(Hmac<Sha256>);
+pub(crate) struct Secret {
+    key: Hmac<Sha256>,
+    /// The key that the Standard Webhooks libraries derive from a text without `whsec_`, which they also decode.
+    decoded: Option<Hmac<Sha256>>,
+}
+
+/// Reads the secrets, and warns of each that a receiver may read in two ways.
+pub(crate) fn read_all(paths: &[PathBuf], format: Output) -> Result<Vec<Secret>, Failure> {
+    if paths.len() > SECRETS_MAX {
+        return Err(Failure::usage("--secret-file may be given at most twice"));
+    }
+    let read = |path: &PathBuf| {
+        let secret = Secret::read(path)?;
+        if secret.decoded.is_some() {
+            let message = format!(
+                "{} lacks the prefix whsec_, so a refused request is repeated with a signature for the \
+                 base64-decoded secret too; add the prefix if the receiver uses a Standard Webhooks library",
+                path.display()
+            );
+            output::warn(format, &message);
+        }
+        Ok(secret)
+    };
+    paths.iter().map(read).collect()
+}
+
+/// Returns the value of the header `webhook-signature`.
+pub(crate) fn sign(secrets: &[Secret], adds_decoded: bool, id: &str, time_s: u64, body: &str) -> String {
+    let keys = secrets.iter().map(|secret| &secret.key);
+    let decoded = secrets.iter().filter_map(|secret| secret.decoded.as_ref());
+    let signatures = keys.chain(decoded.filter(|_| adds_decoded)).map(|key| {
+        let mut mac = key.clone();
+        mac.update(format!("{id}.{time_s}.").as_bytes());
+        mac.update(body.as_bytes());
+        format!("v1,{}", STANDARD.encode(mac.finalize().into_bytes()))
+    });
+    signatures.collect::<Vec<_>>().join(" ")
+}
+
+fn decode(encoded: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
+    // openssl and base64 wrap long lines.
+    let mut encoded = Zeroizing::new(encoded.to_vec());
+    encoded.retain(|byte| !byte.is_ascii_whitespace());
+    let decoded = STANDARD
+        .decode(&*encoded)
+        .or_else(|_| STANDARD_NO_PAD.decode(&*encoded));
+    decoded.ok().map(Zeroizing::new)
+}
 
 impl Secret {
-    /// Reads a secret. No error quotes the file's content.
-    pub(crate) fn read(path: &Path) -> Result<Self, Failure> {
+    /// No error quotes the file's content.
+    fn read(path: &Path) -> Result<Self, Failure> {
         let saved = Zeroizing::new(files::read_at_most(path, FILE_BYTES_MAX)?);
         Self::parse(&saved).map_err(|problem| Failure::usage(format!("{}: {problem}", path.display())))
     }
@@ -30,31 +80,21 @@ impl Secret {
         // Random bytes may contain line endings, or look like UTF-16, and must stay unchanged.
         let is_text = text.is_ascii() || std::str::from_utf8(saved).is_ok();
         let written = if is_text { text.trim_ascii() } else { saved };
-        let key = Zeroizing::new(match written.strip_prefix(b"whsec_") {
-            Some(encoded) => {
-                // openssl and base64 wrap long lines.
-                let mut encoded = Zeroizing::new(encoded.to_vec());
-                encoded.retain(|byte| !byte.is_ascii_whitespace());
-                let decoded = STANDARD
-                    .decode(&*encoded)
-                    .or_else(|_| STANDARD_NO_PAD.decode(&*encoded));
-                decoded.map_err(|_| "the text after whsec_ is not base64")?
-            }
-            None => written.to_vec(),
-        });
+        let (key, decoded) = match written.strip_prefix(b"whsec_") {
+            Some(encoded) => (
+                decode(encoded).ok_or("the text after whsec_ is not base64")?,
+                None,
+            ),
+            None => (Zeroizing::new(written.to_vec()), decode(written)),
+        };
         if key.len() < SECRET_BYTES_MIN {
             return Err("the secret is shorter than 24 bytes");
         }
-        let keyed = Hmac::<Sha256>::new_from_slice(&key);
-        keyed.map(Self).map_err(|_| "the secret is not a valid HMAC key")
-    }
-
-    /// Returns the value of the header `webhook-signature`.
-    pub(crate) fn sign(&self, id: &str, time_s: u64, body: &str) -> String {
-        let mut mac = self.0.clone();
-        mac.update(format!("{id}.{time_s}.").as_bytes());
-        mac.update(body.as_bytes());
-        format!("v1,{}", STANDARD.encode(mac.finalize().into_bytes()))
+        let keyed = |key: &[u8]| Hmac::new_from_slice(key).map_err(|_| "the secret is not a valid HMAC key");
+        Ok(Self {
+            key: keyed(&key)?,
+            decoded: decoded.map(|decoded| keyed(&decoded)).transpose()?,
+        })
     }
 }
 
@@ -66,13 +106,32 @@ mod tests {
     const KEY: &str = "MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
     const SIGNATURE: &str = "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=";
 
+    fn header(saved: &[&[u8]], adds_decoded: bool) -> String {
+        let secrets = Vec::from_iter(saved.iter().map(|saved| Secret::parse(saved).unwrap()));
+        let (id, body) = ("msg_p5jXN8AQM9LWM0D4loKWxJek", r#"{"test": 2432232314}"#);
+        sign(&secrets, adds_decoded, id, 1_614_265_330, body)
+    }
+
     fn signature(saved: &[u8]) -> String {
-        let secret = Secret::parse(saved).unwrap();
-        secret.sign(
-            "msg_p5jXN8AQM9LWM0D4loKWxJek",
-            1_614_265_330,
-            r#"{"test": 2432232314}"#,
-        )
+        header(&[saved], false)
+    }
+
+    #[test]
+    fn base64_without_the_prefix_is_signed_as_written_and_as_the_libraries_read_it() {
+        let written = signature(format!("whsec_{}", STANDARD.encode(KEY)).as_bytes());
+        assert_eq!(signature(KEY.as_bytes()), written);
+        assert_eq!(header(&[KEY.as_bytes()], true), format!("{written} {SIGNATURE}"));
+    }
+
+    #[test]
+    fn a_rotation_signs_with_both_secrets() {
+        let (old, new) = (format!("whsec_{KEY}"), b"a secret that is not base64!");
+        assert_eq!(
+            header(&[old.as_bytes(), new], true),
+            format!("{SIGNATURE} {}", signature(new))
+        );
+        let refusal = read_all(&vec![PathBuf::new(); 3], Output::Text).err().unwrap();
+        assert!(refusal.to_string().contains("at most twice"));
     }
 
     #[test]

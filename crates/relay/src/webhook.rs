@@ -3,16 +3,21 @@
 
 use std::io::{self, Read as _};
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::https;
 use eunoe_cli_common::output::Output;
+use percent_encoding::percent_decode_str;
 use ureq::http::Uri;
-use ureq::{Agent, Error, Proxy};
+use ureq::{Agent, Error};
 use url::{Host, Url};
 
-use crate::secret::Secret;
+use crate::proxy;
+use crate::secret::{self, Secret};
 
 /// Timeout for a whole exchange, from name resolution to the last byte.
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -36,50 +41,81 @@ pub(crate) enum Answer {
 /// A recipient's endpoint.
 pub(crate) struct Webhook {
     agent: Agent,
+    address: Address,
+    secrets: Vec<Secret>,
+    /// Whether to sign also with the decoded form of a secret without `whsec_`. Each refusal changes it, because a
+    /// receiver of the written form may compare the whole header.
+    adds_decoded: AtomicBool,
+}
+
+/// The parts of the URL.
+struct Address {
+    /// Without the user and the password.
     uri: Uri,
-    secret: Secret,
+    /// The header for them.
+    authorization: Option<String>,
+    /// Whether the host is this machine.
+    is_loopback: bool,
 }
 
 impl Webhook {
     /// Checks the URL and loads the CA certificates. It sends nothing.
     pub(crate) fn new(
         url: &str,
-        secret: Secret,
+        secrets: Vec<Secret>,
         ca_file: Option<&Path>,
         format: Output,
     ) -> Result<Self, Failure> {
-        let (uri, is_loopback) =
-            parse_url(url).map_err(|problem| Failure::usage(format!("--url {problem}")))?;
+        let address = parse_url(url).map_err(|problem| Failure::usage(format!("--url {problem}")))?;
         let roots = match ca_file {
             Some(path) => https::file_roots(path, format)?,
-            None if uri.scheme_str() == Some("https") => https::system_roots()?,
+            None if address.uri.scheme_str() == Some("https") => https::system_roots()?,
             None => Vec::new(),
         };
+        let proxy = match address.is_loopback {
+            true => None,
+            false => proxy::from_environment(&address.uri, format),
+        };
         let agent = https::agent(roots, TIMEOUT)
-            .proxy(Proxy::try_from_env().filter(|_| !is_loopback))
+            .proxy(proxy)
             .max_idle_age(IDLE_MAX)
             .build()
             .into();
-        Ok(Self { agent, uri, secret })
+        Ok(Self {
+            agent,
+            address,
+            secrets,
+            adds_decoded: AtomicBool::new(false),
+        })
     }
 
     /// Sends a JSON body, and blocks until the response or the timeout.
     pub(crate) fn post(&self, id: &str, body: &str) -> Answer {
         let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let time_s = since_epoch.as_secs();
-        let sent = self
+        let adds_decoded = self.adds_decoded.load(Ordering::Relaxed);
+        let mut request = self
             .agent
-            .post(self.uri.clone())
+            .post(self.address.uri.clone())
             .content_type("application/json")
             .header("webhook-id", id)
             .header("webhook-timestamp", time_s.to_string())
-            .header("webhook-signature", self.secret.sign(id, time_s, body))
-            .send(body);
-        let response = match sent {
+            .header(
+                "webhook-signature",
+                secret::sign(&self.secrets, adds_decoded, id, time_s, body),
+            );
+        if let Some(authorization) = &self.address.authorization {
+            request = request.header("authorization", authorization);
+        }
+        let response = match request.send(body) {
             Ok(response) => response,
             Err(error) => return Answer::Failed(describe(&error)),
         };
         let code = response.status().as_u16();
+        // A receiver that does not handle its library's exception responds with 500.
+        if matches!(code, 400..=428 | 500) {
+            self.adds_decoded.store(!adds_decoded, Ordering::Relaxed);
+        }
         let header = response.headers().get("retry-after");
         let retry_after = header.and_then(|value| retry_after(value.to_str().ok()?, SystemTime::now()));
         // Only the status counts. The body is read so that the connection can be used again.
@@ -89,20 +125,32 @@ impl Webhook {
     }
 }
 
-/// Returns the address, and whether its host is this machine.
-fn parse_url(text: &str) -> Result<(Uri, bool), &'static str> {
+fn parse_url(text: &str) -> Result<Address, &'static str> {
     let invalid = "is not a valid URL";
-    let url = Url::parse(text).map_err(|_| invalid)?;
+    let mut url = Url::parse(text).map_err(|_| invalid)?;
     let is_loopback = match url.host() {
         Some(Host::Domain(name)) => name == "localhost",
         Some(Host::Ipv4(address)) => address.is_loopback(),
         Some(Host::Ipv6(address)) => address.is_loopback(),
         None => false,
     };
-    match (url.scheme(), is_loopback) {
-        ("https", _) | ("http", true) => Ok((url.as_str().parse().map_err(|_| invalid)?, is_loopback)),
-        _ => Err("must start with https://, or with http:// for a loopback host"),
+    if !matches!((url.scheme(), is_loopback), ("https", _) | ("http", true)) {
+        return Err("must start with https://, or with http:// for a loopback host");
     }
+    // ureq would send them with their percent-encoding.
+    let credentials = format!("{}:{}", url.username(), url.password().unwrap_or_default());
+    let authorization = (credentials != ":").then(|| {
+        let decoded = Vec::from_iter(percent_decode_str(&credentials));
+        format!("Basic {}", STANDARD.encode(decoded))
+    });
+    url.set_username("")
+        .and(url.set_password(None))
+        .map_err(|()| invalid)?;
+    Ok(Address {
+        uri: url.as_str().parse().map_err(|_| invalid)?,
+        authorization,
+        is_loopback,
+    })
 }
 
 /// Parses the header Retry-After, which is a number of seconds or a date.
@@ -139,14 +187,17 @@ mod tests {
 
     use super::*;
 
-    fn secret() -> Secret {
-        Secret::parse(&[b'a'; 24]).unwrap()
+    fn secrets() -> Vec<Secret> {
+        vec![Secret::parse(&[b'a'; 24]).unwrap()]
     }
 
     /// Posts `{}` to a server that gives this response, and returns the answer and the request.
     fn exchange(response: &'static str) -> (Answer, String) {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let url = format!("http://{}/hook?key=hidden", listener.local_addr().unwrap());
+        let url = format!(
+            "http://u:p%40s%2Fs@{}/hook?key=hidden",
+            listener.local_addr().unwrap()
+        );
         let server = thread::spawn(move || {
             let (mut stream, _) = listener.accept().unwrap();
             let (mut request, mut byte) = (Vec::new(), [0]);
@@ -157,7 +208,7 @@ mod tests {
             stream.write_all(response.as_bytes()).unwrap();
             String::from_utf8(request).unwrap()
         });
-        let answer = Webhook::new(&url, secret(), None, Output::Text)
+        let answer = Webhook::new(&url, secrets(), None, Output::Text)
             .unwrap()
             .post("A1", "{}");
         (answer, server.join().unwrap())
@@ -178,7 +229,11 @@ mod tests {
         let header = |name: &str| request.lines().find_map(|line| line.strip_prefix(name)).unwrap();
         let time_s = header("webhook-timestamp: ").parse().unwrap();
         assert_eq!(header("webhook-id: "), "A1");
-        assert_eq!(header("webhook-signature: "), secret().sign("A1", time_s, "{}"));
+        assert_eq!(
+            header("webhook-signature: "),
+            secret::sign(&secrets(), false, "A1", time_s, "{}")
+        );
+        assert_eq!(header("authorization: Basic "), STANDARD.encode("u:p@s/s"));
     }
 
     #[test]
@@ -204,7 +259,7 @@ mod tests {
             ("crm.example", None),
         ] {
             let parsed = parse_url(url).ok();
-            assert_eq!(parsed.map(|(_, is_loopback)| is_loopback), expected, "{url}");
+            assert_eq!(parsed.map(|address| address.is_loopback), expected, "{url}");
         }
     }
 

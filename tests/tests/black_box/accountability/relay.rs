@@ -1,6 +1,7 @@
-//! The relay delivers every notification to a webhook that fails half of its calls, while the leader is killed.
+//! The relay posts notifications over TLS to a webhook that fails half of its calls.
 
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 use std::process::Stdio;
 use std::sync::{Arc, Mutex};
 
@@ -8,13 +9,18 @@ use axum::Router;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::routing::post;
+use axum::serve::Listener;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use eunoe_tests::wait::until_true;
 use hmac::{Hmac, KeyInit as _, Mac as _};
+use rustls::ServerConfig;
+use rustls::crypto::aws_lc_rs::default_provider;
 use serde_json::Value;
 use sha2::Sha256;
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpStream};
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::server::TlsStream;
 
 use super::shop::{POLICY, apply, erase, trust};
 use crate::rights::scenario::{start_cluster, string};
@@ -25,6 +31,9 @@ const PEOPLE: usize = 12;
 
 #[derive(Default)]
 struct Receiver {
+    /// Whether it accepts any signature of a list, as the Standard Webhooks libraries do.
+    reads_lists: bool,
+    is_gone: bool,
     calls: usize,
     accepts_erasures: bool,
     refused_erasures: usize,
@@ -37,13 +46,19 @@ async fn receive(State(receiver): State<Shared>, headers: HeaderMap, body: Strin
     let header = |name: &str| headers[name].to_str().unwrap();
     let mut mac = Hmac::<Sha256>::new_from_slice(SECRET.as_bytes()).unwrap();
     mac.update(format!("{}.{}.{body}", header("webhook-id"), header("webhook-timestamp")).as_bytes());
-    if header("webhook-signature") != format!("v1,{}", STANDARD.encode(mac.finalize().into_bytes())) {
-        return StatusCode::UNAUTHORIZED;
-    }
+    let expected = format!("v1,{}", STANDARD.encode(mac.finalize().into_bytes()));
     let (item, mut receiver) = (
         serde_json::from_str::<Value>(&body).unwrap(),
         receiver.lock().unwrap(),
     );
+    if receiver.is_gone {
+        receiver.calls += 1;
+        return StatusCode::GONE;
+    }
+    let given = header("webhook-signature");
+    if given != expected && !(receiver.reads_lists && given.split(' ').any(|each| each == expected)) {
+        return StatusCode::UNAUTHORIZED;
+    }
     if item["kind"] == "ERASURE" && !receiver.accepts_erasures {
         receiver.refused_erasures += 1;
         return StatusCode::SERVICE_UNAVAILABLE;
@@ -56,15 +71,45 @@ async fn receive(State(receiver): State<Shared>, headers: HeaderMap, body: Strin
     StatusCode::NO_CONTENT
 }
 
-/// Starts the webhook, and returns its URL.
-async fn serve() -> (Shared, String) {
-    let (receiver, listener) = (Shared::default(), TcpListener::bind("127.0.0.1:0").await.unwrap());
-    let url = format!("http://{}/hook", listener.local_addr().unwrap());
+struct TlsListener(TcpListener, TlsAcceptor);
+
+impl Listener for TlsListener {
+    type Io = TlsStream<TcpStream>;
+    type Addr = SocketAddr;
+
+    async fn accept(&mut self) -> (Self::Io, SocketAddr) {
+        loop {
+            let (tcp, peer) = self.0.accept().await.unwrap();
+            if let Ok(tls) = self.1.accept(tcp).await {
+                return (tls, peer);
+            }
+        }
+    }
+
+    fn local_addr(&self) -> std::io::Result<SocketAddr> {
+        self.0.local_addr()
+    }
+}
+
+/// Starts the webhook, and returns its URL and its certificate.
+async fn serve() -> (Shared, String, String) {
+    let certified = rcgen::generate_simple_self_signed(vec!["127.0.0.1".to_owned()]).unwrap();
+    let key = certified.signing_key.serialize_der().try_into().unwrap();
+    let config = ServerConfig::builder_with_provider(Arc::new(default_provider()));
+    let config = config
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_no_client_auth();
+    let config = config
+        .with_single_cert(vec![certified.cert.der().clone()], key)
+        .unwrap();
+    let (receiver, tcp) = (Shared::default(), TcpListener::bind("127.0.0.1:0").await.unwrap());
+    let url = format!("https://{}/hook", tcp.local_addr().unwrap());
     let routes = Router::new()
         .route("/hook", post(receive))
         .with_state(Arc::clone(&receiver));
-    tokio::spawn(axum::serve(listener, routes).into_future());
-    (receiver, url)
+    tokio::spawn(axum::serve(TlsListener(tcp, Arc::new(config).into()), routes).into_future());
+    (receiver, url, certified.cert.pem())
 }
 
 /// The handles for which a notification of this kind was accepted.
@@ -77,10 +122,19 @@ fn delivered(receiver: &Shared, kind: &str) -> BTreeSet<String> {
         .collect()
 }
 
+/// The kinds that were accepted for a handle, in order and without repetitions.
+fn kinds(receiver: &Shared, handle: &str) -> Vec<String> {
+    let accepted = &receiver.lock().unwrap().accepted;
+    let own = accepted.iter().filter(|it| it["handle"] == handle);
+    let mut kinds: Vec<String> = own.map(|it| string(it, "kind")).collect();
+    kinds.dedup();
+    kinds
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn every_notification_arrives_and_the_last_one_completes_the_annex() {
     let mut cluster = start_cluster().await;
-    let (receiver, url) = serve().await;
+    let (receiver, url, certificate) = serve().await;
     let tenant = Tenant::new(&cluster, "relay");
     apply(&tenant, POLICY).await;
     let mut handles = BTreeSet::new();
@@ -99,15 +153,14 @@ async fn every_notification_arrives_and_the_last_one_completes_the_annex() {
     let erasure = erase(&tenant, "gone").await;
     tenant.run("recipient pull --recipient mailer --ack").await;
 
-    let secret = cluster
-        .dir()
-        .join(tenant.write("secret", &format!("{SECRET}\r\n")));
     let line = format!(
-        "recipient relay --tenant relay --recipient crm --drain --url {url} --secret-file {}",
-        secret.display()
+        "recipient relay --tenant relay --recipient crm --drain --url {url} --secret-file {} --ca-file {}",
+        tenant.write("secret", &format!("{SECRET}\r\n")),
+        tenant.write("webhook.pem", &certificate)
     );
     let mut command = cluster.eunoe(&line.split(' ').collect::<Vec<_>>());
     let mut relay = command
+        .current_dir(cluster.dir())
         .stdout(Stdio::inherit())
         .stderr(Stdio::inherit())
         .kill_on_drop(true)
@@ -145,11 +198,46 @@ async fn every_notification_arrives_and_the_last_one_completes_the_annex() {
         (1, true.into())
     );
 
-    let accepted = receiver.lock().unwrap().accepted.clone();
     for handle in &handles {
-        let own = accepted.iter().filter(|it| it["handle"] == **handle);
-        let mut kinds: Vec<String> = own.map(|it| string(it, "kind")).collect();
-        kinds.dedup();
-        assert_eq!(kinds, ["RESTRICTION", "RESTRICTION_LIFTED", "UPDATE"]);
+        assert_eq!(
+            kinds(&receiver, handle),
+            ["RESTRICTION", "RESTRICTION_LIFTED", "UPDATE"]
+        );
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_gone_webhook_stops_the_relay_and_a_rotated_secret_without_prefix_is_accepted() {
+    let cluster = start_cluster().await;
+    let (receiver, url, certificate) = serve().await;
+    let tenant = Tenant::new(&cluster, "gone");
+    apply(&tenant, POLICY).await;
+    for person in ["anna", "ben"] {
+        tenant
+            .run(&format!("subject set {person} email={person}@nord.example"))
+            .await;
+    }
+    let line = format!(
+        "recipient relay --recipient crm --drain --url {url} --ca-file {} --secret-file {} --secret-file {}",
+        tenant.write("webhook.pem", &certificate),
+        tenant.write("old", &format!("whsec_{}", STANDARD.encode([7; 32]))),
+        tenant.write("new", &STANDARD.encode(SECRET)),
+    );
+
+    receiver.lock().unwrap().is_gone = true;
+    let stopped = tenant.output(&line).await;
+    let messages = String::from_utf8_lossy(&stopped.stderr);
+    assert!(!stopped.status.success());
+    assert!(
+        messages.contains("HTTP 410") && messages.contains("lacks the prefix whsec_"),
+        "{messages}"
+    );
+    assert_eq!(receiver.lock().unwrap().calls, 1);
+
+    *receiver.lock().unwrap() = Receiver {
+        reads_lists: true,
+        ..Receiver::default()
+    };
+    assert!(tenant.output(&line).await.status.success());
+    assert_eq!(delivered(&receiver, "UPDATE").len(), 2);
 }
