@@ -11,7 +11,7 @@ build: ## Build eunoed and eunoe
 check: ## Check formatting and clippy, and run the fast tests of the changed crates (BASE=commit)
 	@scripts/check.sh $(BASE)
 
-dist: ## Build a tarball and a Debian package in target/dist (EUNOE_BINARIES=DIR skips compiling)
+dist: ## Build a tarball, a Debian package and the chart in target/dist (EUNOE_BINARIES=DIR skips compiling)
 	@scripts/dist/build.sh
 
 test-dist: dist ## Unpack both elsewhere and use them (EUNOE_DIST_CHROOT=1 also installs the package; needs root)

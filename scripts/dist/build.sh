@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds a tarball, a Debian package and their checksums in target/dist. See docs/operations/packages.md.
+# Builds a tarball, a Debian package, the Helm chart and their checksums in target/dist. See docs/operations/packages.md.
 set -euo pipefail
 programs="${EUNOE_BINARIES:+$(realpath "$EUNOE_BINARIES")}"
 cd "$(dirname "$0")/../.."
@@ -46,6 +46,14 @@ scripts/dist/licences.sh | gzip -9n >"$tree/share/doc/eunoe/THIRD-PARTY.gz"
 tar -C "$work" --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -c "$name" |
     gzip -n >"$work/dist/$name.tar.gz"
 
+# The layout of `helm package`, but reproducible.
+if ! grep -qx "version: $version" helm/eunoe/Chart.yaml; then
+    echo "the chart does not have the programs' version $version" >&2
+    exit 1
+fi
+tar -C helm --sort=name --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX --mtime="@$SOURCE_DATE_EPOCH" -c eunoe |
+    gzip -n >"$work/dist/eunoe-$version.tgz"
+
 # The package has the same files, at Debian's paths.
 root="$work/debian/eunoe"
 mkdir -p "$root"/{DEBIAN,usr,lib/systemd/system}
@@ -70,7 +78,7 @@ VERSION="$version" ARCHITECTURE="$(dpkg --print-architecture)" MAINTAINER="$main
 (cd "$root" && find lib usr -type f | LC_ALL=C sort | xargs md5sum >DEBIAN/md5sums)
 dpkg-deb --root-owner-group -Zgzip -z6 --build "$root" "$work/dist" >/dev/null
 
-(cd "$work/dist" && sha256sum -- *.deb *.tar.gz >SHA256SUMS)
+(cd "$work/dist" && sha256sum -- *.deb *.tar.gz *.tgz >SHA256SUMS)
 rm -rf "$CARGO_TARGET_DIR/dist"
 mv "$work/dist" "$CARGO_TARGET_DIR/dist"
 ls -1 "$CARGO_TARGET_DIR"/dist/*

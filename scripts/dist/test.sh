@@ -32,6 +32,9 @@ check() { # check PREFIX
 }
 
 (cd "$dist" && sha256sum --check --quiet SHA256SUMS)
+scripts/tools/helm.sh template chats "$dist"/*.tgz --set-json 'nodes=[{"id": 1, "site": "de/fra/fra1"}]' \
+    --set prometheus.enabled=true,grafana.enabled=true >"$work/rendered"
+grep -q 'alert: EunoeNodeDown' "$work/rendered"
 cd "$work"
 mkdir tarball
 tar -xf "$dist"/*.tar.gz -C tarball --strip-components 1
