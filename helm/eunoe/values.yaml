@@ -10,7 +10,7 @@ imagePullSecrets: []
 # The permanent identity of the data: 32 hexadecimal digits. If it is empty, the first install chooses one.
 realm: ""
 
-# One entry per voter. An upgrade adds and removes members to match. Never reuse an id.
+# One entry per node. An upgrade adds and removes members to match. Never reuse an id.
 nodes: []
 #  - id: 1
 #    site: de/fra/fra1                # country/place/facility
@@ -20,6 +20,15 @@ nodes: []
 #    spkiSha256: 0123…                # only with your own certificates: SHA-256 of the node's public key
 #    join: true                       # only without automation: join a cluster instead of bootstrapping
 
+# Stores each data group on only some nodes, so that more nodes add capacity. It cannot be turned off again.
+replicas:
+  # 3 or 5. With null, the chart changes nothing: at first, every node stores every group.
+  count: null
+  # `facility` or `place`. null keeps the cluster's choice, at first `facility`.
+  failureDomain: null
+  # How long a node may be down before its replicas are rebuilt. null keeps the cluster's choice, at first 900.
+  replaceAfterSeconds: null
+
 # Ids, no longer in `nodes`, that will never run again. They are removed without their attestation.
 lostNodes: []
 
@@ -28,12 +37,30 @@ removedNodes: []
 
 # Each entry gets a certificate and a context file in the Secret RELEASE-client-NAME.
 clients: []
-#  - {name: shop, role: platform, tenant: acme}
+#  - {name: shop, role: platform, tenant: acme, keyGeneration: 0}   # raise it to give the client a new key
 #  - {name: crm, role: recipient, tenant: acme, recipient: crm}
 
 certManager:
   # An issuer that replaces the built-in authority, such as {kind: Issuer, name: eunoe}.
   issuerRef: {}
+  # Authorities in PEM that nodes and clients trust instead of their Secrets' ca.crt. A change restarts the nodes.
+  trustBundle: ""
+
+# The web console. Without `oidc`, it is reached only with `kubectl port-forward`.
+console:
+  enabled: false
+  tenant: ""
+  # With these three, users sign in, and the Service RELEASE-console is created for your ingress.
+  publicUrl: ""
+  oidc: {issuer: "", clientId: ""}
+  # A Secret that is mounted at /etc/eunoe-console, for the files that `extraArgs` names.
+  secret: ""
+  extraArgs: []
+  #  - --oidc-client-secret-file=/etc/eunoe-console/client-secret
+  # Raise it to give the console's `dpo` certificate a new key.
+  keyGeneration: 0
+  # Defaults to a limit of 2 GiB, because exports are made in memory.
+  resources: {}
 
 # The jobs that issue certificates, change the membership and replace pods.
 automation:
@@ -47,6 +74,8 @@ automation:
   renewalSchedule: "17 2 * * *"
   # With your own certificates: a Secret with an operator's ca.crt, tls.crt and tls.key.
   operatorSecret: ""
+  # Raise it to give the Secret RELEASE-operator a new key.
+  operatorKeyGeneration: 0
 
 # Scheduled backups to the destination in the `[backup]` table of `config`.
 backup:
@@ -64,6 +93,8 @@ restore:
   # The names of the backup sets. They default to the newest.
   data: ""
   keys: ""
+  # Loads each data group only onto its replicas, for data that one node cannot hold. Needs `replicas.count`.
+  spread: false
 
 # Schedules each node only on machines in the country of its site.
 residency:
@@ -71,15 +102,17 @@ residency:
   enabled: true
   # The label that holds a machine's region.
   regionLabel: topology.kubernetes.io/region
-  # Values of that label by country, in addition to the EU regions in files/regions.json.
+  # Values of that label by country. They add to the regions in files/regions.json, or override them.
   extraRegions: {}
   #  de: [fra-dc1, muc-dc2]
+  #  fr: [eu-west-2]                  # at Outscale; AWS uses this name for London
   #  "no": [norwayeast]               # quoted, because YAML reads no as false
-  # A node refuses to start in a region of another country, and an upgrade is refused if its affinity excludes a
-  # node's machine. Helm then needs permission to read Node objects and to create a ClusterRole.
+  # A node refuses to start in a region of another country, and an install or upgrade is refused if no machine
+  # fits. Helm then needs permission to get and list Node objects and to create a ClusterRole.
   checkMachines: true
 
-# Number of Raft groups that store messages. Fixed permanently at the first start. Defaults to 4.
+# Number of Raft groups that store messages at the first start. It cannot change; with `replicas`, groups split.
+# Defaults to 4.
 dataGroups: null
 
 # Hashes of keys that every node refuses (`tls.revoked`). Changing null to a list restarts the nodes, and later

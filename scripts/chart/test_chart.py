@@ -1,82 +1,31 @@
 """Tests what the Helm chart renders and refuses. scripts/chart.sh runs this; it needs no Kubernetes."""
 
 import json
-import os
-import shutil
-import subprocess
-import tempfile
-import unittest
-from pathlib import Path
+import tomllib
 from typing import Any
 
-import yaml  # type: ignore[import-untyped]
 from regions import ROOT
+from rendering import (
+    BACKUP,
+    ISSUED,
+    REGION,
+    REQUIRED,
+    ChartTest,
+    Object,
+    helm,
+    jobs_input,
+    nodes,
+    pod,
+    release,
+    render,
+    terms,
+)
 
-Object = dict[str, Any]
-REGION = "topology.kubernetes.io/region"
-REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
-# Replaces the chart's access to the API server: live objects come from a table, by "KIND/NAME".
-LOOKUP = """{{- define "eunoe.lookup" -}}
-{{ get (fromJson %s) (printf "%%s/%%s" (index . 0) (index . 2)) | default dict | toJson }}
-{{- end }}"""
-
-# Values with which the chart issues the certificates.
-ISSUED: Object = {"realm": "", "nodes": [{"id": 1, "site": "de/fra/fra1"}, {"id": 2, "site": "nl/ams/ams1"}]}
-BACKUP: Object = {"backup": {"schedule": "0 3 * * *", "drill": True}, "config": "[backup]\n"}
-
-
-class Refused(Exception):
-    pass
-
-
-def nodes(*ids: int, site: str = "de/fra/fra1", **more: Any) -> list[Object]:
-    return [{"id": number, "site": site, "spkiSha256": f"{number:064}", **more} for number in ids]
+DUTCH = ["europe-west4", "nl-ams", "westeurope"]
+CONSOLE: Object = {"enabled": True, "tenant": "acme"}
 
 
-def helm(*arguments: str, values: Object) -> str:
-    result = subprocess.run(
-        [str(ROOT / "scripts/tools/helm.sh"), *arguments, "--values", "-"],
-        input=json.dumps({"realm": "a" * 32, "nodes": nodes(1, 2, 3), **values}),
-        env={**os.environ, "KUBECONFIG": os.devnull},
-        capture_output=True,
-        text=True,
-    )
-    if result.returncode:
-        raise Refused(result.stdout + result.stderr)
-    return result.stdout
-
-
-def render(live: Object | None = None, chart: str = "helm/eunoe", **values: Any) -> Object:
-    """Returns the rendered objects by "KIND/NAME". `live` has those that the API server would return."""
-    with tempfile.TemporaryDirectory() as work:
-        if live:
-            chart = str(shutil.copytree(ROOT / chart, f"{work}/eunoe"))
-            Path(chart, "templates/_lookup.tpl").write_text(LOOKUP % json.dumps(json.dumps(live)))
-        documents = yaml.safe_load_all(helm("template", "chats", chart, values=values))
-    return {f"{each['kind']}/{each['metadata']['name']}": each for each in documents if each}
-
-
-def pod(objects: Object, name: str = "StatefulSet/chats-1") -> Any:
-    return objects[name]["spec"]["template"]["spec"]
-
-
-def terms(spec: Object) -> list[Object]:
-    found = spec["affinity"]["nodeAffinity"][REQUIRED]["nodeSelectorTerms"]
-    return [{rule["key"]: rule["values"] for rule in term["matchExpressions"]} for term in found]
-
-
-def release(region: str = "europe-west3", **values: Any) -> Object:
-    """The live objects of a release whose pods have no node affinity and share a machine in `region`."""
-    config = render(**values)["ConfigMap/chats"]
-    pods = {f"Pod/chats-{number}-0": {"spec": {"nodeName": "m"}} for number in range(1, 6)}
-    return {"ConfigMap/chats": config, "Node/m": {"metadata": {"labels": {REGION: region}}}, **pods}
-
-
-class Chart(unittest.TestCase):
-    def refuses(self, message: str, live: Object | None = None, **values: Any) -> None:
-        with self.assertRaisesRegex(Refused, message):
-            render(live, **values)
-
+class Chart(ChartTest):
     def test_both_paths_render_the_same(self) -> None:
         values: Object = {"prometheus": {"enabled": True}, "grafana": {"enabled": True}}
         helm("lint", "--strict", "helm/eunoe", values=values)
@@ -102,6 +51,7 @@ class Chart(unittest.TestCase):
     def test_values_of_an_older_chart_get_the_safe_defaults(self) -> None:
         absent: Object = dict.fromkeys(["residency", "hooks", "service", "serviceAccount", "affinity", "grafana"])
         absent |= dict.fromkeys(["automation", "certManager", "clients", "backup", "restore", "lostNodes"])
+        absent |= dict.fromkeys(["replicas", "console"])
         objects = render(release(), **absent)
         self.assertEqual(pod(objects), pod(render()))
         self.assertIn("Job/chats-1-check", objects)
@@ -109,7 +59,7 @@ class Chart(unittest.TestCase):
     def test_a_node_runs_in_the_country_of_its_site(self) -> None:
         objects = render(nodes=nodes(1, site="ie/dub/dub1") + nodes(2, site="nl/ams/ams1"))
         self.assertEqual(terms(pod(objects)), [{REGION: ["eu-west-1", "northeurope"]}])
-        self.assertEqual(terms(pod(objects, "StatefulSet/chats-2")), [{REGION: ["europe-west4", "westeurope"]}])
+        self.assertEqual(terms(pod(objects, "StatefulSet/chats-2")), [{REGION: DUTCH}])
         for site in ["us/iad/iad1", "gb/lon/lon1", "ch/zrh/zrh1", "no/osl/osl1", "pt/lis/lis1"]:
             self.refuses(f"no EU region for the site {site}", nodes=nodes(1, site=site))
         self.refuses("selects the region us-east1", nodes=nodes(1, nodeSelector={REGION: "us-east1"}))
@@ -117,8 +67,34 @@ class Chart(unittest.TestCase):
     def test_own_regions_and_the_opt_out(self) -> None:
         residency = {"regionLabel": "dc", "extraRegions": {"gr": ["ath"], "de": ["fra"]}}
         self.assertEqual(terms(pod(render(nodes=nodes(1, site="el/ath/a"), residency=residency))), [{"dc": ["ath"]}])
-        self.refuses("us-east1 is in us, not in de", residency={"extraRegions": {"de": ["us-east1"]}})
         self.assertEqual(list(pod(render(residency={"enabled": False}))["affinity"]), ["podAntiAffinity"])
+
+    def test_european_clouds(self) -> None:
+        sites = {"de": "fsn1 de-txl eu01 DE1", "fr": "fr-par GRA7 cloudgouv-eu-west-1", "be": "belgiumcentral"}
+        for country, regions in sites.items():
+            allowed = terms(pod(render(nodes=nodes(1, site=f"{country}/a/a"))))[0][REGION]
+            self.assertLessEqual(set(regions.split()), set(allowed))
+            self.assertFalse({"ash", "UK1", "gb-lhr", "eu-west-2"} & set(allowed))
+
+    def test_a_provider_may_reuse_the_name_of_a_region(self) -> None:
+        residency = {"extraRegions": {"fr": ["eu-west-2"], "gb": ["eu-west-1"]}}
+        values: Object = {"nodes": nodes(1, site="fr/par/a") + nodes(2, site="ie/dub/a"), "residency": residency}
+        objects = render(**values)
+        self.assertIn("eu-west-2", terms(pod(objects))[0][REGION])
+        self.assertEqual(terms(pod(objects, "StatefulSet/chats-2")), [{REGION: ["northeurope"]}])
+        table = json.loads(objects["ConfigMap/chats"]["data"]["regions.json"])["regions"]
+        self.assertEqual((table["eu-west-2"], table["eu-west-1"]), ("fr", "gb"))
+        notes = helm("install", "chats", "helm/eunoe", "--dry-run=client", values=values)
+        self.assertIn("puts eu-west-2 in fr. With other providers it is in gb.", notes)
+
+    def test_an_install_needs_a_fitting_machine(self) -> None:
+        def machines(*regions: str) -> Object:
+            return {"Node/": {"items": [{"metadata": {"labels": {REGION: name}}} for name in regions]}}
+
+        self.refuses("no machine is in the country.* are: RegionOne, hel1", machines("hel1", "RegionOne"))
+        render(machines("hel1", "fsn1"))
+        render(machines("RegionOne"), residency={"extraRegions": {"de": ["RegionOne"]}})
+        render(machines("hel1"), residency={"enabled": False})
 
     def test_a_users_scheduling_rules_only_narrow(self) -> None:
         pools = [{"matchExpressions": [{"key": "pool", "operator": "In", "values": [name]}]} for name in "ab"]
@@ -128,7 +104,7 @@ class Chart(unittest.TestCase):
         }
         members = nodes(2) + nodes(1, site="nl/ams/ams1", nodeSelector={"zone": "own"})
         spec = pod(render(nodes=members, affinity=affinity, nodeSelector={"zone": "all", "disk": "ssd"}))
-        self.assertEqual(terms(spec), [{"pool": [name], REGION: ["europe-west4", "westeurope"]} for name in "ab"])
+        self.assertEqual(terms(spec), [{"pool": [name], REGION: DUTCH} for name in "ab"])
         self.assertEqual(spec["nodeSelector"], {"zone": "own", "disk": "ssd"})
         apart = [rule["topologyKey"] for rule in spec["affinity"]["podAntiAffinity"][REQUIRED]]
         self.assertEqual(apart, ["rack", "kubernetes.io/hostname"])
@@ -195,12 +171,12 @@ class Chart(unittest.TestCase):
         self.assertNotIn("Job/chats-1-check", render(hooks={"checkConfig": False}))
 
     def test_every_pod_is_restricted_and_stays_in_the_nodes_regions(self) -> None:
-        objects = render(**ISSUED, **BACKUP, restore={"from": [{"id": 9, "site": "de/muc/muc1"}]})
+        objects = render(**ISSUED, **BACKUP, console=CONSOLE, restore={"from": [{"id": 9, "site": "de/muc/muc1"}]})
         specs = [objects["Pod/chats-test"]["spec"]]
         for each in objects.values():
-            if each["kind"] in ("StatefulSet", "Job", "CronJob"):
+            if each["kind"] in ("StatefulSet", "Deployment", "Job", "CronJob"):
                 specs.append(each["spec"].get("jobTemplate", each)["spec"]["template"]["spec"])
-        self.assertEqual(len(specs), 11)
+        self.assertEqual(len(specs), 12)
         for spec in specs:
             for container in spec["containers"] + spec.get("initContainers", []):
                 context = spec["securityContext"] | container["securityContext"]
@@ -222,12 +198,47 @@ class Chart(unittest.TestCase):
     def test_the_jobs_get_the_values(self) -> None:
         issuer = {"kind": "Issuer", "name": "own"}
         objects = render(**ISSUED, certManager={"issuerRef": issuer}, lostNodes=[7], storage={"size": "1Ti"})
-        given = json.loads(pod(objects, "Job/chats-finish")["containers"][0]["env"][0]["value"])
+        given = jobs_input(objects)
         expected = {"nodes": ISSUED["nodes"], "issuerRef": issuer, "lostNodes": [7], "storageSize": "1Ti"}
         self.assertEqual(given, given | expected | {"operatorSecret": "chats-operator"})
         self.assertNotIn("CronJob/chats-renewal", objects)
         self.assertIn("CronJob/chats-renewal", render(**ISSUED))
         self.assertNotIn("realm", objects["ConfigMap/chats"]["data"]["node-1.toml"])
+
+    def test_replicas(self) -> None:
+        nine = [{"id": number, "site": "de/fra/fra1"} for number in range(1, 10)]
+        given = jobs_input(render(realm="", nodes=nine, replicas={"count": 3, "failureDomain": "place"}))
+        self.assertEqual((given["replicas"]["count"], given["replicas"]["failureDomain"]), (3, "place"))
+        self.assertNotIn("replicas", jobs_input(render(**ISSUED)))
+        self.refuses("needs at least as many", **ISSUED, replicas={"count": 3})
+        self.refuses("automation.operatorSecret", replicas={"count": 3})
+        self.refuses("spread needs replicas", **ISSUED, **BACKUP, restore={"from": nine[8:], "spread": True})
+
+    def test_a_trust_bundle_replaces_the_secrets_authority(self) -> None:
+        def node(**manager: Any) -> Any:
+            return render(**ISSUED, certManager=manager)["StatefulSet/chats-1"]["spec"]["template"]
+
+        trusting = node(issuerRef={"name": "old"}, trustBundle="both")
+        config, secret, _ = trusting["spec"]["volumes"][0]["projected"]["sources"]
+        self.assertIn({"key": "ca.crt", "path": "ca.crt"}, config["configMap"]["items"])
+        self.assertEqual([item["key"] for item in secret["secret"]["items"]], ["tls.crt", "tls.key"])
+        self.assertNotEqual(trusting, node(issuerRef={"name": "new"}, trustBundle="both"))
+        self.assertNotEqual(trusting, node(issuerRef={"name": "old"}, trustBundle="one"))
+        self.refuses("trustBundle", **ISSUED, certManager={"trustBundle": "-----BEGIN EC PRIVATE KEY-----"})
+
+    def test_the_console_has_either_keys_or_a_service(self) -> None:
+        def parts(**console: Any) -> tuple[list[str], bool, bool]:
+            objects = render(**ISSUED, console=CONSOLE | console)
+            context = tomllib.loads(objects["ConfigMap/chats-console"]["data"]["context.toml"])
+            has_keys = "tls.key" in str(pod(objects, "Deployment/chats-console")["volumes"])
+            self.assertIn("chats-client-console", str(objects["Role/chats-renewal"]["rules"]))
+            return sorted(context.get("roles", [])), has_keys, "Service/chats-console" in objects
+
+        self.assertEqual(parts(), (["dpo", "operator"], True, False))
+        oidc = {"issuer": "https://id.example", "clientId": "console"}
+        self.assertEqual(parts(oidc=oidc, publicUrl="https://privacy.example"), ([], False, True))
+        self.refuses("only a console with sign-in", **ISSUED, console=CONSOLE | {"publicUrl": "https://a.example"})
+        self.refuses("console.tenant is required", **ISSUED, console={"enabled": True})
 
     def test_only_a_new_configuration_outdates_the_pods(self) -> None:
         def template(**values: Any) -> Any:

@@ -7,10 +7,10 @@ use clap::{Args, Subcommand};
 pub enum KubernetesCommand {
     /// Check the requested change, and create the realm, the authority and the certificates
     Prepare(ReleaseArgs),
-    /// Remove the members that are no longer listed, and grow the volumes
+    /// Change clients' keys, remove the members that are no longer listed, and grow the volumes
     Resize(ReleaseArgs),
-    /// Add and promote new members, replace outdated pods one at a time, change keys, and wait until all
-    /// nodes serve
+    /// Add and promote new members, replace outdated pods one at a time, change nodes' keys, set the
+    /// replicas, and wait until all nodes serve
     Finish(ReleaseArgs),
     /// Renew all certificates of the built-in authority, for the same keys
     Renew(ReleaseArgs),
@@ -24,6 +24,9 @@ pub struct ReleaseArgs {
     /// The release as JSON, which the chart renders from its values
     #[arg(long, env = "EUNOE_HELM_RELEASE", value_name = "JSON", hide_env_values = true)]
     pub release: String,
+    /// The chart's version. A program with another major or minor version changes nothing
+    #[arg(long, value_name = "VERSION")]
+    pub required_image_version: Option<String>,
 }
 
 /// `eunoe kubernetes configure`

@@ -123,6 +123,10 @@ impl<K: Clone + Debug + Serialize + DeserializeOwned> Objects<K> {
         patched.ok_or_else(|| Failure::local(format!("{}/{name} does not exist", self.plural())))
     }
 
+    pub(super) async fn patch_if_present(&self, name: &str, changes: &Value) -> Result<(), Failure> {
+        self.merge(name, changes, &PatchParams::default()).await.map(drop)
+    }
+
     /// Returns what [`Objects::patch`] would store, or `None` if the object does not exist.
     pub(super) async fn try_patch(&self, name: &str, changes: &Value) -> Result<Option<K>, Failure> {
         self.merge(name, changes, &PatchParams::default().dry_run()).await

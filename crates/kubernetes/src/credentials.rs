@@ -10,8 +10,26 @@ use super::issuer::{Holder, Issuer, Renewal};
 use super::manager::Manager;
 use super::release::{CLIENT_PORT, Node, Release};
 use super::secrets::{CA, CERT, KEY, Secret};
+use super::trust;
 
 const CONTEXT: &str = "context.toml";
+/// The trust bundle in a client's Secret, whose `ca.crt` belongs to the issuer.
+const BUNDLE: &str = "trust.crt";
+
+/// A client, including the operator.
+pub(super) struct Client {
+    pub(super) secret: String,
+    role: Role,
+    /// The path of its SPIFFE id.
+    identity: String,
+    pub(super) key_generation: u32,
+}
+
+impl Client {
+    pub(super) fn holder(&self) -> Holder<'_> {
+        Holder::Client(self.role, &self.identity)
+    }
+}
 
 /// Makes sure that every node and client has a certificate, and records the nodes' keys.
 pub(super) async fn provide(manager: &mut Manager) -> Result<(), Failure> {
@@ -22,6 +40,9 @@ pub(super) async fn provide(manager: &mut Manager) -> Result<(), Failure> {
         true => None,
         false => Some(Issuer::open(manager, Renewal::IfDue).await?),
     };
+    if let Some(issuer) = &issuer {
+        trust::check(manager, issuer).await?;
+    }
     for node in release.nodes.iter().chain(&release.restore_from) {
         let key = match &issuer {
             Some(issuer) => certify_node(manager, issuer, node).await?,
@@ -100,30 +121,34 @@ async fn certify_node(manager: &Manager, issuer: &Issuer, node: &Node) -> Result
     Ok(pin(&secret.public_key()?))
 }
 
-/// Returns each client's Secret, role and identity.
-fn clients(release: &Release) -> Result<Vec<(String, Role, String)>, Failure> {
-    let operator = client_identity(Role::Operator, None, None)?;
-    let mut clients = Vec::from_iter(
-        release
-            .operator_secret
-            .clone()
-            .map(|name| (name, Role::Operator, operator)),
-    );
+pub(super) fn clients(release: &Release) -> Result<Vec<Client>, Failure> {
+    let identity = client_identity(Role::Operator, None, None)?;
+    let mut clients = Vec::from_iter(release.operator_secret.clone().map(|secret| Client {
+        secret,
+        role: Role::Operator,
+        identity,
+        key_generation: release.operator_key_generation,
+    }));
     for client in &release.clients {
         let invalid = |problem: String| Failure::usage(format!("clients: {}: {problem}", client.name));
         let role = Role::from_name(&client.role).ok_or_else(|| invalid("the role is unknown".to_owned()))?;
         let identity = client_identity(role, client.tenant.as_deref(), client.recipient.as_deref());
         let identity = identity.map_err(|failure| invalid(failure.to_string().replace("--", "")))?;
-        clients.push((release.object(format!("client-{}", client.name)), role, identity));
+        clients.push(Client {
+            secret: release.object(format!("client-{}", client.name)),
+            role,
+            identity,
+            key_generation: client.key_generation,
+        });
     }
     Ok(clients)
 }
 
 async fn certify_clients(manager: &Manager, issuer: &Issuer) -> Result<(), Failure> {
-    for (name, role, identity) in clients(&manager.release)? {
-        let existing = Secret::read(&manager.api, &name).await?;
+    for client in clients(&manager.release)? {
+        let existing = Secret::read(&manager.api, &client.secret).await?;
         issuer
-            .issue(manager, &name, existing, Holder::Client(role, &identity))
+            .issue(manager, &client.secret, existing, client.holder())
             .await?;
     }
     Ok(())
@@ -135,12 +160,14 @@ pub(super) async fn write_contexts(
     manager: &Manager,
     is_replaced: fn(Option<&str>) -> bool,
 ) -> Result<(), Failure> {
-    for (name, role, _) in clients(&manager.release)? {
-        let mut secret = Secret::require(&manager.api, &name).await?;
+    for client in clients(&manager.release)? {
+        let mut secret = Secret::require(&manager.api, &client.secret).await?;
         if is_replaced(secret.file(CONTEXT).ok().as_deref()) {
-            let text = toml::to_string(&context(&manager.release, role));
+            let text = toml::to_string(&context(&manager.release, client.role));
             let text = text.map_err(|error| Failure::io("write the context", &error))?;
-            secret.update(&manager.api, &[(CONTEXT, &text)]).await?;
+            let mut files = vec![(CONTEXT, text.as_str()), (BUNDLE, &manager.release.trust_bundle)];
+            files.retain(|(_, content)| !content.is_empty());
+            secret.update(&manager.api, &files).await?;
         }
     }
     Ok(())
@@ -151,5 +178,10 @@ fn context(release: &Release, role: Role) -> ContextFile {
         id: node.id,
         endpoint: release.address(node.id, CLIENT_PORT),
     });
-    ContextFile::for_role(role, [CA, CERT, KEY], nodes.collect())
+    let trusted = if release.trust_bundle.is_empty() {
+        CA
+    } else {
+        BUNDLE
+    };
+    ContextFile::for_role(role, [trusted, CERT, KEY], nodes.collect())
 }

@@ -49,21 +49,34 @@ fn ask(agent: &Agent, address: &str, voters_max: usize) -> Result<Option<String>
 }
 
 fn obstacle_in(metrics: &str, voters_max: usize) -> Option<&'static str> {
-    let highest = |name: &str| {
-        let samples = metrics.lines().filter_map(|line| line.strip_prefix(name));
-        let own = samples.filter(|rest| rest.starts_with([' ', '{']));
-        own.filter_map(|rest| rest.rsplit(' ').next()?.parse::<usize>().ok())
-            .max()
-            .unwrap_or(0)
+    // The labels and the value of each sample.
+    let samples = |name: &'static str| {
+        let rests = metrics.lines().filter_map(move |line| line.strip_prefix(name));
+        rests
+            .filter(|rest| rest.starts_with([' ', '{']))
+            .filter_map(|rest| {
+                let (labels, value) = rest.rsplit_once(' ')?;
+                Some((labels, value.parse::<usize>().ok()?))
+            })
     };
-    let is_set = |name: &str| highest(name) > 0;
+    let highest = |name| samples(name).map(|(_, value)| value).max().unwrap_or(0);
+    let is_set = |name| highest(name) > 0;
+    let is_control = |labels: &str| labels.contains("group=\"0\"");
+    let holds_share = samples("eunoe_group_votes").any(|(labels, votes)| is_control(labels) && votes > 0);
+    // Only a restart waits for repairs. A replica that is being received knows no voters yet.
+    let replicas = highest("eunoe_replicas_per_group").min(voters_max);
+    let lacks_replica = voters_max != usize::MAX
+        && samples("eunoe_group_voters")
+            .any(|(labels, voters)| !is_control(labels) && (1..replicas).contains(&voters));
     if highest("eunoe_group_voters") > voters_max {
         Some("it has a voter that is not listed in nodes or is not ready")
     } else if is_set("eunoe_group_joint") {
         Some("a change of voters is in progress")
+    } else if lacks_replica {
+        Some("one of its groups lacks a replica")
     } else if !is_set("eunoe_unsealed") {
         Some("it does not hold the root key")
-    } else if is_set("eunoe_group_votes") && !is_set("eunoe_root_share_kept") {
+    } else if holds_share && !is_set("eunoe_root_share_kept") {
         Some("its vault has no share of the root key")
     } else {
         None
@@ -96,5 +109,22 @@ mod tests {
             Some("a change of voters is in progress")
         );
         assert_eq!(obstacle_in("", 3), Some("it does not hold the root key"));
+    }
+
+    #[test]
+    fn with_a_replica_table_a_learner_needs_no_share_and_a_restart_needs_all_replicas() {
+        let metrics = |voters: u8| {
+            format!(
+                "eunoe_unsealed 1\neunoe_replicas_per_group 3\neunoe_group_votes{{group=\"0\"}} 0\n\
+                 eunoe_group_votes{{group=\"1\"}} 1\neunoe_group_voters{{group=\"1\"}} {voters}\n"
+            )
+        };
+        assert_eq!(obstacle_in(&metrics(3), 8), None);
+        assert_eq!(
+            obstacle_in(&metrics(2), 8),
+            Some("one of its groups lacks a replica")
+        );
+        assert_eq!(obstacle_in(&metrics(2), 2), None);
+        assert_eq!(obstacle_in(&metrics(2), usize::MAX), None);
     }
 }

@@ -7,16 +7,15 @@ use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::output::{self, Output};
 use eunoe_types::Role;
 use kube::api::DynamicObject;
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
 use serde_json::{Value, json};
 use x509_parser::extensions::GeneralName;
-use x509_parser::parse_x509_certificate;
 use x509_parser::pem::parse_x509_pem;
 
 use super::api::certificate_kind;
 use super::manager::Manager;
+use super::pruning;
 use super::secrets::{CA, CERT, KEY, Secret};
+use super::trust::contains;
 use super::wait::{self, Poll};
 
 /// A certificate with less time left is due for renewal.
@@ -155,24 +154,8 @@ impl Issuer {
 fn sign(signer: &Signer, key: &impl rcgen::PublicKeyData, holder: &Holder<'_>) -> Result<String, Failure> {
     match *holder {
         Holder::Node(id, site) => signer.sign_node(key, (id, site), &[SERVER_NAME], NODE_VALIDITY),
-        // A certificate cannot be revoked, so one that is renewed automatically is as short-lived as a node's.
         Holder::Client(role, identity) => signer.sign_client(key, role, identity, NODE_VALIDITY),
     }
-}
-
-/// Returns whether a bundle has the name and key of the first certificate of `chain`. A renewal keeps both.
-fn contains(bundle: &str, chain: &str) -> bool {
-    let name_and_key = |der: CertificateDer<'_>| {
-        let (_, cert) = parse_x509_certificate(&der).ok()?;
-        Some((cert.subject().as_raw().to_vec(), cert.public_key().raw.to_vec()))
-    };
-    let [bundle, chain] =
-        [bundle, chain].map(|text| eunoe_types::pem::certificates(text.as_bytes()).unwrap_or_default());
-    let bundle = CertificateDer::pem_slice_iter(&bundle.pem).flatten();
-    let first = CertificateDer::from_pem_slice(&chain.pem)
-        .ok()
-        .and_then(name_and_key);
-    first.is_some_and(|first| bundle.filter_map(name_and_key).any(|each| each == first))
 }
 
 fn is_current(cert: &str, uri: &str) -> bool {
@@ -197,11 +180,12 @@ async fn request(
         api, release, record, ..
     } = manager;
     let spec = certificate_spec(issuer, &record.realm, name, holder);
-    let (certificates, changes) = (api.certificates(), json!({"spec": spec}));
+    let certificates = api.certificates();
     if certificates.get(name).await?.is_some() {
+        let changes = json!({"metadata": {"annotations": pruning::annotations()}, "spec": spec});
         certificates.patch(name, &changes).await?;
     } else {
-        let mut object = DynamicObject::new(name, &certificate_kind()).data(changes);
+        let mut object = DynamicObject::new(name, &certificate_kind()).data(json!({"spec": spec}));
         object.metadata = release.metadata(name);
         certificates.create(&object).await?;
     }
@@ -251,21 +235,6 @@ fn certificate_spec(issuer: &Value, realm: &str, name: &str, holder: &Holder<'_>
 mod tests {
     use super::*;
     use eunoe_cli_common::certificates::Validity;
-
-    #[test]
-    fn an_authority_is_found_anywhere_in_a_bundle() {
-        let [one, two] = [(); 2].map(|()| Signer::generate("test", AUTHORITY_VALIDITY).unwrap().0);
-        assert!(contains(&format!("{two}{}", one.replace('\n', "\r\n")), &one));
-        assert!(!contains(&two, &one));
-    }
-
-    #[test]
-    fn a_renewed_authority_is_the_one_that_nodes_trust() {
-        let (cert, key) = Signer::generate("test", AUTHORITY_VALIDITY).unwrap();
-        let signer = Signer::from_pem("realm", &cert, &key).unwrap();
-        let renewed = signer.renew(AUTHORITY_VALIDITY).unwrap();
-        assert!(renewed != cert && contains(&cert, &renewed));
-    }
 
     #[test]
     fn a_certificate_is_due_if_it_expires_soon_or_names_another_holder() {

@@ -11,11 +11,15 @@ mod manager;
 mod membership;
 mod plan;
 mod pod_files;
+mod pruning;
 mod record;
 mod release;
+mod removal;
+mod replicas;
 mod rollout;
 mod secrets;
 mod steps;
+mod trust;
 mod volumes;
 mod wait;
 mod workloads;
@@ -51,7 +55,8 @@ fn main() -> ExitCode {
     } = Arguments::parse();
     let result = tokio::runtime::Runtime::new()
         .map_err(|error| Failure::io("start the runtime", &error))
-        .and_then(|runtime| runtime.block_on(run(command)));
+        .and_then(|runtime| runtime.block_on(run(command)))
+        .map_err(with_remedy);
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
@@ -61,8 +66,23 @@ fn main() -> ExitCode {
     }
 }
 
+/// A node refuses a certificate only after the handshake, so any call can fail in this way.
+fn with_remedy(mut failure: Failure) -> Failure {
+    if let Failure::Client { prefix, error } = &mut failure
+        && error.reason == "KEY_REVOKED"
+    {
+        prefix.push_str("the operator needs a new key (automation.operatorKeyGeneration): ");
+    }
+    failure
+}
+
 async fn run(command: KubernetesCommand) -> Result<(), Failure> {
-    let open = async |arguments: ReleaseArgs| manager::Manager::open(&arguments.release).await;
+    let open = async |arguments: ReleaseArgs| {
+        if let Some(required) = &arguments.required_image_version {
+            plan::check_image(required, env!("CARGO_PKG_VERSION"))?;
+        }
+        manager::Manager::open(&arguments.release).await
+    };
     match command {
         KubernetesCommand::Prepare(arguments) => Box::pin(steps::prepare(open(arguments).await?)).await,
         KubernetesCommand::Resize(arguments) => Box::pin(steps::resize(open(arguments).await?)).await,

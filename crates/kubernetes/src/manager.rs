@@ -9,6 +9,7 @@ use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::json;
 
 use super::api::Api;
+use super::pruning;
 use super::record::{self, Record};
 use super::release::{CLIENT_PORT, Release};
 use super::secrets::Secret;
@@ -45,7 +46,8 @@ impl Manager {
         let maps = self.api.of::<ConfigMap>();
         let stored = match &self.version {
             Some(version) => {
-                let changes = json!({"metadata": {"resourceVersion": version}, "data": data});
+                let metadata = json!({"resourceVersion": version, "annotations": pruning::annotations()});
+                let changes = json!({"metadata": metadata, "data": data});
                 maps.patch(&name, &changes).await?
             }
             None => {
@@ -68,13 +70,11 @@ impl Manager {
         let identity = Secret::require(&self.api, name).await?.identity()?;
         let pem = |text: String| Pem::Bytes(text.into_bytes());
         let endpoints = ids.iter().map(|id| self.release.address(*id, CLIENT_PORT));
-        let mut context = Context::new(
-            endpoints,
-            pem(identity.ca),
-            pem(identity.cert),
-            pem(identity.key),
-            "",
-        );
+        let trusted = match self.release.trust_bundle.as_str() {
+            "" => identity.ca,
+            bundle => bundle.to_owned(),
+        };
+        let mut context = Context::new(endpoints, pem(trusted), pem(identity.cert), pem(identity.key), "");
         SERVER_NAME.clone_into(&mut context.server_name);
         // A promotion returns only when the node has all data.
         context.timeouts.attempt = self.release.step_timeout();

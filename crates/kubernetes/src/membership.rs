@@ -1,10 +1,8 @@
-//! Makes the cluster's members match the list of nodes.
-
-use std::collections::BTreeSet;
+//! Adds the listed nodes to the cluster.
 
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::output;
-use eunoe_client::cluster_types::{AddNodeRequest, Node, NodeState, RemoveNodeRequest};
+use eunoe_client::cluster_types::{AddNodeRequest, Node, NodeState};
 use eunoe_client::{ClientError, Cluster};
 
 use super::health;
@@ -12,10 +10,10 @@ use super::manager::Manager;
 use super::release::{CLIENT_PORT, PEER_PORT};
 use super::secrets::{CERT, Secret};
 use super::wait::{self, Poll};
-use super::workloads::{self, Workloads};
+use super::workloads;
 
-/// Refusals that end by themselves while nodes start, stop or reshare the root key.
-const TRANSIENT: [&str; 9] = [
+/// Refusals that end by themselves while nodes start, stop, move replicas or reshare the root key.
+const TRANSIENT: [&str; 11] = [
     "CHANGE_UNDER_WAY",
     "GROUP_REFUSED",
     "NODE_ANSWERS",
@@ -23,19 +21,21 @@ const TRANSIENT: [&str; 9] = [
     "NOT_JUDGED",
     "NO_MAJORITY",
     "NO_SPARE",
+    "REPLICAS_MOVING",
     "SHARE_NEEDED",
     "TOO_FEW_HOLDERS",
+    "UPGRADE_UNDER_WAY",
 ];
 
 /// Repeats a change while the cluster refuses it for a transient reason.
-pub(super) async fn change(
+pub(super) async fn change<T>(
     manager: &Manager,
     what: &str,
-    call: impl AsyncFn() -> Result<Node, ClientError>,
-) -> Result<Node, Failure> {
+    call: impl AsyncFn() -> Result<T, ClientError>,
+) -> Result<T, Failure> {
     output::note(what);
     wait::until(manager.release.step_timeout(), async || match call().await {
-        Ok(node) => Ok(Poll::Done(node)),
+        Ok(value) => Ok(Poll::Done(value)),
         Err(error) if TRANSIENT.contains(&error.reason.as_ref()) => {
             Ok(Poll::Waiting(format!("{what}: {error}")))
         }
@@ -47,81 +47,7 @@ pub(super) async fn change(
     .await
 }
 
-/// Removes the nodes that are no longer listed from the cluster, and then from Kubernetes.
-pub(super) async fn shrink(manager: &mut Manager, workloads: &Workloads) -> Result<(), Failure> {
-    let known = manager.record.nodes.keys().chain(workloads.keys()).copied();
-    let dropped: BTreeSet<u64> = known.filter(|id| !manager.release.lists(*id)).collect();
-    // A lost node goes first: it weakens every majority until then.
-    let (lost, others): (Vec<u64>, Vec<u64>) = dropped
-        .into_iter()
-        .partition(|id| manager.release.lost_nodes.contains(id));
-    for id in lost.into_iter().chain(others) {
-        let is_managed = manager.record.member(id).is_some() && manager.release.operator_secret.is_some();
-        if is_managed && remove(manager, id).await? {
-            manager.record.removed.insert(id);
-            delete_certificate(manager, &manager.release.object(id)).await?;
-        }
-        workloads::delete(manager, id).await?;
-        manager.record.nodes.remove(&id);
-        manager.save().await?;
-    }
-    Ok(())
-}
-
-/// Returns whether the node was ever a member.
-async fn remove(manager: &Manager, id: u64) -> Result<bool, Failure> {
-    let release = &manager.release;
-    let workloads = workloads::list(manager).await?;
-    let ready = workloads::ready(manager, &workloads);
-    if ready.is_empty() {
-        return Err(Failure::local(format!(
-            "cannot remove node {id}: none of the listed nodes is ready"
-        )));
-    }
-    let client = manager.operator(&ready).await?;
-    let cluster = client.cluster();
-    let Some(node) = cluster.nodes().await?.into_iter().find(|node| node.id == id) else {
-        return Ok(false);
-    };
-    if node.state() == NodeState::Removed {
-        return Ok(true);
-    }
-    let lost = release.lost_nodes.contains(&id);
-    if lost {
-        workloads::stop(manager, id).await?;
-    } else if !workloads.get(&id).is_some_and(|workload| workload.is_running()) {
-        return Err(Failure::local(format!(
-            "node {id} does not run, so it cannot attest that it destroyed its keys. Start it or, if it will never \
-             run again, list it in lostNodes"
-        )));
-    } else {
-        settle(manager, &ready).await?;
-    }
-    let request = RemoveNodeRequest {
-        node_id: id,
-        lost,
-        allow_no_spare: release.allow_no_spare,
-        allow_data_loss: false,
-    };
-    change(manager, &format!("removing node {id}"), async || {
-        cluster.remove_node(request).await
-    })
-    .await?;
-    Ok(true)
-}
-
-/// Deletes a Secret that the chart issued, and its Certificate.
-pub(super) async fn delete_certificate(manager: &Manager, name: &str) -> Result<(), Failure> {
-    if manager.release.has_own_certificates() {
-        return Ok(());
-    }
-    if manager.release.issuer_ref.is_some() {
-        manager.api.certificates().delete(name).await?;
-    }
-    Secret::delete(&manager.api, name).await
-}
-
-/// Admits and promotes the listed nodes that are not voters, one at a time.
+/// Admits and promotes the listed nodes, one at a time.
 pub(super) async fn grow(manager: &mut Manager, cluster: &Cluster<'_>) -> Result<(), Failure> {
     let known = cluster.nodes().await?;
     for id in manager
@@ -142,6 +68,17 @@ pub(super) async fn grow(manager: &mut Manager, cluster: &Cluster<'_>) -> Result
             // Adding a node that is leaving keeps it.
             Some(NodeState::Leaving | NodeState::Unspecified) | None => admit(manager, cluster, id).await?,
         }
+        promote(manager, cluster, id).await?;
+    }
+    Ok(())
+}
+
+/// Promotes a learner, unless the control group has enough voters.
+pub(super) async fn promote(manager: &Manager, cluster: &Cluster<'_>, id: u64) -> Result<(), Failure> {
+    let nodes = cluster.nodes().await?;
+    let voters = nodes.iter().filter(|node| node.state() == NodeState::Voter);
+    let is_voter = voters.clone().any(|node| node.id == id);
+    if !is_voter && voters.count() < manager.release.voters_max() {
         change(manager, &format!("promoting node {id}"), async || {
             cluster.promote_node(id).await
         })

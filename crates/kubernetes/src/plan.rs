@@ -10,7 +10,29 @@ use super::release::Release;
 
 /// The fewest voters that tolerate a failure.
 const VOTERS_WITH_SPARE: usize = 3;
-const VOTERS_MAX: usize = 7;
+
+/// Refuses the image of another release, which may ignore values or lack commands that the chart uses.
+pub(super) fn check_image(required: &str, own: &str) -> Result<(), Failure> {
+    match required.split('.').take(2).eq(own.split('.').take(2)) {
+        true => Ok(()),
+        false => Err(Failure::usage(format!(
+            "the chart is for version {required}, but the image has version {own}. Set image.tag to a new tag of \
+             that version"
+        ))),
+    }
+}
+
+/// Returns the nodes that a bootstrap does not need as voters. The last job adds them.
+pub(super) fn joining(release: &Release) -> BTreeSet<u64> {
+    if release.operator_secret.is_none() {
+        return BTreeSet::new();
+    }
+    let bootstrapping = release.nodes.iter().filter(|node| !node.join);
+    bootstrapping
+        .skip(release.voters_max())
+        .map(|node| node.id)
+        .collect()
+}
 
 /// Refuses a change that contradicts the cluster's history or endangers it. `ready` are the nodes that serve.
 pub(super) fn check(release: &Release, record: &Record, ready: &BTreeSet<u64>) -> Result<(), Failure> {
@@ -84,11 +106,6 @@ fn membership_problem(release: &Release, record: &Record, ready: &BTreeSet<u64>)
     if release.operator_secret.is_none() {
         return manual_removal_problem(release, record);
     }
-    if release.nodes.len() > VOTERS_MAX {
-        return Some(format!(
-            "nodes has more than {VOTERS_MAX} entries, the most voters that a cluster can have"
-        ));
-    }
     if let Some(id) = release.lost_nodes.iter().find(|id| ready.contains(id)) {
         return Some(format!(
             "node {id} serves, so it is not lost. Remove it from lostNodes"
@@ -121,7 +138,7 @@ fn membership_problem(release: &Release, record: &Record, ready: &BTreeSet<u64>)
 
 #[cfg(test)]
 mod tests {
-    use super::super::release::Node;
+    use super::super::release::{Node, Replicas};
     use super::*;
 
     fn nodes(ids: &[u64]) -> Vec<Node> {
@@ -161,11 +178,34 @@ mod tests {
 
     const THREE: &[u64] = &[1, 2, 3];
     const FIVE: &[u64] = &[1, 2, 3, 4, 5];
+    const NINE: &[u64] = &[1, 2, 3, 4, 5, 6, 7, 8, 10];
+
+    #[test]
+    fn a_bootstrap_has_at_most_seven_voters_and_five_with_replicas() {
+        let mut release = Release {
+            nodes: nodes(NINE),
+            ..Release::default()
+        };
+        assert_eq!(joining(&release), [].into(), "no job could add them");
+        release.operator_secret = Some(String::new());
+        assert_eq!(joining(&release), [8, 10].into());
+        (release.replicas, release.nodes[0].join) = (Some(Replicas::default()), true);
+        assert_eq!(joining(&release), [7, 8, 10].into());
+    }
+
+    #[test]
+    fn only_the_patch_version_of_the_image_may_differ() {
+        assert!(check_image("0.2.0", "0.2.3").is_ok());
+        for own in ["0.1.0", "0.20.0", "1.2.0"] {
+            assert!(check_image("0.2.0", own).unwrap_err().to_string().contains(own));
+        }
+    }
 
     #[test]
     fn safe_changes_pass() {
         assert_eq!(refusal(&[], &[], THREE, |_| ()), "");
         assert_eq!(refusal(THREE, THREE, FIVE, |_| ()), "");
+        assert_eq!(refusal(THREE, THREE, NINE, |_| ()), "");
         assert_eq!(refusal(FIVE, FIVE, THREE, |_| ()), "");
         assert_eq!(refusal(THREE, &[], THREE, |_| ()), "");
         assert_eq!(
@@ -228,10 +268,6 @@ mod tests {
             ),
             (refusal(FIVE, &[1, 2, 4, 5], THREE, |_| ()), "node 3 is not ready"),
             (refusal(THREE, THREE, &[1, 2, 3, 9], |_| ()), "node 9 was removed"),
-            (
-                refusal(THREE, THREE, &[1, 2, 3, 4, 5, 6, 7, 8], |_| ()),
-                "more than 7",
-            ),
             (
                 refusal(THREE, THREE, THREE, |release| release.realm = "b".into()),
                 "realm cannot change",

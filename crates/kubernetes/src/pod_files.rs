@@ -75,8 +75,19 @@ fn complete(template: &str, record: &Record, is_restore: bool) -> Result<Table, 
     config
         .entry("realm")
         .or_insert_with(|| record.realm.clone().into());
-    if record.bootstrapped && !is_restore {
+    let is_joining = |table: &Table| {
+        let id = table.get("node_id").and_then(Value::as_integer);
+        id.and_then(|id| u64::try_from(id).ok())
+            .is_some_and(|id| record.joining.contains(&id))
+    };
+    if !is_restore && (record.bootstrapped || is_joining(&config)) {
         config.insert("join".to_owned(), true.into());
+    } else if let Some(members) = config
+        .get_mut("members")
+        .and_then(Value::as_array_mut)
+        .filter(|_| !is_restore)
+    {
+        members.retain(|member| !member.as_table().is_some_and(is_joining));
     }
     let members = config
         .get_mut("members")
@@ -192,6 +203,25 @@ mod tests {
         record.bootstrapped = true;
         let joins = |is_restore| complete(TEMPLATE, &record, is_restore).unwrap()["join"].as_bool();
         assert_eq!((joins(false), joins(true)), (Some(true), Some(false)));
+    }
+
+    #[test]
+    fn a_bootstrap_leaves_out_the_nodes_that_join_it() {
+        let mut record = Record {
+            joining: [2].into(),
+            ..Record::default()
+        };
+        record.node_mut(1);
+        let of = |id: u64, record: &Record| {
+            let config = complete(&format!("node_id = {id}\n{TEMPLATE}"), record, false).unwrap();
+            (
+                config["join"].as_bool().unwrap(),
+                config["members"].as_array().unwrap().len(),
+            )
+        };
+        assert_eq!((of(1, &record), of(2, &record)), ((false, 1), (true, 2)));
+        record.bootstrapped = true;
+        assert_eq!(of(1, &record), (true, 2));
     }
 
     #[test]

@@ -15,7 +15,17 @@ pub(super) struct Record {
     pub(super) data_groups: u32,
     /// Whether the cluster has served. From then on, an empty node joins it and never bootstraps another.
     pub(super) bootstrapped: bool,
+    /// Whether pods of an earlier attempt to bootstrap exist.
+    pub(super) repeats_bootstrap: bool,
+    /// The nodes that take no part in the bootstrap, because it has enough voters.
+    pub(super) joining: BTreeSet<u64>,
     pub(super) nodes: BTreeMap<u64, Node>,
+    /// The generation of the key in each client's Secret, unless it is 0.
+    pub(super) client_keys: BTreeMap<String, u32>,
+    /// The trust bundle that all nodes have loaded.
+    pub(super) trust_bundle: String,
+    /// The node whose removal was started last, until it is complete.
+    pub(super) removing: Option<u64>,
     /// Ids that can never be used again.
     pub(super) removed: BTreeSet<u64>,
 }

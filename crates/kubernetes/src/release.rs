@@ -17,7 +17,6 @@ pub(super) struct Release {
     pub(super) namespace: String,
     /// Empty if the chart chooses it.
     pub(super) realm: String,
-    pub(super) is_upgrade: bool,
     pub(super) data_groups: u32,
     pub(super) nodes: Vec<Node>,
     pub(super) removed_nodes: Vec<u64>,
@@ -30,6 +29,10 @@ pub(super) struct Release {
     pub(super) issuer_ref: Option<Value>,
     /// The Secret with an operator's certificate. Without one, the user changes the membership.
     pub(super) operator_secret: Option<String>,
+    pub(super) operator_key_generation: u32,
+    /// The authorities that nodes and clients trust, in PEM. If it is empty, they trust their Secrets' `ca.crt`.
+    pub(super) trust_bundle: String,
+    pub(super) replicas: Option<Replicas>,
     pub(super) storage_size: String,
     pub(super) step_timeout_seconds: u64,
 }
@@ -45,12 +48,23 @@ pub(super) struct Node {
     pub(super) key_generation: u32,
 }
 
+#[derive(Clone, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct Replicas {
+    pub(super) count: u32,
+    pub(super) failure_domain: Option<String>,
+    pub(super) replace_after_seconds: Option<u32>,
+}
+
 #[derive(Clone, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub(super) struct Client {
     pub(super) name: String,
     pub(super) role: String,
     pub(super) tenant: Option<String>,
     pub(super) recipient: Option<String>,
+    #[serde(default)]
+    pub(super) key_generation: u32,
 }
 
 impl Release {
@@ -85,6 +99,7 @@ impl Release {
                     .map(|(key, value)| (key.to_owned(), value.to_owned()))
                     .into(),
             ),
+            annotations: Some(super::pruning::annotations()),
             ..ObjectMeta::default()
         }
     }
@@ -99,6 +114,14 @@ impl Release {
 
     pub(super) fn lists(&self, id: u64) -> bool {
         self.nodes.iter().any(|node| node.id == id)
+    }
+
+    /// Returns how many nodes vote in the control group. With a replica table, more would only slow it down.
+    pub(super) fn voters_max(&self) -> usize {
+        match self.replicas {
+            Some(_) => 5,
+            None => 7,
+        }
     }
 
     pub(super) fn step_timeout(&self) -> Duration {

@@ -13,7 +13,7 @@ use super::workloads::{self, Workloads};
 pub(super) async fn repair(manager: &Manager) -> Result<(), Failure> {
     let Manager { release, record, .. } = manager;
     // The nodes of a cluster that never served may be waiting for one that is no longer listed.
-    let repeats_bootstrap = release.is_upgrade && !record.bootstrapped;
+    let repeats_bootstrap = record.repeats_bootstrap && !record.bootstrapped;
     for (&id, workload) in &observed(manager).await? {
         // With the user's own certificates, the record may lack a member.
         let is_new = !release.has_own_certificates() && record.member(id).is_none();
@@ -50,7 +50,7 @@ pub(super) async fn roll(manager: &Manager, members: &[u64]) -> Result<(), Failu
     }
 }
 
-async fn replace(manager: &Manager, id: u64) -> Result<(), Failure> {
+pub(super) async fn replace(manager: &Manager, id: u64) -> Result<(), Failure> {
     output::note(&format!("replacing the pod of node {id}"));
     manager.api.of::<Pod>().delete(&manager.release.pod(id)).await
 }

@@ -72,6 +72,13 @@ impl Secret {
         Ok(())
     }
 
+    /// Replaces the key, its certificate and the authority with those of another Secret.
+    pub(super) async fn take_identity(&mut self, api: &Api, other: &Self) -> Result<(), Failure> {
+        let files = other.identity()?;
+        self.update(api, &[(CA, &files.ca), (CERT, &files.cert), (KEY, &files.key)])
+            .await
+    }
+
     pub(super) async fn delete(api: &Api, name: &str) -> Result<(), Failure> {
         api.of::<Object>().delete(name).await
     }

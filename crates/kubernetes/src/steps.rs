@@ -12,7 +12,9 @@ use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use super::manager::Manager;
 use super::wait::{self, Poll};
 use super::workloads::{self, Workloads};
-use super::{credentials, health, key_change, membership, plan, rollout, volumes};
+use super::{
+    credentials, health, key_change, membership, plan, pruning, removal, replicas, rollout, volumes,
+};
 
 /// Changes no running node, except that it renews certificates that are due.
 pub(super) async fn prepare(mut manager: Manager) -> Result<(), Failure> {
@@ -47,7 +49,12 @@ pub(super) async fn prepare(mut manager: Manager) -> Result<(), Failure> {
         };
     }
     manager.record.data_groups = manager.release.data_groups;
+    if !manager.record.bootstrapped {
+        manager.record.repeats_bootstrap = !workloads.is_empty();
+        manager.record.joining = plan::joining(&manager.release);
+    }
     credentials::provide(&mut manager).await?;
+    pruning::prevent(&manager).await?;
     // Only the first node of a restore may start by itself.
     manager.record.bootstrapped |= manager.release.is_restore();
     manager.save().await
@@ -56,6 +63,8 @@ pub(super) async fn prepare(mut manager: Manager) -> Result<(), Failure> {
 pub(super) async fn resize(mut manager: Manager) -> Result<(), Failure> {
     let workloads = workloads::list(&manager).await?;
     workloads::end_hand_overs(&manager).await?;
+    // All later steps need the operator's key, which may be revoked.
+    key_change::change_client_keys(&mut manager).await?;
     if manager.release.is_restore() {
         for id in workloads.keys().filter(|id| !manager.release.lists(**id)) {
             workloads::stop(&manager, *id).await?;
@@ -66,7 +75,8 @@ pub(super) async fn resize(mut manager: Manager) -> Result<(), Failure> {
         }
         return Ok(());
     }
-    membership::shrink(&mut manager, &workloads).await?;
+    replicas::set_early(&manager, &workloads::ready(&manager, &workloads)).await?;
+    removal::shrink(&mut manager, &workloads).await?;
     for id in volumes::to_grow(&manager, &workloads).await? {
         volumes::grow(&manager, id).await?;
     }
@@ -91,7 +101,11 @@ pub(super) async fn finish(mut manager: Manager) -> Result<(), Failure> {
     manager.save().await?;
 
     let members = if manager.release.operator_secret.is_some() {
-        let client = manager.operator(&workloads::ready(&manager, &workloads)).await?;
+        let ready = workloads::ready(&manager, &workloads);
+        let client = manager.operator(&ready).await?;
+        if !manager.release.has_own_certificates() {
+            Box::pin(key_change::repair(&mut manager, &client.cluster(), &ready)).await?;
+        }
         // New members come first, so that a cluster that lost a node has a spare voter during the restarts.
         Box::pin(membership::grow(&mut manager, &client.cluster())).await?;
         listed
@@ -103,11 +117,18 @@ pub(super) async fn finish(mut manager: Manager) -> Result<(), Failure> {
     };
     credentials::write_contexts(&manager, |_| true).await?;
     rollout::roll(&manager, &members).await?;
-    if !manager.release.has_own_certificates() {
+    manager
+        .record
+        .trust_bundle
+        .clone_from(&manager.release.trust_bundle);
+    manager.save().await?;
+    if manager.release.operator_secret.is_some() {
         let client = manager.operator(&members).await?;
-        Box::pin(key_change::change_keys(&mut manager, &client.cluster())).await?;
+        Box::pin(key_change::change_node_keys(&mut manager, &client.cluster())).await?;
+        replicas::set(&manager, &client.cluster()).await?;
         membership::settle(&manager, &members).await?;
     }
+    pruning::prevent(&manager).await?;
     output::note(&format!("these nodes serve: {}", list(&members)));
     Ok(())
 }
@@ -122,7 +143,8 @@ fn note_members(manager: &mut Manager, workloads: &Workloads) {
     // A release of an older chart has no record yet, and all its nodes may be members.
     let is_adopted = record.realm.is_empty();
     for (id, workload) in workloads {
-        let joins = release.nodes.iter().any(|node| node.id == *id && node.join);
+        let joins =
+            record.joining.contains(id) || release.nodes.iter().any(|node| node.id == *id && node.join);
         if workload.is_ready() || is_adopted || !(record.bootstrapped || joins) {
             record.node_mut(*id).admitted = true;
         }

@@ -3,10 +3,11 @@
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::output;
 use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use serde_json::json;
 
 use super::manager::Manager;
+use super::pruning;
 use super::wait::{self, Poll};
 use super::workloads::Workloads;
 
@@ -54,6 +55,9 @@ pub(super) async fn grow(manager: &Manager, id: u64) -> Result<(), Failure> {
     if claims.get(&release.claim(id)).await?.is_some() {
         claims.patch(&release.claim(id), &request(manager)).await?;
     }
+    api.of::<Pod>()
+        .patch_if_present(&release.pod(id), &pruning::patch())
+        .await?;
     sets.orphan(&release.object(id)).await?;
     wait::until(release.step_timeout(), async || {
         let set = sets.get(&release.object(id)).await?;

@@ -20,18 +20,32 @@
 {{ if and (include "eunoe.automated" .) (dig "checkMachines" true (.Values.residency | default dict)) }}true{{ end }}
 {{- end }}
 
+{{/*
+A hook's annotations. Argo CD ignores Helm's on an object that has its own. Arguments: (list events weight phase).
+*/}}
+{{- define "eunoe.hook" -}}
+helm.sh/hook: {{ index . 0 }}
+helm.sh/hook-weight: {{ index . 1 | quote }}
+helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+argocd.argoproj.io/hook: {{ index . 2 }}
+argocd.argoproj.io/sync-wave: {{ index . 1 | quote }}
+argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
+{{- end }}
+
 {{/* The jobs' input. */}}
 {{- define "eunoe.release" -}}
 {{- $automation := .Values.automation | default dict }}
 {{- $release := dict "name" .Release.Name "namespace" .Release.Namespace "realm" (.Values.realm | default "") }}
 {{- $_ := set $release "nodes" .Values.nodes }}
-{{- $_ := set $release "isUpgrade" .Release.IsUpgrade }}
 {{- $_ := set $release "dataGroups" (.Values.dataGroups | default 4) }}
 {{- $_ := set $release "removedNodes" (.Values.removedNodes | default list) }}
 {{- $_ := set $release "lostNodes" (.Values.lostNodes | default list) }}
 {{- $_ := set $release "allowNoSpare" ($automation.allowNoSpare | default false) }}
 {{- $_ := set $release "restoreFrom" ((.Values.restore).from | default list) }}
-{{- $_ := set $release "clients" (.Values.clients | default list) }}
+{{- $_ := set $release "clients" (include "eunoe.clients" . | fromJsonArray) }}
+{{- $_ := set $release "operatorKeyGeneration" ($automation.operatorKeyGeneration | default 0) }}
+{{- with (.Values.certManager).trustBundle }}{{ $_ := set $release "trustBundle" . }}{{ end }}
+{{- if (.Values.replicas).count }}{{ $_ := set $release "replicas" .Values.replicas }}{{ end }}
 {{- $_ := set $release "storageSize" .Values.storage.size }}
 {{- $_ := set $release "stepTimeoutSeconds" ($automation.stepTimeoutSeconds | default 240) }}
 {{- with (.Values.certManager).issuerRef }}{{ $_ := set $release "issuerRef" . }}{{ end }}
@@ -76,9 +90,10 @@ resources: {{- include "eunoe.jobResources" $root | nindent 2 }}
 {{/* The pod template of one step. Arguments: (list $ serviceAccount step). */}}
 {{- define "eunoe.stepPod" -}}
 {{- $root := index . 0 -}}
+{{- $version := printf "--required-image-version=%s" $root.Chart.AppVersion -}}
 {{ include "eunoe.jobPod" . }}
   containers:
-    - {{ include "eunoe.command" (list $root (index . 2) (list "kubernetes" (index . 2))) | indent 6 | trim }}
+    - {{ include "eunoe.command" (list $root (index . 2) (list "kubernetes" (index . 2) $version)) | indent 6 | trim }}
       env:
         - name: EUNOE_HELM_RELEASE
           value: {{ include "eunoe.release" $root | quote }}

@@ -3,17 +3,14 @@ Each node's eunoed.toml. Bootstrap nodes list only each other, so they do not wa
 nodes of a restore list only themselves. `eunoe kubernetes configure` adds a realm and keys that are not given.
 */}}
 {{- define "eunoe.configFiles" }}
-  name: {{ .Release.Name }}
-  labels: {{- include "eunoe.labels" . | nindent 4 }}
-data:
-  {{- $table := .Files.Get "files/regions.json" | fromJson }}
-  {{- range $country, $regions := (.Values.residency).extraRegions }}
-    {{- range $regions }}{{ $_ := set $table.regions . (get $table.aliases $country | default $country) }}{{ end }}
-  {{- end }}
+  {{- $table := include "eunoe.regionTable" . | fromJson }}
   {{- if not (include "eunoe.checksMachine" .) }}{{ $_ := set $table "regions" dict }}{{ end }}
   regions.json: {{ pick $table "regions" "aliases" | toJson | quote }}
   {{- if kindIs "slice" .Values.revokedKeys }}
   revoked: {{ join "\n" .Values.revokedKeys | quote }}
+  {{- end }}
+  {{- with (.Values.certManager).trustBundle }}
+  ca.crt: {{ quote . }}
   {{- end }}
 {{- $old := (.Values.restore).from | default list }}
 {{- range $place, $node := concat .Values.nodes $old }}

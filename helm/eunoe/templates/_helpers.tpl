@@ -23,7 +23,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{ include "eunoe.node" . }}.{{ (index . 0).Release.Namespace }}.svc:{{ index . 2 }}
 {{- end }}
 
-{{/* Labels of hook pods, which no selector of the nodes may match. Arguments: (list $ purpose). */}}
+{{/* Labels of pods other than nodes, which no selector of the nodes may match. Arguments: (list $ purpose). */}}
 {{- define "eunoe.hookLabels" -}}
 app.kubernetes.io/name: eunoe-{{ index . 1 }}
 app.kubernetes.io/instance: {{ (index . 0).Release.Name }}
@@ -37,4 +37,20 @@ app.kubernetes.io/instance: {{ (index . 0).Release.Name }}
 
 {{- define "eunoe.majority" -}}
 {{ add1 (div . 2) }}
+{{- end }}
+
+{{/* One of the chart's files. Helm would return a missing one as empty. Arguments: (list $ name). */}}
+{{- define "eunoe.file" -}}
+{{ (index . 0).Files.Get (printf "files/%s" (index . 1)) | required (printf "the chart lacks files/%s" (index . 1)) }}
+{{- end }}
+
+{{/* The clients that get a certificate, as JSON. */}}
+{{- define "eunoe.clients" -}}
+{{- $clients := .Values.clients | default list }}
+{{- with $console := .Values.console }}
+  {{- if .enabled }}
+    {{- $clients = append $clients (dict "name" "console" "role" "dpo" "tenant" .tenant "keyGeneration" (.keyGeneration | default 0)) }}
+  {{- end }}
+{{- end }}
+{{- toJson $clients }}
 {{- end }}

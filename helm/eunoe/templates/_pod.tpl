@@ -77,6 +77,7 @@ volumeMounts:
 {{/* All volumes except the data. Arguments: (list $ node configMapName [recipient of a hand-over]). */}}
 {{- define "eunoe.volumes" -}}
 {{- $root := index . 0 -}}
+{{- $bundle := ($root.Values.certManager).trustBundle -}}
 # Kubernetes updates renewed certificates in this volume, and the node reloads them.
 - name: config
   projected:
@@ -90,13 +91,18 @@ volumeMounts:
             {{- if kindIs "slice" $root.Values.revokedKeys }}
             - {key: revoked, path: revoked}
             {{- end }}
+            {{- if $bundle }}
+            - {key: ca.crt, path: ca.crt}
+            {{- end }}
             {{- range slice . 3 }}
             - {key: node-{{ .id }}.toml, path: to.toml}
             {{- end }}
       - secret:
           name: {{ include "eunoe.node" . }}
           items:
+            {{- if not $bundle }}
             - {key: ca.crt, path: ca.crt}
+            {{- end }}
             - {key: tls.crt, path: tls.crt}
             - {key: tls.key, path: tls.key}
       {{- if include "eunoe.automated" $root }}

@@ -9,13 +9,22 @@
 {{ (.Values.residency).regionLabel | default "topology.kubernetes.io/region" }}
 {{- end }}
 
+{{/* The table of regions as JSON, with `extraRegions` added or overriding. Argument: $. */}}
+{{- define "eunoe.regionTable" -}}
+{{- $table := include "eunoe.file" (list . "regions.json") | fromJson }}
+{{- range $country, $regions := (.Values.residency).extraRegions }}
+  {{- range $regions }}{{ $_ := set $table.regions . (get $table.aliases $country | default $country) }}{{ end }}
+{{- end }}
+{{- toJson $table }}
+{{- end }}
+
 {{/* The match expression for the regions in the country of the node's site, or nothing if residency is off. */}}
 {{- define "eunoe.regions" -}}
 {{- $root := index . 0 }}
 {{- $node := index . 1 }}
 {{- $residency := $root.Values.residency | default dict }}
 {{- if dig "enabled" true $residency }}
-  {{- $table := $root.Files.Get "files/regions.json" | fromJson }}
+  {{- $table := include "eunoe.regionTable" $root | fromJson }}
   {{- $country := substr 0 2 $node.site }}
   {{- $country = get $table.aliases $country | default $country }}
   {{- $regions := list }}
@@ -23,13 +32,7 @@
     {{- if and (eq $in $country) (has $in $table.union) }}{{ $regions = append $regions $region }}{{ end }}
   {{- end }}
   {{- range $in, $extra := $residency.extraRegions }}
-    {{- $in = get $table.aliases $in | default $in }}
-    {{- range $extra }}
-      {{- if ne (get $table.regions . | default $in) $in }}
-        {{- fail (printf "residency.extraRegions: the region %s is in %s, not in %s" . (get $table.regions .) $in) }}
-      {{- end }}
-      {{- if eq $in $country }}{{ $regions = append $regions . }}{{ end }}
-    {{- end }}
+    {{- if eq (get $table.aliases $in | default $in) $country }}{{ $regions = concat $regions $extra }}{{ end }}
   {{- end }}
   {{- $label := include "eunoe.regionLabel" $root }}
   {{- if not $regions }}

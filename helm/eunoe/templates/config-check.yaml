@@ -11,10 +11,7 @@ kind: ConfigMap
 metadata:
   name: {{ .Release.Name }}-check
   labels: {{- include "eunoe.hookLabels" (list . "check") | nindent 4 }}
-  annotations:
-    helm.sh/hook: pre-install,pre-upgrade
-    helm.sh/hook-weight: "-1"
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+  annotations: {{- include "eunoe.hook" (list "pre-install,pre-upgrade" -1 "PreSync") | nindent 4 }}
 data: {{- include "eunoe.configFiles" . }}
 {{- range .Values.nodes }}
 ---
@@ -24,9 +21,7 @@ kind: Job
 metadata:
   name: {{ include "eunoe.node" (list $ .) }}-check
   labels: {{- include "eunoe.hookLabels" (list $ "check") | nindent 4 }}
-  annotations:
-    helm.sh/hook: pre-install,pre-upgrade
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+  annotations: {{- include "eunoe.hook" (list "pre-install,pre-upgrade" 0 "PreSync") | nindent 4 }}
     helm.sh/hook-output-log-policy: hook-failed
 spec:
   backoffLimit: 0

@@ -9,5 +9,5 @@ metadata:
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
 data:
-  eunoe.json: {{ .Files.Get "files/dashboard.json" | quote }}
+  eunoe.json: {{ include "eunoe.file" (list . "dashboard.json") | quote }}
 {{- end }}

@@ -36,6 +36,12 @@ spec:
         - podSelector:
             matchLabels: {{- include "eunoe.hookLabels" (list . "job") | nindent 14 }}
       ports: [{port: client}, {port: admin}]
+    {{- if (.Values.console).enabled }}
+    - from:
+        - podSelector:
+            matchLabels: {{- include "eunoe.hookLabels" (list . "console") | nindent 14 }}
+      ports: [{port: client}]
+    {{- end }}
     {{- /* Omit the rule if its list is empty: an empty `from` allows all sources. */}}
     {{- with .Values.networkPolicy.clients }}
     - from: {{- toYaml . | nindent 8 }}

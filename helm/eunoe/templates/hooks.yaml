@@ -14,23 +14,24 @@
 {{- if include "eunoe.automated" . }}
 {{- $before := "pre-install,pre-upgrade,pre-rollback" }}
 {{- $after := "post-install,post-upgrade,post-rollback" }}
-{{- $deletion := "before-hook-creation,hook-succeeded" }}
 {{- $account := printf "%s-hooks" .Release.Name }}
-{{- $annotations := dict "helm.sh/hook" (printf "%s,%s" $before $after) "helm.sh/hook-weight" "-3" "helm.sh/hook-delete-policy" $deletion }}
-# These rights exist only while Helm runs the jobs.
+{{- /* Argo CD deletes hooks only when the whole sync has ended. */}}
+{{- $annotations := include "eunoe.hook" (list (printf "%s,%s" $before $after) -3 "PreSync") | fromYaml }}
+{{- $_ := set $annotations "argocd.argoproj.io/hook-delete-policy" "BeforeHookCreation,HookSucceeded,HookFailed" }}
+# These rights exist only while the jobs run.
 {{ include "eunoe.account" (list . $account $annotations (include "eunoe.hookRules" . | fromYamlArray)) }}
-{{- /* The configuration checks have the weight 0. */}}
-{{- range list (list "prepare" $before "-2") (list "resize" $before "1") (list "finish" $after "0") }}
+{{- /*
+The configuration checks have the weight 0. Argo CD starts PostSync only when all pods are ready, and a new or broken
+one needs `finish` for that, so `finish` runs in the wave of the StatefulSets.
+*/}}
+{{- range list (list "prepare" $before -2 "PreSync") (list "resize" $before 1 "PreSync") (list "finish" $after 0 "Sync") }}
 ---
 apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ $.Release.Name }}-{{ index . 0 }}
   labels: {{- include "eunoe.hookLabels" (list $ "job") | nindent 4 }}
-  annotations:
-    helm.sh/hook: {{ index . 1 }}
-    helm.sh/hook-weight: {{ index . 2 | quote }}
-    helm.sh/hook-delete-policy: {{ $deletion }}
+  annotations: {{- include "eunoe.hook" (rest .) | nindent 4 }}
     helm.sh/hook-output-log-policy: hook-failed
 spec:
   backoffLimit: 0

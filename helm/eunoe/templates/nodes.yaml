@@ -21,6 +21,10 @@ spec:
         eunoe/node: {{ .id | quote }}
         # Makes the pod outdated when the configuration changes. A change of members needs no restart.
         eunoe/config: {{ $.Values.config | default "" | sha256sum | trunc 16 | quote }}
+        {{- if ($.Values.certManager).trustBundle }}
+        # A restart ensures that all nodes have completed one stage of replacing the authority before the next.
+        eunoe/trust: {{ toJson $.Values.certManager | sha256sum | trunc 16 | quote }}
+        {{- end }}
         {{- include "eunoe.podMetadata" $ | nindent 6 }}
     spec:
       {{- with include "eunoe.serviceAccount" $ }}
@@ -54,6 +58,9 @@ spec:
             {{- end }}
             {{- with get $restore "keys" }}
             - {{ printf "--keys=%s" . | quote }}
+            {{- end }}
+            {{- if $restore.spread }}
+            - --spread
             {{- end }}
             {{- range $.Values.lostNodes }}
             - --lost={{ . }}

@@ -24,7 +24,7 @@ metadata:
     {{- with .Values.prometheus.labels }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
-spec: {{- .Files.Get "files/eunoe.rules.yml" | nindent 2 }}
+spec: {{- include "eunoe.file" (list . "eunoe.rules.yml") | nindent 2 }}
     # A missing pod is not a scrape target, and the node exporter does not report pod volumes.
     - name: eunoe-kubernetes
       rules:

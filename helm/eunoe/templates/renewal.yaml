@@ -2,7 +2,7 @@
 {{- $name := printf "%s-renewal" .Release.Name }}
 {{- $secrets := list (printf "%s-operator" .Release.Name) }}
 {{- range .Values.nodes }}{{ $secrets = append $secrets (include "eunoe.node" (list $ .)) }}{{ end }}
-{{- range .Values.clients }}{{ $secrets = append $secrets (printf "%s-client-%s" $.Release.Name .name) }}{{ end }}
+{{- range include "eunoe.clients" . | fromJsonArray }}{{ $secrets = append $secrets (printf "%s-client-%s" $.Release.Name .name) }}{{ end }}
 {{- $rules := list
   (dict "apiGroups" (list "") "resources" (list "secrets") "resourceNames" $secrets "verbs" (list "get" "patch"))
   (dict "apiGroups" (list "") "resources" (list "secrets") "resourceNames" (list (printf "%s-ca" .Release.Name)) "verbs" (list "get"))

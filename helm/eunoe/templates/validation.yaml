@@ -22,22 +22,34 @@
 {{- end }}
 {{- $automated := include "eunoe.automated" . }}
 {{- $operator := include "eunoe.operatorSecret" . }}
+{{- $clients := include "eunoe.clients" . | fromJsonArray }}
 {{- if $own }}
   {{- if not .Values.realm }}{{ fail "realm is required with your own certificates (spkiSha256)" }}{{ end }}
-  {{- if or .Values.clients (.Values.certManager).issuerRef }}
-    {{- fail "clients and certManager need certificates that the chart issues: remove spkiSha256 from nodes" }}
+  {{- if or $clients (.Values.certManager).issuerRef (.Values.certManager).trustBundle (.Values.automation).operatorKeyGeneration }}
+    {{- fail "clients, console, certManager and operatorKeyGeneration need certificates that the chart issues: remove spkiSha256 from nodes" }}
   {{- end }}
 {{- else if not $automated }}
   {{- fail "automation.enabled=false needs your own certificates: give spkiSha256 for each node" }}
 {{- end }}
-{{- if and (or $old .Values.lostNodes (.Values.backup).schedule) (not $operator) }}
-  {{- fail "restore, lostNodes and backup.schedule need automation and, with your own certificates, automation.operatorSecret" }}
+{{- if and (or $old .Values.lostNodes (.Values.replicas).count (.Values.backup).schedule) (not $operator) }}
+  {{- fail "restore, lostNodes, replicas and backup.schedule need automation and, with your own certificates, automation.operatorSecret" }}
 {{- end }}
 {{- if and (or $old (.Values.backup).schedule) (not (regexMatch `(?m)^\s*\[\s*backup\b` (.Values.config | default ""))) }}
   {{- fail "restore and backup.schedule need a [backup] table in config" }}
 {{- end }}
+{{- $replicas := (.Values.replicas).count | default 0 | int }}
+{{- if gt $replicas (len .Values.nodes) }}
+  {{- fail (printf "replicas.count is %d, so nodes needs at least as many entries" $replicas) }}
+{{- end }}
+{{- if and $old (.Values.restore).spread (not $replicas) }}{{ fail "restore.spread needs replicas.count" }}{{ end }}
+{{- with .Values.console }}
+  {{- if and .enabled (not .tenant) }}{{ fail "console.tenant is required" }}{{ end }}
+  {{- if and .enabled (or .publicUrl (.oidc).issuer) (not (and .publicUrl (.oidc).issuer (.oidc).clientId)) }}
+    {{- fail "console: give publicUrl, oidc.issuer and oidc.clientId together, because only a console with sign-in is published" }}
+  {{- end }}
+{{- end }}
 {{- $names := dict }}
-{{- range .Values.clients }}
+{{- range $clients }}
   {{- if hasKey $names .name }}{{ fail (printf "clients: the name %s is given twice" .name) }}{{ end }}
   {{- $_ := set $names .name true }}
 {{- end }}
@@ -71,6 +83,22 @@
 
 {{- /* A pod whose machine the affinity excludes would run on, and stay Pending after its next restart. */}}
 {{- if dig "checkMachines" true (.Values.residency | default dict) }}
+{{- if and (not $files) (dig "enabled" true (.Values.residency | default dict)) }}
+  {{- /* One fitting machine is enough, because an autoscaler may add the others. */}}
+  {{- $label := include "eunoe.regionLabel" . }}
+  {{- $wanted := list }}
+  {{- range .Values.nodes }}{{ $wanted = concat $wanted (include "eunoe.regions" (list $ .) | fromYaml).values }}{{ end }}
+  {{- $found := list }}
+  {{- $fits := false }}
+  {{- range (include "eunoe.lookup" (list "Node" "" "") | fromJson).items }}
+    {{- $region := dig "metadata" "labels" $label "(no label)" . }}
+    {{- $found = append $found $region }}
+    {{- $fits = or $fits (has $region $wanted) }}
+  {{- end }}
+  {{- if and $found (not $fits) }}
+    {{- fail (printf "no machine is in the country of any site. The machines' values of the label %s are: %s. List yours in residency.extraRegions, or correct the sites" $label ($found | uniq | sortAlpha | join ", ")) }}
+  {{- end }}
+{{- end }}
 {{- range $node := .Values.nodes }}
   {{- $regions := include "eunoe.regions" (list $ $node) | fromYaml }}
   {{- if and $regions (has (toString $node.id) $members) }}
