@@ -1,10 +1,13 @@
 #!/usr/bin/env bash
-# Builds eunoed and eunoe of a tag or commit once, and prints the directory that holds them.
+# Builds programs of a tag or commit once, and prints the directory that holds them.
+# Usage: build-release.sh COMMIT [PROGRAM...]. The default is eunoe and eunoed.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . scripts/env.sh
 commit="$(git rev-parse --verify --quiet "$1^{commit}")" || { echo "this clone has no commit $1" >&2; exit 2; }
 release="$EUNOE_CACHE/releases/$commit"
+programs=("${@:2}")
+[ $# -gt 1 ] || programs=(eunoe eunoed)
 
 # Copies the compiled third-party crates of this checkout. Cargo reuses those that the release has in common.
 # It identifies our own crates by relative path and timestamp, so it would take this checkout's for the release's.
@@ -15,8 +18,8 @@ copy_libraries() {
         .fingerprint build deps | tar -x -C "$1"
 }
 
-if [ ! -x "$release/eunoed" ]; then
-    rm -rf "$release"
+if [ ! -x "$release/${programs[-1]}" ]; then
+    rm -rf "$release/source"
     mkdir -p "$release/source"
     git archive "$commit" | tar -x -C "$release/source"
     copy_libraries "$release/source/target/debug"
@@ -31,12 +34,12 @@ if [ ! -x "$release/eunoed" ]; then
             # The release's own script would compile the same RocksDB. The selection is that of
             # scripts/build.sh, so that the libraries have the same features.
             scripts/setup.sh build && scripts/rocksdb.sh && cd "$release/source" &&
-                cargo build --locked --workspace --bin eunoed --bin eunoe --examples
+                cargo build --locked --workspace "${programs[@]/#/--bin=}" --examples
         else
             "$release/source/scripts/build.sh"
         fi
     ) >&2
-    mv "$release/source/target/debug/"{eunoe,eunoed} "$release"
+    (cd "$release/source/target/debug" && mv "${programs[@]}" "$release")
     rm -rf "$release/source"
 fi
 echo "$release"

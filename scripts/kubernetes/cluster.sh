@@ -33,7 +33,7 @@ read -ra places <<< "$K8S_NODES"
 net=10.99.0 pods=10.244 services=10.96.0
 control=$net.1
 pause=localhost/pause:1
-volumes_per_node=12
+volumes_per_node=16
 controllers=(cpu cpuacct cpuset memory devices freezer blkio pids systemd)
 
 await() { # SECONDS WHAT COMMAND...
@@ -117,7 +117,7 @@ check_host() {
     local program controller
     [ "$(id -u)" = 0 ] || die "root is required"
     for program in etcd kube-{apiserver,controller-manager,scheduler,proxy} kubelet kubectl coredns \
-        containerd ctr runc nft ip busybox openssl unshare nsenter; do
+        containerd ctr runc nft ip busybox openssl unshare nsenter mkfs.ext4; do
         command -v "$program" > /dev/null || die "$program is not on PATH"
     done
     [ -x "$K8S_CNI/ptp" ] || die "no CNI plugins in $K8S_CNI"
@@ -194,8 +194,8 @@ provisioner: kubernetes.io/no-provisioner
 volumeBindingMode: WaitForFirstConsumer
 END
     for i in $(seq "${#places[@]}"); do
+        seq -f "$dir/volumes/$i-%g" "$volumes_per_node" | xargs -d '\n' "$self" exec mkdir
         for n in $(seq "$volumes_per_node"); do
-            mkdir -p "$dir/node-$i/volumes/$n"
             cat <<END
 ---
 apiVersion: v1
@@ -205,7 +205,7 @@ spec:
   storageClassName: local
   capacity: {storage: 100Gi}
   accessModes: [ReadWriteOnce]
-  local: {path: "$dir/node-$i/volumes/$n"}
+  local: {path: "$dir/volumes/$i-$n"}
   nodeAffinity:
     required:
       nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [node-$i]}]}]

@@ -26,6 +26,12 @@ isolate_control_plane() {
     mount --bind "$dir/resolv.conf" /etc/resolv.conf
     mount --bind "$dir/hosts" /etc/hosts
 
+    # Nodes get no replicas on a disk that is 80 % full, so the volumes have a file system of their own.
+    truncate --size 64G "$dir/volumes.img"
+    mkfs.ext4 -q -m 0 "$dir/volumes.img"
+    mkdir "$dir/volumes"
+    mount -o loop,noinit_itable "$dir/volumes.img" "$dir/volumes"
+
     ip link set lo up
     ip link add switch type bridge
     ip address add "$control/24" dev switch

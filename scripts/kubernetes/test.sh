@@ -4,13 +4,13 @@
 #   test.sh [STEP...]         set up, run the steps (all by default) and tear down
 # For debugging, with a cluster that is kept:
 #   test.sh up                set up the cluster and load the image
-#   test.sh run [STEP...]     run steps until one fails. `install` and `old-install` replace their release
+#   test.sh run [STEP...]     run steps until one fails. A step that installs first deletes all releases
 #   test.sh image             load the current programs again. Only pods that start afterwards use them
 #   test.sh exec COMMAND...   run kubectl, helm, eunoe or bash in the cluster's network
 #   test.sh down              tear down
 #   test.sh list              list the steps
-# EUNOE_BINARIES and EUNOE_RELEASE name directories with the programs of this checkout and of the old chart's
-# commit. Without them, the programs are built. State and logs are in EUNOE_K8S_DIR (target/kubernetes).
+# EUNOE_BINARIES and EUNOE_RELEASE name directories with the programs of this checkout and of the last
+# release. Without them, the programs are built. State and logs are in EUNOE_K8S_DIR (target/kubernetes).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . scripts/env.sh
@@ -19,14 +19,16 @@ cd "$(dirname "$0")/../.."
 
 # The last commit whose chart needed certificates from the user.
 old_commit=c971034dd74441638678cd2b8b543e3cfbdb4812
+released_commit=$(cat compat/RELEASE)
 work=$(realpath -m "${EUNOE_K8S_DIR:-$CARGO_TARGET_DIR/kubernetes}")
 rootfs=$EUNOE_CACHE/debian-12-$(uname -m)
 cluster=scripts/kubernetes/cluster.sh
 export K8S_DIR=$work/cluster
 # One machine per country, so that a node's site determines its machine (SITES in tests/kubernetes/release.py).
-# A restore needs six machines in the EU: three for the old nodes and three for the new ones.
+# Eight are in the EU, which is one more than a cluster can have voters.
 export K8S_NODES="europe-west3/europe-west3-a europe-west4/europe-west4-a europe-west9/europe-west9-a \
-europe-west8/europe-west8-a europe-southwest1/europe-southwest1-a europe-west1/europe-west1-b us-east1/us-east1-b"
+europe-west8/europe-west8-a europe-southwest1/europe-southwest1-a europe-west1/europe-west1-b \
+hel1/hel1-dc2 pl-waw/pl-waw-1 us-east1/us-east1-b"
 
 die() { echo "test.sh: $*" >&2; exit 2; }
 
@@ -40,11 +42,17 @@ install_tools() {
     PATH=$PATH:/usr/sbin:/sbin
     need containerd:containerd runc:runc containernetworking-plugins:/usr/lib/cni/ptp nftables:nft iproute2:ip \
         busybox-static:/var/lib/dpkg/info/busybox-static.list debootstrap:debootstrap openssl:openssl \
-        binutils:strip git:git python3:python3 python3-venv:/usr/lib/python3.11/ensurepip/__init__.py
+        binutils:strip git:git python3:python3 python3-venv:/usr/lib/python3.11/ensurepip/__init__.py \
+        redis-server:redis-server e2fsprogs:mkfs.ext4
     add_tool kubelet 1.34.3 kubernetes
     add_tool etcd 3.4.16 etcd
     add_tool coredns 1.8.4 coredns
     add_tool helm 4.2.0 kubernetes-helm
+    add_tool argocd 3.4.3 argocd-cli
+    # Argo CD renders with Helm 3.
+    conda_tool helm 3.19.0 kubernetes-helm
+    python_tool python3 1.17.1.0 cloudcoil.models.cert-manager
+    step_tools=(EUNOE_HELM_3="$prefix/bin" EUNOE_CERT_MANAGER_MODELS="$venv/bin/python3")
 }
 
 # The equivalent of the Dockerfile's stage `runtime`.
@@ -70,22 +78,24 @@ load_image() { # NAMES DIRECTORY LAYER PROGRAM...
     echo "loaded $1"
 }
 
-# The image has two tags, so that an upgrade can change the tag.
+# The image has the chart's default tag, and two more between which an upgrade can change.
 load_current_image() {
     if [ -z "${EUNOE_BINARIES:-}" ]; then
         scripts/build.sh
         cargo build --locked --workspace --bin eunoe-kubernetes --examples
     fi
-    load_image localhost/eunoe:a,localhost/eunoe:b "${EUNOE_BINARIES:-$CARGO_TARGET_DIR/debug}" "$work/current" \
-        eunoed eunoe eunoe-kubernetes
+    load_image "localhost/eunoe:a,localhost/eunoe:b,localhost/eunoe:$(sed -n 's/^appVersion: //p' helm/eunoe/Chart.yaml)" \
+        "${EUNOE_BINARIES:-$CARGO_TARGET_DIR/debug}" "$work/current" eunoed eunoe eunoe-kubernetes
 }
 
 # Building the old programs is slow, so this runs only if a step needs them.
 load_old_release() { # STEP...
     local programs
-    [[ $# -eq 0 || " $*" == *" old-"* ]] && [ ! -d "$work/old/source" ] || return 0
-    programs=${EUNOE_RELEASE:-$(scripts/compat/build-release.sh "$old_commit")}
-    load_image localhost/eunoe:0.1.0 "$programs" "$work/old/layer" eunoed eunoe
+    [[ $# -eq 0 || " $*" == *" old-"* || " $*" == *" released-"* ]] && [ ! -d "$work/old/source" ] || return 0
+    programs=${EUNOE_RELEASE:-$(scripts/compat/build-release.sh "$released_commit")}
+    [ -n "${EUNOE_RELEASE:-}" ] || scripts/compat/build-release.sh "$released_commit" eunoe-kubernetes >/dev/null
+    load_image localhost/eunoe:0.1.0 "$programs" "$work/old/layer" eunoed eunoe eunoe-kubernetes
+    git archive --prefix=released/ "$released_commit" deploy helm | tar -x -C "$work/old"
     git archive --prefix=source/ "$old_commit" deploy docs/operations | tar -x -C "$work/old"
 }
 
@@ -99,7 +109,7 @@ set_up() {
 # The environment is reset, because the caller's proxy is unreachable from the cluster's network.
 inside() { # COMMAND...
     "$cluster" exec env -i PATH="$work/current/usr/local/bin:$PATH" HOME="$work/home" TERM="${TERM:-dumb}" \
-        LANG=C.UTF-8 KUBECONFIG="$K8S_DIR/admin.conf" "$@"
+        LANG=C.UTF-8 KUBECONFIG="$K8S_DIR/admin.conf" "${step_tools[@]}" "$@"
 }
 
 run_steps() { inside python3 -B -u tests/kubernetes --work "$work" "$@"; }

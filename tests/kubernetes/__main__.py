@@ -8,17 +8,22 @@ import traceback
 from collections.abc import Callable
 from pathlib import Path
 
+from argo import ArgoRelease
 from commands import Failure, check
 from load import Load, check_writes
 from release import Release
 from steps import (
     backup,
+    cert_manager,
     certificates,
+    console,
     disruptions,
     installation,
     membership,
     old_chart,
     refusals,
+    released_chart,
+    replicas,
     residency,
     storage,
     upgrades,
@@ -52,6 +57,10 @@ STEPS = [
     Step("reused-id", refusals.reused_id),
     Step("renew", certificates.renew),
     Step("change-key", certificates.change_key),
+    Step("revoke-node", certificates.revoke_node, planned=False),
+    Step("change-client-key", certificates.change_client_key),
+    Step("revoke-operator", certificates.revoke_operator),
+    Step("console", console.run_console),
     # After the key change, so that it also shows that a node restarts with its new key.
     Step("change-image", upgrades.change_image),
     Step("two-drains", disruptions.two_drains),
@@ -61,6 +70,26 @@ STEPS = [
     Step("grow-volumes", storage.grow_volumes),
     Step("backup", backup.back_up),
     Step("restore", backup.restore, planned=False),
+    Step("second-backup", backup.back_up),
+    Step("restore-spread", backup.restore_spread, planned=False),
+    Step("replicas-install", replicas.install, "replicas", installs=True),
+    Step("replicas-grow", replicas.grow, "replicas"),
+    Step("replicas-change-image", upgrades.change_image, "replicas"),
+    Step("replicas-resume-removal", replicas.resume_removal, "replicas"),
+    Step("eight-install", replicas.install_eight, "replicas", installs=True),
+    Step("argo-install", installation.install, "argo", installs=True),
+    Step("argo-bad-config", refusals.bad_config, "argo"),
+    Step("argo-grow", membership.grow, "argo"),
+    Step("argo-shrink", membership.shrink, "argo"),
+    Step("argo-lost-volume", storage.lose_volume, "argo", planned=False),
+    Step("argo-grow-volumes", storage.grow_volumes, "argo"),
+    Step("argo-backup", backup.back_up, "argo"),
+    Step("argo-restore", backup.restore, "argo", planned=False),
+    Step("issuer-install", cert_manager.install, "issuer", installs=True),
+    Step("issuer-change-keys", cert_manager.change_keys, "issuer"),
+    Step("issuer-replace-authority", cert_manager.replace_authority, "issuer"),
+    Step("released-install", released_chart.install, "released", installs=True),
+    Step("released-upgrade", released_chart.upgrade, "released"),
     Step("old-install", old_chart.install, "old-chart", installs=True),
     Step("old-upgrade", old_chart.upgrade, "old-chart"),
 ]
@@ -110,7 +139,8 @@ def run_step(step, release):
 
 def run_steps(steps, work, stop_at_failure):
     """Returns the names of the failed steps. A step that cannot run because of an earlier one also fails."""
-    releases = {namespace: Release(work, namespace) for namespace in {step.namespace for step in steps}}
+    namespaces = {step.namespace for step in steps}
+    releases = {name: (ArgoRelease if name == "argo" else Release)(work, name) for name in namespaces}
     failed, broken = [], set()
     for position, step in enumerate(steps):
         release = releases[step.namespace]

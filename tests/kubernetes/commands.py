@@ -1,5 +1,6 @@
 """Running programs, checking conditions and waiting for them."""
 
+import contextlib
 import subprocess
 import time
 
@@ -29,6 +30,16 @@ def run(*command, **options):
     result = attempt(*command, **options)
     check(result.returncode == 0, f"`{' '.join(result.args)}` failed:\n{output(result)}")
     return result.stdout
+
+
+@contextlib.contextmanager
+def background(command, log, **options):
+    """Runs a program until the block ends."""
+    with open(log, "a") as sink, subprocess.Popen(command, stdout=sink, stderr=sink, **options) as process:
+        try:
+            yield
+        finally:
+            process.kill()
 
 
 def output(result):

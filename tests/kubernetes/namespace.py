@@ -34,9 +34,14 @@ class Namespace:
         self.name = name
 
     def recreate(self):
-        """Deletes the namespace if it exists, and creates it with Pod Security `restricted`."""
-        self.kubectl("delete", "namespace", self.name, "--ignore-not-found")
-        labels = {"pod-security.kubernetes.io/enforce": "restricted"}
+        """Deletes the namespaces of all releases, and creates this one with Pod Security `restricted`."""
+        for name in run("kubectl", "get", "namespaces", "--selector=eunoe/test", "--output=name").split():
+            old = Namespace(name.removeprefix("namespace/"))
+            old.kubectl("delete", name, "--wait=false")
+            # Nodes that stop together would wait for each other to take over.
+            old.kubectl("delete", "pods", "--all", "--grace-period=1", "--ignore-not-found")
+            old.kubectl("delete", name, "--ignore-not-found")
+        labels = {"pod-security.kubernetes.io/enforce": "restricted", "eunoe/test": "true"}
         self.create(
             {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": self.name, "labels": labels}}
         )
@@ -49,6 +54,20 @@ class Namespace:
 
     def create(self, item):
         self.kubectl("create", "--filename=-", stdin=json.dumps(item))
+
+    def apply(self, item):
+        self.kubectl("apply", "--filename=-", stdin=json.dumps(item))
+
+    def define_kind(self, group, version, kind, **options):
+        """Creates a custom resource that accepts any content."""
+        plural = f"{kind.lower()}s"
+        schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+        served = {"name": version, "served": True, "storage": True, "schema": schema} | options
+        names = {"kind": kind, "plural": plural}
+        spec = {"group": group, "scope": "Namespaced", "names": names, "versions": [served]}
+        header = {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition"}
+        self.apply(header | {"metadata": {"name": f"{plural}.{group}"}, "spec": spec})
+        self.kubectl("wait", "--for=condition=Established", f"crd/{plural}.{group}")
 
     def patch(self, kind, names, change):
         self.kubectl("patch", kind, *names, "--type=merge", "--patch", json.dumps(change))

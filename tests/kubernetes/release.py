@@ -19,6 +19,7 @@ NAME = "chats"
 TENANT = "acme"
 # scripts/kubernetes/test.sh starts exactly one machine in the country of each site.
 SITES = ["de/fra/fra1", "nl/ams/ams1", "fr/par/par1", "it/mil/mil1", "es/mad/mad1", "be/bru/bru1"]
+SITES += ["fi/hel/hel1", "pl/waw/waw1"]
 RESOURCES = {"requests": {"cpu": "50m", "memory": "128Mi"}}
 
 
@@ -57,6 +58,7 @@ class Release:
 
     def __init__(self, work, namespace):
         self.work = work
+        self.chart = CHART
         self.namespace = Namespace(namespace)
         self.directory = work / "releases" / namespace
         self.state_file = self.directory / "state.json"
@@ -67,8 +69,9 @@ class Release:
         self.state_file.write_text(json.dumps(self.state))
 
     def reset(self):
+        """Deletes all releases, which would compete for the processors."""
         self.namespace.recreate()
-        shutil.rmtree(self.directory, ignore_errors=True)
+        shutil.rmtree(self.directory.parent, ignore_errors=True)
         self.state = {
             "values": {"nodes": []},
             "last_id": 0,
@@ -103,7 +106,7 @@ class Release:
     def try_deploy(self, command, values, *flags):
         path = self.directory / "values.json"
         path.write_text(json.dumps(values, indent=2))
-        return self.helm(command, NAME, CHART, "--values", path, *flags)
+        return self.helm(command, NAME, self.chart, "--values", path, *flags)
 
     def deploy(self, command, values, *flags):
         """Runs `helm install` or `helm upgrade`, which must succeed."""
@@ -127,14 +130,17 @@ class Release:
         data = self.namespace.get("secret", name)["data"]
         return {key: base64.b64decode(value) for key, value in data.items()}
 
+    def copy_context(self, secret):
+        """Copies a client's Secret to a new directory, because the load may be reading the old one."""
+        directory = Path(tempfile.mkdtemp(prefix=f"{secret}-", dir=self.directory))
+        for key, content in self.secret(secret).items():
+            (directory / key).touch(mode=0o600)
+            (directory / key).write_bytes(content)
+        return str(directory / "context.toml")
+
     def fetch_contexts(self):
-        """Copies the clients' Secrets to new directories, because the load may be reading the old ones."""
-        for role, name in (("client", f"{NAME}-client-shop"), ("operator", f"{NAME}-operator")):
-            directory = Path(tempfile.mkdtemp(prefix=f"{role}-", dir=self.directory))
-            for key, content in self.secret(name).items():
-                (directory / key).touch(mode=0o600)
-                (directory / key).write_bytes(content)
-            self.state[role] = str(directory / "context.toml")
+        self.state["client"] = self.copy_context(f"{NAME}-client-shop")
+        self.state["operator"] = self.copy_context(f"{NAME}-operator")
 
     def client_command(self, *arguments):
         options = ["--context", self.state["client"], "--tenant", TENANT, "--output=json"]
@@ -144,8 +150,8 @@ class Release:
         """Runs `eunoe` as the tenant's platform, and returns the objects that it prints."""
         return [json.loads(line) for line in run(*self.client_command(*arguments)).splitlines()]
 
-    def operator(self, *arguments):
-        options = ["--context", self.state["operator"], "--role=operator", "--output=json"]
+    def operator(self, *arguments, context=None):
+        options = ["--context", context or self.state["operator"], "--role=operator", "--output=json"]
         return json.loads(run(self.state["program"], *options, "cluster", *arguments))
 
     def members(self):
@@ -188,18 +194,27 @@ class Release:
         eventually(self.check_healthy, seconds)
 
     def check_healthy(self):
-        """Exactly the planned nodes have ready pods, vote in all groups and hold a share of the root key."""
+        """Exactly the planned nodes have ready pods and are members, and the voters hold the root key's shares."""
         planned, pods = self.ids(), self.pods()
         check(sorted(pods) == planned, f"nodes {sorted(pods)} have pods, instead of {planned}")
         unready = [node_id for node_id, pod in pods.items() if not is_ready(pod)]
         check(not unready, f"nodes {unready} are not ready")
         status = self.operator("status")
-        members = {node["id"]: node["state"] for node in status["nodes"] if node["state"] != "REMOVED"}
-        check(members == dict.fromkeys(planned, "VOTER"), f"the members are {members}, instead of {planned}")
+        members = [node["id"] for node in status["nodes"] if node["state"] != "REMOVED"]
+        check(members == planned, f"the members are {members}, instead of {planned}")
+        voters = [node["id"] for node in status["nodes"] if node["state"] == "VOTER"]
+        replicas = self.state["values"].get("replicas", {}).get("count")
+        wanted = min(len(planned), 5 if replicas else 7)
+        check(len(voters) == wanted, f"the voters are {voters}, but {wanted} are expected")
         for group in status["groups"]:
-            check(sorted(group["voters"]) == planned, f"group {group['id']} has the voters {group['voters']}")
+            found = sorted(group["voters"])
+            if replicas and group["id"]:
+                is_complete = len(found) == replicas and found == sorted(group["replicas"])
+            else:
+                is_complete = found == voters
+            check(is_complete, f"group {group['id']} has the voters {found}")
         holders = sorted(status["root"]["holders"])
-        check(holders == planned, f"nodes {holders} hold shares of the root key, instead of {planned}")
+        check(holders == voters, f"nodes {holders} hold shares of the root key, instead of {voters}")
 
     def is_healthy(self):
         try:

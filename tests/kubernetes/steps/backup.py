@@ -78,7 +78,7 @@ def back_up(release):
     release.state["backup"] = {"covered": covered, "erased": conversation}
 
 
-def restore(release):
+def restore(release, **options):
     backup = release.state.pop("backup", None)
     check(backup, "there is no backup: run `backup` first")
     old = release.ids()
@@ -94,8 +94,13 @@ def restore(release):
 
     values = release.values()
     old_nodes, values["nodes"] = values["nodes"], release.new_nodes(3)
-    release.deploy("upgrade", values | {"restore": {"from": old_nodes}})
+    release.deploy("upgrade", values | {"restore": {"from": old_nodes} | options})
     release.upgrade(values)
     eventually(lambda: check_removed(release, old))
     messages = read(release, backup["erased"])
     check(messages == [("ERASED", None)], f"the erased person's conversation reads as {messages}")
+
+
+def restore_spread(release):
+    release.state["values"]["replicas"] = {"count": 3}
+    restore(release, spread=True)

@@ -1,18 +1,21 @@
-"""Renewing certificates and changing a node's key."""
+"""Renewing certificates, and revoking and changing keys."""
 
 import base64
 import hashlib
 import ssl
 
-from commands import Failure, check, eventually, run
+from commands import Failure, attempt, check, eventually, output, run
 from release import NAME
 
 
-def certificate_in(release, secret):
-    """The first certificate of a Secret's chain, in DER."""
-    chain = release.secret(secret)["tls.crt"].decode()
+def first_of(chain):
+    """The first certificate of a chain, in DER."""
     first = chain[chain.index(ssl.PEM_HEADER) : chain.index(ssl.PEM_FOOTER)] + ssl.PEM_FOOTER
     return ssl.PEM_cert_to_DER_cert(first)
+
+
+def certificate_in(release, secret):
+    return first_of(release.secret(secret)["tls.crt"].decode())
 
 
 def key_hash(certificate):
@@ -65,3 +68,52 @@ def change_key(release):
     expected, after = before | {node["id"]: key_hash(certificate)}, pins()
     check(after == expected, f"the members' keys are {after}, instead of {expected}")
     check_presented(release, node["id"], certificate)
+
+
+def check_upgrade_names(release, remedy):
+    result = release.try_deploy("upgrade", release.values())
+    check(result.returncode != 0 and remedy in output(result), f"the upgrade did not name {remedy}:\n{output(result)}")
+
+
+def revoke_node(release):
+    values = release.values()
+    node = values["nodes"][-1]
+    old = release.members()[node["id"]]["spki_sha256"]
+    release.operator("revoke", "--key-sha256", old, "--node", str(values["nodes"][0]["id"]))
+    check_upgrade_names(release, "Raise its keyGeneration")
+
+    node["keyGeneration"] = node.get("keyGeneration", 0) + 1
+    before = release.processes()
+    release.upgrade(values)
+    restarted = [node_id for node_id, process in release.processes().items() if process != before[node_id]]
+    check(restarted == [node["id"]], f"nodes {restarted} were restarted")
+    certificate = certificate_in(release, f"{NAME}-{node['id']}")
+    member = release.members()[node["id"]]
+    check(member["spki_sha256"] == key_hash(certificate) != old, f"the node has no new key: {member}")
+    check_presented(release, node["id"], certificate)
+
+
+def change_client_key(release):
+    """Revokes the old key afterwards, which must not disturb the load."""
+    values, secret = release.values(), f"{NAME}-client-shop"
+    old, context = key_hash(certificate_in(release, secret)), release.state["client"]
+    values["clients"][0]["keyGeneration"] = values["clients"][0].get("keyGeneration", 0) + 1
+    with release.without_restart():
+        release.upgrade(values)
+    check(key_hash(certificate_in(release, secret)) != old, "the client's Secret still has the old key")
+    left = [name for name in release.namespace.names("secrets") if "key-" in name]
+    check(not left, f"the Secrets {left} are left over")
+    release.operator("revoke", "--key-sha256", old)
+    refused = attempt("eunoe", "--context", context, "--tenant=acme", "--output=json", "read", "--ref=load-0")
+    check("KEY_REVOKED" in output(refused), f"the old key is not refused:\n{output(refused)}")
+
+
+def revoke_operator(release):
+    values = release.values()
+    values["clients"] = [values["clients"][0], {"name": "second", "role": "operator"}]
+    release.upgrade(values)
+    old = key_hash(certificate_in(release, f"{NAME}-operator"))
+    release.operator("revoke", "--key-sha256", old, context=release.copy_context(f"{NAME}-client-second"))
+    check_upgrade_names(release, "automation.operatorKeyGeneration")
+    generation = values.get("automation", {}).get("operatorKeyGeneration", 0) + 1
+    release.upgrade(values | {"automation": {"operatorKeyGeneration": generation}})

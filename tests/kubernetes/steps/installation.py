@@ -17,7 +17,10 @@ def first_values(release):
 
 
 def install(release):
-    values = first_values(release)
+    install_values(release, first_values(release))
+
+
+def install_values(release, values):
     release.deploy("install", values, "--wait")
     release.check_serving()
     for node_id in release.ids():

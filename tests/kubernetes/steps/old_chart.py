@@ -1,4 +1,4 @@
-"""A release that was installed with the chart and programs of c971034 upgrades with its data."""
+"""A release that was installed with the chart of c971034 and its own certificates upgrades from the last release."""
 
 import re
 

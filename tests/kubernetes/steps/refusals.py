@@ -30,7 +30,7 @@ def check_refused(release, values, what, reason):
     earlier = {pod["metadata"]["uid"] for pod in namespace.job_pods()}
     result = release.try_deploy("upgrade", values)
     check(result.returncode != 0, f"helm upgrade accepted {what}")
-    messages = [line for line in result.stderr.splitlines() if "symbolic link" not in line]
+    messages = result.stderr.splitlines()
     for pod in namespace.job_pods():
         if pod["metadata"]["uid"] not in earlier and pod["status"]["phase"] != "Succeeded":
             messages += [namespace.logs(name_of(pod), container["name"]) for container in containers(pod)]
