@@ -137,12 +137,13 @@ impl Contents {
     }
 
     pub(crate) fn add_desk_action(&mut self, id: ConversationId, action: &data::DeskAction<'_>) {
-        use data::DeskAction::{Add, Assign, AtVersion, Remove, Reopen, Write};
+        use data::DeskAction::{Add, Assign, AtVersion, Remove, Rename, Reopen, Write};
         match action {
             Add(person)
             | Assign {
                 agent: Some(person), ..
             } => self.conversation(id).add_participant(person),
+            Rename(sealed) => drop(self.conversation(id).titles.insert(sealed.to_vec())),
             Write(writes) => self.add_writes(writes),
             AtVersion(_, action) => self.add_desk_action(id, action),
             Assign { agent: None, .. } | Remove(_) | Reopen(_) => {}

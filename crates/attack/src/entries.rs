@@ -67,6 +67,12 @@ fn add_command(evidence: &mut Evidence, group: u32, command: &[u8]) -> Option<()
             Operation::Append(append) | Operation::Annotated(append, _) => {
                 evidence.contents.add_append(&append)
             }
+            Operation::Batch(batch) => {
+                batch
+                    .messages
+                    .iter()
+                    .for_each(|(append, _)| evidence.contents.add_append(append));
+            }
             Operation::Edit(edit) | Operation::Rectify(edit) => evidence.contents.add_edit(&edit),
             Operation::StoreChunk(chunk) => evidence.contents.add_chunk(&chunk),
             Operation::WriteRecords(writes) => evidence.contents.add_writes(&writes),

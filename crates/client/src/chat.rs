@@ -6,8 +6,9 @@ use eunoe_proto::chat as proto;
 use eunoe_proto::chat::chat_service_client::ChatServiceClient;
 use eunoe_proto::chat::get_message_request::Message as Which;
 use eunoe_proto::chat::{
-    Ack, AppendMessageRequest, CloseConversationRequest, Conversation, ConversationName,
-    GetConversationRequest, GetMessageRequest, Message, MessageInput, Participant, TypingRequest,
+    Ack, AppendAtomicallyRequest, AppendMessageRequest, CloseConversationRequest, Conversation,
+    ConversationName, GetConversationRequest, GetMessageRequest, Message, MessageInput, Participant,
+    TypingRequest,
 };
 use prost_types::Timestamp;
 
@@ -92,6 +93,43 @@ impl Client {
             .call_with_earlier_outcome(state, Some(hint_key), Repeat::Safe, request, rpc)
             .await?;
         present(reply.ack)
+    }
+
+    /// Appends messages to one conversation, all or none. With `expected_head_seq`, it fails with the reason
+    /// `HEAD_DIFFERS` unless that is the conversation's last message. Generates the request ids that are empty.
+    pub async fn append_atomically(
+        &self,
+        mut messages: Vec<MessageInput>,
+        expected_head_seq: Option<u64>,
+    ) -> Result<Vec<Ack>, ClientError> {
+        messages
+            .iter_mut()
+            .for_each(|message| ensure_request_id(&mut message.request_id));
+        let hint_key = messages
+            .first()
+            .map(|message| HintKey::of(&message.conversation_id));
+        let request = AppendAtomicallyRequest {
+            tenant: self.tenant().to_owned(),
+            messages,
+            expected_head_seq,
+        };
+        let rpc = |channel, request| async move { chat(channel).append_atomically(request).await };
+        let state = CallState::within(self.timeouts().call);
+        let (reply, _) = self
+            .call_with_earlier_outcome(state, hint_key, Repeat::Safe, request, rpc)
+            .await?;
+        Ok(reply.acks)
+    }
+
+    /// Returns the message that was appended with this request id.
+    pub async fn get_message_by_ref(
+        &self,
+        conversation: ConversationName,
+        reference: &str,
+        purpose: &str,
+    ) -> Result<Message, ClientError> {
+        self.get_message(conversation, Which::MessageRef(reference.to_owned()), purpose)
+            .await
     }
 
     /// Returns the message with this sequence number.

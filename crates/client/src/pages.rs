@@ -81,12 +81,33 @@ impl Client {
 
     /// Lists the conversations that a data subject takes part in.
     pub fn list_conversations(&self, subject: &str, purpose: &str, page_size: i32) -> ConversationPages {
+        self.conversation_pages(subject, purpose, page_size, false)
+    }
+
+    /// Lists them by their last activity, newest first.
+    pub fn list_conversations_by_activity(
+        &self,
+        subject: &str,
+        purpose: &str,
+        page_size: i32,
+    ) -> ConversationPages {
+        self.conversation_pages(subject, purpose, page_size, true)
+    }
+
+    fn conversation_pages(
+        &self,
+        subject: &str,
+        purpose: &str,
+        page_size: i32,
+        by_activity: bool,
+    ) -> ConversationPages {
         let request = ListConversationsRequest {
             tenant: self.tenant().to_owned(),
             subject: subject.to_owned(),
             purpose: purpose.to_owned(),
             page_size,
             page_token: String::new(),
+            by_activity,
         };
         ConversationPages {
             client: self.clone(),

@@ -32,7 +32,7 @@ pub const FORMAT: u8 = 1;
 
 /// The latest cluster version that this release supports. The replicated cluster version gates which commands
 /// are used.
-pub const CLUSTER_VERSION: u32 = 15;
+pub const CLUSTER_VERSION: u32 = 16;
 
 /// Cluster version 2: cancelling a tenant's erasure requires knowing the newest tenant, and nodes beyond the
 /// distance limit can be suspended.
@@ -78,6 +78,9 @@ pub const VERSION_14: u32 = 14;
 
 /// Cluster version 15: the rules listed in docs/reference/storage-format.md#cluster-version-15.
 pub const VERSION_15: u32 = 15;
+
+/// Cluster version 16: the rules listed in docs/reference/storage-format.md#cluster-version-16.
+pub const VERSION_16: u32 = 16;
 
 /// Consumes and checks the format version byte of an encoded value.
 fn known_format(d: &mut eunoe_types::Decoder<'_>) -> Result<(), eunoe_types::DecodeError> {

@@ -20,6 +20,8 @@ pub const ATTACHMENT_NAME_BYTES_MAX: usize = 255;
 pub const MEDIA_TYPE_BYTES_MAX: usize = 128;
 /// Maximum messages per AppendMessages call.
 pub const BATCH_MESSAGES_MAX: usize = 1_000;
+/// Maximum messages per AppendAtomically call.
+pub const ATOMIC_MESSAGES_MAX: usize = 200;
 /// Maximum conversations per CreateConversations call.
 pub const BATCH_CONVERSATIONS_MAX: usize = 512;
 /// Maximum bytes of an AppendMessages call, and of any other call.

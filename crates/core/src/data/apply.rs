@@ -11,7 +11,7 @@ use super::query::head;
 use super::reply::{Rejection, Reply, encode_replies};
 use super::row::{ConversationRow, ConversationState, HeadRow, ParticipantRow, SubjectRow, UsableKeySets};
 use super::split::row::SplitRow;
-use super::{append, attach, desk, purge, records, revise, split};
+use super::{append, attach, batch, desk, purge, records, revise, split};
 use crate::{Applied, Machine, ShardRange, Txn};
 
 /// The state machine of a data group.
@@ -50,6 +50,7 @@ impl Machine for DataMachine {
                 Operation::Annotated(message, annotation) => {
                     desk::apply::annotated(txn, message, *annotation)?
                 }
+                Operation::Batch(messages) => batch::append(txn, messages)?,
                 Operation::Desk(conversation, action) => desk::apply::change(txn, conversation, action)?,
                 Operation::BuildIndex => {
                     let shards = own.as_ref().map_or(ShardRange::ALL, |own| own.shards);
@@ -64,8 +65,10 @@ impl Machine for DataMachine {
                 && let Some(conversation) = operation.conversation()
             {
                 hints.note(conversation, operation, reply);
-                *changed.entry(conversation).or_default() |=
-                    matches!(operation, Operation::Annotated(..) | Operation::Desk(..));
+                *changed.entry(conversation).or_default() |= matches!(
+                    operation,
+                    Operation::Annotated(..) | Operation::Desk(..) | Operation::Batch(_)
+                );
             }
             replies.push(answer.unwrap_or_else(Reply::Rejected));
         }
@@ -87,6 +90,7 @@ impl Operation<'_> {
             Operation::Append(message) | Operation::Annotated(message, _) => Some(message.conversation),
             Operation::Close { conversation, .. } | Operation::Desk(conversation, _) => Some(*conversation),
             Operation::Edit(edit) | Operation::Rectify(edit) => Some(edit.conversation),
+            Operation::Batch(batch) => Some(batch.conversation),
             Operation::Redact(redact) => Some(redact.conversation),
             Operation::StoreChunk(_)
             | Operation::DropUpload(_)

@@ -6,6 +6,7 @@ use eunoe_types::{
 };
 
 use super::attach::{AttachmentLink, DropUpload, StoreChunk};
+use super::batch::Batch;
 use super::desk::command::{Annotation, DeskAction};
 use super::revise::{Edit, Redact};
 use super::row::{HeadRow, ParticipantKind, Profile};
@@ -49,6 +50,8 @@ pub enum Operation<'a> {
     BuildIndex,
     /// Takes the group one step through a split.
     Split(SplitStep),
+    /// Appends several messages, all or none, unless all already exist.
+    Batch(Batch<'a>),
 }
 
 /// Erased keys to purge. All erased keys have sequence numbers from 1, which are the same in every group.
@@ -167,11 +170,11 @@ pub fn encode_operation(operation: &Operation<'_>) -> Vec<u8> {
         Operation::WriteRecords(writes) => RecordWrite::encode_all(writes, e.u8(30)),
         Operation::Annotated(append, annotation) => {
             append.encode(e.u8(31));
-            e.u8(u8::from(annotation.is_private))
-                .u8(u8::from(annotation.is_backdated));
+            annotation.encode(&mut e);
         }
         Operation::Desk(conversation, action) => action.encode(conversation, e.u8(32)),
         Operation::BuildIndex => drop(e.u8(33)),
+        Operation::Batch(batch) => batch.encode(e.u8(34)),
         Operation::Split(step) => step.encode(e.u8(40)),
     }
     e.finish()
@@ -227,15 +230,10 @@ impl<'a> Operation<'a> {
             23 => Ok(Self::DropUpload(DropUpload::decode(d)?)),
             24 => Ok(Self::Rectify(Edit::decode(d)?)),
             30 => Ok(Self::WriteRecords(RecordWrite::decode_all(d, false)?)),
-            31 => Ok(Self::Annotated(
-                Append::decode(d)?,
-                Annotation {
-                    is_private: d.flag()?,
-                    is_backdated: d.flag()?,
-                },
-            )),
+            31 => Ok(Self::Annotated(Append::decode(d)?, Annotation::decode(d)?)),
             32 => Ok(Self::Desk(ConversationId(d.array()?), DeskAction::decode(d)?)),
             33 => Ok(Self::BuildIndex),
+            34 => Ok(Self::Batch(Batch::decode(d)?)),
             40 => Ok(Self::Split(SplitStep::decode(d)?)),
             unknown => Err(DecodeError::UnknownTag(unknown)),
         }
@@ -308,7 +306,7 @@ impl<'a> NewParticipant<'a> {
 }
 
 impl<'a> Append<'a> {
-    fn encode(&self, e: &mut Encoder) {
+    pub(super) fn encode(&self, e: &mut Encoder) {
         e.fixed(self.conversation.as_bytes())
             .fixed(self.id.as_bytes())
             .varint(self.time.0);
@@ -327,7 +325,7 @@ impl<'a> Append<'a> {
         };
     }
 
-    fn decode(d: &mut Decoder<'a>) -> Result<Self, DecodeError> {
+    pub(super) fn decode(d: &mut Decoder<'a>) -> Result<Self, DecodeError> {
         Ok(Self {
             conversation: ConversationId(d.array()?),
             id: MessageId(d.array()?),

@@ -5,11 +5,12 @@ use eunoe_types::{ConversationId, Fault, TimeMs};
 
 use super::append::uses_erased_key;
 use super::command::{
-    NewParticipant, Operation, ParticipantRef, Section, decode_command, encode_command, encode_operation,
+    Append, NewParticipant, Operation, ParticipantRef, Section, decode_command, encode_command,
+    encode_operation,
 };
 use super::desk::command::DeskAction;
 use super::purge::is_erased;
-use super::query::{head, purged};
+use super::query::{conversation, head, purged};
 use super::split::row::SplitRow;
 use crate::record::RecordWrite;
 use crate::{StateView, Txn};
@@ -54,12 +55,12 @@ fn empty(txn: &Txn<'_>, operation: &mut Operation<'_>) -> Result<bool, Fault> {
             }
             Ok(is_late)
         }
-        Operation::Append(message) | Operation::Annotated(message, _) => {
-            let is_late = empty_sections(txn, &message.conversation, &mut message.sections)?;
-            match &mut message.author {
-                ParticipantRef::New(author) => Ok(empty_participant(txn, author)? | is_late),
-                ParticipantRef::Number(_) => Ok(is_late),
-            }
+        Operation::Append(message) | Operation::Annotated(message, _) => empty_message(txn, message),
+        Operation::Batch(batch) => {
+            let mut messages = batch.messages.iter_mut();
+            messages.try_fold(false, |is_late, (message, _)| {
+                Ok(empty_message(txn, message)? | is_late)
+            })
         }
         Operation::Edit(edit) | Operation::Rectify(edit) => {
             empty_sections(txn, &edit.conversation, &mut edit.sections)
@@ -68,13 +69,21 @@ fn empty(txn: &Txn<'_>, operation: &mut Operation<'_>) -> Result<bool, Fault> {
             empty_sections(txn, &chunk.conversation, std::slice::from_mut(&mut chunk.section))
         }
         Operation::WriteRecords(writes) => empty_records(txn, writes),
-        Operation::Desk(_, action) => empty_action(txn, action),
+        Operation::Desk(id, action) => empty_action(txn, id, action),
         Operation::Close { .. }
         | Operation::Purge(_)
         | Operation::Redact(_)
         | Operation::DropUpload(_)
         | Operation::BuildIndex
         | Operation::Split(_) => Ok(false),
+    }
+}
+
+fn empty_message(txn: &Txn<'_>, message: &mut Append<'_>) -> Result<bool, Fault> {
+    let is_late = empty_sections(txn, &message.conversation, &mut message.sections)?;
+    match &mut message.author {
+        ParticipantRef::New(author) => Ok(empty_participant(txn, author)? | is_late),
+        ParticipantRef::Number(_) => Ok(is_late),
     }
 }
 
@@ -109,9 +118,17 @@ fn empty_records(txn: &Txn<'_>, writes: &mut [RecordWrite]) -> Result<bool, Faul
     Ok(is_any_late)
 }
 
-fn empty_action(txn: &Txn<'_>, action: &mut DeskAction<'_>) -> Result<bool, Fault> {
+fn empty_action(txn: &Txn<'_>, id: &ConversationId, action: &mut DeskAction<'_>) -> Result<bool, Fault> {
     match action {
-        DeskAction::AtVersion(_, action) => empty_action(txn, action),
+        DeskAction::AtVersion(_, action) => empty_action(txn, id, action),
+        DeskAction::Rename(sealed) => {
+            let principal = conversation(txn, id)?.map_or(id.kid(), |row| row.principal);
+            let is_late = is_erased(txn, &id.kid())? || is_erased(txn, &principal)?;
+            if is_late {
+                *sealed = &[];
+            }
+            Ok(is_late)
+        }
         DeskAction::Add(person)
         | DeskAction::Assign {
             agent: Some(person), ..

@@ -8,6 +8,7 @@ mod append;
 mod apply;
 mod attach;
 mod attachment;
+mod batch;
 #[cfg(test)]
 mod codec_test;
 mod command;
@@ -35,6 +36,7 @@ mod split;
 pub use apply::DataMachine;
 pub use attach::{AttachmentLink, DropUpload, StoreChunk};
 pub use attachment::{AttachmentRow, ChunkRow};
+pub use batch::Batch;
 pub use command::{
     Append, CreateConversation, KeySetRef, NewParticipant, Operation, ParticipantRef, Purge, Section,
     decode_command, encode_command, encode_operation,
@@ -49,10 +51,10 @@ pub use late::without_erased_ciphertext;
 pub use obsolete::ObsoleteKeys;
 pub use purge_row::ClosedConversation;
 pub use queries::{
-    AnswerError, AppliedEdit, AttachmentOf, ChunkOf, ClosedAfter, ClosedClassAfter, ConversationIdsOf,
-    ConversationKeys, ConversationOf, ConversationsOf, FirstVisitor, HeadOf, HeadsAfter, KeyCounts,
-    KeysAfter, MessageAt, MessageRef, MessageSeq, MessagesFrom, News, NewsAfter, OlderMessages, Page,
-    PageAndHead, ParticipantByKey, ParticipantsOf, Place, Query, ReadLimit, RecentKeySets, RecordOf,
+    ActivityOf, AnswerError, AppliedEdit, AttachmentOf, ChunkOf, ClosedAfter, ClosedClassAfter,
+    ConversationIdsOf, ConversationKeys, ConversationOf, ConversationsOf, FirstVisitor, HeadOf, HeadsAfter,
+    KeyCounts, KeysAfter, MessageAt, MessageRef, MessageSeq, MessagesFrom, News, NewsAfter, OlderMessages,
+    Page, PageAndHead, ParticipantByKey, ParticipantsOf, Place, Query, ReadLimit, RecentKeySets, RecordOf,
     RecordsIn, RecordsUnder, Request, SearchStart, Sight, Start, UploadsAfter, VersionsUnderKey, Viewer,
     answer, replay,
 };

@@ -45,6 +45,8 @@ pub enum Reply {
     RecordsWritten,
     /// An operation of a desk or of a split took effect.
     Done,
+    /// All messages of a batch were appended.
+    BatchAppended(Vec<Appended>),
 }
 
 /// The result of an append.
@@ -130,10 +132,12 @@ pub enum Rejection {
     OtherGroup,
     /// The group accepts the operation again when its split has advanced.
     Splitting,
+    /// The conversation's last message is not the expected one.
+    HeadDiffers,
 }
 
 impl Rejection {
-    const ALL: [(u8, Rejection); 17] = [
+    const ALL: [(u8, Rejection); 18] = [
         (1, Self::NoSuchConversation),
         (2, Self::ConversationDiffers),
         (3, Self::ConversationClosed),
@@ -149,6 +153,7 @@ impl Rejection {
         (24, Self::AttachmentInUse),
         (30, Self::RecordConflict),
         (31, Self::TooManyNotes),
+        (32, Self::HeadDiffers),
         (40, Self::OtherGroup),
         (41, Self::Splitting),
     ];
@@ -188,22 +193,38 @@ pub fn decode_replies(bytes: &[u8]) -> Result<Vec<Reply>, DecodeError> {
     Ok(replies)
 }
 
+impl Appended {
+    fn encode(&self, e: &mut Encoder) {
+        e.varint(self.seq.0)
+            .varint(self.time.0)
+            .varint(u64::from(self.participant));
+        e.varint(self.revisions).varint(self.key_sets.len() as u64);
+        self.key_sets.iter().for_each(|number| {
+            e.varint(u64::from(*number));
+        });
+    }
+
+    fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
+        Ok(Self {
+            seq: Seq(d.varint()?),
+            time: TimeMs(d.varint()?),
+            participant: d.varint_u32()?,
+            revisions: d.varint()?,
+            key_sets: d.list(limits::PARTS_MAX, |d| d.varint_u32())?,
+        })
+    }
+}
+
 impl Reply {
     fn encode(&self, e: &mut Encoder) {
         match self {
             Self::Created { new } => {
                 e.u8(1).u8(u8::from(*new));
             }
-            Self::Appended(appended) => {
-                e.u8(2)
-                    .varint(appended.seq.0)
-                    .varint(appended.time.0)
-                    .varint(u64::from(appended.participant));
-                e.varint(appended.revisions)
-                    .varint(appended.key_sets.len() as u64);
-                appended.key_sets.iter().for_each(|number| {
-                    e.varint(u64::from(*number));
-                });
+            Self::Appended(appended) => appended.encode(e.u8(2)),
+            Self::BatchAppended(all) => {
+                e.u8(32).varint(all.len() as u64);
+                all.iter().for_each(|appended| appended.encode(e));
             }
             Self::Closed { time } => {
                 e.u8(3).varint(time.0);
@@ -249,13 +270,7 @@ impl Reply {
     fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
         match d.u8()? {
             1 => Ok(Self::Created { new: d.flag()? }),
-            2 => Ok(Self::Appended(Appended {
-                seq: Seq(d.varint()?),
-                time: TimeMs(d.varint()?),
-                participant: d.varint_u32()?,
-                revisions: d.varint()?,
-                key_sets: d.list(limits::PARTS_MAX, |d| d.varint_u32())?,
-            })),
+            2 => Ok(Self::Appended(Appended::decode(d)?)),
             3 => Ok(Self::Closed {
                 time: TimeMs(d.varint()?),
             }),
@@ -281,6 +296,9 @@ impl Reply {
             23 => Ok(Self::UploadDropped),
             30 => Ok(Self::RecordsWritten),
             31 => Ok(Self::Done),
+            32 => Ok(Self::BatchAppended(
+                d.list(limits::ATOMIC_MESSAGES_MAX, Appended::decode)?,
+            )),
             unknown => Err(DecodeError::UnknownTag(unknown)),
         }
     }

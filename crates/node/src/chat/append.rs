@@ -15,7 +15,7 @@ use super::idempotency::request_id;
 use super::{ChatService, Position};
 use crate::api_error::{ApiError, ApiResult};
 use crate::cipher::encrypt::EncryptedSection;
-use crate::conversations::cache::CachedConversation;
+use crate::conversations::cache::{CachedConversation, Numbers};
 use crate::conversations::content::PartInput;
 use crate::conversations::naming::Person;
 use crate::conversations::rejection::rejection_error;
@@ -79,7 +79,7 @@ pub(crate) struct EncryptedMessage {
     purpose: u8,
     sections: Vec<EncryptedSection>,
     attachments: Vec<AttachmentLink>,
-    annotation: Annotation,
+    pub(super) annotation: Annotation,
 }
 
 struct Author {
@@ -248,7 +248,12 @@ impl ChatService {
             .await
     }
 
-    async fn ack(&self, encrypted: &EncryptedMessage, appended: &Appended, masked: u32) -> ApiResult<Ack> {
+    pub(super) async fn ack(
+        &self,
+        encrypted: &EncryptedMessage,
+        appended: &Appended,
+        masked: u32,
+    ) -> ApiResult<Ack> {
         let sets = encrypted.sections.iter().map(|section| &section.refs);
         metrics::count(&metrics::APPENDED, 1, &[]);
         metrics::count(&metrics::APPENDED_BYTES, encrypted.bytes(), &[]);
@@ -311,7 +316,14 @@ impl EncryptedMessage {
 
     /// Encodes the operation, using numbers for the references that this node has cached.
     pub(crate) fn operation(&self, after: Option<MessageId>) -> Vec<u8> {
-        let numbers = self.cached.numbers();
+        let append = self.to_append(&self.cached.numbers(), after);
+        data::encode_operation(&match self.annotation == Annotation::default() {
+            true => Operation::Append(append),
+            false => Operation::Annotated(append, self.annotation),
+        })
+    }
+
+    pub(super) fn to_append(&self, numbers: &Numbers, after: Option<MessageId>) -> Append<'_> {
         let author = match (&self.author.encrypted, numbers.participant(&self.author.kid)) {
             (_, Some(number)) => ParticipantRef::Number(number),
             (encrypted, None) => ParticipantRef::New(NewParticipant {
@@ -320,8 +332,8 @@ impl EncryptedMessage {
                 sealed: encrypted.as_deref().unwrap_or_default(),
             }),
         };
-        let sections = self.sections.iter().map(|section| section.to_section(&numbers));
-        let append = Append {
+        let sections = self.sections.iter().map(|section| section.to_section(numbers));
+        Append {
             conversation: self.cached.id,
             id: self.id,
             time: self.time,
@@ -330,10 +342,6 @@ impl EncryptedMessage {
             sections: sections.collect(),
             attachments: self.attachments.clone(),
             after,
-        };
-        data::encode_operation(&match self.annotation == Annotation::default() {
-            true => Operation::Append(append),
-            false => Operation::Annotated(append, self.annotation),
-        })
+        }
     }
 }

@@ -7,6 +7,7 @@ use eunoe_core::data::{
     self, ConversationIdsOf, ConversationOf, ConversationState, HeadOf, Operation, ParticipantsOf, Profile,
     Reply, Viewer,
 };
+use eunoe_custody::Tenant;
 use eunoe_proto::record::{ChangeKind, Details};
 use eunoe_types::{ConversationId, Kid, Seq, TenantId, TimeMs};
 use futures::future::try_join_all;
@@ -133,19 +134,11 @@ impl ChatService {
         size: usize,
         token: Option<&str>,
     ) -> ApiResult<(Vec<ConversationView>, Option<String>)> {
-        let reader = &caller.reader()?;
+        caller.reader()?;
         let after = token.map(decode_conversation).transpose()?;
         let tenant = self.context.known_tenant(tenant).await?;
-        self.context.barrier_of_all().await?;
-        let rules = self.gate.rules(tenant.key().kid())?;
-        rules.permit_tenant(purpose)?;
-        let Some(kid) = self.gate.find_subject(&tenant, subject)? else {
-            return Err(ApiError::not_found("subject", "no such subject"));
-        };
-        if !is_permitted(
-            self.gate
-                .permit(&rules, Some(kid), purpose, Involvement::Mentioned),
-        )? {
+        let (kid, permitted) = self.listed_subject(&tenant, subject, purpose).await?;
+        if !is_permitted(permitted)? {
             return Ok((Vec::new(), None));
         }
         let (mut page, mut bytes) = (Vec::new(), 0);
@@ -157,16 +150,7 @@ impl ChatService {
             if page.len() == size {
                 return Ok((page, cursor.map(encode_conversation)));
             }
-            let cached = self
-                .conversations
-                .conversation(&tenant, &id, "conversation")
-                .await?;
-            if let Some(read) = self
-                .gate
-                .read_if_permitted((&tenant, reader), cached, purpose)
-                .await?
-            {
-                let view = self.serve_view(tenant.id(), caller, &read).await?;
+            if let Some(view) = self.listed_view(&tenant, caller, &id, purpose).await? {
                 bytes += view.response_bytes();
                 // The next page starts with this conversation: the cursor is still at the previous one.
                 if bytes > page_size::RESPONSE_BYTES_MAX && !page.is_empty() {
@@ -177,6 +161,47 @@ impl ChatService {
             cursor = Some(id);
         }
         Ok((page, cursor.map(encode_conversation)))
+    }
+
+    /// Passes all barriers. Returns the key of the person to list conversations for, and whether that is permitted.
+    pub(super) async fn listed_subject(
+        &self,
+        tenant: &Tenant,
+        subject: &str,
+        purpose: &str,
+    ) -> ApiResult<(Kid, ApiResult<()>)> {
+        self.context.barrier_of_all().await?;
+        let rules = self.gate.rules(tenant.key().kid())?;
+        rules.permit_tenant(purpose)?;
+        let kid = self.gate.find_subject(tenant, subject)?;
+        let kid = kid.ok_or_else(|| ApiError::not_found("subject", "no such subject"))?;
+        Ok((
+            kid,
+            self.gate
+                .permit(&rules, Some(kid), purpose, Involvement::Mentioned),
+        ))
+    }
+
+    /// Returns a conversation of a list, if the caller may read it for the purpose.
+    pub(super) async fn listed_view(
+        &self,
+        tenant: &Tenant,
+        caller: &Caller,
+        id: &ConversationId,
+        purpose: &str,
+    ) -> ApiResult<Option<ConversationView>> {
+        let cached = self
+            .conversations
+            .conversation(tenant, id, "conversation")
+            .await?;
+        match self
+            .gate
+            .read_if_permitted((tenant, &caller.reader()?), cached, purpose)
+            .await?
+        {
+            Some(read) => self.serve_view(tenant.id(), caller, &read).await.map(Some),
+            None => Ok(None),
+        }
     }
 
     /// Returns the subject's smallest conversation id after `after`. The ids are spread over all data groups.

@@ -36,18 +36,27 @@ impl ChatService {
         message: &MessageInput,
         error: ApiError,
     ) -> ApiResult<Ack> {
-        let may_be_stored = error.reason == "ERASED" || Refusal::caused(&error);
+        self.stored_ack(message, &error).await?.ok_or(error)
+    }
+
+    /// Returns the ack of an earlier call, if there was one and `error` may have arisen since.
+    pub(super) async fn stored_ack(
+        &self,
+        message: &MessageInput,
+        error: &ApiError,
+    ) -> ApiResult<Option<Ack>> {
+        let may_be_stored = error.reason == "ERASED" || Refusal::caused(error);
         let (Some(given), true) = (&message.request_id, may_be_stored) else {
-            return Err(error);
+            return Ok(None);
         };
         // Without the conversation's key, a request id cannot be mapped to its message.
         let Some(keys) = self.context.keys.of_conversation(&message.conversation)? else {
-            return Err(error);
+            return Ok(None);
         };
         let id = request_id(&keys, Some(given))?;
         drop(keys);
         let found = self.find_replayed_ack(message, &id).await;
-        found.map_err(ApiError::after_the_effect)?.ok_or(error)
+        found.map_err(ApiError::after_the_effect)
     }
 
     /// Returns the ack of a message that an earlier call with the same request id stored.

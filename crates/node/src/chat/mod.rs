@@ -1,6 +1,8 @@
 //! Conversations, messages, attachments and tails.
 
+mod activity;
 mod append;
+mod atomic;
 pub(crate) mod attachment;
 pub(crate) mod conversations;
 pub(crate) mod create;
@@ -37,6 +39,7 @@ pub use own_writes::OwnWriter;
 pub use read::{MessagePage, PageRequest, PageStart};
 pub use revision::edit::{EditAck, EditInput};
 pub use revision::redact::RedactionAck;
+pub use revision::reference::MessageName;
 pub use sequence::Sequencer;
 pub use service::ChatService;
 pub use tail::feed::{FeedEvent, FeedHandle};

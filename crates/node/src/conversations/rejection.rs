@@ -57,6 +57,7 @@ pub(crate) fn rejection_error(rejection: &data::Rejection) -> ApiError {
                 "this request id was used for another message",
             )
         },
+        data::Rejection::HeadDiffers => head_differs(),
         data::Rejection::OutOfOrder => predecessor_refused(),
         data::Rejection::UnknownNumber => ApiError {
             retry: Retry::SameRequestId,
@@ -92,6 +93,17 @@ pub(crate) fn predecessor_refused() -> ApiError {
             ErrorCode::Aborted,
             "PREDECESSOR_REFUSED",
             "an earlier message of this conversation was not stored",
+        )
+    }
+}
+
+fn head_differs() -> ApiError {
+    ApiError {
+        field: Some("expected_head_seq".into()),
+        ..ApiError::new(
+            ErrorCode::Aborted,
+            "HEAD_DIFFERS",
+            "the conversation's last message is another one; read it again",
         )
     }
 }

@@ -55,7 +55,7 @@ impl DeskService {
             .ok_or_else(|| reply_error(&reply))
     }
 
-    async fn changed(
+    pub(super) async fn changed(
         &self,
         (tenant, _, purpose): Target<'_>,
         caller: &Caller,
@@ -80,6 +80,7 @@ impl DeskService {
             DeskAction::Remove(_)
             | DeskAction::Reopen(_)
             | DeskAction::Write(_)
+            | DeskAction::Rename(_)
             | DeskAction::AtVersion(..) => None,
         };
         Box::pin(self.chat.journal_removals(cached, joined))

@@ -66,15 +66,28 @@ fn loses_any(old: &Details, new: &Details) -> bool {
 }
 
 impl DeskService {
-    /// Changes a conversation's labels and custom fields.
+    /// Changes a conversation's title, labels and custom fields.
     pub async fn update_conversation(
         &self,
         target: Target<'_>,
         caller: &Caller,
         change: &UpdateConversationRequest,
     ) -> ApiResult<ConversationView> {
-        let cached = retry_conflicts(|| self.try_update(target, caller, change)).await?;
-        self.chat.changed_view(target.0, caller, &cached, target.2).await
+        let update = || retry_conflicts(|| self.try_update(target, caller, change));
+        let Some(title) = &change.title else {
+            let cached = update().await?;
+            return self.chat.changed_view(target.0, caller, &cached, target.2).await;
+        };
+        if change.only_if_unset {
+            return Err(ApiError::invalid("title", "must not be set with only_if_unset"));
+        }
+        let (cached, encrypted) = self.encrypt_title(target, title).await?;
+        let rename = self.changed(target, caller, &cached, DeskAction::Rename(&encrypted));
+        if change.add_labels.is_empty() && change.remove_labels.is_empty() && change.fields.is_empty() {
+            return rename.await;
+        }
+        update().await?;
+        rename.await.map_err(ApiError::after_the_effect)
     }
 
     async fn try_update(

@@ -7,6 +7,7 @@ pub mod inbox;
 pub(crate) mod index;
 mod polls;
 pub mod search;
+mod title;
 pub mod watch;
 
 use std::sync::Arc;

@@ -33,6 +33,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::clock::cluster_clock::ClusterClock;
 use crate::peer::calls::Peers;
+pub(crate) use batcher::COMMAND_BYTES;
 use clients::{ClientParts, Clients};
 pub use data_group::DataGroup;
 pub(crate) use held::while_held;

@@ -8,9 +8,10 @@ use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_node::chat::{Ack, ChatService, Sequencer};
 use eunoe_node::health::Faults;
 use eunoe_proto::chat::{
-    AppendResult, MessageInput, StreamAppendRequest, StreamAppendResponse, append_result,
+    AppendAtomicallyRequest, AppendAtomicallyResponse, AppendResult, MessageInput, StreamAppendRequest,
+    StreamAppendResponse, append_result,
 };
-use eunoe_types::{TenantId, limits};
+use eunoe_types::{Seq, TenantId, limits};
 use futures::future::BoxFuture;
 use futures::stream::FuturesOrdered;
 use futures::{FutureExt, StreamExt, TryFutureExt};
@@ -82,6 +83,31 @@ pub(super) async fn batch(
     let leader = first.and_then(|ack| chat.leader_hint(&ack.conversation));
     let results = stored.into_iter().map(|stored| result(stored, faults));
     Ok((results.collect(), leader))
+}
+
+/// Appends all messages or none. Also returns a leader hint if another node leads their group.
+pub(super) async fn atomically(
+    chat: &ChatService,
+    tenant: &TenantId,
+    request: AppendAtomicallyRequest,
+) -> ApiResult<(AppendAtomicallyResponse, Option<String>)> {
+    // One more than the limit is enough for the refusal.
+    let given = request
+        .messages
+        .into_iter()
+        .take(limits::ATOMIC_MESSAGES_MAX + 1)
+        .enumerate();
+    let messages = given
+        .map(|(at, message)| {
+            input::message(message).map_err(|error| error.within(&format!("messages[{at}]")))
+        })
+        .collect::<ApiResult<_>>()?;
+    let acks = chat
+        .append_atomically(tenant, messages, request.expected_head_seq.map(Seq))
+        .await?;
+    let leader = acks.first().and_then(|ack| chat.leader_hint(&ack.conversation));
+    let acks = acks.iter().map(convert::ack).collect();
+    Ok((AppendAtomicallyResponse { acks }, leader))
 }
 
 /// A stream of appends on one connection.

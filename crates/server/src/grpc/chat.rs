@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_node::chat::{
-    ChatService, ConversationName, MessageRef, NewConversation, PageRequest, PageStart, TailRequest,
+    ChatService, ConversationName, MessageName, NewConversation, PageRequest, PageStart, Reader, TailRequest,
 };
 use eunoe_node::health::Faults;
 use eunoe_proto::chat as proto;
@@ -124,10 +124,15 @@ impl Chat {
         let purpose = input::purpose("purpose", request.purpose)?;
         let size = input::page_size(request.page_size)?;
         let token = input::page_token(&request.page_token);
-        let (page, next) = self
-            .service
-            .list_conversations(&tenant, &reader, &subject, &purpose, size, token)
-            .await?;
+        let (page, next) = if request.by_activity {
+            self.service
+                .list_conversations_by_activity(&tenant, &reader, (&subject, &purpose), size, token)
+                .await?
+        } else {
+            self.service
+                .list_conversations(&tenant, &reader, &subject, &purpose, size, token)
+                .await?
+        };
         Ok(proto::ListConversationsResponse {
             conversations: page.into_iter().map(convert::conversation).collect(),
             next_page_token: next.unwrap_or_default(),
@@ -192,6 +197,15 @@ impl Chat {
         Ok((proto::AppendMessagesResponse { results }, leader))
     }
 
+    async fn append_all(
+        &self,
+        caller: ClientIdentity,
+        request: proto::AppendAtomicallyRequest,
+    ) -> ApiResult<(proto::AppendAtomicallyResponse, Option<String>)> {
+        let tenant = auth::tenant(&caller, &request.tenant)?;
+        append::atomically(&self.service, &tenant, request).await
+    }
+
     async fn message(
         &self,
         caller: ClientIdentity,
@@ -201,7 +215,11 @@ impl Chat {
         let tenant = auth::tenant(&caller, &request.tenant)?;
         let name = input::conversation_name(request.conversation)?;
         let purpose = input::purpose("purpose", request.purpose)?;
-        let message = message_ref(request.message)?;
+        let (message, who) = (message_ref(request.message)?, reader.reader()?);
+        let message = self
+            .service
+            .resolve_message((&tenant, &who), (&name, &purpose), message)
+            .await?;
         let view = self
             .service
             .message(&tenant, &reader, &name, &message, &purpose)
@@ -226,6 +244,10 @@ impl Chat {
             request.parts,
             request.drop_about,
         )?;
+        let message = self
+            .service
+            .resolve_message((&tenant, &Reader::Tenant), (&name, &purpose), message)
+            .await?;
         let edited = self
             .service
             .edit(
@@ -250,6 +272,10 @@ impl Chat {
         let message = redacted_message(request.message)?;
         let purpose = input::purpose("purpose", request.purpose)?;
         let reason = input::redaction(&request.request_id, request.reason)?;
+        let message = self
+            .service
+            .resolve_message((&tenant, &Reader::Tenant), (&name, &purpose), message)
+            .await?;
         let redacted = self
             .service
             .redact(
@@ -381,28 +407,34 @@ impl Chat {
     }
 }
 
-pub(super) fn message_ref(name: Option<get_message_request::Message>) -> ApiResult<MessageRef> {
-    match name {
+pub(super) fn message_ref(name: Option<get_message_request::Message>) -> ApiResult<MessageName> {
+    let assigned = match name {
+        Some(get_message_request::Message::MessageRef(own)) => return input::own_message_name(own),
         Some(get_message_request::Message::MessageId(id)) => input::message_name(Some(&id), None),
         Some(get_message_request::Message::Seq(seq)) => input::message_name(None, Some(seq)),
         None => input::message_name(None, None),
-    }
+    };
+    assigned.map(MessageName::Assigned)
 }
 
-pub(super) fn edited_message(name: Option<edit_message_request::Message>) -> ApiResult<MessageRef> {
-    match name {
+pub(super) fn edited_message(name: Option<edit_message_request::Message>) -> ApiResult<MessageName> {
+    let assigned = match name {
+        Some(edit_message_request::Message::MessageRef(own)) => return input::own_message_name(own),
         Some(edit_message_request::Message::MessageId(id)) => input::message_name(Some(&id), None),
         Some(edit_message_request::Message::Seq(seq)) => input::message_name(None, Some(seq)),
         None => input::message_name(None, None),
-    }
+    };
+    assigned.map(MessageName::Assigned)
 }
 
-pub(super) fn redacted_message(name: Option<redact_message_request::Message>) -> ApiResult<MessageRef> {
-    match name {
+pub(super) fn redacted_message(name: Option<redact_message_request::Message>) -> ApiResult<MessageName> {
+    let assigned = match name {
+        Some(redact_message_request::Message::MessageRef(own)) => return input::own_message_name(own),
         Some(redact_message_request::Message::MessageId(id)) => input::message_name(Some(&id), None),
         Some(redact_message_request::Message::Seq(seq)) => input::message_name(None, Some(seq)),
         None => input::message_name(None, None),
-    }
+    };
+    assigned.map(MessageName::Assigned)
 }
 
 pub(super) fn page_request(request: &proto::ListMessagesRequest) -> ApiResult<PageRequest> {
@@ -438,6 +470,7 @@ service! {
         close_conversation(CloseConversationRequest) -> CloseConversationResponse = close(caller, body);
         append_message(AppendMessageRequest) -> AppendMessageResponse = append(caller, body);
         append_messages(AppendMessagesRequest) -> AppendMessagesResponse = append_many(caller, body);
+        append_atomically(AppendAtomicallyRequest) -> AppendAtomicallyResponse = append_all(caller, body);
         stream_append([StreamAppendRequest]) -> [StreamAppendResponse] as StreamAppendStream
             = append_stream(caller, body);
         get_message(GetMessageRequest) -> GetMessageResponse = message(caller, body);

@@ -4,8 +4,8 @@ use eunoe_core::control;
 use eunoe_core::data::{ParticipantKind, Profile, RedactionReason};
 use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_node::chat::{
-    ConversationName, EditInput, MessageInput, MessageRef, NewConversation, PartContent, PartInput, Person,
-    UploadInput,
+    ConversationName, EditInput, MessageInput, MessageName, MessageRef, NewConversation, PartContent,
+    PartInput, Person, UploadInput,
 };
 pub(super) use eunoe_node::wire::optional_time;
 pub(super) use eunoe_node::wire::{bounded, id16, page_size, time};
@@ -48,6 +48,12 @@ pub(super) fn message_name(id: Option<&str>, seq: Option<u64>) -> ApiResult<Mess
         (None, Some(seq)) => Ok(MessageRef::Seq(Seq(seq))),
         (None, None) => Err(ApiError::invalid("message", "must be named by message_id or seq")),
     }
+}
+
+/// The caller's own reference for a message.
+pub(super) fn own_message_name(reference: String) -> ApiResult<MessageName> {
+    bounded("message_ref", &reference, 1, limits::REFERENCE_BYTES_MAX)?;
+    Ok(MessageName::Own(reference))
 }
 
 /// A conversation reference.

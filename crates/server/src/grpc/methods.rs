@@ -61,6 +61,7 @@ const METHODS: &[(&str, &[Row])] = &[
             ("CloseConversation", AUTHORS),
             ("AppendMessage", AUTHORS),
             ("AppendMessages", WRITERS),
+            ("AppendAtomically", WRITERS),
             ("StreamAppend", WRITERS),
             ("GetMessage", READERS),
             ("ListMessages", READERS),

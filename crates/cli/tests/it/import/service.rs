@@ -164,6 +164,13 @@ impl ChatService for Chat {
         unused()
     }
 
+    async fn append_atomically(
+        &self,
+        _: Request<AppendAtomicallyRequest>,
+    ) -> RpcResult<AppendAtomicallyResponse> {
+        unused()
+    }
+
     async fn create_conversation(
         &self,
         request: Request<CreateConversationRequest>,

@@ -276,6 +276,13 @@ impl ChatService for Chat {
         Err(Status::unimplemented("not used"))
     }
 
+    async fn append_atomically(
+        &self,
+        _: Request<AppendAtomicallyRequest>,
+    ) -> Result<Response<AppendAtomicallyResponse>, Status> {
+        Err(Status::unimplemented("not used"))
+    }
+
     async fn create_conversation(
         &self,
         request: Request<CreateConversationRequest>,

@@ -104,6 +104,7 @@ pub(in crate::data) fn change(
                 desk.assignee = new;
             })
         }
+        DeskAction::Rename(sealed) => rename(txn, id, sealed)?,
         DeskAction::Write(writes) => records::write(txn, writes)?.map(|_| desk.has_records = true),
     };
     if done.is_ok() {
@@ -111,6 +112,19 @@ pub(in crate::data) fn change(
         txn.put(DeskRow::key(id), desk.encode());
     }
     Ok(done.map(|()| Reply::Done))
+}
+
+fn rename(txn: &mut Txn<'_>, id: &ConversationId, sealed: &[u8]) -> Result<Result<(), Rejection>, Fault> {
+    let row = row_of(txn, id)?;
+    if purge::is_erased(txn, &row.principal)? {
+        return Ok(Err(Rejection::KeyErased));
+    }
+    let sealed = sealed.to_vec();
+    txn.put(
+        ConversationRow::key(id),
+        ConversationRow { sealed, ..row }.encode(),
+    );
+    Ok(Ok(()))
 }
 
 fn reopen(

@@ -14,6 +14,19 @@ pub struct Annotation {
     pub is_backdated: bool,
 }
 
+impl Annotation {
+    pub(in crate::data) fn encode(self, e: &mut Encoder) {
+        e.u8(u8::from(self.is_private)).u8(u8::from(self.is_backdated));
+    }
+
+    pub(in crate::data) fn decode(d: &mut Decoder<'_>) -> Result<Self, DecodeError> {
+        Ok(Self {
+            is_private: d.flag()?,
+            is_backdated: d.flag()?,
+        })
+    }
+}
+
 /// A change to a conversation other than to its messages.
 #[derive(Clone, Debug, PartialEq)]
 pub enum DeskAction<'a> {
@@ -32,6 +45,8 @@ pub enum DeskAction<'a> {
     },
     /// Stores the conversation's labels, fields or read markers.
     Write(Vec<RecordWrite>),
+    /// Replaces the encrypted title and external reference.
+    Rename(&'a [u8]),
     /// Another action, if the desk row has this version. A proposal may be applied twice, and a late copy must not
     /// restore a participant who was removed in between.
     AtVersion(u64, Box<DeskAction<'a>>),
@@ -58,6 +73,7 @@ impl<'a> DeskAction<'a> {
                 agent.iter().for_each(|agent| agent.encode(e));
             }
             Self::Write(writes) => RecordWrite::encode_all(writes, e.u8(5)),
+            Self::Rename(sealed) => drop(e.u8(7).bytes(sealed)),
         }
     }
 
@@ -81,6 +97,7 @@ impl<'a> DeskAction<'a> {
                 agent: d.flag()?.then(|| NewParticipant::decode(d)).transpose()?,
             },
             5 => Self::Write(RecordWrite::decode_all(d, false)?),
+            7 => Self::Rename(d.bytes()?),
             unknown => return Err(DecodeError::UnknownTag(unknown)),
         })
     }

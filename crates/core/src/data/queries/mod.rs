@@ -29,7 +29,7 @@ pub use messages::{
 };
 pub use records::{RecordOf, RecordsIn, RecordsUnder, VersionsUnderKey};
 pub use registry::{AnswerError, answer};
-pub use scans::{ClosedAfter, ClosedClassAfter, ConversationIdsOf, ConversationsOf, HeadsAfter};
+pub use scans::{ActivityOf, ClosedAfter, ClosedClassAfter, ConversationIdsOf, ConversationsOf, HeadsAfter};
 pub use sight::{Page, ReadLimit, Sight, Viewer};
 pub use transcript::replay;
 

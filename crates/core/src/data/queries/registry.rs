@@ -6,10 +6,10 @@ use eunoe_types::{DecodeError, Decoder, Encoder, Fault};
 use super::field::{Field, structs};
 use super::transcript::Recorder;
 use super::{
-    AppliedEdit, AttachmentOf, ChunkOf, ClosedAfter, ClosedClassAfter, ConversationIdsOf, ConversationOf,
-    ConversationsOf, FirstVisitor, HeadOf, HeadsAfter, KeysAfter, MessageAt, MessageSeq, MessagesFrom,
-    NewsAfter, OlderMessages, ParticipantByKey, ParticipantsOf, Query, RecentKeySets, RecordOf, RecordsIn,
-    RecordsUnder, Request, SearchStart, UploadsAfter, VersionsUnderKey,
+    ActivityOf, AppliedEdit, AttachmentOf, ChunkOf, ClosedAfter, ClosedClassAfter, ConversationIdsOf,
+    ConversationOf, ConversationsOf, FirstVisitor, HeadOf, HeadsAfter, KeysAfter, MessageAt, MessageSeq,
+    MessagesFrom, NewsAfter, OlderMessages, ParticipantByKey, ParticipantsOf, Query, RecentKeySets, RecordOf,
+    RecordsIn, RecordsUnder, Request, SearchStart, UploadsAfter, VersionsUnderKey,
 };
 use crate::StateView;
 use crate::data::desk::query::{ActivityBefore, ChangesAfter, DeskOf, IndexStatus};
@@ -78,6 +78,7 @@ registry! {
     28 RecordsUnder { prefix, after, rows }
     29 RecordsIn { collection, after, rows }
     30 VersionsUnderKey { kid, after }
+    31 ActivityOf { kid, after, rows, hides_notes }
 }
 
 /// Runs an encoded query, and returns the rows that it read. [`replay`](super::replay) turns them into the answer.

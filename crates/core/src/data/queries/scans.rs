@@ -1,9 +1,10 @@
 //! Queries that list a group's conversations.
 
-use eunoe_types::{ConversationId, Fault, Kid, RetentionClass, Seq, limits};
+use eunoe_types::{ConversationId, Fault, Kid, RetentionClass, Seq, TimeMs, limits};
 
 use super::Query;
 use crate::StateView;
+use crate::data::desk::row::DeskRow;
 use crate::data::purge_row::ClosedConversation;
 use crate::data::query;
 use crate::data::row::ConversationRow;
@@ -59,6 +60,49 @@ impl Query for ConversationsOf {
             ))
         };
         ids.into_iter().map(with_row).collect()
+    }
+}
+
+/// Like [`ConversationIdsOf`], with the time of each conversation's last message, or of its creation.
+pub struct ActivityOf {
+    /// The key of a subject.
+    pub kid: Kid,
+    /// The last of the previous page.
+    pub after: Option<ConversationId>,
+    /// Maximum rows.
+    pub rows: usize,
+    /// Whether private notes do not count.
+    pub hides_notes: bool,
+}
+
+impl Query for ActivityOf {
+    type Answer = Vec<(TimeMs, ConversationId)>;
+
+    fn run(&self, view: &dyn StateView) -> Result<Self::Answer, Fault> {
+        let ids = query::conversations_of(
+            view,
+            &self.kid,
+            self.after.as_ref(),
+            self.rows.min(limits::PAGE_MAX),
+        )?;
+        ids.into_iter()
+            .map(|id| Ok((self.time(view, &id)?, id)))
+            .collect()
+    }
+}
+
+impl ActivityOf {
+    fn time(&self, view: &dyn StateView, id: &ConversationId) -> Result<TimeMs, Fault> {
+        let missing = || Fault::broken("a key refers to a missing conversation");
+        let head = query::head(view, id)?.ok_or_else(missing)?;
+        if !self.hides_notes {
+            return Ok(head.last_time);
+        }
+        let desk = DeskRow::read(view, id)?;
+        match query::message_time(view, id, desk.stored_seq(desk.public_seq(head.last_seq)))? {
+            Some(time) => Ok(time),
+            None => Ok(query::conversation(view, id)?.ok_or_else(missing)?.created),
+        }
     }
 }
 

@@ -95,7 +95,7 @@ fn close(conversation: ConversationId, time: u64) -> Operation<'static> {
 }
 
 /// Applies one command per operation, checks the invariants, and returns the last reply.
-fn apply(rows: &mut Rows, operations: &[Operation<'_>]) -> Reply {
+pub(super) fn apply(rows: &mut Rows, operations: &[Operation<'_>]) -> Reply {
     let answers = run(&DataMachine, rows, &commands(operations), 1_000);
     let violated = Pass::new(GroupId(1)).finish(&*rows).expect("reads");
     assert_eq!(violated, vec![]);

@@ -260,12 +260,30 @@ fn desk_action() -> impl Strategy<Value = DeskAction<'static>> {
         time().prop_map(DeskAction::Reopen),
         participant().prop_map(DeskAction::Add),
         kid().prop_map(DeskAction::Remove),
+        Just(DeskAction::Rename(b"renamed")),
         assign.prop_map(|(agent, remove_previous)| DeskAction::Assign {
             agent,
             remove_previous
         }),
         records::write(Collection::Details, kid()).prop_map(|write| DeskAction::Write(vec![write])),
     ]
+}
+
+fn batch() -> impl Strategy<Value = eunoe_core::data::Batch<'static>> {
+    let parts = (
+        conversation_id(),
+        prop::option::weighted(0.3, 0u64..3),
+        prop::collection::vec(append(), 1..4),
+    );
+    parts.prop_map(|(conversation, head, messages)| eunoe_core::data::Batch {
+        conversation,
+        expected_head: head.map(Seq),
+        messages: Vec::from_iter(
+            messages
+                .into_iter()
+                .map(|it| (Append { conversation, ..it }, Annotation::default())),
+        ),
+    })
 }
 
 /// A history that also has the operations of a desk, and purges. It is separate from [`history`], because a
@@ -283,6 +301,7 @@ pub(crate) fn desk_history() -> impl Strategy<Value = Vec<Operation<'static>>> {
         16 => operation(),
         12 => (append(), annotation).prop_map(|(message, it)| Operation::Annotated(message, it)),
         12 => (conversation_id(), desk_action()).prop_map(|(id, action)| Operation::Desk(id, action)),
+        6 => batch().prop_map(Operation::Batch),
         1 => purge.prop_map(Operation::Purge),
     ];
     (

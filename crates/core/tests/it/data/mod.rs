@@ -2,6 +2,7 @@
 
 mod answers;
 mod attachments;
+mod batch;
 pub(crate) mod desk;
 pub(crate) mod generate;
 mod invariants;

@@ -192,6 +192,9 @@ type ExpectedMessage = (u32, bool, Vec<Vec<u8>>);
 fn as_repeated(first: Reply) -> Reply {
     match first {
         Reply::Appended(Appended { seq, .. }) => Reply::AppendedBefore { seq },
+        Reply::BatchAppended(all) => Reply::AppendedBefore {
+            seq: all[all.len() - 1].seq,
+        },
         Reply::Edited(edited) => Reply::Edited(Edited {
             replayed: true,
             ..edited

@@ -213,6 +213,7 @@ proptest! {
                 | Operation::Purge(_)
                 | Operation::Redact(_)
                 | Operation::Desk(..)
+                | Operation::Batch(_)
                 | Operation::BuildIndex
                 | Operation::Split(_)
                 | Operation::DropUpload(_) => false,
@@ -221,7 +222,7 @@ proptest! {
             // A retry of an earlier operation gets the original reply.
             let is_stored = match &reply {
                 Reply::Edited(edited) => !edited.replayed,
-                Reply::Appended(_) | Reply::Stored(_) | Reply::RecordsWritten => true,
+                Reply::Appended(_) | Reply::BatchAppended(_) | Reply::Stored(_) | Reply::RecordsWritten => true,
                 Reply::AppendedBefore { .. }
                 | Reply::Created { .. }
                 | Reply::Closed { .. }

@@ -78,7 +78,7 @@ pub struct EditAck {
 pub(crate) struct EditTarget {
     pub(super) seq: Seq,
     pub(super) row: MessageRow,
-    author: Kid,
+    pub(super) author: Kid,
     is_by_visitor: bool,
     /// The day and the keys of its sections.
     keys: Vec<(Day, KeyRefs)>,

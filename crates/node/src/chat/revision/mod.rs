@@ -3,3 +3,4 @@
 mod about;
 pub(crate) mod edit;
 pub(super) mod redact;
+pub(super) mod reference;

@@ -56,6 +56,7 @@ const METHODS: &[(&str, &str)] = &[
     (rights!("ConsentService/RecordConsent"), "platform subject"),
     (rights!("ConsentService/StartConversation"), "platform"),
     ("/eunoe.chat.v1.ChatService/CreateConversations", "platform"),
+    ("/eunoe.chat.v1.ChatService/AppendAtomically", "platform"),
     (rights!("ConsentService/WithdrawConsent"), "dpo platform subject"),
     (rights!("ConsentService/ListConsents"), "dpo platform subject"),
     (rights!("SubjectService/GetSubject"), "dpo platform subject"),

@@ -89,7 +89,6 @@ impl Request<'_> {
             return fill.clone();
         }
         let (person, day) = (self.person, Duration::from_secs(86_400));
-        let known = |name| self.known(name);
         match (self.method, parent, field) {
             ("CreateConversation" | "StartConversation", _, "request_id") => {
                 Fill::Text(person.canary(Canary::Reference))
@@ -101,6 +100,7 @@ impl Request<'_> {
             {
                 Fill::Unset
             }
+            (_, _, "by_activity") if matches!(self.form, Form::Sparse) => Fill::Yes,
             ("SearchMessages", _, "subject")
             | (_, "filter", "assignee")
             | ("MarkRead", _, "seq")
@@ -115,9 +115,9 @@ impl Request<'_> {
             ("OpenBreach", _, "since_time") | (_, _, "issue_time") => Fill::time(SystemTime::now() - day),
             ("WriteBack", _, "attributes") | (_, _, "chunk") => Fill::text("x"),
             ("FindSubjects", _, "query") => Fill::Text(person.canary(Canary::Attribute)),
-            ("WatchInbox", _, "position") => known("position"),
-            (_, "conversation", "id") => known("conversation_id"),
-            (_, "attachment", "id") => known("attachment_id"),
+            ("WatchInbox", _, "position") => self.known("position"),
+            (_, "conversation", "id") => self.known("conversation_id"),
+            (_, "attachment", "id") => self.known("attachment_id"),
             (_, "attributes", "name") => Fill::text("email"),
             (_, _, "position") | (_, "attachment", "size") => Fill::Unset,
             (_, _, "tenant") => Fill::Text(person.state.tenant()),
@@ -151,7 +151,7 @@ impl Request<'_> {
                 | "filter" | "header" | "message" | "messages" | "participant" | "participants" | "parts"
                 | "subscribe" | "tail",
             ) => Fill::Nested,
-            _ => known(field),
+            _ => self.known(field),
         }
     }
 

@@ -1,0 +1,52 @@
+//! Replaces a conversation's title.
+
+use std::sync::Arc;
+
+use eunoe_core::VERSION_16;
+use eunoe_types::limits;
+
+use super::DeskService;
+use super::changes::Target;
+use crate::api_error::{ApiError, ApiResult};
+use crate::cipher::decrypt::MaybeErased;
+use crate::conversations::cache::CachedConversation;
+use crate::conversations::content::{Naming, ROW_CONVERSATION};
+use crate::conversations::held::{is_held, legal_hold};
+use crate::gate::permitted::Permitted;
+use crate::identity::caller::Reader;
+use crate::wire::bounded;
+
+impl DeskService {
+    /// Checks a change of the title, and encrypts the new one with the external reference. It changes nothing.
+    pub(super) async fn encrypt_title(
+        &self,
+        target: Target<'_>,
+        title: &str,
+    ) -> ApiResult<(Arc<CachedConversation>, Vec<u8>)> {
+        bounded("title", title, 0, limits::TITLE_BYTES_MAX)?;
+        let cached = self.changeable(target, &Reader::Tenant, false).await?;
+        self.context.records().require(VERSION_16).await?;
+        let stored = Permitted::for_write(self.chat.rows(&cached.id).await?);
+        let (MaybeErased::Ok(old), _) = self.cipher.decrypt_naming(&stored)? else {
+            return Err(ApiError::erased());
+        };
+        let loses_title = !old.title.is_empty() && old.title != title;
+        if loses_title && is_held(&self.context.groups, cached.tenant(), &cached.id).await? {
+            return Err(legal_hold("a legal hold keeps the conversation's title"));
+        }
+        let mut kids = vec![cached.id.kid(), cached.tenant()];
+        kids.extend(Some(cached.principal).filter(|kid| *kid != cached.id.kid()));
+        let refs = kids
+            .into_iter()
+            .map(|kid| self.cipher.newest(kid))
+            .collect::<ApiResult<_>>()?;
+        let naming = Naming {
+            title: title.to_owned(),
+            ..old
+        };
+        let encrypted = self
+            .cipher
+            .encrypt_row(refs, &cached.id, ROW_CONVERSATION, &naming.encode())?;
+        Ok((cached, encrypted))
+    }
+}
