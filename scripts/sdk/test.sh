@@ -21,7 +21,8 @@ install_wheel() (
     "$python" -m build --outdir "$scratch/dist" sdk/python >"$scratch/build.log" 2>&1 ||
         { cat "$scratch/build.log" >&2; exit 1; }
     python3 -m venv "$scratch/venv"
-    "$scratch/venv/bin/pip" install --quiet --disable-pip-version-check "$(echo "$scratch"/dist/*.whl)[tokens]"
+    "$scratch/venv/bin/pip" install --quiet --disable-pip-version-check --no-compile \
+        "$(echo "$scratch"/dist/*.whl)[tokens,langgraph,agents,chatkit]" langgraph
 )
 
 [ $# -gt 0 ] || set -- python typescript quickstarts openapi conformance

@@ -61,6 +61,10 @@ class Cluster:
         person = ["--subject", subject] if subject else []
         return self.run("dev", "token", "--tenant", tenant, "--role", role, "--ttl", str(ttl), *person).strip()
 
+    def hold(self, tenant: str, subject: str) -> None:
+        ground = ["--ground", "legal-claims", "--review", time.strftime("%F", time.gmtime(time.time() + 864_000))]
+        self.run("hold", "place", "--tenant", tenant, "--subject", subject, *ground)
+
     def leader_of(self, conversation_id: str) -> int:
         """Returns the id of the node that leads the conversation's Raft group."""
         with eunoe.Client(eunoe.Context.load(self.context, role="operator")) as operator:

@@ -66,3 +66,11 @@ def test_the_python_tutorial_prints_what_it_shows(cluster: Cluster) -> None:
     (cluster.root / "tutorial.py").write_text('print("---")\n'.join(blocks(page, "python")))
     printed = shell(cluster, f'{prepare}"$EUNOE_WHEEL_PYTHON" -I tutorial.py\necho ---\n{verify}')
     assert printed.split("---\n") == blocks(page, "text")
+
+
+def test_the_examples_of_the_adapters_print_what_they_show(cluster: Cluster) -> None:
+    examples = list(zip(blocks("agents.md", "python"), blocks("agents.md", "text"), strict=True))
+    assert len(examples) == 3
+    for code, printed in examples:
+        (cluster.root / "example.py").write_text(code)
+        assert shell(cluster, '"$EUNOE_WHEEL_PYTHON" -I example.py') == printed

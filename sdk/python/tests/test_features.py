@@ -46,6 +46,13 @@ def test_a_batch_has_a_result_for_each_message(client, chat):
     assert {it.id for it in client.conversations("visitor/1", purpose="support", page_size=1)} == {chat, closed.id}
 
 
+def test_a_batch_is_not_repeated_after_a_permanent_refusal(client, chat, monkeypatch):
+    monkeypatch.setattr("eunoe.sync._batch.sleep", lambda _: pytest.fail("the batch was repeated"))
+    messages = [eunoe.message(chat, VISITOR, "text", purpose=it) for it in ("support", "unknown", "support")]
+    first, refused, later = client.append_many(messages)
+    assert (first.seq, refused.field, later.reason) == (1, "message.purpose", "PREDECESSOR_REFUSED")
+
+
 def test_an_imported_message_keeps_its_time(client):
     written = datetime.now(UTC) - timedelta(days=1)
     request = types.CreateConversationRequest(

@@ -12,6 +12,7 @@ from . import types
 
 Request = TypeVar("Request", bound=Message)
 Response = TypeVar("Response", bound=Message)
+_BATCHES = types.AppendMessagesRequest | types.AppendAtomicallyRequest
 
 
 @dataclass(frozen=True)
@@ -42,7 +43,7 @@ def messages_of(request: Message) -> list[types.MessageInput]:
     """Returns the messages that a request appends."""
     if isinstance(request, types.AppendMessageRequest):
         return [request.message]
-    return list(request.messages) if isinstance(request, types.AppendMessagesRequest) else []
+    return list(request.messages) if isinstance(request, _BATCHES) else []
 
 
 def request_id_of(request: Message) -> str | None:
@@ -60,7 +61,7 @@ def shard_of(request: Message) -> int | None:
 
 def returns_hint(request: Message) -> bool:
     """Returns whether the response names the leader, if that is another node."""
-    return isinstance(request, types.AppendMessageRequest | types.AppendMessagesRequest | types.ListMessagesRequest)
+    return isinstance(request, types.AppendMessageRequest | _BATCHES | types.ListMessagesRequest)
 
 
 def is_idempotent(request: Message) -> bool:

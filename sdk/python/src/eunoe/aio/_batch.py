@@ -17,10 +17,17 @@ async def append_many(calls: Calls, messages: Iterable[types.MessageInput]) -> l
     results: dict[int, types.Ack | EunoeError] = {}
     maybe_stored: set[int] = set()
     attempts = Attempts(calls.timeouts.call)
-    # Every message without an ack is sent again, so that the node keeps the order of each conversation.
-    while waiting := [index for index in range(len(inputs)) if not isinstance(results.get(index), types.Ack)]:
+    # The conversations whose first message without an ack is refused permanently. No retry helps their later ones.
+    blocked: set[str] = set()
+    # The messages without an ack are sent again, so that the node keeps the order of each conversation.
+    while waiting := [
+        index
+        for index, message in enumerate(inputs)
+        if not isinstance(results.get(index), types.Ack) and message.conversation_id not in blocked
+    ]:
         lost = Attempts(attempts.time_left(calls.timeouts.call))
         retryable = None
+        failed: set[str] = set()
         for index, result in zip(waiting, await _send(calls, [inputs[index] for index in waiting], lost), strict=True):
             results[index] = result
             if isinstance(result, EunoeError):
@@ -28,7 +35,14 @@ async def append_many(calls: Calls, messages: Iterable[types.MessageInput]) -> l
                     maybe_stored.add(index)
                 result.outcome = Outcome.UNKNOWN if index in maybe_stored else result.outcome
                 result.request_id = inputs[index].request_id
-                retryable = retryable or (result if result.retryable else None)
+                conversation = inputs[index].conversation_id
+                # The node skips an expired message, and stores the next one.
+                if conversation not in failed and result.reason != "ALREADY_EXPIRED":
+                    failed.add(conversation)
+                    if result.retryable:
+                        retryable = retryable or result
+                    else:
+                        blocked.add(conversation)
         if retryable is None:
             break
         try:

@@ -1,6 +1,7 @@
 """Conversations, messages and attachments."""
 
 from collections.abc import AsyncIterator, Iterable, Sequence
+from typing import Any
 
 from .. import content, types
 from ..content import Conversation, name_of
@@ -8,6 +9,10 @@ from ..errors import EunoeError, InvalidArgumentError
 from . import _batch
 from ._base import Base
 from ._streams import Download, Tail
+
+
+def _message_name(seq: int | str) -> dict[str, Any]:
+    return {"message_ref" if isinstance(seq, str) else "seq": seq}
 
 
 class Chat(Base):
@@ -38,10 +43,12 @@ class Chat(Base):
         return (await self.services.chat.get_conversation(request)).conversation
 
     async def conversations(
-        self, subject: str, *, purpose: str, page_size: int = 0
+        self, subject: str, *, purpose: str, page_size: int = 0, by_activity: bool = False
     ) -> AsyncIterator[types.Conversation]:
-        """Yields the conversations that a person takes part in."""
-        request = types.ListConversationsRequest(subject=subject, purpose=purpose, page_size=page_size)
+        """Yields the conversations that a person takes part in, by id or by their last message, newest first."""
+        request = types.ListConversationsRequest(
+            subject=subject, purpose=purpose, page_size=page_size, by_activity=by_activity
+        )
         async for page in self.services.chat.list_conversations_pages(request):
             for conversation in page.conversations:
                 yield conversation
@@ -71,6 +78,21 @@ class Chat(Base):
         If a message is rejected, the later messages of its conversation are rejected too.
         """
         return await _batch.append_many(self._calls, messages)
+
+    async def append_atomically(
+        self, messages: Iterable[types.MessageInput], *, expected_head_seq: int | None = None
+    ) -> list[types.Ack]:
+        """Appends up to 200 messages to one conversation, all or none.
+
+        With `expected_head_seq`, it fails with the reason `HEAD_DIFFERS` unless that is the last message.
+        """
+        request = types.AppendAtomicallyRequest(messages=messages, expected_head_seq=expected_head_seq)
+        return list((await self.services.chat.append_atomically(request)).acks)
+
+    async def get_message(self, conversation: Conversation, seq: int | str, *, purpose: str) -> types.Message:
+        """Returns a message. A string names it by the `request_id` of its append, as in `edit` and `redact`."""
+        request = types.GetMessageRequest(conversation=name_of(conversation), purpose=purpose, **_message_name(seq))
+        return (await self.services.chat.get_message(request)).message
 
     async def messages(
         self,
@@ -110,7 +132,7 @@ class Chat(Base):
     async def edit(
         self,
         conversation: Conversation,
-        seq: int,
+        seq: int | str,
         author: types.Participant,
         *parts: str | types.Part,
         purpose: str,
@@ -119,20 +141,20 @@ class Chat(Base):
         """Replaces the content of a message on behalf of its author."""
         request = types.EditMessageRequest(
             conversation=name_of(conversation),
-            seq=seq,
             author=author,
             parts=content.parts_of(parts),
             purpose=purpose,
             request_id=request_id,
+            **_message_name(seq),
         )
         return await self.services.chat.edit_message(request)
 
     async def redact(
-        self, conversation: Conversation, seq: int, reason: types.RedactionReason, *, purpose: str
+        self, conversation: Conversation, seq: int | str, reason: types.RedactionReason, *, purpose: str
     ) -> types.RedactMessageResponse:
         """Permanently removes the content of a message. Unlike an erasure, this destroys no key."""
         request = types.RedactMessageRequest(
-            conversation=name_of(conversation), seq=seq, reason=reason, purpose=purpose
+            conversation=name_of(conversation), reason=reason, purpose=purpose, **_message_name(seq)
         )
         return await self.services.chat.redact_message(request)
 

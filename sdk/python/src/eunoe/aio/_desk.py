@@ -58,14 +58,16 @@ class Desk(Base):
         add_labels: Sequence[str] = (),
         remove_labels: Sequence[str] = (),
         fields: Mapping[str, str] | None = None,
+        title: str | None = None,
     ) -> types.Conversation:
-        """Changes labels and custom fields. An empty value deletes a field."""
+        """Changes the title, labels and custom fields. An empty value deletes a field."""
         request = types.UpdateConversationRequest(
             conversation=name_of(conversation),
             purpose=purpose,
             add_labels=strings(add_labels, "add_labels"),
             remove_labels=strings(remove_labels, "remove_labels"),
             fields=fields,
+            title=title,
         )
         return (await self.services.desk.update_conversation(request)).conversation
 

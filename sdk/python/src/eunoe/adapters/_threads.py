@@ -1,0 +1,144 @@
+"""A framework's threads as conversations. Each is about one person, whose erasure therefore reaches all of it."""
+
+import hashlib
+import json
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from .. import content, types
+from ..errors import FailedPreconditionError, InvalidArgumentError, NotFoundError
+from ..sync import Client
+from . import _texts
+
+OK = types.ContentState.CONTENT_STATE_OK
+_ERASED = types.ContentState.CONTENT_STATE_ERASED
+_WITHHELD = types.ContentState.CONTENT_STATE_WITHHELD
+_MESSAGE_BYTES_MAX = 240 << 10
+_BATCH_MESSAGES_MAX = 200
+_BATCH_BYTES_MAX = 400 << 10
+
+
+def digest(*names: object) -> str:
+    """Fits ids of any length into a reference."""
+    return hashlib.sha256(json.dumps([str(name) for name in names]).encode()).hexdigest()
+
+
+def erased() -> FailedPreconditionError:
+    return FailedPreconditionError("ERASED", "the thread was erased, and a late write does not create it again")
+
+
+def required(person: object, field: str) -> str:
+    if person is None or not str(person):
+        raise InvalidArgumentError("INVALID_ARGUMENT", "name the person whom the thread is about", field=field)
+    return str(person)
+
+
+@dataclass(frozen=True, repr=False)
+class Record:
+    """A message to store."""
+
+    author: types.Participant
+    texts: Sequence[str]
+    data: bytes = b""
+    content_type: str = _texts.JSON
+    reference: str = ""
+
+
+class Threads:
+    def __init__(self, client: Client, purpose: str, application: str, retention_class: str) -> None:
+        if not isinstance(client, Client):
+            raise InvalidArgumentError("INVALID_ARGUMENT", "expected a blocking eunoe.Client", field="client")
+        self.client, self.purpose = client, purpose
+        self._application, self._retention_class = application, retention_class
+
+    def author(self, role: str, person: str) -> types.Participant:
+        return content.visitor(person) if role == "user" else content.bot(f"{self._application}/{role}")
+
+    def ref(self, *names: object) -> str:
+        return digest(self._application, *names)
+
+    def find(self, ref: str) -> types.Conversation | None:
+        try:
+            found = self.client.get_conversation(content.by_ref(ref), purpose=self.purpose)
+        except NotFoundError:
+            return None
+        return None if found.content_state == _ERASED else found
+
+    def create(self, ref: str, person: str, origin: str = "") -> types.Conversation:
+        """Returns the conversation if it exists. Fails if that is about someone else."""
+        request = types.CreateConversationRequest(
+            profile=types.Profile.PROFILE_SUPPORT,
+            external_ref=ref,
+            participants=[content.visitor(person)],
+            purposes=[self.purpose],
+            retention_class=self._retention_class,
+            origin=bytes.fromhex(origin),
+        )
+        return self.client.services.chat.create_conversation(request).conversation
+
+    def erase(self, ref: str) -> None:
+        reason = types.ErasureReason.ERASURE_REASON_PURPOSE_ENDED
+        try:
+            self.client.erase_conversation(content.by_ref(ref), reason=reason)
+        except NotFoundError:
+            return
+
+    def messages(
+        self, conversation: str, *, backward: bool = False, from_seq: int | None = None, page_size: int = 1_000
+    ) -> Iterator[types.Message]:
+        """Yields also the messages that are gone. One that is only withheld raises an error."""
+        stored = self.client.messages(
+            conversation, purpose=self.purpose, backward=backward, from_seq=from_seq, page_size=page_size
+        )
+        for message in stored:
+            if message.state == _WITHHELD:
+                raise FailedPreconditionError("RESTRICTED", "a message of the thread may not be processed")
+            yield message
+
+    def parts(self, conversation: str, record: Record, edited_message_id: str = "") -> list[str | types.Part]:
+        """Uploads data that is too large for a message."""
+        if not record.data:
+            return [*record.texts]
+        if len(record.data) + sum(len(text.encode()) for text in record.texts) <= _MESSAGE_BYTES_MAX:
+            return [*record.texts, types.Part(data=types.Data(content_type=record.content_type, value=record.data))]
+        upload = self.client.upload(
+            conversation, record.author, record.data, purpose=self.purpose, edited_message_id=edited_message_id
+        )
+        return [*record.texts, content.attachment(upload, "item", record.content_type)]
+
+    def data(self, conversation: str, part: types.Part) -> bytes:
+        if part.HasField("attachment"):
+            return b"".join(self.client.download(conversation, part.attachment.id, purpose=self.purpose))
+        return part.data.value
+
+    def item(self, conversation: str, message: types.Message) -> Any:
+        """Returns the JSON item that a message stores, or None."""
+        if message.state != OK or content_type_of(message) != _texts.JSON:
+            return None
+        return _texts.loads(_texts.texts_of(message), self.data(conversation, message.parts[-1]))
+
+    def append(self, conversation: str, records: Sequence[Record], head: int | None = None) -> None:
+        """Stores all records or none, unless they exceed one batch. `head` must be the last message."""
+        batches: list[list[types.MessageInput]] = []
+        size = 0
+        for record in records:
+            parts = self.parts(conversation, record)
+            message = content.message(
+                conversation, record.author, *parts, purpose=self.purpose, request_id=record.reference
+            )
+            size += message.ByteSize()
+            if not batches or size > _BATCH_BYTES_MAX or len(batches[-1]) == _BATCH_MESSAGES_MAX:
+                batches.append([])
+                size = message.ByteSize()
+            batches[-1].append(message)
+        for batch in batches:
+            acks = self.client.append_atomically(batch, expected_head_seq=head)
+            if acks[-1].state == _ERASED:
+                raise erased()
+            head = None if head is None else acks[-1].seq
+
+
+def content_type_of(message: types.Message) -> str:
+    last = message.parts[-1]
+    return last.data.content_type or last.attachment.content_type

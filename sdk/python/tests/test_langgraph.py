@@ -1,0 +1,143 @@
+"""The checkpointer, in LangGraph's conformance suite and in graphs that the suite does not cover."""
+
+import asyncio
+import operator
+from concurrent.futures import ThreadPoolExecutor
+from typing import Annotated
+
+import pytest
+from langchain_core.messages import AIMessage, HumanMessage, RemoveMessage, ToolMessage
+from langgraph.checkpoint.conformance import checkpointer_test, validate
+from langgraph.checkpoint.memory import InMemorySaver
+from langgraph.graph import START, MessagesState, StateGraph
+from langgraph.types import Command, Send, interrupt
+
+from eunoe import errors, types
+from eunoe.adapters.langgraph import EunoeSaver
+
+CONFIG = {"configurable": {"thread_id": "thread", "user_id": "anna"}}
+DURABILITIES = ["sync", "async", "exit"]
+
+
+class State(MessagesState):
+    notes: Annotated[list, operator.add]
+
+
+@pytest.fixture
+def saver(client):
+    return EunoeSaver(client, purpose="support")
+
+
+def graph(checkpointer, *nodes):
+    builder = StateGraph(State).add_sequence([(f"node{at}", node) for at, node in enumerate(nodes)])
+    return builder.add_edge(START, "node0").compile(checkpointer=checkpointer)
+
+
+def echo(state):
+    return {"messages": [AIMessage(f"echo {len(state['messages'])}")]}
+
+
+def contents(state):
+    return [message.content for message in state["messages"]]
+
+
+def stored(client):
+    [thread] = client.conversations("anna", purpose="support", by_activity=True)
+    return list(client.messages(thread.id, purpose="support"))
+
+
+def test_the_conformance_suite_passes(client):
+    @checkpointer_test(name="EunoeSaver")
+    async def savers():
+        yield EunoeSaver(client, purpose="support", person="anna")
+
+    results = asyncio.run(validate(savers)).results.values()
+    assert [failure for result in results for failure in result.failures] == []
+    assert sum(result.tests_passed for result in results) == 58
+
+
+@pytest.mark.parametrize("durability", DURABILITIES)
+def test_subgraphs_interrupts_and_forks_give_the_states_of_langgraphs_own_saver(client, durability):
+    def play(new_saver):
+        def ask(state):
+            return {"notes": [interrupt({"last": state["messages"][-1]})]}
+
+        def fan_out(state):
+            return Command(goto=[Send("node3", state | {"notes": [number]}) for number in range(2)])
+
+        def edit(state):
+            first, *_, last = state["messages"]
+            return {"messages": [RemoveMessage(first.id), AIMessage([{"type": "text", "text": "new"}], id=last.id)]}
+
+        def new_graph():
+            return graph(new_saver(), graph(None, echo, ask), edit, fan_out, lambda state: {"notes": state["notes"]})
+
+        for given in ["a", [("user", "a")], [HumanMessage("a"), {"role": "assistant", "content": "b"}]]:
+            new_graph().invoke({"messages": given, "notes": [{"__eunoe__": 1}]}, CONFIG, durability=durability)
+            new_graph().invoke(Command(resume="yes"), CONFIG, durability=durability)
+        fork = new_graph().update_state([*new_graph().get_state_history(CONFIG)][1].config, {"messages": "fork"})
+        assert contents(new_graph().get_state(fork).values)[-1] == "fork"
+        history = new_graph().get_state_history(CONFIG)
+        return [(contents(it.values), it.values["notes"], it.next, it.metadata["step"]) for it in history]
+
+    memory = InMemorySaver()
+    assert play(lambda: EunoeSaver(client, purpose="support")) == play(lambda: memory)
+
+
+def test_a_thread_needs_its_person(client, saver):
+    agent = graph(saver, echo)
+    with pytest.raises(errors.InvalidArgumentError, match="user_id"):
+        agent.invoke({"messages": "a"}, {"configurable": {"thread_id": "thread"}})
+    asyncio.run(agent.ainvoke({"messages": "a"}, CONFIG))
+    for other in (agent, graph(EunoeSaver(client, purpose="support"), echo)):
+        with pytest.raises(errors.AlreadyExistsError, match="CONVERSATION_DIFFERS"):
+            other.invoke({"messages": "b"}, {"configurable": {"thread_id": "thread", "user_id": "ben"}})
+    assert contents(agent.get_state({"configurable": {"thread_id": "thread"}}).values) == ["a", "echo 1"]
+
+
+@pytest.mark.parametrize("durability", DURABILITIES)
+@pytest.mark.parametrize("same_process", [True, False])
+def test_a_late_run_writes_nothing_to_the_thread_that_replaced_its_own(client, saver, durability, same_process):
+    def replace(_):
+        other = saver if same_process else EunoeSaver(client, purpose="support")
+        other.delete_thread("thread")
+        with ThreadPoolExecutor() as pool:
+            pool.submit(graph(other, echo).invoke, {"messages": "new"}, CONFIG).result()
+        return {"messages": [AIMessage("secret")]}
+
+    graph(saver, echo).invoke({"messages": "secret"}, CONFIG)
+    with pytest.raises(errors.FailedPreconditionError, match="ERASED"):
+        graph(saver, replace, graph(None, echo)).invoke({"messages": "secret"}, CONFIG, durability=durability)
+    assert b"secret" not in b"".join(message.SerializeToString() for message in stored(client))
+    assert contents(graph(saver, echo).get_state(CONFIG).values) == ["new", "echo 1"]
+
+
+def test_two_processes_write_to_one_thread(client):
+    def talk(name):
+        agent = graph(EunoeSaver(client, purpose="support"), lambda _: {"messages": [AIMessage(f"to {name}")]})
+        for _ in range(3):
+            agent.invoke({"messages": name}, CONFIG)
+
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(talk, "ab"))
+    history = list(graph(EunoeSaver(client, purpose="support"), echo).get_state_history(CONFIG))
+    assert len(history) == 18
+    for texts in (contents(it.values) for it in history if not it.next):
+        assert texts[-1] == f"to {texts[-2]}"
+
+
+def test_large_values_and_texts_come_back_whole(client, saver):
+    texts = ["ü" * 600_000, "x" * 190_000] * 3
+    graph(saver, lambda _: {"notes": [b"\0" * 1_000_000]}).invoke({"messages": texts}, CONFIG)
+    values = graph(EunoeSaver(client, purpose="support"), echo).get_state(CONFIG).values
+    assert (contents(values), values["notes"]) == (texts, [b"\0" * 1_000_000])
+
+
+def test_a_redacted_result_takes_its_call_along(client, saver):
+    call = AIMessage("", tool_calls=[{"name": "tool", "args": {}, "id": "1"}])
+    agent = graph(saver, lambda _: {"messages": [call, ToolMessage("result", tool_call_id="1"), AIMessage("done")]})
+    agent.invoke({"messages": "a"}, CONFIG)
+    [hit] = client.search("result", purpose="support", subject="anna")
+    reason = types.RedactionReason.REDACTION_REASON_SENSITIVE
+    client.redact(hit.conversation_id, hit.message.seq, reason, purpose="support")
+    assert contents(agent.get_state(CONFIG).values) == ["a", "done"]
