@@ -1,4 +1,4 @@
-//! The macro that implements every public gRPC service (docs/contributing/adding-an-rpc.md).
+//! The macro that implements every public gRPC service (docs/contributing/extending.md#adding-an-rpc).
 
 use eunoe_node::api_error::ApiResult;
 use eunoe_types::{Role, TenantId};

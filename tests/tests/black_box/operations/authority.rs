@@ -59,7 +59,7 @@ async fn send_to_all(dir: &Path, name: &str) {
     }
 }
 
-/// Follows docs/operations/authority.md. `appended` is the number of the last acknowledged message.
+/// Follows docs/operations/certificates.md. `appended` is the number of the last acknowledged message.
 async fn renew_and_replace(dir: &Path, ports: &[u16], appended: &Cell<u64>) {
     let until_appended = async || {
         let before = appended.get();

@@ -1,4 +1,4 @@
-//! Revoked keys and tokens, as described in docs/operations/revocation.md.
+//! Revoked keys and tokens, as described in docs/operations/incidents.md.
 
 use std::fs;
 use std::path::PathBuf;
