@@ -62,7 +62,7 @@ fn add_command(evidence: &mut Evidence, group: u32, command: &[u8]) -> Option<()
         return Some(());
     }
     for operation in data::decode_command(command).ok()? {
-        match operation {
+        match operation.without_version().clone() {
             Operation::Create(create) => evidence.contents.add_create(&create),
             Operation::Append(append) | Operation::Annotated(append, _) => {
                 evidence.contents.add_append(&append)
@@ -81,6 +81,8 @@ fn add_command(evidence: &mut Evidence, group: u32, command: &[u8]) -> Option<()
             | Operation::Redact(_)
             | Operation::DropUpload(_)
             | Operation::BuildIndex
+            | Operation::AtVersion(..)
+            | Operation::RaiseVersion(_)
             | Operation::Split(_)
             | Operation::Purge(_) => {}
         }

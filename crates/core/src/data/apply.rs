@@ -11,7 +11,7 @@ use super::query::head;
 use super::reply::{Rejection, Reply, encode_replies};
 use super::row::{ConversationRow, ConversationState, HeadRow, ParticipantRow, SubjectRow, UsableKeySets};
 use super::split::row::SplitRow;
-use super::{append, attach, batch, desk, purge, records, revise, split};
+use super::{append, attach, batch, desk, purge, records, revise, split, version};
 use crate::{Applied, Machine, ShardRange, Txn};
 
 /// The state machine of a data group.
@@ -52,6 +52,8 @@ impl Machine for DataMachine {
                 }
                 Operation::Batch(messages) => batch::append(txn, messages)?,
                 Operation::Desk(conversation, action) => desk::apply::change(txn, conversation, action)?,
+                Operation::AtVersion(number, inner) => version::apply_at(txn, *number, inner)?,
+                Operation::RaiseVersion(conversation) => version::raise(txn, conversation)?,
                 Operation::BuildIndex => {
                     let shards = own.as_ref().map_or(ShardRange::ALL, |own| own.shards);
                     desk::index::build(txn, shards).map(|()| Ok(Reply::Done))?
@@ -66,7 +68,7 @@ impl Machine for DataMachine {
             {
                 hints.note(conversation, operation, reply);
                 *changed.entry(conversation).or_default() |= matches!(
-                    operation,
+                    operation.without_version(),
                     Operation::Annotated(..) | Operation::Desk(..) | Operation::Batch(_)
                 );
             }
@@ -92,7 +94,9 @@ impl Operation<'_> {
             Operation::Edit(edit) | Operation::Rectify(edit) => Some(edit.conversation),
             Operation::Batch(batch) => Some(batch.conversation),
             Operation::Redact(redact) => Some(redact.conversation),
+            Operation::AtVersion(_, inner) => inner.conversation(),
             Operation::StoreChunk(_)
+            | Operation::RaiseVersion(_)
             | Operation::DropUpload(_)
             | Operation::Purge(_)
             | Operation::WriteRecords(_)
@@ -187,7 +191,7 @@ pub(super) fn index_owner(
     Ok(())
 }
 
-fn close(txn: &mut Txn<'_>, id: &ConversationId, time: TimeMs) -> Result<Answer, Fault> {
+pub(super) fn close(txn: &mut Txn<'_>, id: &ConversationId, time: TimeMs) -> Result<Answer, Fault> {
     let Some(mut head) = head(txn, id)? else {
         return Ok(Err(Rejection::NoSuchConversation));
     };

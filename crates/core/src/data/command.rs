@@ -52,6 +52,11 @@ pub enum Operation<'a> {
     Split(SplitStep),
     /// Appends several messages, all or none, unless all already exist.
     Batch(Batch<'a>),
+    /// Another operation, if its conversation has this version or the operation changes nothing. The other one is a
+    /// closing, an edit, a rectification, a redaction or a desk action.
+    AtVersion(u64, Box<Operation<'a>>),
+    /// Increments a conversation's version, so that no change that was checked earlier is applied later.
+    RaiseVersion(ConversationId),
 }
 
 /// Erased keys to purge. All erased keys have sequence numbers from 1, which are the same in every group.
@@ -175,6 +180,10 @@ pub fn encode_operation(operation: &Operation<'_>) -> Vec<u8> {
         Operation::Desk(conversation, action) => action.encode(conversation, e.u8(32)),
         Operation::BuildIndex => drop(e.u8(33)),
         Operation::Batch(batch) => batch.encode(e.u8(34)),
+        Operation::AtVersion(version, inner) => {
+            e.u8(35).varint(*version).fixed(&encode_operation(inner));
+        }
+        Operation::RaiseVersion(conversation) => drop(e.u8(36).fixed(conversation.as_bytes())),
         Operation::Split(step) => step.encode(e.u8(40)),
     }
     e.finish()
@@ -217,6 +226,18 @@ impl<'a> Operation<'a> {
 
     fn decode(d: &mut Decoder<'a>) -> Result<Self, DecodeError> {
         match d.u8()? {
+            35 => match (d.varint()?, d.u8()?) {
+                (version, tag @ (3 | 20 | 21 | 24 | 32)) => {
+                    Ok(Self::AtVersion(version, Box::new(Self::decode_plain(tag, d)?)))
+                }
+                (_, other) => Err(DecodeError::UnknownTag(other)),
+            },
+            tag => Self::decode_plain(tag, d),
+        }
+    }
+
+    fn decode_plain(tag: u8, d: &mut Decoder<'a>) -> Result<Self, DecodeError> {
+        match tag {
             1 => Ok(Self::Create(CreateConversation::decode(d)?)),
             2 => Ok(Self::Append(Append::decode(d)?)),
             3 => Ok(Self::Close {
@@ -234,6 +255,7 @@ impl<'a> Operation<'a> {
             32 => Ok(Self::Desk(ConversationId(d.array()?), DeskAction::decode(d)?)),
             33 => Ok(Self::BuildIndex),
             34 => Ok(Self::Batch(Batch::decode(d)?)),
+            36 => Ok(Self::RaiseVersion(ConversationId(d.array()?))),
             40 => Ok(Self::Split(SplitStep::decode(d)?)),
             unknown => Err(DecodeError::UnknownTag(unknown)),
         }

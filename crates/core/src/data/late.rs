@@ -70,7 +70,9 @@ fn empty(txn: &Txn<'_>, operation: &mut Operation<'_>) -> Result<bool, Fault> {
         }
         Operation::WriteRecords(writes) => empty_records(txn, writes),
         Operation::Desk(id, action) => empty_action(txn, id, action),
+        Operation::AtVersion(_, inner) => empty(txn, inner),
         Operation::Close { .. }
+        | Operation::RaiseVersion(_)
         | Operation::Purge(_)
         | Operation::Redact(_)
         | Operation::DropUpload(_)

@@ -32,6 +32,7 @@ mod revise;
 mod revision_state;
 mod row;
 mod split;
+mod version;
 
 pub use apply::DataMachine;
 pub use attach::{AttachmentLink, DropUpload, StoreChunk};

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use eunoe_core::control;
 use eunoe_core::data::{
-    self, ConversationIdsOf, ConversationOf, ConversationState, HeadOf, Operation, ParticipantsOf, Profile,
-    Reply, Viewer,
+    ConversationIdsOf, ConversationOf, ConversationState, HeadOf, Operation, ParticipantsOf, Profile, Reply,
+    Viewer,
 };
 use eunoe_custody::Tenant;
 use eunoe_proto::record::{ChangeKind, Details};
@@ -21,11 +21,13 @@ use crate::conversations::content::Naming;
 use crate::conversations::encrypted::EncryptedView;
 use crate::conversations::naming::ConversationName;
 use crate::conversations::rejection::rejection_error;
+use crate::conversations::version::Version;
 use crate::gate::permit::{Involvement, is_permitted};
 use crate::gate::permitted::Permitted;
 use crate::gate::permitted_read::PermittedRead;
 use crate::groups::SubmitError;
 use crate::identity::caller::{Caller, Reader};
+use crate::records::retry_conflicts;
 
 /// Maximum conversations scanned for one page, including those filtered out.
 const SCAN_MAX: usize = 4_000;
@@ -107,18 +109,22 @@ impl ChatService {
             // Retention periods counted from this time would expire days too early.
             return Err(ApiError::clock_behind());
         }
-        let operation = Operation::Close {
-            conversation: cached.id,
-            time: self.date("close_time", time)?,
-        };
-        let operation = data::encode_operation(&operation);
+        let (conversation, time) = (cached.id, self.date("close_time", time)?);
         self.ledger
             .note_conversation_change(tenant, caller, ChangeKind::Conversation, &cached)
             .await?;
-        let reply = self.execute(&cached.id, operation).await?;
-        let Reply::Closed { .. } = reply else {
-            return Err(reply_error(&reply));
+        let (groups, group) = (&self.context.groups, self.context.groups.of(&conversation));
+        let attempt = || async {
+            let version = Version::read(groups, &conversation).await?;
+            let operation = version.encode(Operation::Close { conversation, time });
+            let reply = self.execute(&conversation, operation).await?;
+            if let Reply::Closed { .. } = reply {
+                return Ok(());
+            }
+            self.context.barrier_of(group).await?;
+            Err(reply_error(&reply))
         };
+        retry_conflicts(attempt).await?;
         self.changed_view(tenant, caller, &cached, purpose).await
     }
 

@@ -10,3 +10,4 @@ pub(crate) mod pins;
 mod recent_rows;
 pub(crate) mod rejection;
 pub(crate) mod scan;
+pub(crate) mod version;

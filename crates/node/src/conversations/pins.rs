@@ -9,6 +9,7 @@ use eunoe_types::{ConversationId, ErasureId, ErrorCode, Fault, HoldId, KeyKind, 
 
 use super::held::keys_of;
 use super::scan::Conversations;
+use super::version;
 use crate::api_error::ApiResult;
 use crate::custody::keys::BARRIER_TIMEOUT;
 use crate::groups::Groups;
@@ -70,20 +71,26 @@ pub(crate) async fn extend(groups: &Groups, tenant: Kid) -> ApiResult<()> {
     Ok(())
 }
 
-/// Returns the erasures that have fenced a key which a hold on `target` would pin. No pin can stop them.
-pub(crate) async fn erasures_in_progress(groups: &Groups, target: Kid) -> ApiResult<BTreeSet<ErasureId>> {
-    let mut erasures = BTreeSet::new();
-
+/// Ends the changes in flight of the conversations that a new hold on `target` covers. Returns the erasures that have
+/// fenced one of their keys, which no pin can stop.
+pub(crate) async fn settle(groups: &Groups, target: Kid) -> ApiResult<BTreeSet<ErasureId>> {
     let people = groups.control().with_view(|view| people(view, target))??;
+    let (mut erasures, mut batch) = (BTreeSet::new(), Vec::new());
     if people.is_empty() {
-        add_erasures(groups, &ConversationId(target.0), &mut erasures).await?;
+        batch.push(ConversationId(target.0));
+        add_erasures(groups, &batch[0], &mut erasures).await?;
     }
     for person in people {
         let mut conversations = Conversations::of(groups, person);
         while let Some((id, _)) = conversations.next().await? {
             add_erasures(groups, &id, &mut erasures).await?;
+            batch.push(id);
+            if batch.len() == limits::COMMAND_OPERATIONS_MAX {
+                version::raise(groups, &std::mem::take(&mut batch)).await?;
+            }
         }
     }
+    version::raise(groups, &batch).await?;
     Ok(erasures)
 }
 

@@ -1,18 +1,19 @@
 //! Scans a key's conversations and their messages in batches, without decrypting anything. A scan passes no
 //! barrier.
 
+use eunoe_core::ShardRange;
 use eunoe_core::data::{
     self, AttachmentOf, ConversationRow, ConversationsOf, FirstVisitor, MessageRow, MessagesFrom, Operation,
     Page, ParticipantByKey, ParticipantKind, ParticipantRow, Profile, ReadLimit, Redact, RedactionReason,
-    Start, Viewer,
+    Rejection, Reply, Start, Viewer,
 };
-use eunoe_core::{ShardRange, control};
-
 use eunoe_types::{ConversationId, Fault, KeyRefs, Kid, Seq};
 
-use super::held::legal_hold;
+use super::held::require_not_held;
 use crate::api_error::ApiResult;
+use crate::custody::keys::BARRIER_TIMEOUT;
 use crate::groups::Groups;
+use crate::records::{conflict, retry_conflicts};
 
 /// Number of conversations read per batch.
 const CONVERSATIONS: usize = 64;
@@ -206,35 +207,40 @@ pub(crate) async fn count(groups: &Groups, id: &ConversationId, filter: Filter<'
     Ok(count)
 }
 
-/// Redacts the selected messages of a conversation, and returns their number. Fails once a legal hold pins
-/// it.
-pub(crate) async fn redact(groups: &Groups, id: &ConversationId, filter: Filter<'_>) -> ApiResult<u64> {
+/// Redacts the selected messages of a conversation, and returns their number. Fails once a legal hold covers it.
+pub(crate) async fn redact(
+    groups: &Groups,
+    tenant: Kid,
+    id: &ConversationId,
+    filter: Filter<'_>,
+) -> ApiResult<u64> {
     let (mut after, mut count) = (Seq(0), 0);
     while let Some((selected, last)) = select(groups, id, after, filter).await? {
         (after, count) = (last, count + selected.len() as u64);
-        let redaction = |seq| {
-            data::encode_operation(&Operation::Redact(Redact {
-                conversation: *id,
-                seq,
-                time: groups.clock().date_or_own(),
-                reason: RedactionReason::Other,
-            }))
-        };
-        let operations: Vec<Vec<u8>> = selected.into_iter().map(redaction).collect();
-        if operations.is_empty() {
-            tokio::task::yield_now().await;
-            continue;
+        match selected.is_empty() {
+            true => tokio::task::yield_now().await,
+            false => retry_conflicts(|| redact_batch(groups, tenant, id, &selected)).await?,
         }
-        if groups
-            .control()
-            .with_view(|view| control::is_pinned(view, &id.kid()))??
-        {
-            return Err(legal_hold(
-                "a legal hold was placed on the conversation meanwhile",
-            ));
-        }
-        let command = data::encode_command(operations.iter().map(Vec::as_slice));
-        groups.of(id).propose(command.into()).await?;
     }
     Ok(count)
+}
+
+async fn redact_batch(groups: &Groups, tenant: Kid, id: &ConversationId, selected: &[Seq]) -> ApiResult<()> {
+    groups.of(id).barrier(BARRIER_TIMEOUT).await?;
+    let version = require_not_held(groups, tenant, id).await?;
+    let redaction = |seq: &Seq| {
+        version.encode(Operation::Redact(Redact {
+            conversation: *id,
+            seq: *seq,
+            time: groups.clock().date_or_own(),
+            reason: RedactionReason::Other,
+        }))
+    };
+    let operations = Vec::from_iter(selected.iter().map(redaction));
+    let command = data::encode_command(operations.iter().map(Vec::as_slice));
+    let replies = groups.of(id).propose(command.into()).await?;
+    match replies.contains(&Reply::Rejected(Rejection::RecordConflict)) {
+        true => Err(conflict()),
+        false => Ok(()),
+    }
 }

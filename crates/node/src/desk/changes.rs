@@ -15,7 +15,9 @@ use crate::chat::ConversationView;
 use crate::chat::conversations::reply_error;
 use crate::chat::dating::already_expired;
 use crate::conversations::cache::CachedConversation;
+use crate::conversations::held::{legal_hold, unless_held};
 use crate::conversations::naming::{ConversationName, Person};
+use crate::conversations::version::Version;
 use crate::gate::permit::Involvement;
 use crate::identity::caller::{Caller, Reader};
 use crate::records::retry_conflicts;
@@ -45,22 +47,40 @@ impl DeskService {
         Ok(cached)
     }
 
-    pub(super) async fn apply_action(&self, id: &ConversationId, action: DeskAction<'_>) -> ApiResult<()> {
+    pub(super) async fn apply_action(
+        &self,
+        id: &ConversationId,
+        version: Version,
+        action: DeskAction<'_>,
+    ) -> ApiResult<()> {
         let reply = self
             .chat
-            .execute(id, data::encode_operation(&Operation::Desk(*id, action)))
+            .execute(id, version.encode(Operation::Desk(*id, action)))
             .await?;
         (reply == Reply::Done)
             .then_some(())
             .ok_or_else(|| reply_error(&reply))
     }
 
-    pub(super) async fn changed(
+    async fn changed(
+        &self,
+        target: Target<'_>,
+        caller: &Caller,
+        cached: &Arc<CachedConversation>,
+        action: DeskAction<'_>,
+    ) -> ApiResult<ConversationView> {
+        self.changed_unless_held(target, caller, cached, action, None)
+            .await
+    }
+
+    /// Applies an action. `if_held` is the message of the refusal, if a legal hold prevents the action.
+    pub(super) async fn changed_unless_held(
         &self,
         (tenant, _, purpose): Target<'_>,
         caller: &Caller,
         cached: &Arc<CachedConversation>,
         action: DeskAction<'_>,
+        if_held: Option<&'static str>,
     ) -> ApiResult<ConversationView> {
         self.ledger
             .note_conversation_change(tenant, caller, ChangeKind::Conversation, cached)
@@ -70,8 +90,16 @@ impl DeskService {
             let group = self.context.groups.of(id);
             self.context.barrier_of(group).await?;
             let version = group.ask(data::DeskOf(*id)).await?.version;
-            self.apply_action(id, DeskAction::AtVersion(version, Box::new(action.clone())))
-                .await
+            if let Some(refusal) = if_held {
+                let unheld = unless_held(&self.context.groups, cached.tenant(), id).await?;
+                unheld.ok_or_else(|| legal_hold(refusal))?;
+            }
+            self.apply_action(
+                id,
+                Version::default(),
+                DeskAction::AtVersion(version, Box::new(action.clone())),
+            )
+            .await
         };
         retry_conflicts(attempt).await?;
         let joined = match &action {

@@ -16,8 +16,9 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::chat::ConversationView;
 use crate::chat::desk_state::{merged, stored_details};
 use crate::conversations::cache::{CachedConversation, conversation_not_found};
-use crate::conversations::held::{is_held, legal_hold};
+use crate::conversations::held::{legal_hold, unless_held};
 use crate::conversations::naming::{details_name, marker_name, purpose_details_name};
+use crate::conversations::version::Version;
 use crate::gate::permit::{Involvement, Rules};
 use crate::gate::permitted::Permitted;
 use crate::identity::caller::{Caller, Reader};
@@ -81,8 +82,9 @@ impl DeskService {
         if change.only_if_unset {
             return Err(ApiError::invalid("title", "must not be set with only_if_unset"));
         }
-        let (cached, encrypted) = self.encrypt_title(target, title).await?;
-        let rename = self.changed(target, caller, &cached, DeskAction::Rename(&encrypted));
+        let (cached, encrypted, if_held) = self.encrypt_title(target, title).await?;
+        let rename =
+            self.changed_unless_held(target, caller, &cached, DeskAction::Rename(&encrypted), if_held);
         if change.add_labels.is_empty() && change.remove_labels.is_empty() && change.fields.is_empty() {
             return rename.await;
         }
@@ -113,10 +115,12 @@ impl DeskService {
         .await?;
         let old = merged(&stored);
         let new = updated(old.clone(), change)?;
-        if loses_any(&old, &new) && is_held(&self.context.groups, cached.tenant(), &cached.id).await? {
-            return Err(legal_hold(
-                "a legal hold keeps the conversation's labels and fields; only new ones can be added",
-            ));
+        let mut version = Version::default();
+        if loses_any(&old, &new) {
+            let refusal =
+                "a legal hold keeps the conversation's labels and fields; only new ones can be added";
+            let unheld = unless_held(&self.context.groups, cached.tenant(), &cached.id).await?;
+            version = unheld.ok_or_else(|| legal_hold(refusal))?;
         }
         let (name, keys) = self.details_record(&rules, &cached, target.2).await?;
         let own = stored.iter().find(|it| it.name == name);
@@ -138,7 +142,8 @@ impl DeskService {
         self.ledger
             .note_conversation_change(target.0, caller, ChangeKind::Conversation, &cached)
             .await?;
-        self.apply_action(&cached.id, DeskAction::Write(writes)).await?;
+        self.apply_action(&cached.id, version, DeskAction::Write(writes))
+            .await?;
         Ok(cached)
     }
 
@@ -224,7 +229,7 @@ impl DeskService {
             unchanged(read.as_ref()),
             &ReadMarker { seq },
         )?;
-        self.apply_action(&cached.id, DeskAction::Write(vec![write]))
+        self.apply_action(&cached.id, Version::default(), DeskAction::Write(vec![write]))
             .await
     }
 }

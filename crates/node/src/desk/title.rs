@@ -18,11 +18,12 @@ use crate::wire::bounded;
 
 impl DeskService {
     /// Checks a change of the title, and encrypts the new one with the external reference. It changes nothing.
+    /// Also returns the refusal under a legal hold, if the change loses a title.
     pub(super) async fn encrypt_title(
         &self,
         target: Target<'_>,
         title: &str,
-    ) -> ApiResult<(Arc<CachedConversation>, Vec<u8>)> {
+    ) -> ApiResult<(Arc<CachedConversation>, Vec<u8>, Option<&'static str>)> {
         bounded("title", title, 0, limits::TITLE_BYTES_MAX)?;
         let cached = self.changeable(target, &Reader::Tenant, false).await?;
         self.context.records().require(VERSION_16).await?;
@@ -30,9 +31,12 @@ impl DeskService {
         let (MaybeErased::Ok(old), _) = self.cipher.decrypt_naming(&stored)? else {
             return Err(ApiError::erased());
         };
-        let loses_title = !old.title.is_empty() && old.title != title;
-        if loses_title && is_held(&self.context.groups, cached.tenant(), &cached.id).await? {
-            return Err(legal_hold("a legal hold keeps the conversation's title"));
+        let if_held = (!old.title.is_empty() && old.title != title)
+            .then_some("a legal hold keeps the conversation's title");
+        if let Some(refusal) = if_held
+            && is_held(&self.context.groups, cached.tenant(), &cached.id).await?
+        {
+            return Err(legal_hold(refusal));
         }
         let mut kids = vec![cached.id.kid(), cached.tenant()];
         kids.extend(Some(cached.principal).filter(|kid| *kid != cached.id.kid()));
@@ -47,6 +51,6 @@ impl DeskService {
         let encrypted = self
             .cipher
             .encrypt_row(refs, &cached.id, ROW_CONVERSATION, &naming.encode())?;
-        Ok((cached, encrypted))
+        Ok((cached, encrypted, if_held))
     }
 }

@@ -113,7 +113,7 @@ pub(crate) async fn remove_unkeyed(groups: &Groups, group: DataGroup<'_>, person
                 erase_unasked(groups, row.tenant, id.kid(), ErasureReason::SubjectRequest, false).await?;
             }
             Some(Place::Second) => {
-                scan::redact(groups, &id, &|message| lacks_key(person, message)).await?;
+                scan::redact(groups, row.tenant, &id, &|message| lacks_key(person, message)).await?;
             }
         }
     }

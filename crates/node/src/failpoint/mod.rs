@@ -32,6 +32,8 @@ macro_rules! steps {
 steps! {
     /// A message is encrypted and submitted to the Raft log.
     AppendEncrypted "append-sealed";
+    /// A change has been checked against the legal holds, but not yet submitted.
+    HoldsChecked "holds-checked";
     /// The start of the leader's re-key attempt is in the Raft log.
     EpochStarted "epoch-started";
     /// The attempt's first pages are in the Raft log.

@@ -158,13 +158,11 @@ impl<'a> DataGroup<'a> {
 
     /// Proposes encoded operations to the leader, bypassing the batchers. They may be retried, so they must be
     /// idempotent.
-    pub(crate) async fn propose(self, command: Bytes) -> Result<(), SubmitError> {
+    pub(crate) async fn propose(self, command: Bytes) -> Result<Vec<data::Reply>, SubmitError> {
         let (routes, peers) = (&self.client().routes, &self.clients.parts.peers);
         let deadline = Instant::now() + COMMAND_TIMEOUT;
         let replies = proposal::propose_data(routes, peers, &mut Turn::default(), command, deadline).await?;
-        replies
-            .into_iter()
-            .try_for_each(|reply| proposal::in_this_group(reply).map(drop))
+        replies.into_iter().map(proposal::in_this_group).collect()
     }
 
     /// Proposes one operation in that way.
@@ -172,12 +170,14 @@ impl<'a> DataGroup<'a> {
         let operation = data::encode_operation(operation);
         self.propose(data::encode_command([&operation[..]].into_iter()).into())
             .await
+            .map(drop)
     }
 
     /// Commits an entry that changes nothing.
     pub(crate) async fn propose_nothing(self) -> Result<(), SubmitError> {
         self.propose(data::encode_command(std::iter::empty()).into())
             .await
+            .map(drop)
     }
 
     /// Returns the leader if it is known and is another node.

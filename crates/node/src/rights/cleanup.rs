@@ -166,7 +166,7 @@ impl RightsService {
                     is_clean &= self.delete_obsolete(own, cleanup).await?;
                 }
                 let has_ended: Vec<bool> = row.purposes.iter().map(has_ended).collect();
-                cleanup.redacted_messages += self.redact_unkeyed(target.kid, &id, is_own, &has_ended).await?;
+                cleanup.redacted_messages += self.redact_unkeyed(target, &id, is_own, &has_ended).await?;
             }
         }
         Ok(is_clean)
@@ -226,7 +226,9 @@ impl RightsService {
     /// Redacts a person's messages of ended purposes that no purpose key encrypts.
     async fn redact_unkeyed(
         &self,
-        person: Kid,
+        Target {
+            tenant, kid: person, ..
+        }: Target<'_>,
         id: &ConversationId,
         is_principal: bool,
         has_ended: &[bool],
@@ -259,7 +261,7 @@ impl RightsService {
                 .collect::<Result<Vec<bool>, Fault>>()?;
             Ok(keyed.contains(&false))
         };
-        scan::redact(groups, id, &filter).await
+        scan::redact(groups, tenant, id, &filter).await
     }
 
     fn key_state(&self, kid: Kid) -> ApiResult<Option<KeyState>> {

@@ -16,7 +16,7 @@ pub struct DeskRow {
     pub assignee: Option<u32>,
     /// Whether labels, fields or read markers were ever stored.
     pub has_records: bool,
-    /// The number of versioned actions that were applied.
+    /// The number of versioned actions that were applied, and of the legal holds that were placed.
     pub version: u64,
 }
 
@@ -42,11 +42,11 @@ impl DeskRow {
         Ok(decoded(view, &Self::key(id), Self::decode)?.unwrap_or_default())
     }
 
-    pub(super) fn key(id: &ConversationId) -> Vec<u8> {
+    pub(in crate::data) fn key(id: &ConversationId) -> Vec<u8> {
         table::key(table::DESK, &[id.as_bytes()])
     }
 
-    pub(super) fn encode(&self) -> Vec<u8> {
+    pub(in crate::data) fn encode(&self) -> Vec<u8> {
         let mut e = Encoder::with_capacity(16 + 2 * self.notes.len());
         e.u8(FORMAT).u8(u8::from(self.has_records));
         e.varint(self.assignee.map_or(0, |number| u64::from(number) + 1));

@@ -42,6 +42,8 @@ impl SplitRow {
             chunk.conversation
         } else if let Operation::DropUpload(upload) = operation {
             upload.conversation
+        } else if let Operation::RaiseVersion(conversation) = operation {
+            *conversation
         } else {
             operation.conversation()?
         };

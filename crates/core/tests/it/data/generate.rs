@@ -301,6 +301,9 @@ pub(crate) fn desk_history() -> impl Strategy<Value = Vec<Operation<'static>>> {
         16 => operation(),
         12 => (append(), annotation).prop_map(|(message, it)| Operation::Annotated(message, it)),
         12 => (conversation_id(), desk_action()).prop_map(|(id, action)| Operation::Desk(id, action)),
+        2 => conversation_id().prop_map(Operation::RaiseVersion),
+        4 => (0u64..2, conversation_id(), desk_action())
+            .prop_map(|(version, id, action)| Operation::AtVersion(version, Box::new(Operation::Desk(id, action)))),
         6 => batch().prop_map(Operation::Batch),
         1 => purge.prop_map(Operation::Purge),
     ];

@@ -13,3 +13,4 @@ mod queries;
 mod records;
 mod split;
 mod stream;
+mod version;

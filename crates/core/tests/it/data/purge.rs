@@ -215,6 +215,8 @@ proptest! {
                 | Operation::Desk(..)
                 | Operation::Batch(_)
                 | Operation::BuildIndex
+                | Operation::AtVersion(..)
+                | Operation::RaiseVersion(_)
                 | Operation::Split(_)
                 | Operation::DropUpload(_) => false,
             };

@@ -98,7 +98,7 @@ proptest! {
         let mut whole = Rows::default();
         apply(&mut whole, &[Operation::BuildIndex]);
         // The labels of a conversation are always in its shard, which those of this history are not.
-        let is_usable = |it: &&Operation<'_>| !matches!(it, Operation::WriteRecords(_) | Operation::Desk(_, data::DeskAction::Write(_)));
+        let is_usable = |it: &&Operation<'_>| !matches!(it.without_version(), Operation::WriteRecords(_) | Operation::Desk(_, data::DeskAction::Write(_)));
         apply(&mut whole, &Vec::from_iter(operations.iter().filter(is_usable).cloned()));
         let mut halves = split(whole.clone(), middle);
         prop_assert_eq!(union(&halves), scan(&whole, false, usize::MAX));

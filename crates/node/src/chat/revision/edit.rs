@@ -20,6 +20,7 @@ use crate::conversations::content::PartInput;
 use crate::conversations::held;
 use crate::conversations::naming::{ConversationName, Person};
 use crate::conversations::rejection::{no_such_message, rejection_error};
+use crate::conversations::version::Version;
 use crate::gate::masking;
 use crate::gate::ownership::Writer;
 use crate::gate::permit::{self, Refusal};
@@ -157,18 +158,25 @@ impl ChatService {
             if let Some(applied_edit) = self.applied_edit(&cached.id, &target, &id, &input).await? {
                 return Ok(applied_edit);
             }
-            self.may_edit(&tenant, &cached, &target, input.author.as_ref())
+            let version = self
+                .may_edit(&tenant, &cached, &target, input.author.as_ref())
                 .await?;
             let (sections, attachments) = self
                 .encrypt_edit(&tenant, &cached, &keys, &target, &input)
                 .await?;
             // Release the keys first: waiting for a quorum may take a long time.
             drop((tenant, keys));
-            let operation = self.edit_operation(&cached, &target, (id, &input), &sections, attachments)?;
+            let operation = version.encode(self.edit_operation(
+                &cached,
+                &target,
+                (id, &input),
+                &sections,
+                attachments,
+            )?);
             self.note_edit(tenant_id, caller, &cached, &target, &sections)
                 .await?;
             let reply = self.execute(&cached.id, operation).await?;
-            if reply == Reply::Rejected(data::Rejection::EditConflict) {
+            if let Reply::Rejected(data::Rejection::EditConflict | data::Rejection::RecordConflict) = reply {
                 continue;
             }
             let Reply::Edited(edited) = reply else {
@@ -247,14 +255,14 @@ impl ChatService {
             .await
     }
 
-    fn edit_operation(
+    fn edit_operation<'a>(
         &self,
         cached: &CachedConversation,
         target: &EditTarget,
         (id, input): (MessageId, &Revision),
-        sections: &[EncryptedSection],
+        sections: &'a [EncryptedSection],
         attachments: Vec<AttachmentLink>,
-    ) -> ApiResult<Vec<u8>> {
+    ) -> ApiResult<Operation<'a>> {
         let numbers = cached.numbers();
         let edit = Edit {
             conversation: cached.id,
@@ -268,10 +276,10 @@ impl ChatService {
                 .collect(),
             attachments,
         };
-        Ok(data::encode_operation(&match input.author {
+        Ok(match input.author {
             Some(_) => Operation::Edit(edit),
             None => Operation::Rectify(edit),
-        }))
+        })
     }
 
     /// Reads a message under its stored number. Pass the barriers first.
@@ -388,14 +396,14 @@ impl ChatService {
         cached: &CachedConversation,
         edit_target: &EditTarget,
         author: Option<&Person>,
-    ) -> ApiResult<()> {
+    ) -> ApiResult<Version> {
         if let RevisionState::Redacted { .. } = edit_target.row.revision_state {
             return Err(rejection_error(&data::Rejection::MessageRedacted));
         }
         if !self.is_fully_readable(edit_target)? {
             return Err(ApiError::erased());
         }
-        held::require_not_held(&self.context.groups, cached.tenant(), &cached.id).await?;
+        let version = held::require_not_held(&self.context.groups, cached.tenant(), &cached.id).await?;
         let (rules, purpose) = (
             self.gate.rules(cached.tenant())?,
             cached.purpose_name(edit_target.row.purpose),
@@ -432,7 +440,7 @@ impl ChatService {
                 )
             });
         }
-        Ok(())
+        Ok(version)
     }
 
     /// Encrypts new content for the message's next edit. It stays in the original content's retention bucket,

@@ -1,6 +1,6 @@
 //! Redactions, which remove a message's content and need no key.
 
-use eunoe_core::data::{self, Operation, Redact, RedactionReason, Reply, RevisionState};
+use eunoe_core::data::{Operation, Redact, RedactionReason, Reply, RevisionState};
 use eunoe_proto::record::ChangeKind;
 use eunoe_types::{MessageId, Seq, TenantId, TimeMs};
 
@@ -12,6 +12,7 @@ use crate::conversations::held;
 use crate::conversations::naming::ConversationName;
 use crate::gate::permit::Refusal;
 use crate::identity::caller::{Caller, Reader};
+use crate::records::retry_conflicts;
 
 /// Acknowledges that a message's content was removed.
 #[derive(Clone, Copy, Debug)]
@@ -40,19 +41,31 @@ impl ChatService {
         reason: RedactionReason,
     ) -> ApiResult<RedactionAck> {
         self.context.quota.take(tenant, 1)?;
+        retry_conflicts(|| self.try_redact(tenant, caller, name, message, purpose, reason)).await
+    }
+
+    async fn try_redact(
+        &self,
+        tenant: &TenantId,
+        caller: &Caller,
+        name: &ConversationName,
+        message: &MessageRef,
+        purpose: &str,
+        reason: RedactionReason,
+    ) -> ApiResult<RedactionAck> {
         let cached = self.accessible(tenant, &Reader::Tenant, name, purpose).await?;
         let target = self.edit_target(&cached.id, message).await?;
         let seq = target.seq;
         if self.gate.awaits_confirmation(cached.tenant())? {
             return Err(Refusal::RestoreUnconfirmed.into());
         }
-        held::require_not_held(&self.context.groups, cached.tenant(), &cached.id).await?;
+        let version = held::require_not_held(&self.context.groups, cached.tenant(), &cached.id).await?;
         if !matches!(target.row.revision_state, RevisionState::Redacted { .. }) {
             self.ledger
                 .note_message_change(tenant, caller, ChangeKind::Redaction, &cached, target.owners())
                 .await?;
         }
-        let operation = data::encode_operation(&Operation::Redact(Redact {
+        let operation = version.encode(Operation::Redact(Redact {
             conversation: cached.id,
             seq,
             time: self.context.groups.clock().date_or_own(),

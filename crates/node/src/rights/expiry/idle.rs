@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use eunoe_core::data::{
-    self, ConversationOf, ConversationRow, ConversationState, HeadOf, HeadRow, HeadsAfter, Operation,
+    ConversationOf, ConversationRow, ConversationState, HeadOf, HeadRow, HeadsAfter, Operation,
 };
 use eunoe_types::{ConversationId, Kid, Seq, TimeMs};
 use futures::future::join_all;
@@ -12,6 +12,7 @@ use futures::future::join_all;
 use super::{PAGE, has_passed, unless_fault};
 use crate::api_error::ApiResult;
 use crate::conversations::held::is_held;
+use crate::conversations::version::Version;
 use crate::rights::RightsService;
 
 /// Number of idle conversations that are collected before they are closed.
@@ -83,6 +84,7 @@ impl RightsService {
     }
 
     async fn close_if_idle(&self, id: &ConversationId, seq: Seq, now: TimeMs) -> ApiResult<()> {
+        let version = Version::read(&self.context.groups, id).await?;
         let rows = self
             .context
             .groups
@@ -97,9 +99,6 @@ impl RightsService {
             conversation: *id,
             time: self.context.groups.clock().date()?,
         };
-        self.chat
-            .execute(id, data::encode_operation(&close))
-            .await
-            .map(drop)
+        self.chat.execute(id, version.encode(close)).await.map(drop)
     }
 }

@@ -73,7 +73,7 @@ impl RightsService {
             let stored = groups
                 .control()
                 .with_view(|view| control::hold(view, &tenant, &id))??;
-            let erasures = pins::erasures_in_progress(groups, target).await?;
+            let erasures = pins::settle(groups, target).await?;
             ApiResult::Ok(PlaceHoldResponse {
                 hold: Some(self.hold_view(id, &stored.unwrap_or(hold))?),
                 erasure_ids: erasures.iter().map(ToString::to_string).collect(),

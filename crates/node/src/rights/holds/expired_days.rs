@@ -62,7 +62,7 @@ pub(crate) async fn remove_unheld(
         while let Some((id, _)) = conversations.next().await? {
             let is_in_use = groups.is_in_use(id.kid())?;
             if is_in_use && !held::is_held(groups, tenant, &id).await? {
-                scan::redact(groups, &id, &is_of_day).await?;
+                scan::redact(groups, tenant, &id, &is_of_day).await?;
             }
         }
         delete_attributes(records, day).await?;

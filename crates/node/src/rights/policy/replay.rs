@@ -10,7 +10,8 @@ use eunoe_types::{ConversationId, Fault, Kid, MessageId, Seq, TimeMs};
 use crate::api_error::ApiResult;
 use crate::chat::conversations::reply_error;
 use crate::chat::journal::Entry;
-use crate::conversations::held::is_held;
+use crate::conversations::held::unless_held;
+use crate::conversations::version::Version;
 use crate::records::retry_conflicts;
 use crate::rights::RightsService;
 use crate::rights::scan::TenantRecords;
@@ -111,6 +112,7 @@ impl RightsService {
         }
         self.repeat(
             id,
+            Version::default(),
             Operation::Desk(
                 *id,
                 DeskAction::AtVersion(desk.version, Box::new(DeskAction::Remove(kid))),
@@ -120,8 +122,13 @@ impl RightsService {
     }
 
     /// Applies an operation, and returns false if the conversation has been erased.
-    async fn repeat(&self, id: &ConversationId, operation: Operation<'_>) -> ApiResult<bool> {
-        let reply = self.chat.execute(id, data::encode_operation(&operation)).await?;
+    async fn repeat(
+        &self,
+        id: &ConversationId,
+        version: Version,
+        operation: Operation<'_>,
+    ) -> ApiResult<bool> {
+        let reply = self.chat.execute(id, version.encode(operation)).await?;
         if reply == Reply::Rejected(data::Rejection::KeyErased) {
             return Ok(false);
         }
@@ -143,7 +150,13 @@ impl Replay<'_> {
         Ok(page.messages.first().map(|(seq, row)| (*seq, row.revision_state)))
     }
 
-    async fn redact(&self, id: &ConversationId, seq: Seq, reason: RedactionReason) -> ApiResult<bool> {
+    async fn redact(
+        &self,
+        id: &ConversationId,
+        version: Version,
+        seq: Seq,
+        reason: RedactionReason,
+    ) -> ApiResult<bool> {
         if self.listed.is_some() {
             return Ok(true);
         }
@@ -151,6 +164,7 @@ impl Replay<'_> {
         self.rights
             .repeat(
                 id,
+                version,
                 Operation::Redact(Redact {
                     conversation: *id,
                     seq,
@@ -172,7 +186,8 @@ impl Replay<'_> {
         if let Some((seq, RevisionState::Original | RevisionState::Edited { .. })) =
             self.find(id, message).await?
         {
-            self.report.repeated_redactions += u64::from(self.redact(id, seq, reason).await?);
+            self.report.repeated_redactions +=
+                u64::from(self.redact(id, Version::default(), seq, reason).await?);
         }
         Ok(())
     }
@@ -194,8 +209,10 @@ impl Replay<'_> {
                 return Ok(());
             }
             RevisionState::Original | RevisionState::Edited { .. } => {
-                !is_held(&self.rights.context.groups, self.tenant, id).await?
-                    && self.redact(id, seq, RedactionReason::Other).await?
+                match unless_held(&self.rights.context.groups, self.tenant, id).await? {
+                    Some(version) => self.redact(id, version, seq, RedactionReason::Other).await?,
+                    None => false,
+                }
             }
         };
         self.done.push(message);

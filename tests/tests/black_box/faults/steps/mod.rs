@@ -5,6 +5,7 @@ mod cold;
 mod crashes;
 mod cuts;
 mod late_append;
+mod late_changes;
 mod unstored_share;
 
 use std::collections::{BTreeMap, BTreeSet};
