@@ -27,6 +27,9 @@ use crate::records::{conflict, retry_conflicts};
 /// How long a call waits for its cleanup. The control group's leader completes the rest.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 
+/// How long after its first pass a cleanup is repeated. Longer than a node tries to store a write that it has checked.
+const SECOND_PASS_MS: u64 = 60_000;
+
 /// The key whose job runs.
 #[derive(Clone, Copy)]
 struct Target<'a> {
@@ -63,12 +66,16 @@ impl RightsService {
         Ok(cleanup)
     }
 
-    /// Runs the job of a key, if it has one, and deletes it unless a legal hold leaves work pending.
+    /// Runs the job of a key, if it has one, and deletes it unless a legal hold or a second pass leaves work pending.
     pub(super) async fn run_job(&self, tenant: Kid, kid: Kid, cleanup: &mut Cleanup) -> ApiResult<()> {
         let name = job_name(tenant, kid);
         let Some(job) = Box::pin(self.job_after_reinstatement(tenant, kid)).await? else {
             return Ok(());
         };
+        let now = self.context.groups.clock().date_or_own();
+        if now.0.abs_diff(job.value.cleaned_ms) < SECOND_PASS_MS {
+            return Ok(());
+        }
         if self.gate.awaits_confirmation(tenant)? {
             cleanup.pending = true;
             return Ok(());
@@ -79,7 +86,8 @@ impl RightsService {
             kid,
             job: &job.value,
         };
-        let is_done = match self.key_state(kid)? {
+        let state = self.key_state(kid)?;
+        let is_done = match state {
             Some(KeyState::Active) => {
                 pins::extend(&self.context.groups, tenant).await?;
                 match job.value.erasure.is_empty() {
@@ -97,7 +105,13 @@ impl RightsService {
         };
         cleanup.pending |= !is_done;
         let (expected, mut rest) = (Expected::Version(job.version), job.value.clone());
+        let is_first_pass =
+            state == Some(KeyState::Active) && rest.erasure.is_empty() && rest.cleaned_ms == 0;
         let write = match (is_done, std::mem::take(&mut rest.remove_unheld)) {
+            (true, _) if is_first_pass => {
+                rest.cleaned_ms = self.context.groups.clock().date_or_own().0;
+                self.context.records().put(name, &[tenant], expected, &rest)?
+            }
             (true, _) => RecordWrite::delete(name, expected),
             // What a later release frees belongs to the deferred erasure and its receipt.
             (false, true) => self.context.records().put(name, &[tenant], expected, &rest)?,

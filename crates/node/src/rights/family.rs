@@ -278,6 +278,7 @@ impl RightsService {
         let read = self.context.records().get::<Job>(&name)?;
         let expected = unchanged(read.as_ref());
         let mut job = read.map(|read| read.value).unwrap_or_default();
+        job.cleaned_ms = 0;
         change(&mut job);
         self.context.records().put(name, &[tenant], expected, &job)
     }

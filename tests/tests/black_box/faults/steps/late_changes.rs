@@ -1,6 +1,6 @@
 //! A change that is checked before a decision of the DPO, and submitted after it.
 
-use eunoe_tests::cluster::instrumented::FailpointAction;
+use eunoe_tests::cluster::instrumented::{self, FailpointAction};
 use eunoe_tests::wait::until_true;
 use rustix::process::Signal;
 use serde_json::Value;
@@ -50,4 +50,31 @@ async fn a_hold_refuses_the_changes_that_were_checked_before_it() {
             .assert_texts(&format!("{which} --purpose support"), &["help"])
             .await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn a_message_that_is_stored_after_the_cleanup_of_its_purpose_is_removed() {
+    let stage = FailpointCluster::start(false).await;
+    until_upgraded(&stage.cluster).await;
+    let tenant = Tenant::with_policy(&stage.cluster, "ended").await;
+    let read = format!("read {} --purpose marketing", tenant.marketing_chat("anna").await);
+    let append = "append --ref anna --from visitor --purpose support --text late";
+    let ack = stage
+        .overtake(
+            &tenant,
+            "append-sealed",
+            append,
+            "subject complete anna --purpose support",
+        )
+        .await;
+    assert_eq!(ack["seq"], 3, "{ack}");
+    let states = async || Vec::from_iter(tenant.lines(&read).await.iter().map(|it| it["state"].clone()));
+    assert_eq!(states().await[0], "REDACTED");
+    instrumented::set_clocks_ahead(stage.failpoints.path(), 1);
+    until_true("the late message is removed", async || {
+        states().await[2] == "REDACTED"
+    })
+    .await;
+    assert_eq!(tenant.lines(&read).await[1]["text"], "offer");
 }
