@@ -186,27 +186,57 @@ impl ChatService {
             new.participants[..=found.first].rotate_right(1);
             found.kids[..=found.first].rotate_right(1);
         }
-        let mut id = None;
-        if !found.is_own_principal && found.kids.first() == Some(&None) {
-            id = keys
-                .person_with_conversation(&tenant, &new.participants[0].subject, grants, name)
-                .await?;
-        }
-        let subjects = new
-            .participants
-            .iter()
-            .map(|person| keys.subject(&tenant, &person.subject));
-        let kids = futures::future::try_join_all(subjects).await?;
-        let principal = kids.first().copied().filter(|_| !found.is_own_principal);
-        let id = match id {
-            // The person may have been erased since, and have another key.
-            Some((kid, id)) if principal == Some(kid) => id,
-            Some(_) | None => keys.conversation(&tenant, principal, name).await?,
+        let (principal, id) = match found.is_own_principal {
+            true => (None, keys.conversation(&tenant, None, name).await?),
+            false => {
+                let (subject, is_new) = (&new.participants[0].subject, found.kids[0].is_none());
+                let (kid, id) = self
+                    .principal_keys(&tenant, (subject, is_new), grants, name)
+                    .await?;
+                (Some(kid), id)
+            }
         };
-        if principal.is_some_and(|kid| kid.shard() != id.shard()) {
+        // A concurrent creation may have taken the name, so the other participants' keys come last.
+        let parent = self
+            .context
+            .groups
+            .key_state(&id.kid())?
+            .and_then(|key| key.parent);
+        if parent.ok_or_else(ApiError::erased)? != principal.unwrap_or(tenant.key().kid()) {
             return Err(differs());
         }
+        let others = new.participants.iter().skip(usize::from(principal.is_some()));
+        let others =
+            futures::future::try_join_all(others.map(|person| keys.subject(&tenant, &person.subject)));
+        let kids = principal.into_iter().chain(others.await?).collect();
         Ok(CreationKeys { id, principal, kids })
+    }
+
+    /// Returns the keys of a principal and of the conversation with a name, and creates those that are missing.
+    async fn principal_keys(
+        &self,
+        tenant: &Tenant,
+        (subject, is_new): (&str, bool),
+        grants: &[Vec<u8>],
+        name: &[u8],
+    ) -> ApiResult<(Kid, ConversationId)> {
+        let keys = &self.context.keys;
+        if is_new {
+            if let Some(both) = keys
+                .person_with_conversation(tenant, subject, grants, name)
+                .await?
+            {
+                return Ok(both);
+            }
+            let is_taken = keys
+                .known_conversation(tenant, name)?
+                .is_some_and(|id| !keys.is_fenced(&id.kid()));
+            if is_taken && keys.present_subject(tenant, subject)?.is_none() {
+                return Err(differs());
+            }
+        }
+        let kid = keys.subject(tenant, subject).await?;
+        Ok((kid, keys.conversation(tenant, Some(kid), name).await?))
     }
 
     /// Stores a conversation. Also returns whether it is new.

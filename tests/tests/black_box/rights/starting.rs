@@ -149,6 +149,27 @@ async fn concurrent_starts_make_one_person_and_one_conversation(cluster: &Cluste
         tenant.append(name, "marketing", "offer").await;
         assert!(!history(&clients[0], name).await.is_empty());
     }
+    // Of different people who ask for one name, only one gets a key, with their agent.
+    for round in 0..4 {
+        let names = Vec::from_iter((0..clients.len()).map(|node| format!("rival-{round}-{node}")));
+        let creations = clients.iter().zip(&names).map(|(client, name)| {
+            let mut new = input::support(format!("contested-{round}"), visitor(name), "support");
+            new.participants.push(input::participant(
+                ParticipantKind::Agent,
+                format!("agent-{name}"),
+            ));
+            client.create_conversation(new)
+        });
+        let results = join_all(creations).await;
+        assert_eq!(results.iter().flatten().count(), 1);
+        for (name, _) in names.iter().zip(results).filter(|(_, result)| result.is_err()) {
+            for subject in [visitor(name).subject, format!("agent-{name}")] {
+                tenant
+                    .assert_refused(&format!("subject show {subject}"), "NOT_FOUND")
+                    .await;
+            }
+        }
+    }
 }
 
 async fn each_of_many_creations_has_its_own_result(cluster: &Cluster) {

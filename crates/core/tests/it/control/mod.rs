@@ -6,6 +6,7 @@ mod custody;
 mod erasure;
 pub(crate) mod generate;
 pub(crate) mod group;
+mod key_creation;
 mod log_keys;
 mod malformed;
 mod membership;

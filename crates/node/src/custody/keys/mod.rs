@@ -262,7 +262,7 @@ impl Keys {
     }
 
     /// Creates in one command the keys of a new person, of their purposes and of a conversation about them. Returns
-    /// `None` if a name has a key already or a creation failed. The caller then takes the keys one by one.
+    /// `None` if a name has a key already. The caller then takes the keys one by one.
     pub(crate) async fn person_with_conversation(
         &self,
         tenant: &Tenant,
@@ -270,30 +270,36 @@ impl Keys {
         grants: &[Vec<u8>],
         reference: &[u8],
     ) -> ApiResult<Option<(Kid, ConversationId)>> {
-        let prepared = self.lookup(|keys, view| {
-            let Ok(person) = Name::Subject(tenant, subject).prepare(keys, view)? else {
-                return Ok(None);
-            };
-            let (kid, mut all) = (person.kid, vec![person]);
-            let purposes = grants.iter().map(|grant| Name::Purpose(tenant, kid, grant));
-            for name in [Name::Conversation(tenant, Some(kid), reference)]
-                .into_iter()
-                .chain(purposes)
-            {
-                let Ok(key) = name.prepare(keys, view)? else {
+        let prepare = || {
+            self.lookup(|keys, view| {
+                let Ok(person) = Name::Subject(tenant, subject).prepare(keys, view)? else {
                     return Ok(None);
                 };
-                all.push(key);
+                let (kid, mut all) = (person.kid, vec![person]);
+                let purposes = grants.iter().map(|grant| Name::Purpose(tenant, kid, grant));
+                for name in [Name::Conversation(tenant, Some(kid), reference)]
+                    .into_iter()
+                    .chain(purposes)
+                {
+                    let Ok(key) = name.prepare(keys, view)? else {
+                        return Ok(None);
+                    };
+                    all.push(key);
+                }
+                Ok(Some(all))
+            })
+        };
+        let deadline = Instant::now() + CREATE_TIMEOUT;
+        while Instant::now() < deadline {
+            let Some(keys) = prepare()? else { return Ok(None) };
+            let created = (keys[0].kid, ConversationId::from(&keys[1]));
+            let outcomes = Box::pin(self.while_held(self.creator.create(keys))).await??;
+            match outcomes.into_iter().find(|it| *it != KeyOutcome::Created) {
+                None => return Ok(Some(created)),
+                Some(outcome) => self.prepare_retry(outcome).await?,
             }
-            Ok(Some(all))
-        })?;
-        let Some(keys) = prepared else { return Ok(None) };
-        let created = (keys[0].kid, ConversationId::from(&keys[1]));
-        let outcomes = Box::pin(self.while_held(self.creator.create(keys))).await??;
-        Ok(outcomes
-            .iter()
-            .all(|it| *it == KeyOutcome::Created)
-            .then_some(created))
+        }
+        Err(contention())
     }
 
     /// Returns a conversation's keys. `None` if it is erased or not yet applied on this node.
@@ -352,23 +358,30 @@ impl Keys {
             };
             let kid = prepared.kid;
             let outcome = self.while_held(self.creator.create(vec![prepared])).await??[0];
-            if outcome != KeyOutcome::Created {
-                // The leader knows what prevented the creation. Apply that on this node too.
-                self.barrier().await?;
+            if outcome == KeyOutcome::Created {
+                return Ok(kid);
             }
-            match outcome {
-                KeyOutcome::Created => return Ok(kid),
-                KeyOutcome::Exists | KeyOutcome::Stale => {}
-                KeyOutcome::Frozen => tokio::time::sleep(FROZEN_RETRY_DELAY).await,
-                KeyOutcome::ParentErased => return Err(ApiError::erased()),
-                KeyOutcome::DayExpired => return Err(ApiError::clock_behind()),
-            }
+            self.prepare_retry(outcome).await?;
         }
-        Err(ApiError::unavailable(
-            "KEY_CONTENTION",
-            "a key could not be created; try again",
-        ))
+        Err(contention())
     }
+
+    /// Waits until a creation with this outcome can be repeated, or fails if it cannot.
+    async fn prepare_retry(&self, outcome: KeyOutcome) -> ApiResult<()> {
+        // The leader knows what prevented the creation. Apply that on this node too.
+        self.barrier().await?;
+        match outcome {
+            KeyOutcome::Created | KeyOutcome::Exists | KeyOutcome::Stale => {}
+            KeyOutcome::Frozen => tokio::time::sleep(FROZEN_RETRY_DELAY).await,
+            KeyOutcome::ParentErased => return Err(ApiError::erased()),
+            KeyOutcome::DayExpired => return Err(ApiError::clock_behind()),
+        }
+        Ok(())
+    }
+}
+
+fn contention() -> ApiError {
+    ApiError::unavailable("KEY_CONTENTION", "a key could not be created; try again")
 }
 
 impl Name<'_> {

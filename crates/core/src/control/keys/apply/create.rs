@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use eunoe_types::{Fault, Kid};
+use eunoe_types::{Fault, KeyKind, Kid};
 
 use crate::control::erasure::apply::fence;
 use crate::control::erasure::lookup;
@@ -14,7 +14,7 @@ use crate::control::reply::{Answer, KeyOutcome, Rejection, Reply};
 use crate::control::retention;
 use crate::control::row::{KeyState, KeyStateRow, leaf_row_key};
 use crate::control::transparency::event::{Event, LeafAppender};
-use crate::{Txn, VERSION_2, table};
+use crate::{Txn, VERSION_2, VERSION_16, table};
 
 /// State shared by all keys of one command.
 struct Creation {
@@ -39,15 +39,29 @@ pub(crate) fn create_keys(txn: &mut Txn<'_>, keys: &[NewKey<'_>]) -> Result<Answ
     };
     let outcomes = keys
         .iter()
-        .map(|key| creation.create(txn, key))
+        .enumerate()
+        .map(|(at, key)| creation.create(txn, key, keys.get(at + 1)))
         .collect::<Result<_, _>>()?;
     creation.log.finish(txn);
     Ok(Ok(Reply::Keys(outcomes)))
 }
 
 impl Creation {
-    fn create(&mut self, txn: &mut Txn<'_>, key: &NewKey<'_>) -> Result<KeyOutcome, Fault> {
+    fn create(
+        &mut self,
+        txn: &mut Txn<'_>,
+        key: &NewKey<'_>,
+        next: Option<&NewKey<'_>>,
+    ) -> Result<KeyOutcome, Fault> {
         if let Some(conflict) = self.conflict(txn, key)? {
+            return Ok(conflict);
+        }
+        // A person gets no key if the conversation for which it is created gets none.
+        if let Some(next) =
+            next.filter(|next| next.parent == Some(key.kid) && next.kind == KeyKind::Conv.tag())
+            && let Some(conflict) = self.row_conflict(txn, next)?
+            && cluster_version(txn)? >= Some(VERSION_16)
+        {
             return Ok(conflict);
         }
         for row in &key.rows {
@@ -105,6 +119,10 @@ impl Creation {
         if (key.epoch, key.reinstatements) != self.now {
             return Ok(Some(KeyOutcome::Stale));
         }
+        self.row_conflict(txn, key)
+    }
+
+    fn row_conflict(&self, txn: &Txn<'_>, key: &NewKey<'_>) -> Result<Option<KeyOutcome>, Fault> {
         for row in &key.rows {
             if page_generation(txn, row.tree, row.page)? != row.generation {
                 return Ok(Some(KeyOutcome::Stale));
