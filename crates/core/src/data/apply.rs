@@ -107,20 +107,22 @@ impl Operation<'_> {
 }
 
 fn create(txn: &mut Txn<'_>, new: &CreateConversation<'_>) -> Result<Answer, Fault> {
+    let mut is_erased = purge::is_erased(txn, &new.id.kid())?;
+    for participant in &new.participants {
+        is_erased |= purge::is_erased(txn, &participant.kid)?;
+    }
     if let Some(bytes) = txn.get(&ConversationRow::key(&new.id))? {
         let row = ConversationRow::decode(&bytes)?;
-        let same = (row.profile, row.principal, row.tenant) == (new.profile, new.principal, new.tenant);
-        return Ok(if same {
-            Ok(Reply::Created { new: false })
-        } else {
-            Err(Rejection::ConversationDiffers)
-        });
-    }
-    let people = new.participants.iter().map(|participant| participant.kid);
-    for kid in people.chain([new.id.kid()]) {
-        if purge::is_erased(txn, &kid)? {
-            return Ok(Err(Rejection::KeyErased));
+        if (row.profile, row.principal, row.tenant) != (new.profile, new.principal, new.tenant) {
+            return Ok(Err(Rejection::ConversationDiffers));
         }
+        // Encryption is randomised, so only a copy of the proposal that created it has the same ciphertext.
+        return Ok(Ok(Reply::Created {
+            new: !is_erased && row.sealed == new.sealed,
+        }));
+    }
+    if is_erased {
+        return Ok(Err(Rejection::KeyErased));
     }
     let row = ConversationRow {
         profile: new.profile,

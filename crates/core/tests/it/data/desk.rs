@@ -123,6 +123,22 @@ fn without_change_numbers(rows: &Rows) -> (Rows, BTreeSet<Vec<u8>>) {
 }
 
 #[test]
+fn a_copy_of_a_creation_reports_it_and_another_creation_does_not() {
+    let (mut rows, Operation::Create(first)) = (Rows::default(), create(CHAT)) else {
+        panic!("not a creation");
+    };
+    assert_eq!(
+        apply(&mut rows, &[create(CHAT), create(CHAT)]),
+        Reply::Created { new: true }
+    );
+    let other = Operation::Create(CreateConversation {
+        sealed: b"other",
+        ..first
+    });
+    assert_eq!(apply(&mut rows, &[other]), Reply::Created { new: false });
+}
+
+#[test]
 fn notes_are_left_out_of_the_numbers_that_visitors_see() {
     let public = |number| Operation::Append(message(CHAT, number, 300));
     let operations = [

@@ -203,8 +203,8 @@ fn as_repeated(first: Reply) -> Reply {
             replayed: true,
             ..redacted
         }),
-        Reply::Created { .. } => Reply::Created { new: false },
-        Reply::AppendedBefore { .. }
+        Reply::Created { .. }
+        | Reply::AppendedBefore { .. }
         | Reply::Closed { .. }
         | Reply::Purged { .. }
         | Reply::Stored(_)

@@ -186,7 +186,13 @@ fn data_replies_match_golden_bytes() {
         .into_iter()
         .map(|(_, operation)| operation)
         .collect();
-    let twice = [&operations[..], &operations].concat();
+    let mut twice = [&operations[..], &operations].concat();
+    // Another caller's creation has another ciphertext.
+    for operation in &mut twice[operations.len()..] {
+        if let data::Operation::Create(new) = operation {
+            new.sealed = b"again";
+        }
+    }
     let answers = run(&data::DataMachine, &mut Rows::default(), &commands(&twice), 1);
     let named: Vec<_> = answers
         .into_iter()
