@@ -5,9 +5,10 @@ use eunoe_types::{ConversationId, Fault, KeyKind, Seq};
 
 use super::apply::{Answer, index_owner, participant_number};
 use super::attach;
-use super::command::{Append, KeySetRef, ParticipantRef, Section};
+use super::command::{Append, KeySetRef, ParticipantRef, Predecessor, Section};
 use super::last_head::LastHead;
 use super::purge;
+use super::query::message_seq;
 use super::reply::{Appended, Rejection, Reply};
 use super::revision_state::RevisionState;
 use super::row::{ConversationState, HeadRow, KeySetRow, MessageIdRow, MessageRow};
@@ -79,7 +80,7 @@ fn check(txn: &Txn<'_>, message: &Append<'_>, head: &HeadRow) -> Result<Result<(
         return Ok(Err(Rejection::ConversationClosed));
     }
     if let Some(after) = &message.after
-        && !txn.contains(&MessageIdRow::key(&message.conversation, after))?
+        && !is_stored(txn, &message.conversation, after)?
     {
         return Ok(Err(Rejection::OutOfOrder));
     }
@@ -112,6 +113,16 @@ fn check(txn: &Txn<'_>, message: &Append<'_>, head: &HeadRow) -> Result<Result<(
             Ok(())
         },
     )
+}
+
+fn is_stored(txn: &Txn<'_>, conversation: &ConversationId, message: &Predecessor) -> Result<bool, Fault> {
+    let seq = message_seq(txn, conversation, &message.id)?;
+    let Some((seq, expected)) = seq.zip(message.fingerprint) else {
+        return Ok(seq.is_some());
+    };
+    let row = txn.decoded(&MessageRow::key(conversation, seq), MessageRow::decode)?;
+    let first = row.as_ref().and_then(|row| row.sections.first());
+    Ok(first.and_then(|section| Predecessor::fingerprint(&section.envelope)) == Some(expected))
 }
 
 /// Whether any section is encrypted under an erased key whose ciphertext is being purged. A lookup is needed

@@ -262,7 +262,10 @@ fn append() -> impl Strategy<Value = Operation<'static>> {
                     purpose,
                     sections,
                     attachments,
-                    after: after.map(|id| MessageId(id.0)),
+                    after: after.map(|id| super::Predecessor {
+                        id: MessageId(id.0),
+                        fingerprint: (purpose % 2 == 0).then_some([purpose; 8]),
+                    }),
                 })
             },
         )

@@ -121,7 +121,33 @@ pub struct Append<'a> {
     pub attachments: Vec<AttachmentLink>,
     /// A message that must already be in the conversation: the preceding message of a stream, if that is not
     /// acknowledged yet. This keeps a stream in order across retries and leader changes.
-    pub after: Option<MessageId>,
+    pub after: Option<Predecessor>,
+}
+
+/// The message that an append must follow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Predecessor {
+    /// Its id.
+    pub id: MessageId,
+    /// Its [fingerprint](Self::fingerprint), if an earlier call's message with the same id does not count.
+    pub fingerprint: Option<[u8; 8]>,
+}
+
+impl Predecessor {
+    /// Returns the end of a message's first envelope. It is part of the authentication tag, and so differs
+    /// between encryptions.
+    pub fn fingerprint(envelope: &[u8]) -> Option<[u8; 8]> {
+        envelope.last_chunk().copied()
+    }
+}
+
+impl From<MessageId> for Predecessor {
+    fn from(id: MessageId) -> Self {
+        Self {
+            id,
+            fingerprint: None,
+        }
+    }
 }
 
 /// The author of a message.
@@ -343,7 +369,14 @@ impl<'a> Append<'a> {
         AttachmentLink::encode_all(&self.attachments, e);
         match self.after {
             None => e.u8(0),
-            Some(after) => e.u8(1).fixed(after.as_bytes()),
+            Some(Predecessor {
+                id,
+                fingerprint: None,
+            }) => e.u8(1).fixed(id.as_bytes()),
+            Some(Predecessor {
+                id,
+                fingerprint: Some(end),
+            }) => e.u8(2).fixed(id.as_bytes()).fixed(&end),
         };
     }
 
@@ -362,7 +395,10 @@ impl<'a> Append<'a> {
             attachments: AttachmentLink::decode_all(d)?,
             after: match d.u8()? {
                 0 => None,
-                1 => Some(MessageId(d.array()?)),
+                tag @ (1 | 2) => Some(Predecessor {
+                    id: MessageId(d.array()?),
+                    fingerprint: (tag == 2).then(|| d.array()).transpose()?,
+                }),
                 unknown => return Err(DecodeError::UnknownTag(unknown)),
             },
         })

@@ -39,8 +39,8 @@ pub use attach::{AttachmentLink, DropUpload, StoreChunk};
 pub use attachment::{AttachmentRow, ChunkRow};
 pub use batch::Batch;
 pub use command::{
-    Append, CreateConversation, KeySetRef, NewParticipant, Operation, ParticipantRef, Purge, Section,
-    decode_command, encode_command, encode_operation,
+    Append, CreateConversation, KeySetRef, NewParticipant, Operation, ParticipantRef, Predecessor, Purge,
+    Section, decode_command, encode_command, encode_operation,
 };
 pub use desk::command::{Annotation, DeskAction};
 pub use desk::listing::IndexRow;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use eunoe_core::data::{
     self, Annotation, Append, Appended, AttachmentLink, NewParticipant, Operation, ParticipantKind,
-    ParticipantRef, Profile,
+    ParticipantRef, Predecessor, Profile,
 };
 use eunoe_crypto::MessageAad;
 use eunoe_custody::{Conversation, Tenant};
@@ -242,7 +242,7 @@ impl ChatService {
     pub(crate) async fn submit(
         &self,
         encrypted: &EncryptedMessage,
-        after: Option<MessageId>,
+        after: Option<Predecessor>,
     ) -> ApiResult<Submitted> {
         self.submit_operation(&encrypted.cached.id, encrypted.operation(after))
             .await
@@ -308,6 +308,11 @@ impl ChatService {
 }
 
 impl EncryptedMessage {
+    /// Identifies this encryption of the message, unlike one by another call with the same request id.
+    pub(super) fn fingerprint(&self) -> Option<[u8; 8]> {
+        Predecessor::fingerprint(&self.sections.first()?.envelope)
+    }
+
     /// Size of the encrypted content in bytes.
     fn bytes(&self) -> u64 {
         let sizes = self.sections.iter().map(|section| section.envelope.len() as u64);
@@ -315,7 +320,7 @@ impl EncryptedMessage {
     }
 
     /// Encodes the operation, using numbers for the references that this node has cached.
-    pub(crate) fn operation(&self, after: Option<MessageId>) -> Vec<u8> {
+    pub(crate) fn operation(&self, after: Option<Predecessor>) -> Vec<u8> {
         let append = self.to_append(&self.cached.numbers(), after);
         data::encode_operation(&match self.annotation == Annotation::default() {
             true => Operation::Append(append),
@@ -323,7 +328,7 @@ impl EncryptedMessage {
         })
     }
 
-    pub(super) fn to_append(&self, numbers: &Numbers, after: Option<MessageId>) -> Append<'_> {
+    pub(super) fn to_append(&self, numbers: &Numbers, after: Option<Predecessor>) -> Append<'_> {
         let author = match (&self.author.encrypted, numbers.participant(&self.author.kid)) {
             (_, Some(number)) => ParticipantRef::Number(number),
             (encrypted, None) => ParticipantRef::New(NewParticipant {

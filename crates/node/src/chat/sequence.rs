@@ -4,8 +4,9 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use eunoe_core::data::Rejection;
-use eunoe_types::{ConversationId, MessageId, TenantId};
+use eunoe_core::data::{self, Rejection};
+use eunoe_core::{VERSION_16, control};
+use eunoe_types::{ConversationId, TenantId};
 use futures::future::{BoxFuture, FutureExt};
 use tokio::sync::SetOnce;
 
@@ -42,7 +43,7 @@ impl Drop for OutcomeSender {
 /// The last message of a conversation in this call.
 #[derive(Clone)]
 struct Predecessor {
-    id: Option<MessageId>,
+    message: Option<data::Predecessor>,
     outcome: SharedOutcome,
 }
 
@@ -68,6 +69,8 @@ pub struct Sequencer {
     chat: Arc<ChatService>,
     tenant: TenantId,
     last: HashMap<ConversationId, Predecessor>,
+    /// Whether every node distinguishes a message of this call from an earlier one with the same request id.
+    has_fingerprints: bool,
 }
 
 impl ChatService {
@@ -78,6 +81,12 @@ impl ChatService {
             chat: Arc::clone(self),
             tenant: tenant.clone(),
             last: HashMap::new(),
+            has_fingerprints: self
+                .context
+                .groups
+                .control()
+                .with_view(control::cluster_version)??
+                >= Some(VERSION_16),
         })
     }
 }
@@ -94,19 +103,30 @@ impl Sequencer {
             other => other,
         };
         // Set a known outcome immediately: a caller that submits many messages polls the results later.
-        let (id, stored) = match &submission {
-            Ok(Submission::InFlight(_, encrypted, ..)) => (Some(encrypted.id), None),
-            Ok(Submission::AlreadyStored(ack)) => (Some(ack.id), Some(true)),
+        let (message, stored) = match &submission {
+            Ok(Submission::InFlight(_, encrypted, ..)) => {
+                let (id, fingerprint) = (
+                    encrypted.id,
+                    encrypted.fingerprint().filter(|_| self.has_fingerprints),
+                );
+                (Some(data::Predecessor { id, fingerprint }), None)
+            }
+            Ok(Submission::AlreadyStored(_)) => (None, Some(true)),
             Err(_) => (None, Some(false)),
         };
         let outcome = Arc::new(SetOnce::new_with(stored));
         let sender = OutcomeSender(Arc::clone(&outcome));
-        self.remember(conversation, Predecessor { id, outcome });
+        self.remember(conversation, Predecessor { message, outcome });
         let chat = Arc::clone(&self.chat);
         async move {
             let result = match submission {
                 Ok(Submission::InFlight(message, encrypted, submitted, before)) => {
-                    chat.store(&message, &encrypted, submitted, before).await
+                    let result = chat.store(&message, &encrypted, submitted, before.as_ref()).await;
+                    // A message that was stored before proves nothing about its predecessor.
+                    if let (Ok(Ack { replayed: true, .. }), Some(before)) = (&result, &before) {
+                        sender.set(*before.outcome.wait().await);
+                    }
+                    result
                 }
                 Ok(Submission::AlreadyStored(ack)) => Ok(ack),
                 Err(error) => Err(error),
@@ -120,7 +140,13 @@ impl Sequencer {
     /// Rejects a malformed message, and with it all later messages of its conversation.
     pub fn reject(&mut self, conversation: ConversationId) {
         let outcome = Arc::new(SetOnce::new_with(Some(false)));
-        self.remember(conversation, Predecessor { id: None, outcome });
+        self.remember(
+            conversation,
+            Predecessor {
+                message: None,
+                outcome,
+            },
+        );
     }
 
     async fn submit(&self, mut message: MessageInput, before: Option<Predecessor>) -> ApiResult<Submission> {
@@ -143,7 +169,7 @@ impl Sequencer {
         drop(tenant);
         // A predecessor that is already stored imposes no ordering constraint.
         let before = before.filter(|before| before.state() != Some(true));
-        let after = before.as_ref().and_then(|before| before.id);
+        let after = before.as_ref().and_then(|before| before.message);
         let submitted = self.chat.submit(&encrypted, after).await?;
         Ok(Submission::InFlight(message, encrypted, submitted, before))
     }
@@ -169,20 +195,20 @@ impl ChatService {
         message: &MessageInput,
         encrypted: &EncryptedMessage,
         submitted: Submitted,
-        before: Option<Predecessor>,
+        before: Option<&Predecessor>,
     ) -> ApiResult<Ack> {
         let mut submitted = submitted;
         for _ in 0..ATTEMPTS {
             match self.acknowledge(message, encrypted, submitted).await? {
                 Ok(ack) => return Ok(ack),
                 Err(Rejection::OutOfOrder) => {
-                    let Some(before) = &before else {
+                    let Some(before) = before else {
                         return Err(predecessor_refused());
                     };
                     if !*before.outcome.wait().await {
                         return Err(predecessor_refused());
                     }
-                    let after = before.id;
+                    let after = before.message.map(|message| message.id.into());
                     // Boxed because this path is rare and would otherwise enlarge every message's future.
                     submitted = Box::pin(self.submit(encrypted, after)).await?;
                 }

@@ -9,6 +9,7 @@ use eunoe_client::{Client, ClientError, input};
 use eunoe_tests::cluster::Cluster;
 
 use crate::erasure::{erase, subject};
+use crate::rights::tenant::until_upgraded;
 
 const TENANT: &str = "demo";
 const PURPOSE: &str = "support";
@@ -132,4 +133,31 @@ async fn create_response_equals_the_conversation_read_from_every_node() {
             assert!(!retried.created && retried.conversation == read);
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reused_request_id_refuses_the_later_messages_of_its_call() {
+    let cluster = Cluster::start().await;
+    until_upgraded(&cluster).await;
+    let client = cluster.client(TENANT).await;
+    let new = input::support("talk", anna(), PURPOSE);
+    let id = client.create_conversation(new).await.unwrap().conversation.id;
+    let append = async |messages: &[(&str, &str)]| {
+        let messages = messages.iter().map(|(request, text)| message(&id, request, text));
+        let results = client.append_many(messages.collect()).await.into_iter();
+        Vec::from_iter(results.map(|result| {
+            result
+                .map(|ack| ack.seq)
+                .map_err(|error| error.reason.to_string())
+        }))
+    };
+    assert_eq!(append(&[("a", "yes"), ("b", "yes")]).await, [Ok(1), Ok(2)]);
+    let (reused, later) = (Err("REQUEST_ID_REUSED".into()), Err("PREDECESSOR_REFUSED".into()));
+    assert_eq!(
+        append(&[("b", "no"), ("c", "yes")]).await,
+        [reused, later.clone()]
+    );
+    assert_eq!(append(&[("a", "no"), ("b", "yes"), ("c", "yes")]).await[2], later);
+    let repeated = [("a", "yes"), ("b", "yes"), ("d", "yes"), ("e", "yes")];
+    assert_eq!(append(&repeated).await, [Ok(1), Ok(2), Ok(3), Ok(4)]);
 }

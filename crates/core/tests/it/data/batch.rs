@@ -117,6 +117,15 @@ fn the_operations_and_replies_match_golden_bytes() {
         encoded(Operation::Desk(CHAT, DeskAction::Rename(b"t"))),
         format!("20{id}070174")
     );
+    let after = Some(data::Predecessor {
+        id: eunoe_types::MessageId([0x41; 16]),
+        fingerprint: Some([7; 8]),
+    });
+    let following = encoded(Operation::Append(Append {
+        after,
+        ..message(CHAT, 1, 300)
+    }));
+    assert!(following.ends_with(&format!("02{}{}", "41".repeat(16), "07".repeat(8))));
     let appended = data::Appended {
         seq: Seq(1),
         time: TimeMs(2),

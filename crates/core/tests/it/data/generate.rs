@@ -153,7 +153,7 @@ fn append() -> impl Strategy<Value = Append<'static>> {
                 purpose,
                 sections: all_within(conversation, sections),
                 attachments,
-                after,
+                after: after.map(Into::into),
             },
         )
 }

@@ -44,7 +44,7 @@ fn sent(stream: u8, number: u8) -> Operation<'static> {
         purpose: 0,
         sections: Vec::new(),
         attachments: Vec::new(),
-        after: number.checked_sub(1).map(id),
+        after: number.checked_sub(1).map(|number| id(number).into()),
     })
 }
 

@@ -168,7 +168,7 @@ fn append_by_newcomer() -> Operation<'static> {
             },
         ],
         attachments: Vec::new(),
-        after: Some(MessageId([0x41; 16])),
+        after: Some(MessageId([0x41; 16]).into()),
     })
 }
 
