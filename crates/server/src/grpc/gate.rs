@@ -112,8 +112,7 @@ impl Gate {
             }
             caller.identity.is_transfer_blocked = true;
         }
-        let roles =
-            (self.roles)(request.uri().path()).ok_or_else(|| Status::unimplemented("no such method"))?;
+        let roles = (self.roles)(request.uri().path()).ok_or_else(super::status::no_such_method)?;
         if roles.contains(&caller.identity.role) {
             if let Some(impairment @ Impairment::Suspended { .. }) = self.health.impaired()
                 && is_chat(request.uri().path())

@@ -52,6 +52,13 @@ pub fn to_status(error: &ApiError, faults: &Faults) -> Status {
     Status::with_error_details(code(error.code), error.message.to_string(), details(error))
 }
 
+/// The status for a method that this node does not have. Released clients recognise it by this reason.
+pub(super) fn no_such_method() -> Status {
+    let metadata = metadata(Outcome::NoEffect, Retry::Never);
+    let details = ErrorDetails::with_error_info("UNIMPLEMENTED", DOMAIN, metadata);
+    Status::with_error_details(Code::Unimplemented, "no such method", details)
+}
+
 /// Like `to_status`, for an error embedded in a response.
 pub(super) fn to_rpc_status(error: &ApiError, faults: &Faults) -> tonic_types::Status {
     let status = to_status(error, faults);
@@ -79,19 +86,23 @@ fn code(code: ErrorCode) -> Code {
     }
 }
 
-fn details(error: &ApiError) -> ErrorDetails {
-    let outcome = match error.outcome {
+fn metadata(outcome: Outcome, retry: Retry) -> HashMap<String, String> {
+    let outcome = match outcome {
         Outcome::NoEffect => "no_effect",
         Outcome::Partial => "partial",
         Outcome::Unknown => "unknown",
     };
-    let retry = match error.retry {
+    let retry = match retry {
         Retry::Never => "never",
         Retry::SameRequestId => "same_request_id",
         Retry::AfterMs(_) => "after",
         Retry::OtherNode => "other_node",
     };
-    let metadata = HashMap::from([("outcome".into(), outcome.into()), ("retry".into(), retry.into())]);
+    HashMap::from([("outcome".into(), outcome.into()), ("retry".into(), retry.into())])
+}
+
+fn details(error: &ApiError) -> ErrorDetails {
+    let metadata = metadata(error.outcome, error.retry);
     let mut details = ErrorDetails::with_error_info(error.reason, DOMAIN, metadata);
     if let Some(field) = &error.field {
         details.add_bad_request_violation(field, error.message.clone());

@@ -53,7 +53,7 @@ fn name_and_status(code: Code) -> (&'static str, StatusCode) {
     }
 }
 
-/// Gives a reason to a status of the gate or the gRPC library that has none.
+/// Gives a reason to a status of the gRPC library that has none, and names the path of an unknown method.
 fn with_reason(bare: &Status) -> Status {
     if bare.code() != Code::Unimplemented {
         return status(&ApiError::internal("the call failed without a reason").after_the_effect());
@@ -64,7 +64,8 @@ fn with_reason(bare: &Status) -> Status {
 
 pub(super) fn to_json(failure: &Status) -> Value {
     let (code, _) = name_and_status(failure.code());
-    let explained = failure.details().is_empty().then(|| with_reason(failure));
+    let is_unexplained = failure.details().is_empty() || failure.code() == Code::Unimplemented;
+    let explained = is_unexplained.then(|| with_reason(failure));
     let failure = explained.as_ref().unwrap_or(failure);
     let mut json = json!({"code": code, "message": failure.message()});
     let details = failure.get_error_details();

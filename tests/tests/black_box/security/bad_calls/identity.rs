@@ -42,7 +42,7 @@ pub(super) fn unauthenticated(world: &World) -> Vec<Row> {
         rows.refused(&format!("{name}, with a certificate"), GET, &good, expected);
     }
     rows.caller = world.certified("platform");
-    let none = (Unimplemented, "", "");
+    let none = (Unimplemented, "UNIMPLEMENTED", "");
     rows.refused(
         "no such method",
         "/eunoe.chat.v1.ChatService/Nothing",
