@@ -1,19 +1,24 @@
 //! A client's RPCs: votes, heartbeats, leadership transfer and snapshots.
 
 use std::future::Future;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
 use eunoe_types::{DecodeError, NodeId};
 use futures::future::BoxFuture;
-use futures::stream::{BoxStream, Stream};
-use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
+use futures::stream::{BoxStream, Stream, StreamExt as _, TryStreamExt as _};
+use openraft::errors::{
+    ErrorSource, NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable,
+};
 use openraft::network::RPCOption;
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendError, StreamAppendResult,
     TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
-use openraft::{OptionalSend, RPCTypes, RaftNetworkV2};
+use openraft::{OptionalSend, RPCTypes, RaftNetworkV2, StorageError};
 
 use super::{Peer, Urgency, append_stream};
 use crate::codec::{
@@ -222,6 +227,12 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         // to another.
         let in_flight = snapshot.snapshot.clone();
         let chunks = snapshot_chunks(snapshot.snapshot, self.snapshot_chunk_bytes, self.blocking);
+        let is_corrupt = Arc::new(AtomicBool::new(false));
+        let found = Arc::clone(&is_corrupt);
+        let note = move |error: &io::Error| {
+            found.store(error.kind() == io::ErrorKind::InvalidData, Ordering::Relaxed)
+        };
+        let chunks = chunks.inspect_err(note).boxed();
         let is_move = !self.group.is_control() && !self.followers.is_voter(self.target.id);
         let chunks = if is_move {
             paced(chunks, LEARNER_BYTES_PER_S)
@@ -239,6 +250,11 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             () = idle => Ok(Err(TransportError::Timeout)),
         };
         drop(in_flight);
+        if is_corrupt.load(Ordering::Relaxed) {
+            // Every later snapshot would have the same table file, so another node must lead.
+            let cause = io::Error::other("a file of the snapshot does not match its hash");
+            return Err(StorageError::read_snapshot(None, ErrorSource::from_error(&cause)).into());
+        }
         let answer = answer
             .map_err(StreamingError::Closed)?
             .map_err(|error| self.rpc_error(error, RPCTypes::InstallSnapshot, timeout))?;

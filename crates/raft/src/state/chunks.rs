@@ -4,7 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use bytes::Bytes;
-use eunoe_store::snapshot::Chunks;
+use eunoe_store::snapshot::{Chunks, SnapshotError};
 use futures::stream::{self, BoxStream, StreamExt};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
@@ -18,8 +18,8 @@ const READ_AHEAD: usize = 2;
 
 type Piece = Result<Bytes, io::Error>;
 
-/// Streams the chunks of `snapshot`: its manifest, then its files. The stream ends after an error. Must be
-/// called within a runtime.
+/// Streams the chunks of `snapshot`: its manifest, then its files. The stream ends after an error, which is
+/// `InvalidData` if a file is corrupt. Must be called within a runtime.
 pub(crate) fn snapshot_chunks(
     snapshot: SnapshotDir,
     chunk_bytes: usize,
@@ -83,7 +83,10 @@ fn pieces(snapshot: SnapshotDir, chunk_bytes: usize) -> impl Iterator<Item = Pie
     });
     let files = Chunks::new(snapshot, chunk_bytes).map(|chunk| {
         let chunk = chunk.map(|chunk| SnapshotChunk::Data(chunk).encode());
-        chunk.map_err(io::Error::from)
+        chunk.map_err(|error| match error {
+            SnapshotError::Refused(what) => io::Error::new(io::ErrorKind::InvalidData, what),
+            SnapshotError::Fault(fault) => fault.into(),
+        })
     });
     parts.chain(files)
 }

@@ -89,6 +89,47 @@ async fn a_lagging_node_gets_a_snapshot_and_rejects_a_damaged_one_on<S: States>(
     cluster.shutdown().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_stops_when_the_snapshot_that_it_sends_is_corrupt() {
+    let cluster = Cluster::<MemStates>::start(3, small()).await;
+    let leader = cluster.leader().await;
+    let away = 1 + leader % 3;
+    cluster.isolate(away);
+    let had = cluster.group(away).status().last_log;
+    for number in 0..40 {
+        cluster
+            .acknowledge(&[leader, 6 - leader - away], number, 20_000)
+            .await;
+    }
+    let group = cluster.group(leader);
+    eventually("a purge beyond what the node has", || {
+        group.status().purged.map(|at| at.index) > had
+    })
+    .await;
+    let snapshot = cluster
+        .member(leader)
+        .raft
+        .snapshot(GROUP, TIMEOUT)
+        .await
+        .unwrap();
+    let file = snapshot.files().state_dir().join("rows");
+    let mut bytes = std::fs::read(&file).unwrap();
+    bytes[0] ^= 1;
+    std::fs::write(&file, bytes).unwrap();
+    cluster.net.heal();
+    eventually("the leader's failure", || {
+        group
+            .status()
+            .failure
+            .is_some_and(|what| what.contains("does not match its hash"))
+    })
+    .await;
+    eventually("a snapshot from the other node", || {
+        cluster.net.snapshots(away, true) > 0
+    })
+    .await;
+}
+
 /// Starts a single node that has applied 40 entries and purged the first ones from its log.
 async fn purged<S: States>() -> Cluster<S> {
     let cluster = Cluster::start(1, small()).await;

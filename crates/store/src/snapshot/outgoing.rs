@@ -5,9 +5,8 @@ use std::fs::File;
 use std::os::unix::fs::FileExt;
 
 use bytes::Bytes;
-use eunoe_types::Fault;
 
-use super::Snapshot;
+use super::{Snapshot, SnapshotError};
 use crate::disk;
 
 /// A piece of one of the manifest's files.
@@ -21,13 +20,14 @@ pub struct Chunk {
     pub data: Bytes,
 }
 
-/// An iterator over the chunks of a snapshot. It ends after an error.
+/// An iterator over the chunks of a snapshot. It ends after an error, and refuses the last chunk of a corrupt file.
 pub struct Chunks<S> {
     snapshot: S,
     chunk_bytes: u64,
     open: Option<File>,
     file: usize,
     offset: u64,
+    hasher: blake3::Hasher,
 }
 
 impl<S: Borrow<Snapshot>> Chunks<S> {
@@ -39,15 +39,17 @@ impl<S: Borrow<Snapshot>> Chunks<S> {
             open: None,
             file: 0,
             offset: 0,
+            hasher: blake3::Hasher::new(),
         }
     }
 
-    fn read(&mut self) -> Result<Option<Chunk>, Fault> {
+    fn read(&mut self) -> Result<Option<Chunk>, SnapshotError> {
         let snapshot = self.snapshot.borrow();
         let files = &snapshot.manifest().files;
         // Empty files need no chunk: the receiver creates them from the manifest.
         while files.get(self.file).is_some_and(|file| file.bytes == self.offset) {
             (self.file, self.offset, self.open) = (self.file + 1, 0, None);
+            self.hasher.reset();
         }
         let Some(entry) = files.get(self.file) else {
             return Ok(None);
@@ -61,6 +63,9 @@ impl<S: Borrow<Snapshot>> Chunks<S> {
             file.read_exact_at(&mut data, self.offset)
                 .map_err(disk::fault("read", &path))?;
         }
+        if self.hasher.update(&data).count() == entry.bytes && self.hasher.finalize() != entry.hash {
+            return Err(SnapshotError::Refused("a file does not match its hash"));
+        }
         let chunk = Chunk {
             file: self.file as u32,
             offset: self.offset,
@@ -72,7 +77,7 @@ impl<S: Borrow<Snapshot>> Chunks<S> {
 }
 
 impl<S: Borrow<Snapshot>> Iterator for Chunks<S> {
-    type Item = Result<Chunk, Fault>;
+    type Item = Result<Chunk, SnapshotError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         let read = self.read();
