@@ -2,7 +2,7 @@
 //!
 //! A target is a family of cases, and a case is one decoder. No input may make a case panic. Where a value
 //! has a canonical encoding, any accepted input must equal the value's re-encoding.
-//! `docs/contributing/testing.md` lists the decoders in each target.
+//! `tests/README.md` lists the decoders in each target.
 //!
 //! The first byte of a target's input selects the case, and the rest is the case's input. Two programs run
 //! the targets: this package's tests, on seeds and their mutations, and `scripts/fuzz.sh`, guided by

@@ -70,6 +70,9 @@ class Source:
         later = [call for call in calls if at < call.start < function.body.end]
         if names and later and len(group.items) == 2 and group.items[0] == literal[0]:
             return self._error(later[-1], function, {names[-1]: rust.first_string(group.items[1]) or VARIES})
+        # `with_error_info("REASON", ..)`, used by `Status::with_error_details(code, "message", details)`.
+        if before.endswith("with_error_info(") and later and (call := self._call(later[-1])):
+            return call[0], rust.first_string(later[-1].items[1]) or VARIES
         # `Variant => "REASON"` in one method, and `Variant => "message"` in another.
         if arm := re.search(r"(::\w+ =>)$", before):
             messages = re.findall(rf'{arm[1]}[\s{{]*("[^"]* [^"]*")', self.code)

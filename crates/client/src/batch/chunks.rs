@@ -18,8 +18,9 @@ const FRAMING_BYTES: usize = 16;
 impl Client {
     /// Appends messages, using as many calls as necessary. The results are in the order of `messages`.
     ///
-    /// If a message is rejected, the later messages of its conversation fail with `EARLIER_REFUSED`, so that
-    /// retrying them cannot reorder the conversation. `ALREADY_EXPIRED` affects only its own message.
+    /// If a message is rejected, the later messages of its conversation fail with `PREDECESSOR_REFUSED`, or with
+    /// `EARLIER_REFUSED` if they were not sent, so that retrying them cannot reorder the conversation.
+    /// `ALREADY_EXPIRED` affects only its own message.
     pub async fn append_many(&self, mut messages: Vec<MessageInput>) -> Vec<Result<Ack, ClientError>> {
         if let Err(error) = self.check_notes(&messages).await {
             return vec![Err(error); messages.len()];

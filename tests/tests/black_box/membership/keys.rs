@@ -1,4 +1,4 @@
-//! Members change their TLS keys, as described in docs/operations/members.md.
+//! Members change their TLS keys, as described in docs/operations/certificates.md.
 
 use std::cell::Cell;
 use std::fs;

@@ -36,7 +36,7 @@ pub(crate) enum CaseCommand {
         #[arg(long, value_enum)]
         method: Method,
     },
-    /// Extend the deadline by two months (role dpo). This is possible once, and must happen before the deadline
+    /// Extend the deadline by two months (role dpo). This is possible once, and is recorded as late after the deadline
     Extend {
         /// The case's id, 32 hex digits
         case: String,

@@ -1,4 +1,4 @@
-//! Changes to a member's TLS key (docs/operations/members.md#change-a-nodes-key).
+//! Changes to a member's TLS key (docs/operations/certificates.md#change-a-nodes-key).
 //!
 //! A majority approves the new key, which is then pending: members accept it in addition to the current one.
 //! When the node reports that it uses the new key, the old one is retired permanently.
