@@ -61,8 +61,8 @@ pub use queries::{
 };
 pub use query::{
     AttachmentName, attachment, chunk, closed, conversation, conversation_heads, conversations_of, edit,
-    head, involves, is_purge_started, key_set, message, message_seq, messages, next_closed_class,
-    participant, participant_number, participants, purged, revised, seq_at_time, uploads,
+    head, involves, key_set, message, message_seq, messages, next_closed_class, participant,
+    participant_number, participants, purged, revised, seq_at_time, uploads,
 };
 pub use reply::{Appended, Edited, Redacted, Rejection, Reply, Stored, decode_replies};
 pub use revise::{Edit, Redact};

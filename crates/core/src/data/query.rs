@@ -247,11 +247,6 @@ pub fn conversation_heads(
     rows.iter().map(head).collect()
 }
 
-/// Returns whether this group has started to purge an erased key, which removes the key's index rows.
-pub fn is_purge_started(view: &dyn StateView, kid: &Kid) -> Result<bool, Fault> {
-    Ok(view.get(&super::purge_row::erased_marker_key(kid))?.is_some())
-}
-
 /// Returns the sequence number of the last erased key that this group has fully purged.
 pub fn purged(view: &dyn StateView) -> Result<u64, Fault> {
     Ok(decoded(view, &PurgeRow::key(), PurgeRow::decode)?.map_or(0, |row| row.done))

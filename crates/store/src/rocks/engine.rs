@@ -79,11 +79,6 @@ impl RocksState {
         }
     }
 
-    /// Whether writes are stopped until flushes or compactions catch up; commits block meanwhile.
-    pub fn is_stalled(&self) -> bool {
-        self.number(properties::IS_WRITE_STOPPED) == Some(1)
-    }
-
     fn number(&self, property: &properties::PropName) -> Option<u64> {
         self.db.property_int_value(property).ok().flatten()
     }

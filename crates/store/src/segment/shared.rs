@@ -283,7 +283,6 @@ impl State {
             .oldest_since
             .map_or(0, |since| since.elapsed().as_micros() as u64);
         LogStats {
-            queued_bytes: self.queue_bytes as u64,
             stalled_us,
             ..self.stats
         }

@@ -17,8 +17,6 @@ pub struct LogStats {
     pub calls: u64,
     /// Total time from call to completion over all completed calls, in microseconds.
     pub wait_us: u64,
-    /// Bytes of calls currently queued.
-    pub queued_bytes: u64,
     /// Age of the oldest unfinished call, in microseconds. If it keeps growing, the disk is hung.
     pub stalled_us: u64,
 }
