@@ -246,7 +246,7 @@ done
 log "withdrawal: the key of anna's marketing message is DESTROYED, and every node returns only her support message"
 
 shop subject erase anna --urgent --wait destroyed --ticket "$dir/anna.ticket" >"$dir/anna.json"
-shop erasure receipt "$(json 'd["request"]' <"$dir/anna.json")" -o "$dir/anna.receipt"
+shop erasure receipt "$(json 'd["request"]' <"$dir/anna.json")" -o "$dir/anna.receipt" >/dev/null
 log "erasure: anna is erased, with her consent records: $(json 'd["status"]' <"$dir/anna.json")"
 
 eunoe audit policy -o "$dir/policy"
