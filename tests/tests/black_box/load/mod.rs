@@ -12,21 +12,21 @@ use std::time::{Duration, Instant};
 
 pub(crate) use anomalies::Anomalies;
 use anomalies::{AckedPosition, AckedPositions};
-use eunoe_client::types::{Message, Part, Participant, ParticipantKind, part};
+use eunoe_client::types::{Message, Part, ParticipantKind, part};
 use eunoe_client::{Client, MessageQuery, Tail, TailEvent, TailStart, input};
 use eunoe_tests::cluster::Cluster;
 use eunoe_tests::wait::{WAIT_TIMEOUT, until_true};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
-use writer::{SentMessage, WRITERS, Writer};
+use writer::{Chat, SentMessage, WRITERS, Writer};
 
 const PURPOSE: &str = "support";
 const TENANT: &str = "demo";
 /// How far a rate-limited writer may fall behind and still catch up.
 const LATE_MAX: Duration = Duration::from_millis(100);
 /// Far more messages than are needed to trigger every effect of writing, such as log purges and filling a
-/// small disk.
-const MESSAGES_MAX: u64 = 50_000;
+/// small disk, in a group that gets only a part of them.
+const MESSAGES_MAX: u64 = 400_000;
 /// Upper bound on the duration of a writer's call, whatever its outcome.
 const LAST_CALL_TIMEOUT: Duration = Duration::from_secs(3 * WAIT_TIMEOUT.as_secs());
 
@@ -132,10 +132,10 @@ impl Load {
         let progress = Progress::default();
         let load = LOADS.fetch_add(1, Ordering::Relaxed);
         let shared = create(client, &format!("{load}-shared")).await;
-        let (mut writers, mut conversations) = (Vec::new(), vec![shared.clone()]);
+        let (mut writers, mut conversations) = (Vec::new(), vec![shared.id.clone()]);
         for (number, method) in WRITERS.iter().enumerate() {
             let own = create(client, &format!("{load}-own-{number}")).await;
-            conversations.push(own.clone());
+            conversations.push(own.id.clone());
             let writer = Writer::new(
                 client,
                 &progress,
@@ -296,15 +296,14 @@ fn print_outcomes(sent: &[SentMessage]) {
     );
 }
 
-async fn create(client: &Client, reference: &str) -> String {
+/// Each conversation has its own visitor, because all of a person's conversations are in one data group.
+async fn create(client: &Client, reference: &str) -> Chat {
+    let visitor = input::participant(ParticipantKind::Visitor, format!("visitor/{reference}"));
     let created = client
-        .create_conversation(input::support(reference, visitor(), PURPOSE))
+        .create_conversation(input::support(reference, visitor.clone(), PURPOSE))
         .await;
-    created.unwrap().conversation.id
-}
-
-fn visitor() -> Participant {
-    input::participant(ParticipantKind::Visitor, "visitor/1")
+    let id = created.unwrap().conversation.id;
+    Chat { id, visitor }
 }
 
 /// A message's text, if it is readable.

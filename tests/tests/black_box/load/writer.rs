@@ -3,10 +3,10 @@
 use std::collections::VecDeque;
 use std::sync::atomic::Ordering;
 
-use eunoe_client::types::{Ack, MessageInput};
+use eunoe_client::types::{Ack, MessageInput, Participant};
 use eunoe_client::{Client, ClientError, StreamOptions, input};
 
-use super::{PURPOSE, Progress, text_of, visitor};
+use super::{PURPOSE, Progress, text_of};
 
 /// Messages per batch.
 const BATCH: usize = 20;
@@ -38,24 +38,26 @@ pub(super) struct SentMessage {
     pub(super) result: Result<Ack, ClientError>,
 }
 
+/// A conversation, and the sender of its messages.
+#[derive(Clone)]
+pub(super) struct Chat {
+    pub(super) id: String,
+    pub(super) visitor: Participant,
+}
+
 /// Writes to two conversations alternately until the load ends.
 pub(super) struct Writer {
     client: Client,
     progress: Progress,
     name: String,
-    conversations: [String; 2],
+    conversations: [Chat; 2],
     next: usize,
     sent: Vec<SentMessage>,
 }
 
 impl Writer {
     /// Creates a writer whose texts all start with `name`.
-    pub(super) fn new(
-        client: &Client,
-        progress: &Progress,
-        name: String,
-        conversations: [String; 2],
-    ) -> Self {
+    pub(super) fn new(client: &Client, progress: &Progress, name: String, conversations: [Chat; 2]) -> Self {
         Self {
             client: client.clone(),
             progress: progress.clone(),
@@ -80,7 +82,7 @@ impl Writer {
         let conversation = &self.conversations[self.next % 2];
         let text = format!("{}:{}", self.name, self.next);
         self.next += 1;
-        input::text_message(conversation, visitor(), PURPOSE, text)
+        input::text_message(&conversation.id, conversation.visitor.clone(), PURPOSE, text)
     }
 
     fn record(&mut self, message: &MessageInput, result: Result<Ack, ClientError>) {
