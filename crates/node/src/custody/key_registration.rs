@@ -28,6 +28,7 @@ impl TransferSigner for NodeContext {
     }
 
     fn are_signed(&self, taker: NodeId, keys: &[u8], signature: &[u8]) -> bool {
+        // A node that is starting or stopping cannot check the signature, so it has no reason for suspicion.
         let Some(control) = self.group(GroupId::CONTROL) else {
             return false;
         };
@@ -37,17 +38,29 @@ impl TransferSigner for NodeContext {
             let is_required = control::cluster_version(view)? >= Some(VERSION_3);
             Ok::<_, Fault>((is_required, control::keys_of(view, taker)?))
         });
-        match (registered, <&[u8; 64]>::try_from(signature)) {
-            (Ok(Ok((false, _))), _) => true,
-            (Ok(Ok((true, Some(registered)))), Ok(signature)) => {
+        let Ok(Ok((is_required, registered))) = registered else {
+            return false;
+        };
+        let is_signed = match (registered, <&[u8; 64]>::try_from(signature)) {
+            _ if !is_required => true,
+            (Some(registered), Ok(signature)) => {
                 let message = signed_bytes(self.config.node_id, keys);
                 let message = (&self.config.realm.0, &message[..]);
                 Statement::HandOver
                     .verify(message, &registered.attest, signature)
                     .is_ok()
             }
-            (Ok(Ok((true, _)) | Err(_)) | Err(_), _) => false,
+            (None, _) | (_, Err(_)) => false,
+        };
+        if !is_signed {
+            tracing::error!(
+                node = %taker,
+                "refusing to send root material to a node that did not sign the transfer with its key \
+                 registered in the log; its certificate and private key may be compromised, or it was \
+                 restored without its signing keys"
+            );
         }
+        is_signed
     }
 }
 

@@ -28,7 +28,6 @@ use tonic::{Code, Request, Status};
 use super::changes::{allows_no_spare, node_id, read_outcome, wire_change};
 use super::links::{Link, LinkChannel};
 use super::ping::read_state;
-use super::share_transfers::UNSIGNED;
 use super::transport::within;
 use super::{PeerLinks, status};
 
@@ -185,7 +184,6 @@ impl PeerCalls for PeerClient {
         let keys = opened.await?.into_inner();
         let signed = [&keys.root_key[..], &keys.share_key[..]].concat();
         if !signatures.are_signed(to, &signed, &keys.signature) {
-            tracing::error!(node = %to, "{UNSIGNED}");
             return Err(TransportError::Refused);
         }
         let message = InstallRootRequest {

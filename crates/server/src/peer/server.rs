@@ -37,7 +37,7 @@ use tonic::{Request, Response, Status, Streaming};
 use super::authorise::{AdmittedOnly, authenticated, authorise_group, identity, recovery_holder, suspended};
 use super::changes::read_change;
 use super::replica::serve_changes;
-use super::share_transfers::{PendingTransfers, UNSIGNED};
+use super::share_transfers::PendingTransfers;
 use super::{PEER_MESSAGE_BYTES_MAX, ping, status};
 
 /// Maximum number of rows in a proof-of-possession request.
@@ -275,7 +275,6 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         };
         let boot = self::boot_id(&boot_id)?;
         if !self.handler.are_signed(from, &public_key, &signature) {
-            tracing::error!(node = %from, "{UNSIGNED}");
             return Err(status::of_grant(RefusedGrant::NotAdmitted));
         }
         let released = self.handler.release_root(from, part, slot, boot).await;

@@ -10,11 +10,6 @@ use eunoe_types::NodeId;
 /// How long an open transfer stays valid. The peer normally uses it immediately.
 const TRANSFER_TTL: Duration = Duration::from_secs(10);
 
-/// The log message for a missing or invalid signature.
-pub(super) const UNSIGNED: &str = "refusing to send root material to a node that did not sign the transfer \
-     with its key registered in the log; its certificate and private key may \
-     be compromised, or it was restored without its signing keys";
-
 /// The ephemeral keys for the root and for the share.
 type Keys = (HandOver, HandOver);
 

@@ -226,6 +226,7 @@ async fn stolen_certificate_acts_only_as_its_node_and_gets_no_root_while_it_runs
     // Positive control: once the node is down, only the signing key distinguishes it from the attacker.
     cluster.kill(NODE).await;
     attacker.assert_refused(1, root, false).await;
+    assert!(cluster.log(1).contains("may be compromised"));
     until("the attacker is given the root", async || {
         attacker.request_root(1, root, true).await.ok()
     })
