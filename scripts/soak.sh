@@ -8,8 +8,4 @@ export EUNOE_SOAK_MINUTES="${EUNOE_SOAK_MINUTES:-30}"
 [[ "$EUNOE_SOAK_MINUTES" =~ ^[1-9][0-9]*$ ]] || { echo "EUNOE_SOAK_MINUTES must be a whole number of minutes, at least 1" >&2; exit 2; }
 # Tests run in their package's directory, so make the path absolute.
 [ -z "${EUNOE_BENCH_PLOTS:-}" ] || EUNOE_BENCH_PLOTS="$(realpath -m "$EUNOE_BENCH_PLOTS")"
-scripts/setup.sh
-. scripts/env.sh
-scripts/rocksdb.sh
-scripts/build.sh
-cargo test --locked -q --workspace --test black_box soak:: -- --include-ignored --nocapture
+EUNOE_TESTS=all exec scripts/test.sh --no-capture --test black_box soak::
