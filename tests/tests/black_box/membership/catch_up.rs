@@ -176,13 +176,13 @@ async fn create(client: &Client) -> Arc<Vec<String>> {
 }
 
 /// Applied index of each data group on a node.
-pub(crate) async fn applied(cluster: &Cluster, node: u64) -> Vec<(u32, u64)> {
+async fn applied(cluster: &Cluster, node: u64) -> Vec<(u32, u64)> {
     let groups = cluster.status_of(node).await.groups;
     let data = groups.iter().filter(|group| group.kind == "data");
     data.map(|group| (group.id, group.applied)).collect()
 }
 
-/// Whether, in some group, all running nodes have purged the entries that follow `applied`. That group's
+/// Whether, in some group, all running replicas have purged the entries that follow `applied`. That group's
 /// leader can then only send a snapshot.
 pub(crate) async fn is_purged_behind(cluster: &Cluster, applied: &[(u32, u64)]) -> bool {
     let mut purged = applied.to_vec();
@@ -191,7 +191,7 @@ pub(crate) async fn is_purged_behind(cluster: &Cluster, applied: &[(u32, u64)]) 
         purged.retain(|(id, applied)| {
             groups
                 .iter()
-                .any(|group| group.id == *id && group.purged > *applied)
+                .any(|group| group.id == *id && (group.purged > *applied || !group.replicas.contains(&node)))
         });
     }
     !purged.is_empty()

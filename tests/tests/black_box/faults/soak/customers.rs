@@ -4,18 +4,20 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, SystemTime};
 
 use eunoe_client::desk_types::{
     AssignConversationRequest, InboxFilter, ListInboxRequest, SearchMessagesRequest,
 };
 use eunoe_client::types::export_subject_response::Item;
 use eunoe_client::types::{
-    Attribute, ExportSubjectRequest, Message, RestrictSubjectRequest, RestrictionGround,
-    SetAttributesRequest, WithdrawConsentRequest, part,
+    Attribute, ExportSubjectRequest, HoldGround, Message, PlaceHoldRequest, ReleaseHoldRequest,
+    RestrictSubjectRequest, RestrictionGround, SetAttributesRequest, WithdrawConsentRequest, part,
+    place_hold_request,
 };
 use eunoe_client::{Client, ClientError, MessageQuery, TailEvent, TailStart, input};
-use eunoe_tests::cluster::Cluster;
-use eunoe_tests::wait::WAIT_TIMEOUT;
+use eunoe_tests::cluster::{Cluster, connect};
+use eunoe_tests::wait::{WAIT_TIMEOUT, until_true};
 use futures::TryStreamExt as _;
 use tokio::task::JoinHandle;
 
@@ -28,6 +30,8 @@ const MARKETING: &str = "marketing";
 const NOTICE: &str = "chat";
 /// Attempts at one export.
 const EXPORTS_MAX: usize = 5;
+/// Time until the review of a hold.
+const REVIEW_IN: Duration = Duration::from_secs(30 * 86_400);
 /// Each customer's messages, with their purposes.
 const MESSAGES: [(&str, &str); 2] = [(PURPOSE, "help"), (MARKETING, "offer")];
 
@@ -38,12 +42,15 @@ enum Right {
     Withdrawal,
     Restriction,
     Erasure,
+    /// An erasure that a legal hold defers until the end of the round.
+    HeldErasure,
 }
 
 pub(super) struct Customer {
     name: String,
     conversation: String,
     right: Right,
+    hold: Option<String>,
 }
 
 /// Serves one customer after another.
@@ -68,19 +75,54 @@ pub(super) async fn check(cluster: &Cluster, node: u64, customers: &[Customer]) 
     anomalies
 }
 
+/// Releases the holds of these customers, and waits until their deferred erasures have started.
+pub(super) async fn release_holds(cluster: &Cluster, customers: &mut [Customer]) {
+    let (client, dpo) = (cluster.client(TENANT).await, dpo(cluster).await);
+    for customer in &mut *customers {
+        if let Some(hold_id) = customer.hold.take() {
+            let request = ReleaseHoldRequest {
+                hold_id,
+                ..Default::default()
+            };
+            dpo.release_hold(request).await.unwrap();
+        }
+    }
+    for customer in customers {
+        if matches!(customer.right, Right::HeldErasure) {
+            customer.right = Right::Erasure;
+            until_true("a deferred erasure starts", async || {
+                customer.compare(&client).await.is_none()
+            })
+            .await;
+        }
+    }
+}
+
+async fn dpo(cluster: &Cluster) -> Client {
+    connect(cluster.context("dpo", TENANT, None)).await
+}
+
 impl CustomerLoad {
     /// `prefix` starts the customers' names.
     pub(super) async fn start(cluster: &Cluster, prefix: String) -> Self {
         let client = cluster.client(TENANT).await.with_batched_appends();
+        let dpo = dpo(cluster).await;
         let ended = Arc::new(AtomicBool::new(false));
         let has_ended = Arc::clone(&ended);
         let task = tokio::spawn(async move {
-            let rights = [Right::None, Right::Withdrawal, Right::Restriction, Right::Erasure];
+            let rights = [
+                Right::None,
+                Right::Withdrawal,
+                Right::Restriction,
+                Right::Erasure,
+                Right::HeldErasure,
+            ];
             let mut customers = Vec::new();
             while customers.len() < rights.len() || !has_ended.load(Ordering::Relaxed) {
                 let number = customers.len();
                 let served = serve(
                     &client,
+                    &dpo,
                     format!("{prefix}-{number}"),
                     rights[number % rights.len()],
                 );
@@ -98,20 +140,21 @@ impl CustomerLoad {
     }
 }
 
-async fn serve(client: &Client, name: String, right: Right) -> Customer {
+async fn serve(client: &Client, dpo: &Client, name: String, right: Right) -> Customer {
     record_consent(client, &visitor(&name).subject, NOTICE, MARKETING, String::new()).await;
     let mut request = input::support(&name, visitor(&name), PURPOSE);
     request.purposes.push(MARKETING.into());
     let created = client.create_conversation(request).await.unwrap();
-    let customer = Customer {
+    let mut customer = Customer {
         name,
         conversation: created.conversation.id,
         right,
+        hold: None,
     };
     Box::pin(customer.chat(client)).await;
     Box::pin(customer.is_found_by_the_desk(client)).await;
     Box::pin(customer.gets_an_export(client)).await;
-    Box::pin(customer.use_right(client)).await;
+    Box::pin(customer.use_right(client, dpo)).await;
     assert_eq!(customer.compare(client).await, None);
     customer
 }
@@ -218,7 +261,7 @@ impl Customer {
         Ok(responses.into_iter().filter_map(|it| it.item).collect())
     }
 
-    async fn use_right(&self, client: &Client) {
+    async fn use_right(&mut self, client: &Client, dpo: &Client) {
         match self.right {
             Right::None => {}
             Right::Withdrawal => {
@@ -238,6 +281,17 @@ impl Customer {
                 client.restrict_subject(request).await.unwrap();
             }
             Right::Erasure => drop(erase(client, subject(&self.name, false)).await),
+            Right::HeldErasure => {
+                let request = PlaceHoldRequest {
+                    target: Some(place_hold_request::Target::Subject(self.subject())),
+                    ground: HoldGround::LegalClaims.into(),
+                    review_time: Some((SystemTime::now() + REVIEW_IN).into()),
+                    ..Default::default()
+                };
+                self.hold = Some(dpo.place_hold(request).await.unwrap().hold.unwrap().id);
+                let erasure = client.erasures().request(subject(&self.name, false)).await;
+                assert_eq!(erasure.err().unwrap().reason, "LEGAL_HOLD");
+            }
         }
     }
 
@@ -257,7 +311,8 @@ impl Customer {
         let expected: &[&str] = match self.right {
             Right::None => &["help", "offer"],
             Right::Withdrawal => &["PURPOSE_ENDED", "help"],
-            Right::Restriction => &["RESTRICTED"],
+            // A fence would leave tombstones instead.
+            Right::Restriction | Right::HeldErasure => &["RESTRICTED"],
             // The messages remain as tombstones, without text.
             Right::Erasure => &[],
         };

@@ -6,14 +6,16 @@ use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use eunoe_client::cluster_types::Group;
 use eunoe_tests::wait::{WAIT_TIMEOUT, until, until_true};
 use rcgen::{CertificateParams, ExtendedKeyUsagePurpose, Issuer, KeyPair, KeyUsagePurpose, SanType};
 use rustix::process::Signal;
 
 use super::plan::{Event, Step};
-use super::{DISK, LONG_RUNNING, Soak};
+use super::{ADVANCE, DISK, LONG_RUNNING, Soak};
 use crate::load::Progress;
-use crate::membership::catch_up::{applied, groups_caught_up_by_snapshot, is_purged_behind};
+use crate::membership::catch_up::{groups_caught_up_by_snapshot, is_purged_behind};
+use crate::replicas::until_settled;
 
 /// Initial free space: enough for some tables, but not for a log segment.
 const FREE_BYTES: u64 = 1 << 20;
@@ -21,13 +23,15 @@ const FREE_BYTES: u64 = 1 << 20;
 const PROBE_INTERVAL: Duration = Duration::from_millis(50);
 /// Delay between attempts at an operation that may be refused temporarily.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
+/// Delay between two readings of every node's status, which would otherwise slow the load.
+const STATUS_INTERVAL: Duration = Duration::from_secs(1);
 /// Generous upper bound on the entries that a group may apply between reading a node's status and killing it.
 const APPLIED_MEANWHILE: u64 = 1_000;
 
 impl Soak {
     /// Executes a step under this load and records it.
     pub(super) async fn execute(&mut self, step: &Step, load: &Progress) {
-        let ((victim, other), from) = (self.targets(step), Instant::now());
+        let ((victim, other), from) = (self.targets(step, load).await, Instant::now());
         let loss = match step.with_loss {
             true => ", and packets to the other are lost",
             false => "",
@@ -79,11 +83,12 @@ impl Soak {
                 self.operate(&["backups", "prune", "--keep", "1"]).await;
             }
             Event::Snapshot => self.force_snapshot_catch_up(victim, load).await,
+            Event::Move => self.move_replicas_away(victim).await,
         }
     }
 
     /// The node that a step targets, and a second node.
-    fn targets(&self, step: &Step) -> (u64, u64) {
+    async fn targets(&self, step: &Step, load: &Progress) -> (u64, u64) {
         let nodes = self.cluster.nodes();
         let at = |index: usize| nodes[index % nodes.len()];
         let (victim, other) = (at(step.victim), at(step.victim + step.other));
@@ -94,7 +99,13 @@ impl Soak {
                 let leaving = nodes.iter().copied().find(|node| !stays(node));
                 (leaving.unwrap(), LONG_RUNNING)
             }
-            Event::Kill | Event::Snapshot if victim == LONG_RUNNING => (other, victim),
+            // The log of another group might take many minutes to be purged.
+            Event::Snapshot => {
+                let mut replicas = self.busiest_group(load).await.replicas;
+                replicas.retain(|node| *node != LONG_RUNNING);
+                (replicas[step.victim % replicas.len()], LONG_RUNNING)
+            }
+            Event::Kill if victim == LONG_RUNNING => (other, victim),
             Event::CutOneWay
             | Event::Loss
             | Event::Delay
@@ -103,8 +114,18 @@ impl Soak {
             | Event::Kill
             | Event::Certificate
             | Event::Backup
-            | Event::Snapshot => (victim, other),
+            | Event::Move => (victim, other),
         }
+    }
+
+    /// The data group that appends the most log entries, once no group is moving.
+    async fn busiest_group(&self, load: &Progress) -> Group {
+        let before = until_settled(&self.cluster, |_| true).await;
+        load.advance(ADVANCE).await;
+        let after = until_settled(&self.cluster, |_| true).await;
+        let pairs = before.into_iter().zip(after);
+        let busiest = pairs.max_by_key(|(before, after)| after.last_log.saturating_sub(before.last_log));
+        busiest.unwrap().1
     }
 
     /// Waits until every node reports that all nodes have a share of a root generated after this call, and
@@ -168,18 +189,35 @@ impl Soak {
     /// Keeps a node down until the others have purged the entries that it needs, so that it catches up by
     /// snapshot.
     async fn force_snapshot_catch_up(&mut self, node: u64, load: &Progress) {
-        let mut before = applied(&self.cluster, node).await;
-        for (_, applied) in &mut before {
-            *applied += APPLIED_MEANWHILE;
-        }
+        let groups = self.cluster.status_of(node).await.groups.split_off(1);
+        let stored = groups.iter().filter(|group| group.replicas.contains(&node));
+        let before = Vec::from_iter(stored.map(|group| (group.id, group.applied + APPLIED_MEANWHILE)));
         self.cluster.kill(node).await;
         load.advance_until("the log is purged past the stopped node's position", async || {
+            tokio::time::sleep(STATUS_INTERVAL).await;
             is_purged_behind(&self.cluster, &before).await
         })
         .await;
         self.cluster.restart(&[node]).await;
         until_true("the node catches up by snapshot", async || {
             groups_caught_up_by_snapshot(&self.cluster, node, &before).await > 0
+        })
+        .await;
+    }
+
+    /// Drains a node of its replicas, and then lets it get replicas again.
+    async fn move_replicas_away(&self, node: u64) {
+        let stores = |group: &Group| group.replicas.contains(&node);
+        until_settled(&self.cluster, |groups| groups.iter().any(stores)).await;
+        // After `eunoe cluster drain`, the node would also lead no group until it restarts.
+        let operator = self.cluster.operator_of(LONG_RUNNING).await;
+        until_done("a drain", async || {
+            operator.cluster().drain_replicas(node, false).await
+        })
+        .await;
+        until_settled(&self.cluster, |groups| !groups.iter().any(stores)).await;
+        until_done("a drain ends", async || {
+            operator.cluster().drain_replicas(node, true).await
         })
         .await;
     }
@@ -197,7 +235,8 @@ impl Soak {
     /// Adds a node and removes `leaving`, which keeps its share until the others have reshared the root
     /// without it.
     async fn replace_node(&mut self, leaving: u64) {
-        self.cluster.add_node().await;
+        let added = self.cluster.add_learner().await;
+        self.operate(&["promote", &added.to_string()]).await;
         self.operate(&["remove", &leaving.to_string()]).await;
         let process = self.cluster.process(leaving).clone();
         until_true("the removed node exits", async || process.is_gone()).await;

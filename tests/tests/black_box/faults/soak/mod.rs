@@ -26,6 +26,7 @@ use tempfile::TempDir;
 use super::kill_loop::{ErasureLoad, assert_files_intact};
 use crate::erasure::{SHORT_LEASE, TENANT, read_conversation};
 use crate::load::{Anomalies, Load, Progress, StoredMessages};
+use crate::replicas::set_replicas;
 use customers::{Customer, CustomerLoad};
 use report::Report;
 
@@ -34,7 +35,8 @@ use report::Report;
 const LONG_RUNNING: u64 = 1;
 /// The node whose disk can be filled. It is never removed.
 const DISK: u64 = 3;
-const NODES: u64 = 3;
+/// Each data group is on three of them.
+const NODES: u64 = 5;
 /// Small, so that the log is purged past the position of a node that is down.
 const LIMITS: &str = "snapshot_log_bytes = 1048576";
 /// Number of acknowledged messages that count as evidence of recovery.
@@ -104,6 +106,7 @@ impl Soak {
             ..Setup::default()
         })
         .await;
+        set_replicas(&cluster, "3").await;
         customers::apply_policy(&cluster).await;
         Self {
             time,
@@ -146,8 +149,9 @@ impl Soak {
         let pace = &mut self.report.findings.pace;
         pace.note(progress.acks() - before, limited_since.elapsed());
         let (erased, mut anomalies) = erasing.end().await;
-        let customers = serving.end().await;
+        let mut customers = serving.end().await;
         anomalies.merge(self.check_hidden(&erased, &customers).await);
+        customers::release_holds(&self.cluster, &mut customers).await;
         let (stored, load_anomalies) = load.end_and_compare(&self.cluster).await;
         anomalies.merge(load_anomalies);
         self.report.findings.fenced += erased.len();
@@ -222,6 +226,10 @@ impl Soak {
         let restored = self.drill_restore().await;
         self.report.findings.restored = restored;
         assert_files_intact(&self.cluster).await;
+        for node in nodes {
+            let has_false_alarm = self.cluster.log(node).contains("may be compromised");
+            assert!(!has_false_alarm, "node {node} suspects an honest peer");
+        }
 
         let findings = &mut self.report.findings;
         assert!(

@@ -22,15 +22,17 @@ pub(super) enum Event {
     FullDisk,
     /// A node's certificate is renewed while another node is paused.
     Certificate,
-    /// A node is added, and the previously added one is removed.
+    /// A node is added, and another is removed.
     Members,
     /// Data and keys are backed up.
     Backup,
     /// A node is down for so long that it must catch up by snapshot.
     Snapshot,
+    /// A node's replicas move to other nodes. The balancer moves some back during the next events.
+    Move,
 }
 
-pub(super) const EVENTS: [Event; 11] = [
+pub(super) const EVENTS: [Event; 12] = [
     Event::CutOneWay,
     Event::Loss,
     Event::Delay,
@@ -42,8 +44,9 @@ pub(super) const EVENTS: [Event; 11] = [
     Event::Members,
     Event::Backup,
     Event::Snapshot,
+    Event::Move,
 ];
-/// Events that affect only one node. The other two form a majority, even with packet loss to one of them.
+/// Events that affect only one node. A group's other two replicas form a majority, even with packet loss to one of them.
 const WITH_LOSS: [Event; 4] = [Event::Delay, Event::Unplugged, Event::Pause, Event::Kill];
 /// The longest pause is longer than a lease.
 const SECONDS_MAX: u64 = 8;
