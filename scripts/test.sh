@@ -29,10 +29,12 @@ fi
 
 # Prints every SLICES-th slow black-box test, so that a slice has tests of every capability.
 # Every slice has the one test that finds a missing sync. It needs FUSE, so `make test` leaves it out.
+# No slice has the scans of memory dumps, which take up to a quarter of an hour each.
 SLICES=12
 list_slice() {
     echo faults::disks::power::no_acked_message_is_lost_when_all_nodes_lose_power_together
-    cargo test --locked --workspace --quiet --test black_box -- --list --ignored --skip compat:: |
+    cargo test --locked --workspace --quiet --test black_box -- --list --ignored \
+        --skip compat:: --skip security::attack::memory:: |
         sed -n 's/: test$//p' | awk -v slices="$SLICES" -v slice="$1" 'NR % slices == slice % slices'
 }
 if [ "$mode" = slice ]; then
