@@ -52,6 +52,10 @@ impl Candidates {
         self.0.get(&node).is_some_and(|it| it.responds)
     }
 
+    pub(crate) fn majority_responds(&self, nodes: &NodeSet) -> bool {
+        2 * nodes.iter().filter(|node| self.responds(**node)).count() > nodes.len()
+    }
+
     /// Whether a node can take a replica now.
     pub(crate) fn accepts(&self, node: NodeId) -> bool {
         self.stays(node) && self.0.get(&node).is_some_and(|it| it.responds && it.has_space)

@@ -61,7 +61,9 @@ pub(crate) fn next_change(table: &ReplicaTable, nodes: &Candidates, is_paused: b
     }
     // A move that waits for an unreachable node must not delay the others.
     let copies = |group: &&GroupReplicas| {
-        !group.joining.is_empty() && group.target().iter().all(|node| nodes.responds(*node))
+        !group.joining.is_empty()
+            && nodes.majority_responds(&group.replicas)
+            && group.target().iter().all(|node| nodes.responds(*node))
     };
     let (shards, mut loads) = (table.shards(), BTreeMap::new());
     for (id, group) in table.by_id() {
@@ -145,11 +147,8 @@ impl Planner<'_> {
 
     /// Whether a group has a quorum with which to change its members.
     fn has_quorum(&self, group: &GroupReplicas) -> bool {
-        let has_majority = |nodes: &NodeSet| {
-            2 * nodes.iter().filter(|node| self.nodes.responds(**node)).count() > nodes.len()
-        };
         // During a move, its voters are anywhere between the two.
-        has_majority(&group.replicas) || has_majority(&group.target())
+        self.nodes.majority_responds(&group.replicas) || self.nodes.majority_responds(&group.target())
     }
 
     /// Returns the move that repairs the worst damage, or else the cheapest one that helps most.

@@ -181,20 +181,36 @@ fn a_pause_and_manual_mode_allow_only_repairs() {
     }
 }
 
+/// Makes all changes that wait for no move to end.
+fn start_moves(table: &mut ReplicaTable, nodes: &Candidates) {
+    while let Some(change) = next_change(table, nodes, false) {
+        match change {
+            Change::Arrange(sets) => table.sets = sets,
+            Change::Place(id, target) => table.group_mut(id).unwrap().place(&target),
+        }
+    }
+}
+
+#[test]
+fn a_move_whose_source_is_dead_delays_no_repair() {
+    let mut table = table(2, &nodes("aaa"));
+    table.groups[0] = GroupReplicas {
+        replicas: [NodeId(3)].into(),
+        joining: [1, 2, 4].map(NodeId).into(),
+        leaving: [NodeId(3)].into(),
+        leader: NodeId(1),
+        ..GroupReplicas::default()
+    };
+    start_moves(&mut table, &edit(nodes("aaaa"), 3, dead));
+    assert_eq!(table.groups[1].target(), [1, 2, 4].map(NodeId).into());
+}
+
 #[test]
 fn a_node_takes_part_in_one_move_and_a_move_to_a_dead_node_is_redirected() {
     let (mut table, all) = (table(4, &nodes("aaa")), nodes("aaaa"));
-    let run = |table: &mut ReplicaTable, nodes: &Candidates| {
-        while let Some(change) = next_change(table, nodes, false) {
-            match change {
-                Change::Arrange(sets) => table.sets = sets,
-                Change::Place(id, target) => table.group_mut(id).unwrap().place(&target),
-            }
-        }
-    };
-    run(&mut table, &all);
+    start_moves(&mut table, &all);
     assert_eq!(loads(&table, &all), [4, 4, 4, 1]);
-    run(&mut table, &edit(all, 4, dead));
+    start_moves(&mut table, &edit(all, 4, dead));
     assert!(
         table
             .groups
