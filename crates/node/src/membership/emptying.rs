@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use eunoe_core::control::{self, RemovalRequest};
+use eunoe_core::control::{self, GroupPhase, RemovalRequest};
 use eunoe_types::{ErrorCode, NodeId, Retry};
 use futures::future::join_all;
 
@@ -32,12 +32,18 @@ pub(super) async fn check(shared: &NodeContext, request: RemovalRequest) -> ApiR
         });
     }
     let held = Vec::from_iter(table.by_id().filter(|(_, nodes)| nodes.is_holder(request.node)));
+    // Another node can load an unloaded group from the backup set.
+    let loaded = held
+        .iter()
+        .filter(|(_, nodes)| nodes.phase != GroupPhase::Unloaded);
+    let loaded = Vec::from_iter(loaded.map(|(id, _)| *id));
     let barriers = join_all(
-        held.iter()
-            .map(|(id, _)| groups.with_id(*id).barrier(QUORUM_TIMEOUT)),
+        loaded
+            .iter()
+            .map(|id| groups.with_id(*id).barrier(QUORUM_TIMEOUT)),
     )
     .await;
-    if let Some(((id, _), _)) = held.iter().zip(barriers).find(|(_, passed)| passed.is_err()) {
+    if let Some((id, _)) = loaded.iter().zip(barriers).find(|(_, passed)| passed.is_err()) {
         let message = format!(
             "group {id}: too few of its replicas respond, and without this node it could stop permanently: start them; \
              if they will never run again, restore a backup"

@@ -1,7 +1,7 @@
 //! Backups of a cluster in which no node has every group.
 
 use eunoe_client::Client;
-use eunoe_client::cluster_types::{GroupPhase, SetReplicasRequest};
+use eunoe_client::cluster_types::{Group, GroupPhase, SetReplicasRequest};
 use eunoe_tests::cluster::{Cluster, Setup};
 use eunoe_tests::wait::until_true;
 
@@ -197,4 +197,51 @@ async fn a_backup_restores_onto_six_nodes_of_which_none_holds_all_of_it() {
     world
         .operate(&["backup", "--endpoint", &nodes[0].endpoint()])
         .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn a_lost_node_is_removed_before_it_loads_its_group_and_another_loads_that() {
+    let world = four_nodes(false).await;
+    let (cluster, chats) = (&world.cluster, chats_in_all_groups(&world.client().await).await);
+    world.operate(&["backup"]).await;
+    let mut nodes = vec![restore(&world, &["--spread"]).await];
+    nodes[0].start();
+    let operator = nodes[0].client(cluster, "operator", TENANT).await;
+    for id in 6..=8 {
+        // Node 8 cannot read the set.
+        let mut node = NewNode::configure_with(cluster, id, &Vec::from_iter(&nodes), |config| {
+            config.retain(|name, _| (id, name) != (8, "backup"));
+        });
+        node.join(&operator).await;
+        nodes.push(node);
+    }
+    let endpoint = nodes[0].endpoint();
+    world
+        .operate(&["set-replicas", "3", "--endpoint", &endpoint])
+        .await;
+    let data_groups = async || operator.cluster().status().await.unwrap().groups.split_off(1);
+    let is_loaded = |group: &Group| group.phase == 0 && group.voters.len() == 3;
+    until_true("only node 8 has yet to load a group", async || {
+        let mut rest = data_groups().await;
+        rest.retain(|group| !is_loaded(group));
+        !rest.is_empty() && rest.iter().all(|group| group.replicas == [8])
+    })
+    .await;
+
+    nodes[3].stop().await;
+    world
+        .operate(&["remove", "8", "--lost", "--endpoint", &endpoint])
+        .await;
+    until_true("the other nodes have every group", async || {
+        data_groups()
+            .await
+            .iter()
+            .all(|group| is_loaded(group) && group.voters == [5, 6, 7])
+    })
+    .await;
+    let client = nodes[0].client(cluster, "platform", TENANT).await;
+    for chat in &chats {
+        assert_intact(&client, chat).await;
+    }
 }
