@@ -205,7 +205,7 @@ fn restore(args: &Restore) -> Outcome {
     if restored.spread {
         eprintln!(
             "the data is verified but not loaded: add all nodes with this backup destination, then run `eunoe cluster \
-             set-replicas 3`; keep the backup set until `eunoe cluster status` shows no UNLOADED group"
+             set-replicas 3`; keep the backup set until a new `eunoe cluster backup` has succeeded"
         );
     }
     let time = |ms: u64| prost_types::Timestamp {

@@ -2,7 +2,7 @@
 
 use eunoe_cli_common::json::short;
 use eunoe_cli_common::output::{counted, list};
-use eunoe_client::cluster_types::{Group, Replication};
+use eunoe_client::cluster_types::{Group, GroupPhase, Replication};
 use serde_json::{Value, json};
 
 fn domain_name(replication: &Replication) -> &'static str {
@@ -40,7 +40,12 @@ pub fn phase_name(group: &Group) -> Option<&'static str> {
 
 /// Describes a group's phase and its move. Returns an empty string if there is neither.
 pub fn move_text(group: &Group) -> String {
+    let loading = match group.phase() {
+        GroupPhase::Unloaded => &group.replicas[..],
+        _ => &[],
+    };
     let steps = [
+        ("loading", loading),
         ("joining", &group.joining),
         ("leaving", &group.leaving),
         ("deleting", &group.deleting),
@@ -78,5 +83,16 @@ mod tests {
             ..Group::default()
         };
         assert_eq!(move_text(&trimming), ", TRIMMING");
+    }
+
+    #[test]
+    fn an_unloaded_group_names_the_node_that_loads_it() {
+        let group = Group {
+            phase: GroupPhase::Unloaded.into(),
+            replicas: vec![4],
+            joining: vec![1, 2],
+            ..Group::default()
+        };
+        assert_eq!(move_text(&group), ", UNLOADED, MOVING (loading 4; joining 1 2)");
     }
 }

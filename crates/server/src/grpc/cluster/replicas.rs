@@ -123,13 +123,22 @@ pub(super) fn check(status: &GetStatusResponse) -> Vec<Finding> {
         BTreeSet::from_iter(nodes.iter().map(|node| operator::domain(&node.site, settings))).len()
     };
     let (wanted, is_quiet) = (replication.replicas as usize, replication.moving_groups == 0);
-    for group in status
+    let is_unloaded = |group: &&proto::Group| group.phase() == proto::GroupPhase::Unloaded;
+    let (unloaded, loaded): (Vec<_>, Vec<_>) = status
         .groups
         .iter()
-        .filter(|group| group.id != 0 && group.phase() != proto::GroupPhase::Unloaded)
-    {
-        let serves =
-            |node: &&Node| group.replicas.contains(&node.id) && node.reachable && node.suspension.is_none();
+        .filter(|group| group.id != 0)
+        .partition(is_unloaded);
+    if !unloaded.is_empty() {
+        check.warn(
+            format!("Data groups that are only in the backup set: {}.", unloaded.len()),
+            "Keep the set until a new `eunoe cluster backup` has succeeded.",
+        );
+    }
+    for group in loaded {
+        // The table lists a new voter as joining until its move ends.
+        let has_copy = |id| group.replicas.contains(&id) || group.voters.contains(&id);
+        let serves = |node: &&Node| has_copy(node.id) && node.reachable && node.suspension.is_none();
         let (id, serving) = (group.id, Vec::from_iter(status.nodes.iter().filter(serves)));
         if serving.len() < wanted {
             let fix = format!(
@@ -181,7 +190,7 @@ mod tests {
     use super::*;
 
     /// Returns the messages for one group on nodes 1 to 3, of four nodes at these facilities.
-    fn messages(facilities: &str, change: impl FnOnce(&mut [Node])) -> Vec<String> {
+    fn messages(facilities: &str, change: impl FnOnce(&mut GetStatusResponse)) -> Vec<String> {
         let node = |(id, facility)| Node {
             id,
             site: format!("de/fra/{facility}"),
@@ -203,7 +212,7 @@ mod tests {
             }),
             ..GetStatusResponse::default()
         };
-        change(&mut status.nodes);
+        change(&mut status);
         check(&status)
             .into_iter()
             .map(|finding| finding.message)
@@ -217,7 +226,7 @@ mod tests {
             ["Every data group has 3 replicas. Groups that are moving: 0."]
         );
         assert_eq!(
-            messages("abca", |nodes| nodes[1].reachable = false),
+            messages("abca", |status| status.nodes[1].reachable = false),
             ["Group 1 has 2 of 3 replicas on nodes that respond."]
         );
         assert_eq!(
@@ -225,9 +234,28 @@ mod tests {
             ["Group 1 is in only 2 failure domains, although the nodes are in more."]
         );
         assert_eq!(
-            messages("abca", |nodes| nodes[3].replica_of.clear()),
+            messages("abca", |status| status.nodes[3].replica_of.clear()),
             ["Node 4 stores no data group."]
         );
-        assert!(messages("abca", |nodes| nodes[3].disk_full = true)[0].starts_with("The disk of node 4"));
+        assert!(
+            messages("abca", |status| status.nodes[3].disk_full = true)[0].starts_with("The disk of node 4")
+        );
+    }
+
+    #[test]
+    fn a_restored_group_has_only_the_replicas_that_are_loaded_or_copied() {
+        assert_eq!(
+            messages("abca", |status| status.groups[0]
+                .set_phase(proto::GroupPhase::Unloaded)),
+            ["Data groups that are only in the backup set: 1."]
+        );
+        let half_copied = |status: &mut GetStatusResponse| {
+            let group = &mut status.groups[0];
+            (group.replicas, group.joining, group.voters) = (vec![1], vec![2, 3], vec![1, 2]);
+        };
+        assert_eq!(
+            messages("abca", half_copied),
+            ["Group 1 has 2 of 3 replicas on nodes that respond."]
+        );
     }
 }
