@@ -144,7 +144,7 @@ pub fn erasure_text(erasure: &Erasure) -> String {
         nodes => format!(", may still be held by nodes {}", list(nodes)),
     };
     let purged = match &erasure.purge_time {
-        Some(time) => format!(", PURGED from all files {time}"),
+        Some(time) => format!(", PURGED from all files {time} (except on removed nodes)"),
         None => String::new(),
     };
     let redacted = redacted_text(erasure).map(|text| format!(". {text}"));
@@ -255,6 +255,14 @@ mod tests {
         shown.redacted_messages = 3;
         assert_eq!(erasure_json(&shown)["redacted_messages"], 3);
         assert!(erasure_text(&shown).contains("Messages redacted instead of destroyed: 3."));
+    }
+
+    #[test]
+    fn a_purge_claims_nothing_of_removed_nodes() {
+        let mut shown = erasure(ErasureState::Destroyed);
+        shown.purge_time = Some(Timestamp::default());
+        let end = "PURGED from all files 1970-01-01T00:00:00Z (except on removed nodes)";
+        assert!(erasure_text(&shown).ends_with(end));
     }
 
     #[test]
