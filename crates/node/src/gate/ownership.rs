@@ -83,7 +83,7 @@ impl PolicyGate {
             Writer::Stored(_, is_visitor) | Writer::Rectified(_, is_visitor) => is_visitor,
         };
         let author_owns = is_visitor || cached.profile == Profile::Peer;
-        if cached.awaits_visitor() {
+        if cached.profile == Profile::Support && cached.is_staff_led {
             Box::pin(self.await_visitor(cached)).await?;
         }
         let check = || self.check_write(tenant, cached, purpose, (writer, author_owns), about);
@@ -129,10 +129,12 @@ impl PolicyGate {
     /// Learns whether a visitor has joined a conversation of staff. A follower applies late, and would store the next
     /// message without the visitor's keys and rules.
     async fn await_visitor(&self, cached: &CachedConversation) -> ApiResult<()> {
-        if !self.context.groups.of(&cached.id).is_led_here() {
+        if cached.awaits_visitor() && !self.context.groups.of(&cached.id).is_led_here() {
             self.context.barriers(&cached.id).await?;
         }
-        cached.learn_visitor(&self.context.groups).await
+        cached.learn_visitor(&self.context.groups).await?;
+        // The policy check takes a visitor without a key for an erased one, who needs no consent.
+        self.first_visitor(cached).await.map(drop)
     }
 
     /// Returns the visitor who joined a conversation first. Their key may have just been created on another node.

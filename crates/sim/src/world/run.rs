@@ -232,7 +232,7 @@ impl World {
         self.report(violations)
     }
 
-    pub(super) fn run_until(&mut self, limit: Micros, holds: fn(&World) -> bool) -> bool {
+    pub(super) fn run_until(&mut self, limit: Micros, holds: impl Fn(&World) -> bool) -> bool {
         let end = self.now + limit;
         while self.now < end {
             if holds(self) {
@@ -259,7 +259,7 @@ impl World {
     }
 
     /// Steps the simulation until a client task finishes, for at most `limit`. Returns whether it finished.
-    pub(super) fn run_until_finished(&mut self, limit: Micros, task: &JoinHandle<()>) -> bool {
+    pub(super) fn run_until_finished<T>(&mut self, limit: Micros, task: &JoinHandle<T>) -> bool {
         let end = self.now + limit;
         while !task.is_finished() && self.now < end {
             self.step();

@@ -11,6 +11,17 @@ fn the_nodes_agree_with_the_model_of_rights() {
     }
 }
 
+#[test]
+fn a_node_that_lacks_a_new_visitors_key_still_requires_their_consent() {
+    for seed in 1..=4 {
+        assert_eq!(
+            model::late_key::offer(seed),
+            Ok(Some("CONSENT_REQUIRED")),
+            "seed {seed}"
+        );
+    }
+}
+
 #[cfg(feature = "sabotage")]
 mod sabotage {
     use eunoe_types::sabotage::Sabotage;

@@ -73,7 +73,7 @@ impl World {
         &mut self,
         what: &str,
         limit: Micros,
-        holds: fn(&World) -> bool,
+        holds: impl Fn(&World) -> bool,
     ) -> Result<(), String> {
         match self.run_until(limit, holds) {
             true => Ok(()),

@@ -35,7 +35,7 @@ impl World {
     fn unfenced_tail(mut self) -> Result<Vec<String>, String> {
         self.bootstrap();
         self.await_step("the realm is bootstrapped", BOOTSTRAP_MAX, World::all_serve)?;
-        self.split_leaders()?;
+        self.split_leaders(FENCING, TAILING)?;
         let (nodes, caller) = (self.callable_nodes(), self.caller(0));
         let (fencing, tailing) = (nodes[FENCING], nodes[TAILING]);
         let mut workload = Workload::new(caller, self.random.random(), vec![tailing], Arc::default());
@@ -82,8 +82,9 @@ impl World {
         Ok(violations.iter().map(ToString::to_string).collect())
     }
 
-    fn split_leaders(&mut self) -> Result<(), String> {
-        let (to, node) = (self.nodes[TAILING].id, &self.nodes[FENCING]);
+    /// Hands the data groups from the node that leads all groups to another.
+    pub(in crate::world) fn split_leaders(&mut self, control: usize, data: usize) -> Result<(), String> {
+        let (to, node) = (self.nodes[data].id, &self.nodes[control]);
         let groups = node.core().ok_or("the node is not running")?.raft().groups();
         let runtime = node.enter();
         for group in groups.into_iter().filter(|group| group.id() != GroupId::CONTROL) {
@@ -91,7 +92,7 @@ impl World {
         }
         drop(runtime);
         self.await_step("another node leads the data groups", 2_000 * MS, |world| {
-            let groups = world.nodes[TAILING].core().map(|core| core.raft().groups());
+            let groups = world.nodes[data].core().map(|core| core.raft().groups());
             groups.is_some_and(|groups| {
                 groups
                     .iter()

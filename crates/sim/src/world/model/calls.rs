@@ -15,7 +15,7 @@ use eunoe_node::wire::timestamp;
 use eunoe_proto::desk;
 use eunoe_proto::policy::{self, LegalBasis};
 use eunoe_proto::rights::{self, CaseOutcome, DeferredErasure, place_hold_request};
-use eunoe_types::{ErasureId, Role, TenantId, TimeMs};
+use eunoe_types::{ConversationId, ErasureId, Role, TenantId, TimeMs};
 
 use super::expected::Served;
 use super::ops::{Chat, Op, Outcome, Purpose, Who};
@@ -40,6 +40,13 @@ macro_rules! request {
 
 fn reference(who: Who) -> String {
     format!("person-{who}")
+}
+
+fn person(who: Who, kind: ParticipantKind) -> Person {
+    Person {
+        subject: reference(who),
+        kind,
+    }
 }
 
 fn name(purpose: Purpose) -> String {
@@ -331,16 +338,9 @@ impl Calls {
             .map(drop)
     }
 
-    /// Creates a conversation with the reference `text`, and appends that text.
-    async fn write(&self, chat: Chat, text: &str) -> ApiResult<()> {
-        let visitor = Person {
-            subject: reference(chat.who),
-            kind: ParticipantKind::Visitor,
-        };
-        let opener = chat.opener.map(|who| Person {
-            subject: reference(who),
-            kind: ParticipantKind::Agent,
-        });
+    /// Creates a conversation with the reference and title `text`.
+    pub(super) async fn create(&self, chat: Chat, text: &str) -> ApiResult<ConversationId> {
+        let opener = chat.opener.map(|who| person(who, ParticipantKind::Agent));
         let listed = Purpose::ALL
             .into_iter()
             .filter(|it| chat.lists_all || *it == chat.purpose);
@@ -350,7 +350,7 @@ impl Calls {
             external_ref: text.to_owned(),
             request_id: String::new(),
             title: text.to_owned(),
-            participants: vec![opener.unwrap_or_else(|| visitor.clone())],
+            participants: vec![opener.unwrap_or_else(|| person(chat.who, ParticipantKind::Visitor))],
             purposes: listed.map(name).collect(),
             retention_class: DEFAULT_CLASS.into(),
             origin: Vec::new(),
@@ -361,22 +361,39 @@ impl Calls {
                 .create_conversation(&self.tenant, PLATFORM, new),
         )
         .await?;
+        Ok(view.id)
+    }
+
+    /// Appends a message by `chat.who`.
+    pub(super) async fn append(
+        &self,
+        id: ConversationId,
+        chat: Chat,
+        kind: ParticipantKind,
+        text: &str,
+    ) -> ApiResult<()> {
         let message = MessageInput {
             time: None,
             is_private: false,
             masked: 0,
-            conversation: view.id,
+            conversation: id,
             request_id: None,
-            author: visitor,
+            author: person(chat.who, kind),
             parts: vec![PartInput {
                 content: PartContent::Text(text.to_owned()),
                 about: Vec::from_iter(chat.about.map(reference)),
             }],
             purpose: name(chat.purpose),
         };
-        self.services.chat.append(&self.tenant, message).await?;
+        self.services.chat.append(&self.tenant, message).await.map(drop)
+    }
+
+    /// Creates a conversation with the reference `text`, and appends that text.
+    async fn write(&self, chat: Chat, text: &str) -> ApiResult<()> {
+        let id = self.create(chat, text).await?;
+        self.append(id, chat, ParticipantKind::Visitor, text).await?;
         let (target, change) = (
-            ConversationName::Id(view.id),
+            ConversationName::Id(id),
             request!(desk::UpdateConversationRequest {
                 add_labels: vec![text.to_owned()]
             }),

@@ -4,6 +4,7 @@
 
 mod calls;
 mod expected;
+pub mod late_key;
 mod ops;
 mod sequence;
 
@@ -81,30 +82,30 @@ impl World {
         ))
     }
 
+    /// Starts a sequence in a new tenant.
+    fn sequence(&self, number: usize) -> Sequence {
+        Sequence {
+            caller: self.caller(0),
+            nodes: self.callable_nodes(),
+            tenant: TenantId::new(&format!("t{}-{number}", self.now)).expect("a valid tenant name"),
+            review: self.clocks.common_time().after_days(REVIEW_DAYS),
+            model: expected::Model::default(),
+            count: number,
+        }
+    }
+
     /// Runs sequences concurrently, and returns the one that fails after the fewest operations.
     fn shortest_failure(&mut self, sequences: Vec<Vec<Op>>) -> Result<Option<Failure>, String> {
         let runs = sequences.into_iter().enumerate().map(|(number, mut ops)| {
-            let sequence = Sequence {
-                caller: self.caller(0),
-                nodes: self.callable_nodes(),
-                tenant: TenantId::new(&format!("t{}-{number}", self.now)).expect("a valid tenant name"),
-                review: self.clocks.common_time().after_days(REVIEW_DAYS),
-                model: expected::Model::default(),
-                count: number,
-            };
+            let sequence = self.sequence(number);
             async move {
                 let (length, violation) = Box::pin(sequence.run(&ops)).await.err()?;
                 ops.truncate(length);
                 Some(Failure { ops, violation })
             }
         });
-        let (batch, end) = (
-            self.clients.spawn(join_all(runs.collect::<Vec<_>>())),
-            self.now + BATCH_MAX,
-        );
-        while !batch.is_finished() && self.now < end {
-            self.step();
-        }
+        let batch = self.clients.spawn(join_all(runs.collect::<Vec<_>>()));
+        self.run_until_finished(BATCH_MAX, &batch);
         let failures = batch
             .now_or_never()
             .ok_or("the sequences did not end")?

@@ -61,11 +61,20 @@ impl Sequence {
         F: Future<Output = ApiResult<T>> + Send + 'static,
     {
         self.count += 1;
-        let (node, tenant, review) = (
-            self.nodes[self.count % self.nodes.len()],
-            self.tenant.clone(),
-            self.review,
-        );
+        self.call_on(self.count % self.nodes.len(), call).await
+    }
+
+    /// Runs a call on the node with this index.
+    pub(super) async fn call_on<T, F>(
+        &self,
+        index: usize,
+        call: impl FnOnce(Calls) -> F + Send + 'static,
+    ) -> Result<T, Violation>
+    where
+        T: Send + 'static,
+        F: Future<Output = ApiResult<T>> + Send + 'static,
+    {
+        let (node, tenant, review) = (self.nodes[index], self.tenant.clone(), self.review);
         match self
             .caller
             .call_services(node, move |services| {
