@@ -42,7 +42,7 @@ pub fn phase_name(group: &Group) -> Option<&'static str> {
 pub fn move_text(group: &Group) -> String {
     let loading = match group.phase() {
         GroupPhase::Unloaded => &group.replicas[..],
-        _ => &[],
+        GroupPhase::Unspecified | GroupPhase::Splitting | GroupPhase::Trimming => &[],
     };
     let steps = [
         ("loading", loading),
