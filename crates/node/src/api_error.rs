@@ -33,14 +33,17 @@ pub struct ApiError {
 pub type ApiResult<T> = Result<T, ApiError>;
 
 impl ApiError {
-    /// Creates an error for a call that had no effect and would fail again if retried.
+    /// Creates an error for a call that had no effect. A retry would fail again, unless the code is `Unavailable`.
     pub fn new(code: ErrorCode, reason: &'static str, message: impl Into<Cow<'static, str>>) -> Self {
         Self {
             code,
             reason,
             message: message.into(),
             field: None,
-            retry: Retry::Never,
+            retry: match code == ErrorCode::Unavailable {
+                true => Retry::OtherNode,
+                false => Retry::Never,
+            },
             outcome: Outcome::NoEffect,
             fault: None,
         }

@@ -118,3 +118,22 @@ fn details(error: &ApiError) -> ErrorDetails {
     }
     details
 }
+
+#[cfg(test)]
+mod tests {
+    use eunoe_types::Fault;
+
+    use super::*;
+
+    #[test]
+    fn a_call_that_one_node_cannot_serve_may_be_sent_to_another() {
+        let moving = ApiError::new(ErrorCode::Unavailable, "REPLICAS_MOVING", "");
+        for (error, retry) in [
+            (Fault::broken("a row").into(), "other_node"),
+            (moving, "other_node"),
+            (ApiError::erased(), "never"),
+        ] {
+            assert_eq!(details(&error).error_info().unwrap().metadata["retry"], retry);
+        }
+    }
+}
