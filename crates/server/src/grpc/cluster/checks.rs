@@ -10,6 +10,7 @@ use eunoe_proto::accountability::Finding;
 use eunoe_proto::cluster::{
     CheckClusterResponse, GetStatusResponse as Status, Node, NodeState, Root, Survival,
 };
+use eunoe_types::GroupId;
 
 use super::{Cluster, authorities, replicas};
 
@@ -65,7 +66,7 @@ fn groups(status: &Status) -> Vec<Finding> {
         );
         check.fail(message, "Ask another node.");
     }
-    let mut spare = usize::MAX;
+    let mut without_spare = Vec::new();
     for group in &status.groups {
         if group.phase() == eunoe_proto::cluster::GroupPhase::Unloaded {
             check.fail(
@@ -89,8 +90,8 @@ fn groups(status: &Status) -> Vec<Finding> {
                 "Bring back or readmit a majority of the voters. Only if they are lost, restore from a backup. \
                  Do not stop a node for that while the check `key-shares` fails.",
             );
-        } else {
-            spare = spare.min(up - majority);
+        } else if up == majority {
+            without_spare.push(group.id);
         }
         if !group.joint.is_empty() {
             let fix = "It ends by itself once majorities of the old and of the new voters respond.";
@@ -100,9 +101,15 @@ fn groups(status: &Status) -> Vec<Finding> {
             );
         }
     }
-    if spare == 0 {
+    if without_spare.contains(&GroupId::CONTROL.0) {
         let fix = "Run at least three voters: `eunoe cluster add`, then `eunoe cluster promote`.";
         check.warn("The loss of one more voter would stop the cluster.", fix);
+    } else if !without_spare.is_empty() {
+        let ids = Vec::from_iter(without_spare.iter().map(u32::to_string)).join(", ");
+        check.warn(
+            format!("Each of these data groups would stop if it lost one more replica: {ids}."),
+            "Bring back or replace the nodes that do not respond, and keep at least three replicas.",
+        );
     }
     check.or_passed("Every group has a leader and can lose a voter.")
 }
@@ -371,7 +378,7 @@ impl Cluster {
 #[cfg(test)]
 mod tests {
     use eunoe_proto::accountability::Severity;
-    use eunoe_proto::cluster::BackupStatus;
+    use eunoe_proto::cluster::{BackupStatus, Group};
 
     use super::*;
 
@@ -408,6 +415,29 @@ mod tests {
         );
         assert!(found.fix.ends_with("intact: 2."), "{}", found.fix);
         assert!(with_one_share(vec![3]).fix.ends_with("intact: 2, 3."));
+    }
+
+    #[test]
+    fn only_the_control_group_stops_the_whole_cluster() {
+        for (down, end) in [(1, "stop the cluster."), (4, "one more replica: 1.")] {
+            let node = |id| Node {
+                id,
+                reachable: id != down,
+                ..Default::default()
+            };
+            let group = |id, voters| Group {
+                id,
+                voters,
+                leader: Some(2),
+                ..Default::default()
+            };
+            let found = groups(&Status {
+                nodes: [1, 2, 3, 4].map(node).to_vec(),
+                groups: vec![group(0, vec![1, 2, 3]), group(1, vec![2, 3, 4])],
+                ..Default::default()
+            });
+            assert!(found[0].message.ends_with(end), "{}", found[0].message);
+        }
     }
 
     #[test]
