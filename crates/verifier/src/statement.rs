@@ -158,7 +158,7 @@ impl Statement {
         ));
         self.add(
             verdict.facts.is_purged,
-            "All nodes attested that their files contain no ciphertext of this key.",
+            "All nodes, except removed ones, attested that their files contain no ciphertext of this key.",
             "that the unreadable ciphertext has left the nodes' files.",
         );
     }
@@ -223,5 +223,22 @@ impl Statement {
             "policySha256": self.policy_sha256,
             "output": printable_lines(&self.output),
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::receipt::ReceiptChecks;
+
+    #[test]
+    fn a_purge_claims_nothing_of_removed_nodes() {
+        let receipt = include_bytes!("../../evidence/tests/it/golden/threshold.eunoe-receipt");
+        let policy = Policy::parse(include_bytes!("../../evidence/tests/it/golden/receipt-policy")).unwrap();
+        let mut verified = VerifiedReceipt::of(receipt, &policy, ReceiptChecks::default()).unwrap();
+        verified.verdict.facts.is_purged = true;
+        let proved = Statement::of_receipt(&verified, &policy).proved;
+        let purge = proved.iter().find(|it| it.contains("no ciphertext")).unwrap();
+        assert!(purge.contains("except removed ones"), "{purge}");
     }
 }

@@ -51,7 +51,7 @@ pub(crate) enum VerifyCommand {
         /// Nonce of the erasure request, which identifies the requester
         #[arg(long, value_name = "FILE")]
         nonce: Option<PathBuf>,
-        /// Also require that all nodes attest that their files contain no ciphertext of the destroyed key
+        /// Also require that all nodes, except removed ones, attest that their files contain no ciphertext of the key
         #[arg(long)]
         purged: bool,
         #[command(flatten)]
