@@ -219,18 +219,22 @@ impl Cluster {
 
     /// Restarts nodes on their existing data and waits until they serve.
     pub async fn restart(&mut self, nodes: &[u64]) {
-        let ids: Vec<String> = nodes.iter().map(u64::to_string).collect();
-        let mut arguments = vec!["start-node"];
-        arguments.extend(ids.iter().map(String::as_str));
-        self.dev(&arguments).await;
-        self.find_processes();
+        self.start_nodes(nodes, &[]).await;
     }
 
     /// Restarts nodes on their existing data without waiting until they serve, because they may be blocked on
     /// something.
     pub async fn restart_without_waiting(&mut self, nodes: &[u64]) {
+        self.start_nodes(nodes, &["--no-wait"]).await;
+    }
+
+    async fn start_nodes(&mut self, nodes: &[u64], flags: &[&str]) {
+        // A node that crashed by itself holds its files until its last thread has exited.
+        for process in nodes.iter().filter_map(|node| self.processes.get(node)) {
+            until_true("the node has exited", async || process.is_gone()).await;
+        }
         let ids: Vec<String> = nodes.iter().map(u64::to_string).collect();
-        let mut arguments = vec!["start-node", "--no-wait"];
+        let mut arguments = [&["start-node"], flags].concat();
         arguments.extend(ids.iter().map(String::as_str));
         self.dev(&arguments).await;
         self.find_processes();
