@@ -202,8 +202,8 @@ fn needs_attestation(shared: &NodeContext, id: NodeId) -> ApiResult<bool> {
     Ok(row.is_some_and(|row| !row.retired))
 }
 
-/// Waits until the current root is reshared without `id`. Once that node leaves the control group, its share
-/// is unreachable and it then destroys it. The control group's leader reshares for a leaving node.
+/// Waits until neither the current root nor a re-key in progress counts on `id`. Once that node leaves the control
+/// group, its share is unreachable and it then destroys it. The control group's leader reshares for a leaving node.
 async fn await_reshare(shared: &NodeContext, id: NodeId) -> ApiResult<()> {
     let control = control_group(shared)?;
     let deadline = Instant::now() + RESHARE_TIMEOUT;

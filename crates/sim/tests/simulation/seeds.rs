@@ -65,6 +65,10 @@ const REGRESSIONS_WIDE: &[(u64, &str)] = &[
         "a former leader never purged log entries that a follower had needed",
     ),
     (
+        395,
+        "a leaving node destroyed its share of a root that took effect during its removal",
+    ),
+    (
         557,
         "the oracle did not know that the clocks jumped after the last write",
     ),

@@ -168,9 +168,16 @@ pub fn root(view: &dyn StateView) -> Result<Option<RootRow>, Fault> {
     }
 }
 
-/// Whether a node is a share holder of the current root.
+/// Whether a node is a share holder of the current root, or of the one that the attempt in progress would make current.
 pub fn shares_root(view: &dyn StateView, node: NodeId) -> Result<bool, Fault> {
-    Ok(root(view)?.is_some_and(|root| root.sharing.holders.contains(&node)))
+    let Some(epoch) = epoch(view)? else {
+        return Ok(false);
+    };
+    let roots = [current_root(view, &epoch)?, pending_root(view, &epoch)?];
+    Ok(roots
+        .iter()
+        .flatten()
+        .any(|root| root.sharing.holders.contains(&node)))
 }
 
 /// Returns the root of the epoch that `epoch` describes.

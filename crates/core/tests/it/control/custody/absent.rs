@@ -223,6 +223,35 @@ fn the_log_names_absent_holders_also_if_their_removal_aborts_the_attempt() {
 }
 
 #[test]
+fn a_leaving_node_is_a_holder_while_an_attempt_shares_its_root_with_it() {
+    let mut group = Group::with_subjects(0);
+    let without_it = StartEpoch {
+        epoch: 1,
+        attempt: 1,
+        keys: Vec::new(),
+        pages: Vec::new(),
+        recipients: [1, 2].map(|node| process(NodeId(node), BOOT)).to_vec(),
+        sharing: among(1..=2),
+    };
+    let replies = [
+        group.propose(&Command::StartEpoch(without_it)),
+        group.share(&[1, 2]),
+        group.verify(1),
+        group.verify(2),
+        group.switch_to(group.digest()),
+    ];
+    assert!(replies.iter().all(|reply| *reply == Reply::Done), "{replies:?}");
+    let is_holder = |group: &Group| control::shares_root(&group.rows, NodeId(3)).unwrap();
+    assert!(!is_holder(&group));
+    assert_eq!(group.propose(&Command::RaiseVersion(VERSION_8)), Reply::Done);
+    start(&mut group, None);
+    assert_eq!(group.propose(&Command::MarkLeaving(NodeId(3))), Reply::Done);
+    assert!(is_holder(&group));
+    assert_eq!(group.propose(&Command::AbortEpoch { attempt: 2 }), Reply::Done);
+    assert!(!is_holder(&group));
+}
+
+#[test]
 fn share_keys_match_golden_bytes() {
     let mut group = group();
     rekey(&mut group, None);
