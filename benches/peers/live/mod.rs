@@ -6,6 +6,7 @@ mod eunoe;
 mod groups;
 mod postgres;
 mod postgres_batches;
+mod postgres_wal;
 pub(crate) mod quick;
 pub(crate) mod scale;
 mod subscribers;

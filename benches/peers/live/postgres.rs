@@ -12,6 +12,7 @@ use tokio_postgres::types::ToSql;
 use tokio_postgres::{AsyncMessage, Client, Row, Statement};
 
 use super::postgres_batches::{Batched, Store};
+use super::postgres_wal;
 use super::tls::Certificates;
 use crate::plan::Plan;
 use crate::postgres::Cluster;
@@ -59,7 +60,9 @@ impl Postgres {
             tokio::spawn(connection);
             Ok::<_, Failure>(client)
         };
-        populate(&connect().await?, plan).await?;
+        let primary = connect().await?;
+        populate(&primary, plan).await?;
+        postgres_wal::preallocate(&cluster, &primary).await?;
         let mut sessions = Vec::with_capacity(POOL);
         for _ in 0..POOL {
             sessions.push(Session::prepare(connect().await?).await?);
