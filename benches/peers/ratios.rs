@@ -6,21 +6,19 @@ use std::io::{BufWriter, Write as _};
 use std::process::Command;
 use std::time::Instant;
 
-use eunoe_benches::cases::{self, Case};
 use eunoe_benches::cluster::{Cluster, binaries, setup};
+use eunoe_benches::growth::{self, PageGrowth};
 use eunoe_benches::live_chat::deliveries::text;
-use eunoe_benches::measure::{ms, percentile};
-use eunoe_benches::population::{self, EACH};
 use eunoe_benches::record::Record;
-use eunoe_benches::{fences, to_failure, uploads};
+use eunoe_benches::{cases, fences, to_failure, uploads};
 use eunoe_client::Client;
 use serde_json::{Value, json};
 
 use crate::plan::{self, Part, Plan};
 use crate::system::Failure;
 
-/// The stored messages that growth is relative to.
-const GROWTH_BASE: usize = 100_000;
+/// The fewest messages at which growth has two measurements.
+const GROWTH_MIN: usize = 1_000_000;
 /// The appends per second during fences, less 2% for those that are in flight when the load ends.
 const FENCE_LOAD_MIN: f64 = 9_800.0;
 
@@ -48,8 +46,8 @@ pub(crate) async fn run(plan: &Plan, record: &mut Record) -> Result<Ratios, Fail
     if plan.includes(Part::Import) {
         ratios.import = Some(import(plan, record).await.map_err(to_failure)?);
     }
-    if plan.includes(Part::Growth) && plan.messages > GROWTH_BASE {
-        ratios.growth = Some(growth(plan, record).await.map_err(to_failure)?);
+    if plan.includes(Part::Growth) && plan.messages >= GROWTH_MIN {
+        ratios.growth = Some(page_growth(record).await.map_err(to_failure)?);
     }
     if plan.includes(Part::Uploads) {
         ratios.uploads = Some(during_uploads(plan, record).await.map_err(to_failure)?);
@@ -105,24 +103,14 @@ async fn start() -> Result<(Cluster, Client), Box<dyn Error>> {
     Ok((cluster, client))
 }
 
-async fn growth(plan: &Plan, record: &mut Record) -> Outcome {
-    let (_cluster, client) = start().await?;
-    let (mut pages, mut p50_ms) = (Vec::new(), Vec::new());
-    for people in [0..GROWTH_BASE / EACH, GROWTH_BASE / EACH..plan.messages / EACH] {
-        pages.extend(population::fill(&client, people, EACH).await?);
-        let mut load = Case::Page(64)
-            .run(&client, &population::sample(&pages), plan.length)
-            .await?;
-        load.latencies.sort_unstable();
-        p50_ms.push(ms(percentile(&load.latencies, 50)));
-    }
-    record.add(
-        "growth",
-        json!({ "messages": [GROWTH_BASE, plan.messages], "page_p50_ms": p50_ms }),
-    )?;
+async fn page_growth(record: &mut Record) -> Outcome {
+    let (mut cluster, client) = start().await?;
+    let ids = cases::conversations(&client).await?;
+    drop(client);
+    let PageGrowth { messages, ratio } = growth::run(&mut cluster, &ids, record).await?;
     Ok(Measured {
-        value: p50_ms[1] / p50_ms[0],
-        shortfall: (plan.messages < plan::MESSAGES).then(|| format!("only {} messages", plan.messages)),
+        value: ratio,
+        shortfall: (messages != plan::MESSAGES).then(|| format!("{messages} messages")),
     })
 }
 

@@ -7,6 +7,7 @@ pub mod cluster;
 pub mod consent;
 pub mod erasures;
 pub mod fences;
+pub mod growth;
 pub mod live_chat;
 pub mod measure;
 pub mod node;

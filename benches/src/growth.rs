@@ -10,17 +10,17 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use eunoe_client::Client;
+use eunoe_harness::processes;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use serde_json::{Map, Value, json};
 
-use eunoe_benches::cases::Case;
-use eunoe_benches::cluster::{Cluster, NODES};
-use eunoe_benches::measure::{ms, percentile};
-use eunoe_benches::plot::{self, Axes, Curve};
-use eunoe_benches::population::{CREATE_CONCURRENCY, EACH, TALKATIVE, create_person, fill, name, sample};
-use eunoe_benches::record::Record;
-use eunoe_benches::{erasures, fences, setting};
-use eunoe_harness::processes;
+use crate::cases::Case;
+use crate::cluster::{Cluster, NODES};
+use crate::measure::{ms, percentile};
+use crate::plot::{self, Axes, Curve};
+use crate::population::{CREATE_CONCURRENCY, EACH, TALKATIVE, create_person, fill, name, sample};
+use crate::record::Record;
+use crate::{erasures, fences, setting};
 
 /// Number of messages at the first measurement. Each later measurement has ten times as many.
 const FIRST: usize = 100_000;
@@ -88,12 +88,20 @@ const COSTS: [Cost; 9] = [
     }),
 ];
 
+/// How the time of a page changed.
+pub struct PageGrowth {
+    /// The messages at the last measurement.
+    pub messages: usize,
+    /// The median at the last measurement divided by that at the first.
+    pub ratio: f64,
+}
+
 /// Alternately fills the cluster and measures it.
-pub(crate) async fn run(
+pub async fn run(
     cluster: &mut Cluster,
     ids: &[String],
     record: &mut Record,
-) -> Result<(), Box<dyn Error>> {
+) -> Result<PageGrowth, Box<dyn Error>> {
     let (last, each) = (
         setting("EUNOE_BENCH_MESSAGES", LAST),
         setting("EUNOE_BENCH_EACH", EACH),
@@ -121,7 +129,12 @@ pub(crate) async fn run(
             draw(&rows, &dir.join("growth.svg")).map_err(|error| error.to_string())?;
         }
     }
-    Ok(())
+    let too_few = || format!("growth needs EUNOE_BENCH_MESSAGES of at least {FIRST}");
+    let (first, last) = rows.first().zip(rows.last()).ok_or_else(too_few)?;
+    Ok(PageGrowth {
+        messages: last.size.messages,
+        ratio: last.page.div_duration_f64(first.page),
+    })
 }
 
 /// Plots each cost against the data size, as a multiple of its first value.
