@@ -39,7 +39,6 @@ def test_files_that_windows_saved_are_read(cluster, context, tmp_path, encoding)
     "text, cause",
     [
         ("endpoints = [", "context.toml: "),
-        ('endpoint = "a:1"', "unknown key 'endpoint'"),
         ('endpoints = ["a:1"]\nca = "ca.pem"', "no certificate for role 'platform'"),
         ('endpoints = "a:1"\nca = "ca.pem"\ntoken_file = "t"', "'endpoints' is missing or is not a list"),
         ('endpoints = []\nca = "ca.pem"\ntoken_file = "t"', "needs a list of endpoints"),
@@ -49,7 +48,7 @@ def test_files_that_windows_saved_are_read(cluster, context, tmp_path, encoding)
         ('endpoints = ["a:1"]\nca = "context.toml"\ntoken_file = "t"', "contains no unencrypted CERTIFICATE"),
         ("#" * 2**21, "larger than 1 MiB"),
     ],
-    ids=range(10),
+    ids=range(9),
 )
 def test_a_bad_context_file_names_the_cause(tmp_path, text, cause):
     (tmp_path / "context.toml").write_text(text)
@@ -63,6 +62,28 @@ def test_the_http_url_is_ignored(tmp_path):
     without = eunoe.Context.load(file)
     file.write_text(f'http_url = "https://localhost:2"\n{text}')
     assert eunoe.Context.load(file) == without
+
+
+def test_an_unknown_key_gives_a_warning(tmp_path):
+    file = tmp_path / "context.toml"
+    tables = ['endpoints = ["a:1"]\nca = "ca"\n', '[roles.platform]\ncert = "c"\nkey = "k"\n', "[[nodes]]\nid = 1\n"]
+    file.write_text("".join(tables))
+    without = eunoe.Context.load(file)
+    file.write_text("".join(f'{table}later = "secret"\n' for table in tables))
+    with pytest.warns(UserWarning, match="unknown key") as warned:
+        assert eunoe.Context.load(file) == without
+    assert [str(warning.message) for warning in warned] == [
+        f"{file}: the unknown key '{key}' is ignored" for key in ("later", "roles.platform.later", "nodes.0.later")
+    ]
+
+
+def test_a_misspelt_key_is_named_before_the_error(tmp_path):
+    (tmp_path / "context.toml").write_text('endpoint = "a:1"\nca = "ca.pem"\ntoken_file = "t"')
+    with (
+        pytest.warns(UserWarning, match="unknown key 'endpoint'"),
+        pytest.raises(errors.InvalidArgumentError, match=r"^BAD_CONTEXT: .*'endpoints' is missing"),
+    ):
+        eunoe.Context.load(tmp_path / "context.toml")
 
 
 def test_secrets_stay_out_of_errors_and_reprs(context, client):

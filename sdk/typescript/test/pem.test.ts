@@ -100,3 +100,16 @@ test("the HTTP address in a context file is ignored", async () => {
   const { path } = await saved("http.toml", `http_url = "https://localhost:2"\n${text}`);
   assert.deepEqual(await sdk.readContext({ path, role: "operator" }), context);
 });
+
+test("an unknown key in a context file gives a warning", async (t) => {
+  const later = 'later = "secret"\n';
+  const text = await readFile(cluster.context, "utf8");
+  const changed = later + text.replace(/^(\[roles.dpo\]|\[\[nodes\]\])\n/gm, `$&${later}`);
+  const { path } = await saved("later.toml", changed);
+  const emitted = t.mock.method(process, "emitWarning");
+  assert.deepEqual(await sdk.readContext({ path, role: "operator" }), context);
+  assert.deepEqual(
+    emitted.mock.calls.map((call) => call.arguments[0]),
+    ["later", "roles.dpo.later", "nodes.0.later"].map((key) => `${path}: the unknown key "${key}" is ignored`),
+  );
+});

@@ -4,6 +4,7 @@ import math
 import os
 import re
 import tomllib
+import warnings
 from collections.abc import Callable, Sequence
 from dataclasses import astuple, dataclass, field
 from pathlib import Path
@@ -89,8 +90,8 @@ class Context:
             table = tomllib.loads(_text_file.read(file, "the context"))
         except tomllib.TOMLDecodeError as error:
             raise bad_context(f"{file}: {error}") from None
-        if unknown := table.keys() - {"endpoints", "ca", "server_name", "token_file", "roles", "nodes", "http_url"}:
-            raise bad_context(f"{file}: unknown key {min(unknown)!r}")
+        for unknown in _unknown_keys(table):
+            warnings.warn(f"{file}: the unknown key {unknown!r} is ignored", stacklevel=2)
 
         def get(within: dict[str, Any], name: str, kind: type[_Value]) -> _Value:
             if isinstance(value := within.get(name), kind):
@@ -119,6 +120,22 @@ class Context:
 
 def context_file(path: str | Path | None) -> Path:
     return Path(path or os.environ.get("EUNOE_CONTEXT") or ".eunoe/context.toml").absolute()
+
+
+def _unknown_keys(table: dict[str, Any]) -> list[str]:
+    """Returns the keys that are misspelt or from a later release."""
+
+    def within(prefix: str, value: object, *known: str) -> list[str]:
+        return [prefix + key for key in value if key not in known] if isinstance(value, dict) else []
+
+    found = within("", table, "endpoints", "ca", "server_name", "token_file", "roles", "nodes", "http_url")
+    if isinstance(roles := table.get("roles"), dict):
+        for role, identity in roles.items():
+            found += within(f"roles.{role}.", identity, "cert", "key")
+    if isinstance(nodes := table.get("nodes"), list):
+        for index, node in enumerate(nodes):
+            found += within(f"nodes.{index}.", node, "id", "endpoint")
+    return found
 
 
 def _address(endpoint: object) -> str:

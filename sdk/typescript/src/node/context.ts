@@ -5,6 +5,7 @@ import { parse, TomlError } from "smol-toml";
 
 import type { TokenSource } from "../calls/tokens.js";
 import { badContext } from "../error.js";
+import { warn } from "../warn.js";
 import { readText } from "./files.js";
 
 /** PEM text, or a file that contains it. A file may be replaced while the client is in use. */
@@ -46,6 +47,7 @@ export interface ContextOptions {
 export async function readContext(options: ContextOptions = {}): Promise<Context> {
   const path = contextPath(options.path);
   const file = parseToml(await readText(path, "the context file"), path);
+  for (const key of unknownKeys(file)) warn(`${path}: the unknown key ${JSON.stringify(key)} is ignored`);
   const string = (value: unknown, key: string): string => {
     if (typeof value !== "string") throw badContext(`${path}: ${key} is missing or is not a string`);
     return value;
@@ -71,6 +73,23 @@ export async function readContext(options: ContextOptions = {}): Promise<Context
 /** Applies the defaults to the path of a context file. */
 export function contextPath(path: string | undefined): string {
   return path ?? process.env.EUNOE_CONTEXT ?? ".eunoe/context.toml";
+}
+
+/** Returns the keys that are misspelt or from a later release. */
+function unknownKeys(file: Record<string, unknown>): string[] {
+  const keys = (table: unknown): string[] =>
+    typeof table === "object" && table !== null ? Object.keys(table) : [];
+  const within = (table: unknown, known: string[]): string[] =>
+    keys(table).filter((key) => !known.includes(key));
+  const inEach = (name: string, known: string[]): string[] =>
+    keys(file[name]).flatMap((entry) =>
+      within(member(file[name], entry), known).map((key) => `${name}.${entry}.${key}`),
+    );
+  return [
+    ...within(file, ["endpoints", "ca", "server_name", "token_file", "roles", "nodes", "http_url"]),
+    ...inEach("roles", ["cert", "key"]),
+    ...inEach("nodes", ["id", "endpoint"]),
+  ];
 }
 
 function member(table: unknown, key: string): unknown {
