@@ -2,11 +2,15 @@
 
 use eunoe_node::api_error::ApiResult;
 use eunoe_types::{Role, TenantId};
+use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use tonic::Status;
 
 use super::auth;
 use crate::tls::ClientIdentity;
+
+/// A call in progress.
+pub(super) type Call<'a, T> = BoxFuture<'a, Result<tonic::Response<T>, Status>>;
 
 /// The responses of a streaming method.
 pub(super) type ResponseStream<T> = BoxStream<'static, Result<T, Status>>;
@@ -39,20 +43,31 @@ macro_rules! service {
                 $(as $stream:ident)? $(= $handler:ident $arguments:tt)?;
         )*}
     ) => {
-        #[tonic::async_trait]
         impl $service for $type {$(
             $(type $stream = service!(@response $response);)?
 
-            async fn $method(
-                &self,
+            // The signature that `async_trait` gives the method.
+            fn $method<'this: 'call, 'call>(
+                &'this self,
                 request: tonic::Request<service!(@request $request)>,
-            ) -> Result<tonic::Response<service!(@response $response)>, tonic::Status> {
-                let this = self;
-                let call = async {
-                    let (_caller, _body) = ($crate::grpc::auth::caller(&request)?, request.into_inner());
-                    service!(@call this, _caller, _body, $method[$($subject)?][$($describe)?] $($handler $arguments)?)
-                };
-                $crate::grpc::status::respond(call.await, &this.faults)
+            ) -> $crate::grpc::service::Call<'call, service!(@response $response)> {
+                // The compiler caches its proofs of `Send` for each set of lifetime bounds. This function has none,
+                // so all methods share the proofs about the node's types, which are slow.
+                fn start(
+                    this: &$type,
+                    request: tonic::Request<service!(@request $request)>,
+                ) -> $crate::grpc::service::Call<'_, service!(@response $response)> {
+                    Box::pin(async move {
+                        let call = async {
+                            let (_caller, _body) = ($crate::grpc::auth::caller(&request)?, request.into_inner());
+                            service!(
+                                @call this, _caller, _body, $method[$($subject)?][$($describe)?] $($handler $arguments)?
+                            )
+                        };
+                        $crate::grpc::status::respond(call.await, &this.faults)
+                    })
+                }
+                start(self, request)
             }
         )*}
     };
