@@ -35,13 +35,17 @@ struct Engines<L, F> {
     states: fn(&Path) -> F,
 }
 
-impl<L: LogEngine, F: StateFactory> StoreBuilder<TypeConfig, LogStore<L>, StateMachine, TempDir>
+impl<L: LogEngine, F: StateFactory> StoreBuilder<TypeConfig, LogStore, StateMachine, TempDir>
     for Engines<L, F>
 {
-    async fn build(&self) -> Result<(TempDir, LogStore<L>, StateMachine), StorageError<TypeConfig>> {
+    async fn build(&self) -> Result<(TempDir, LogStore, StateMachine), StorageError<TypeConfig>> {
         let dir = TempDir::new().expect("a temporary directory");
         let (usage, _) = usage_token();
-        let log = LogStore::new(GROUP, (self.log)(&dir.path().join("log")), usage.clone());
+        let log = LogStore::new(
+            GROUP,
+            Arc::new((self.log)(&dir.path().join("log"))),
+            usage.clone(),
+        );
         let states = Arc::new((self.states)(&dir.path().join("state")));
         let slot: Arc<dyn GroupState> = Arc::new(Slot::open(GROUP, states).expect("the state opens"));
         let snapshots =

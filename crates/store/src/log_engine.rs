@@ -51,7 +51,7 @@ pub struct GroupLog {
 /// - A crash leaves, per group, a prefix of the calls that includes every completed call.
 /// - There is never a gap between `first` and `last`.
 /// - Damage that a crash cannot explain is a [`Fault`] when the log is opened or read, never a shorter log.
-pub trait LogEngine: Clone + Send + Sync + 'static {
+pub trait LogEngine: Send + Sync + 'static {
     /// Returns the current summary of `group`, including writes that are not yet durable.
     fn group(&self, group: GroupId) -> GroupLog;
 

@@ -25,16 +25,17 @@ use crate::types::{Entry, LogId, TypeConfig, Vote};
 use crate::usage::UsageToken;
 
 /// The log of one group.
-pub(crate) struct LogStore<L> {
+#[derive(Clone)]
+pub(crate) struct LogStore {
     group: GroupId,
-    engine: L,
+    engine: Arc<dyn LogEngine>,
     meter: Arc<LogMeter>,
     _usage: UsageToken,
 }
 
-impl<L: LogEngine> LogStore<L> {
+impl LogStore {
     /// Opens the log of `group` in `engine`.
-    pub(crate) fn new(group: GroupId, engine: L, usage: UsageToken) -> Self {
+    pub(crate) fn new(group: GroupId, engine: Arc<dyn LogEngine>, usage: UsageToken) -> Self {
         let meter = LogMeter::new(engine.group(group).last, {
             let engine = engine.clone();
             move || engine.live_bytes(group)
@@ -90,17 +91,6 @@ impl<L: LogEngine> LogStore<L> {
     }
 }
 
-impl<L: LogEngine> Clone for LogStore<L> {
-    fn clone(&self) -> Self {
-        Self {
-            group: self.group,
-            engine: self.engine.clone(),
-            meter: Arc::clone(&self.meter),
-            _usage: self._usage.clone(),
-        }
-    }
-}
-
 /// Creates a completion and a receiver that awaits it.
 fn completion_channel() -> (Completion, oneshot::Receiver<Result<(), io::Error>>) {
     let (tx, rx) = oneshot::channel();
@@ -112,7 +102,7 @@ async fn durable(done: oneshot::Receiver<Result<(), io::Error>>) -> Result<(), i
         .unwrap_or_else(|_| Err(io::Error::other("the log's writer has exited")))
 }
 
-impl<L: LogEngine> RaftLogStorage<TypeConfig> for LogStore<L> {
+impl RaftLogStorage<TypeConfig> for LogStore {
     type LogReader = Self;
 
     async fn get_log_state(&mut self) -> Result<LogState<TypeConfig>, io::Error> {

@@ -4,7 +4,7 @@ use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
 
-use eunoe_store::{LogEngine, LogRecord};
+use eunoe_store::LogRecord;
 use eunoe_types::Fault;
 use futures::stream::{self, Stream};
 use openraft::{OptionalSend, RaftLogReader};
@@ -16,7 +16,7 @@ use crate::types::{Entry, TypeConfig, Vote};
 /// Maximum bytes of entries per read, and thus per append request. A single entry may be larger.
 const READ_BYTES_MAX: usize = 1024 * 1024;
 
-impl<L: LogEngine> LogStore<L> {
+impl LogStore {
     /// Clamps the range to the stored entries and returns it as `[from, to)`.
     fn stored_range(&self, range: &impl RangeBounds<u64>) -> (u64, u64) {
         let from = match range.start_bound() {
@@ -70,7 +70,7 @@ fn checked(record: &LogRecord, index: u64) -> Result<Entry, Fault> {
     Ok(entry)
 }
 
-impl<L: LogEngine> RaftLogReader<TypeConfig> for LogStore<L> {
+impl RaftLogReader<TypeConfig> for LogStore {
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,

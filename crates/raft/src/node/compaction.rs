@@ -1,9 +1,10 @@
 //! Forced compaction of the log files, so that none contains purged entries.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use eunoe_store::{Completion, LogEngine};
+use eunoe_store::LogEngine;
 use tokio::sync::oneshot;
 
 use super::RaftNode;
@@ -12,20 +13,17 @@ use crate::ReadError;
 /// Polling interval while old files remain.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Access to the log's files, independent of the engine type.
+/// Access to the log's files.
 pub(super) struct LogFiles {
-    start_rotation: Box<dyn Fn(Completion) + Send + Sync>,
-    numbers: Box<dyn Fn() -> (u64, u64) + Send + Sync>,
+    log: Arc<dyn LogEngine>,
     /// Number of forced compactions in progress. While there is one, groups must release old files.
     compactions: AtomicUsize,
 }
 
 impl LogFiles {
-    pub(super) fn of<L: LogEngine>(log: L) -> Self {
-        let log_clone = log.clone();
+    pub(super) fn of(log: Arc<dyn LogEngine>) -> Self {
         Self {
-            start_rotation: Box::new(move |done| log.rotate(done)),
-            numbers: Box::new(move || log_clone.files()),
+            log,
             compactions: AtomicUsize::new(0),
         }
     }
@@ -36,7 +34,7 @@ impl LogFiles {
 
     async fn rotate(&self) -> Result<(), ReadError> {
         let (done, rotated) = oneshot::channel();
-        (self.start_rotation)(Box::new(move |result| drop(done.send(result))));
+        self.log.rotate(Box::new(move |result| drop(done.send(result))));
         match rotated.await {
             Ok(Ok(())) => Ok(()),
             // The log has stopped, and the task that watches it shuts the node down.
@@ -71,8 +69,8 @@ impl RaftNode {
         // which no purged entry is relocated.
         files.rotate().await?;
         files.rotate().await?;
-        let (_, newest) = (files.numbers)();
-        while (files.numbers)().0 < newest {
+        let (_, newest) = files.log.files();
+        while files.log.files().0 < newest {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(())

@@ -9,7 +9,7 @@
 //! none of these, and the follower gets a snapshot.
 
 use std::collections::BTreeMap;
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 
 use eunoe_store::LogEngine;
 use eunoe_types::GroupId;
@@ -38,7 +38,7 @@ enum LogPressure {
 }
 
 /// Maintains the log until the node is dropped.
-pub(super) async fn run<L: LogEngine>(node: Weak<Inner>, log: L, config: RaftConfig) {
+pub(super) async fn run(node: Weak<Inner>, log: Arc<dyn LogEngine>, config: RaftConfig) {
     let mut pending = Pending::new();
     let mut ticks = tokio::time::interval(config.maintenance_interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);

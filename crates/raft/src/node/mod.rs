@@ -28,11 +28,11 @@ use crate::{Blocking, GroupHandle, PeerTransport, RaftConfig, StartError, watch}
 use compaction::LogFiles;
 pub use deletion::StoredLog;
 pub use pinned_snapshot::PinnedSnapshot;
-use start::Starter;
+use start::{DynParts, Starter};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The components from which a node's groups are built.
-pub struct NodeParts<L, F> {
+pub struct NodeParts<L, F: ?Sized> {
     /// This node's id.
     pub id: NodeId,
     /// The settings of all groups.
@@ -74,7 +74,7 @@ impl Counts {
 }
 
 struct Inner {
-    starter: Box<dyn Starter>,
+    starter: Starter,
     groups: RwLock<BTreeMap<GroupId, GroupHandle>>,
     failure: watch::Sender<Option<GroupFailure>>,
     files: LogFiles,
@@ -87,12 +87,24 @@ struct Inner {
 impl RaftNode {
     /// Creates a node without groups. Must be called within a tokio runtime.
     pub fn new<L: LogEngine, F: StateFactory>(parts: NodeParts<L, F>) -> Result<Self, StartError> {
+        Self::with(DynParts {
+            id: parts.id,
+            config: parts.config,
+            log: Arc::new(parts.log),
+            states: parts.states,
+            transport: parts.transport,
+            observer: parts.observer,
+            blocking: parts.blocking,
+        })
+    }
+
+    fn with(parts: DynParts) -> Result<Self, StartError> {
         let (log, config) = (parts.log.clone(), parts.config.clone());
         let links = Links::new(Arc::clone(&parts.transport), config.append_timeout);
         let (rounds, deferred) = (Rounds::default(), log.clone());
         let defer_syncs: DeferSyncs = Arc::new(move || deferred.defer_syncs());
         let observer = Arc::clone(&parts.observer);
-        let starter = start::starter(parts, links.clone(), rounds.clone())?;
+        let starter = Starter::new(parts, links.clone(), rounds.clone())?;
         let scheduler = Scheduler {
             rounds: rounds.clone(),
             links: links.clone(),

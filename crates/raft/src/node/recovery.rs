@@ -7,7 +7,6 @@
 
 use std::io;
 
-use eunoe_store::LogEngine;
 use eunoe_types::Fault;
 use openraft::storage::RaftLogStorage as _;
 
@@ -16,10 +15,7 @@ use crate::state::StateMachine;
 use crate::types::LogId;
 
 /// Reconciles a group's log, state and snapshot before openraft opens them.
-pub(super) async fn reconcile<L: LogEngine>(
-    log: &mut LogStore<L>,
-    machine: &StateMachine,
-) -> Result<(), Fault> {
+pub(super) async fn reconcile(log: &mut LogStore, machine: &StateMachine) -> Result<(), Fault> {
     let log_state = log.get_log_state().await.map_err(reconcile_fault)?;
     let Some(applied) = machine.last_applied()? else {
         // openraft restores the missing state from an existing snapshot.

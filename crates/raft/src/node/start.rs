@@ -1,4 +1,5 @@
-//! Assembles a group. The engine types are erased here, so no upper layer is generic over them.
+//! Assembles a group. The starter is not generic and boxes its futures, so that openraft is compiled once, in this
+//! crate and at its optimisation level, instead of in every crate that starts a node.
 
 use std::sync::Arc;
 
@@ -28,50 +29,59 @@ use crate::{GroupHandle, Leadership, Panicked, StartError, watch};
 type Failures = watch::Sender<Option<GroupFailure>>;
 type OpenedState = (Arc<dyn GroupState>, Arc<Snapshots>);
 
-/// Starts groups, hiding the engine types.
-pub(super) trait Starter: Send + Sync + 'static {
-    /// Starts one group.
-    fn start(
-        &self,
+/// A node's components without the types of its engines.
+pub(super) type DynParts = NodeParts<Arc<dyn LogEngine>, dyn GroupStates>;
+
+/// A [`StateFactory`] without the type of its engine.
+pub(super) trait GroupStates: Send + Sync {
+    fn open_slot(
+        self: Arc<Self>,
         group: GroupId,
-        machine: Arc<dyn Machine>,
-        failures: Failures,
-    ) -> BoxFuture<'_, Result<GroupHandle, StartError>>;
+        cached_rows: usize,
+        groups: u32,
+    ) -> Result<Arc<dyn GroupState>, Fault>;
 
-    /// Opens the state and the snapshots of a group that does not run.
-    fn open_state(&self, group: GroupId) -> BoxFuture<'_, Result<OpenedState, Fault>>;
-
-    /// Returns what the log has of a group.
-    fn stored(&self, group: GroupId) -> StoredLog;
-
-    /// Deletes the entries and files of a group that does not run.
-    fn delete(&self, group: GroupId) -> BoxFuture<'_, Result<(), Fault>>;
+    fn delete(&self, group: GroupId) -> Result<(), Fault>;
 }
 
-struct Parts<L, F> {
-    parts: NodeParts<L, F>,
+impl<F: StateFactory> GroupStates for F {
+    fn open_slot(
+        self: Arc<Self>,
+        group: GroupId,
+        cached_rows: usize,
+        groups: u32,
+    ) -> Result<Arc<dyn GroupState>, Fault> {
+        Ok(Arc::new(
+            Slot::open(group, self)?.with_cached_rows(cached_rows, groups),
+        ))
+    }
+
+    fn delete(&self, group: GroupId) -> Result<(), Fault> {
+        self.remove(group)
+    }
+}
+
+/// Starts and deletes groups.
+pub(super) struct Starter {
+    parts: DynParts,
     openraft: Arc<openraft::Config>,
     rounds: Rounds,
     links: Links,
 }
 
-/// Creates a starter that builds groups from `parts`.
-pub(super) fn starter<L: LogEngine, F: StateFactory>(
-    parts: NodeParts<L, F>,
-    links: Links,
-    rounds: Rounds,
-) -> Result<Box<dyn Starter>, StartError> {
-    let openraft = parts.config.for_openraft()?;
-    Ok(Box::new(Parts {
-        parts,
-        openraft,
-        rounds,
-        links,
-    }))
-}
+impl Starter {
+    pub(super) fn new(parts: DynParts, links: Links, rounds: Rounds) -> Result<Self, StartError> {
+        let openraft = parts.config.for_openraft()?;
+        Ok(Self {
+            parts,
+            openraft,
+            rounds,
+            links,
+        })
+    }
 
-impl<L: LogEngine, F: StateFactory> Starter for Parts<L, F> {
-    fn start(
+    /// Starts one group.
+    pub(super) fn start(
         &self,
         group: GroupId,
         machine: Arc<dyn Machine>,
@@ -80,7 +90,8 @@ impl<L: LogEngine, F: StateFactory> Starter for Parts<L, F> {
         self.start_group(group, machine, failures).boxed()
     }
 
-    fn open_state(&self, group: GroupId) -> BoxFuture<'_, Result<OpenedState, Fault>> {
+    /// Opens the state and the snapshots of a group that does not run.
+    pub(super) fn open_state(&self, group: GroupId) -> BoxFuture<'_, Result<OpenedState, Fault>> {
         let states = Arc::clone(&self.parts.states);
         let rows = if group.is_control() {
             0
@@ -89,14 +100,15 @@ impl<L: LogEngine, F: StateFactory> Starter for Parts<L, F> {
         };
         let groups = self.parts.config.initial_groups;
         Box::pin(async move {
-            let open = move || Slot::open(group, states).map(|slot| slot.with_cached_rows(rows, groups));
-            let state: Arc<dyn GroupState> = self.open(open).await?;
+            let state = self.open(move || states.open_slot(group, rows, groups)).await?;
             let (root, blocking) = (state.snapshot_dir(), self.parts.blocking);
-            Ok((state, self.open(move || Snapshots::open(root, blocking)).await?))
+            let snapshots = self.open(move || Snapshots::open(root, blocking)).await?;
+            Ok((state, Arc::new(snapshots)))
         })
     }
 
-    fn stored(&self, group: GroupId) -> StoredLog {
+    /// Returns what the log has of a group.
+    pub(super) fn stored(&self, group: GroupId) -> StoredLog {
         let log = self.parts.log.group(group);
         StoredLog {
             has_entries: log.last.is_some() || log.purged.is_some(),
@@ -104,7 +116,8 @@ impl<L: LogEngine, F: StateFactory> Starter for Parts<L, F> {
         }
     }
 
-    fn delete(&self, group: GroupId) -> BoxFuture<'_, Result<(), Fault>> {
+    /// Deletes the entries and files of a group that does not run.
+    pub(super) fn delete(&self, group: GroupId) -> BoxFuture<'_, Result<(), Fault>> {
         let (log, states) = (
             LogStore::new(group, self.parts.log.clone(), usage_token().0),
             Arc::clone(&self.parts.states),
@@ -114,13 +127,11 @@ impl<L: LogEngine, F: StateFactory> Starter for Parts<L, F> {
             log.clear()
                 .await
                 .map_err(|error| Fault::io("clear a group's log", error))?;
-            let removed = self.parts.blocking.run(move || states.remove(group)).await;
+            let removed = self.parts.blocking.run(move || states.delete(group)).await;
             removed.map_err(|Panicked| Fault::broken("deleting a group's state panicked"))?
         })
     }
-}
 
-impl<L: LogEngine, F: StateFactory> Parts<L, F> {
     async fn start_group(
         &self,
         group: GroupId,
@@ -159,13 +170,13 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
         ))
     }
 
-    /// Runs a blocking open and wraps the result in an `Arc`.
+    /// Runs a blocking open.
     async fn open<T: Send + Sync + 'static>(
         &self,
         open: impl FnOnce() -> Result<T, Fault> + Send + 'static,
-    ) -> Result<Arc<T>, Fault> {
+    ) -> Result<T, Fault> {
         match self.parts.blocking.run(open).await {
-            Ok(opened) => opened.map(Arc::new),
+            Ok(opened) => opened,
             Err(Panicked) => Err(Fault::broken("opening a group's state panicked")),
         }
     }
@@ -188,7 +199,7 @@ impl<L: LogEngine, F: StateFactory> Parts<L, F> {
     async fn start_raft(
         &self,
         network: Network,
-        log: LogStore<L>,
+        log: LogStore,
         state_machine: StateMachine,
         tombstone: &Tombstone,
     ) -> Result<GroupRaft, Fault> {
