@@ -101,6 +101,9 @@ pub fn violations(source: &Source) -> Vec<String> {
         if source.path.starts_with("crates/") && is_telemetry(&source.path, line) {
             report("telemetry is produced outside its allow-list");
         }
+        if rust && line.contains("\"EUNOE_TEST_") && !may_read_test_switch(&source.path) {
+            report("a test switch bypasses TestSwitches, so a production node would obey it");
+        }
         if rust && line.trim_start().starts_with("#[ignore") && !line.contains("= \"") {
             report("a test is ignored without a reason");
         }
@@ -143,6 +146,11 @@ fn is_telemetry(path: &str, line: &str) -> bool {
             .iter()
             .any(|pattern| code.contains(pattern));
     foreign || unlisted || creates_attribute
+}
+
+fn may_read_test_switch(path: &str) -> bool {
+    let is_library = path.starts_with("crates/") && path.contains("/src/");
+    !is_library || path.starts_with("crates/harness/") || path == "crates/node/src/env.rs"
 }
 
 /// Code patterns that read a clock.

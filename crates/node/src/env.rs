@@ -36,10 +36,32 @@ fn simulated() -> Option<Rc<dyn Environment>> {
     SIMULATED.with_borrow(Clone::clone)
 }
 
-/// Returns whether the test switch is on that makes the services reach every data group through their peers
-/// (docs/contributing/testing.md#remote-groups).
-pub fn tests_remote_groups() -> bool {
-    std::env::var_os("EUNOE_TEST_REMOTE_GROUPS").is_some_and(|value| value == "1")
+/// The environment variables with which tests change a node's behaviour. Only a development node obeys them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct TestSwitches {
+    /// The services reach every data group through their peers (docs/contributing/testing.md#remote-groups).
+    pub remote_groups: bool,
+}
+
+impl TestSwitches {
+    /// Reads this process's switches.
+    pub fn read(is_development: bool) -> Self {
+        Self::with(is_development, |name| {
+            std::env::var_os(name).is_some_and(|value| value == "1")
+        })
+    }
+
+    fn with(is_development: bool, is_set: impl Fn(&str) -> bool) -> Self {
+        let is_on = |name: &str| {
+            if is_set(name) && !is_development {
+                tracing::warn!("{name} is ignored, because this is not a development node");
+            }
+            is_set(name) && is_development
+        };
+        Self {
+            remote_groups: is_on("EUNOE_TEST_REMOTE_GROUPS"),
+        }
+    }
 }
 
 /// The wall-clock time in UTC. It may jump, so timestamps that must be monotonic are adjusted where they are
@@ -112,6 +134,13 @@ mod tests {
         fn fill(&self, out: &mut [u8]) {
             out.fill(3);
         }
+    }
+
+    #[test]
+    fn only_a_development_node_obeys_a_test_switch() {
+        assert!(TestSwitches::with(true, |name| name == "EUNOE_TEST_REMOTE_GROUPS").remote_groups);
+        assert_eq!(TestSwitches::with(true, |_| false), TestSwitches::default());
+        assert_eq!(TestSwitches::with(false, |_| true), TestSwitches::default());
     }
 
     #[test]

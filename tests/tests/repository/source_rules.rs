@@ -107,3 +107,10 @@ fn test_ignored_without_a_reason_is_detected() {
         0
     );
 }
+
+#[test]
+fn test_switch_outside_its_type_is_detected() {
+    let read = r#"std::env::var("EUNOE_TEST_FAST")"#;
+    assert_eq!(violation_count("crates/server/src/a.rs", read), 1);
+    assert_eq!(violation_count("crates/node/src/env.rs", read), 0);
+}

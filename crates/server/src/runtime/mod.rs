@@ -20,6 +20,7 @@ use eunoe_node::backup::Backups;
 use eunoe_node::config::Config;
 use eunoe_node::context::NodeContext;
 use eunoe_node::custody::seal_check;
+use eunoe_node::env::TestSwitches;
 use eunoe_node::error::NodeError;
 use eunoe_node::health::HealthState;
 use eunoe_node::identity::candidate::Authorities;
@@ -103,7 +104,7 @@ fn watch_disk(log: SegmentLog) -> Result<Watchdog, Fault> {
 }
 
 fn parts(config: Config, disk: Disk, network: &NetworkStack) -> NodeComponents<SegmentLog, RocksStates> {
-    let limits = &config.limits;
+    let (limits, switches) = (&config.limits, TestSwitches::read(config.development));
     let raft = RaftConfig {
         proposals_in_flight_max: limits.proposals_in_flight,
         snapshot_log_bytes: limits.snapshot_log_bytes,
@@ -130,7 +131,7 @@ fn parts(config: Config, disk: Disk, network: &NetworkStack) -> NodeComponents<S
             trust: Box::new(move || described.trust()),
         },
         blocking: Blocking::Pool,
-        reads_remotely: eunoe_node::env::tests_remote_groups(),
+        reads_remotely: switches.remote_groups,
         signing: disk.signing,
         first_run_marker: disk
             .is_new
