@@ -22,7 +22,7 @@ slow=()
 
 scripts/test/run.sh "${slow[@]}"
 if [ "$mode" = all ]; then
-    # Only this build contains injected bugs and failpoints.
+    # Only this build contains injected bugs, and arms failpoints in the simulator.
     scripts/test/run.sh "${slow[@]}" --features eunoe-sim/sabotage,eunoe-sim/failpoints \
         --test simulation -- sabotage:: failpoints::
 fi

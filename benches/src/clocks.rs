@@ -7,7 +7,7 @@ use eunoe_harness::cluster::instrumented::set_clocks_ahead;
 
 /// Error message for when no instrumented nodes are configured.
 const SETUP_HINT: &str = "advancing the date requires instrumented nodes. Build them with `. scripts/env.sh && \
-     cargo build --release -p eunoe-tests --features instrumented --bin \
+     cargo build --release -p eunoe-instrumented --bin \
      eunoed-instrumented`; then set EUNOE_EUNOED to the program and EUNOE_FAILPOINTS to an \
      empty directory, both as absolute paths";
 

@@ -27,11 +27,7 @@ if selects 'vault::it (standby|transit)::|tests::black_box operations::(outages|
 fi
 if selects 'backup::it s3::'; then scripts/tools/moto.sh --help >/dev/null; fi
 if selects 'backup::it minio::'; then scripts/tools/minio.sh --version >/dev/null; fi
-if selects 'tests::black_box'; then scripts/build.sh; fi
-# Otherwise the first test that needs this program would build it while other clusters are running.
-if selects 'tests::black_box (clocks|faults::steps|retention|rights::holds|security::canaries)::'; then
-    cargo build --locked --workspace --features eunoe-tests/instrumented --bin eunoed-instrumented --examples
-fi
+if selects 'tests::black_box'; then scripts/build.sh --bin eunoed-instrumented; fi
 
 # One more thread than cores, because cluster tests mostly wait.
 export NEXTEST_TEST_THREADS="${NEXTEST_TEST_THREADS:-$(($(nproc) + 1))}"

@@ -143,6 +143,10 @@ pub const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("eunoe-conformance", &["eunoe-client"]),
     // Runs the programs as processes, so it needs no storage or serving code.
     ("eunoe-harness", &["eunoe-core", "eunoe-client"]),
+    (
+        "eunoe-instrumented",
+        &["eunoe-crypto", "eunoe-node", "eunoe-server"],
+    ),
     ("eunoe-sim", EVERY_LIBRARY),
     // Nothing depends on these, so they may use everything that they test and measure.
     ("eunoe-tests", EVERY_LIBRARY),

@@ -104,6 +104,9 @@ pub fn violations(source: &Source) -> Vec<String> {
         if rust && line.contains("\"EUNOE_TEST_") && !may_read_test_switch(&source.path) {
             report("a test switch bypasses TestSwitches, so a production node would obey it");
         }
+        if rust && source.path.starts_with("crates/") && installs_test_hook(line) {
+            report("only the instrumented node may install a test hook");
+        }
         if rust && line.trim_start().starts_with("#[ignore") && !line.contains("= \"") {
             report("a test is ignored without a reason");
         }
@@ -151,6 +154,14 @@ fn is_telemetry(path: &str, line: &str) -> bool {
 fn may_read_test_switch(path: &str) -> bool {
     let is_library = path.starts_with("crates/") && path.contains("/src/");
     !is_library || path.starts_with("crates/harness/") || path == "crates/node/src/env.rs"
+}
+
+fn installs_test_hook(line: &str) -> bool {
+    let is_declaration = line.starts_with("pub fn ") || line.starts_with("pub use ");
+    !is_declaration
+        && ["observe_keys", "arm_from"]
+            .iter()
+            .any(|hook| line.contains(hook))
 }
 
 /// Code patterns that read a clock.

@@ -43,6 +43,8 @@ pub use possession::possession;
 pub use record::{IndexRecord, KeyGeneration, KeyRecord};
 pub use root::RootKey;
 pub use sealing::SealingKey;
+#[cfg(feature = "key-observer")]
+pub use secret::observer::observe_keys;
 pub use secret::{ArenaError, KeyArena, LockedKey, Locking, SecretBytes, SecretKey, wiped_after};
 pub use sharing::{DealtRoot, Rebuilding, RootShare, ShareError, Sharing, SharingError};
 pub use tree::{

@@ -41,8 +41,8 @@ fn allowed_dependencies_point_down() {
     }
 }
 
-/// Test-only features: injected bugs, failpoints, and key export to a file.
-const DANGEROUS: [&str; 3] = ["sabotage", "failpoints", "export-keys"];
+/// Test-only features: injected bugs, failpoints, and access to all keys.
+const DANGEROUS: [&str; 3] = ["sabotage", "failpoints", "key-observer"];
 
 /// The lines of `cargo tree` whose package has a feature that no production node may have.
 fn with_test_features(arguments: &[&str]) -> Vec<String> {
@@ -56,8 +56,8 @@ fn with_test_features(arguments: &[&str]) -> Vec<String> {
 #[test]
 fn test_only_features_are_enabled_only_on_request() {
     for build in [
-        &["--workspace", "--edges", "all"][..],
         &["--package", "eunoe-server", "--edges", "normal,build"],
+        &["--package", "eunoe-kubernetes", "--edges", "normal,build"],
         &["--package", "eunoe-cli", "--edges", "normal,build"],
     ] {
         assert_eq!(with_test_features(build), Vec::<String>::new(), "{build:?}");
@@ -65,9 +65,15 @@ fn test_only_features_are_enabled_only_on_request() {
     let requested = with_test_features(&["--package", "eunoe-raft", "--features", "sabotage"]);
     let named = |name: &str| requested.iter().any(|line| line.starts_with(name));
     assert!(named("eunoe-raft ") && named("eunoe-types "), "{requested:?}");
-    let requested = with_test_features(&["--package", "eunoe-tests", "--features", "instrumented"]);
-    let named = |name: &str| requested.iter().any(|line| line.starts_with(name));
-    assert!(named("eunoe-server ") && named("eunoe-crypto "), "{requested:?}");
+}
+
+/// The hooks do nothing until a program installs them, which the source rules forbid in `crates/`.
+#[test]
+fn a_workspace_build_has_only_the_hooks_of_the_instrumented_node() {
+    let lines = with_test_features(&["--workspace", "--edges", "all"]);
+    let packages = BTreeSet::from_iter(lines.iter().filter_map(|line| line.split(' ').next()));
+    assert_eq!(packages, BTreeSet::from(["eunoe-crypto", "eunoe-node"]));
+    assert!(!lines.concat().contains("sabotage"), "{lines:?}");
 }
 
 #[test]
@@ -76,8 +82,8 @@ fn selecting_one_package_enables_the_features_of_the_workspace() {
         let lines = tree(&[selection, &["--edges", "normal,build,dev"]].concat());
         let lines = lines.iter().map(|line| line.trim_end_matches("(*)").trim_end());
         // No package can depend on these, because they have no library.
-        let is_program =
-            |line: &str| line.starts_with("eunoe-kubernetes ") || line.starts_with("eunoe-conformance ");
+        let programs = ["eunoe-kubernetes ", "eunoe-conformance ", "eunoe-instrumented "];
+        let is_program = |line: &str| programs.iter().any(|name| line.starts_with(name));
         lines
             .filter(|line| !line.is_empty() && !is_program(line))
             .map(str::to_owned)

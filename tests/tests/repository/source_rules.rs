@@ -114,3 +114,11 @@ fn test_switch_outside_its_type_is_detected() {
     assert_eq!(violation_count("crates/server/src/a.rs", read), 1);
     assert_eq!(violation_count("crates/node/src/env.rs", read), 0);
 }
+
+#[test]
+fn test_hook_in_the_product_is_detected() {
+    for call in ["eunoe_crypto::observe_keys(print);", "failpoint::arm_from(dir);"] {
+        assert_eq!(violation_count("crates/server/src/main.rs", call), 1);
+        assert_eq!(violation_count("tests/instrumented/src/main.rs", call), 0);
+    }
+}

@@ -109,8 +109,8 @@ impl KeyArena {
 
     /// Copies `key` into a cell. The caller's copy is wiped when it is dropped.
     pub fn store(&self, key: &SecretKey) -> Result<LockedKey, ArenaError> {
-        #[cfg(feature = "export-keys")]
-        super::export::key(key.expose());
+        #[cfg(feature = "key-observer")]
+        super::observer::show(key.expose());
         let memory = &self.0.memory;
         let mut state = memory.lock();
         if state.used() >= memory.keys_max {

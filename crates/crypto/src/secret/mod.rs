@@ -1,8 +1,8 @@
 //! Memory that holds secrets: wiped when freed, never printed, compared in constant time.
 
 mod arena;
-#[cfg(feature = "export-keys")]
-mod export;
+#[cfg(feature = "key-observer")]
+pub(crate) mod observer;
 mod secret_bytes;
 mod secret_key;
 mod stack;

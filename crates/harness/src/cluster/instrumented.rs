@@ -2,41 +2,19 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use super::{Cluster, programs};
 
 /// The environment variable that names the directory in which failpoints are armed.
 pub const FAILPOINTS: &str = "EUNOE_FAILPOINTS";
 
-/// Builds the instrumented `eunoed` next to the regular one, which is left untouched, and returns its path.
+/// The path of the instrumented `eunoed`.
 ///
 /// # Panics
 ///
-/// If the build fails.
+/// If it was not built: `make test` builds it before it runs tests.
 pub fn eunoed() -> PathBuf {
-    let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned());
-    let target = programs::build_dir();
-    let target = target
-        .parent()
-        .expect("the profile directory is inside the target directory");
-    let built = Command::new(cargo)
-        // `--workspace --examples` selects the dependency features of the tests, so no dependency is compiled
-        // again.
-        .args([
-            "build",
-            "--locked",
-            "--workspace",
-            "--features",
-            "eunoe-tests/instrumented",
-        ])
-        .args(["--bin", "eunoed-instrumented", "--examples", "--target-dir"])
-        .arg(target)
-        .current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../.."))
-        .status()
-        .expect("run cargo");
-    assert!(built.success(), "failed to build the instrumented eunoed");
-    target.join("debug/eunoed-instrumented")
+    programs::require_file(programs::build_dir().join("eunoed-instrumented"))
 }
 
 /// Lets `days` days pass on all instrumented nodes, counted from the machine's time. Their monotonic clocks

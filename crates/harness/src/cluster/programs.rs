@@ -58,10 +58,10 @@ fn program(name: &str) -> PathBuf {
     require_file(dir().join(name))
 }
 
-fn require_file(path: PathBuf) -> PathBuf {
+pub(super) fn require_file(path: PathBuf) -> PathBuf {
     assert!(
         path.is_file(),
-        "there is no {}: run scripts/build.sh",
+        "there is no {}: run the tests with `make test`",
         path.display()
     );
     path

@@ -13,9 +13,8 @@ use rustix::process::{Signal, getpid, kill_process};
 
 use super::Failpoint;
 
-/// The environment variable that names the failpoint directory. A file there named after a process id and a
-/// step, such as `4711-switch-applied`, arms that step once. The file contains `kill` or `stop`.
-pub const DIR_ENV_VAR: &str = "EUNOE_FAILPOINTS";
+/// The failpoint directory. Only a test program sets it.
+static DIR: OnceLock<PathBuf> = OnceLock::new();
 
 /// The file that holds the number of days that have passed on both the wall clock and the monotonic clock,
 /// for all processes that use the directory. Leases and timers are not affected.
@@ -60,21 +59,25 @@ pub(crate) fn reached(step: Failpoint) {
     thread::sleep(SIGNAL_DELIVERY);
 }
 
-fn dir() -> Option<&'static PathBuf> {
-    static ARMED: OnceLock<Option<PathBuf>> = OnceLock::new();
-    let dir = ARMED.get_or_init(|| std::env::var_os(DIR_ENV_VAR).map(PathBuf::from));
-    dir.as_ref()
+/// Sets the failpoint directory. A file there named after a process id and a step, such as `4711-switch-applied`, arms
+/// that step once. The file contains `kill` or `stop`. Only the first call has an effect.
+pub fn arm_from(dir: PathBuf) {
+    DIR.get_or_init(|| dir);
 }
 
 /// Reads the number of days from the file [`DAYS_AHEAD`] in the failpoint directory.
 pub(crate) fn days_ahead() -> u32 {
-    let days = dir().and_then(|dir| fs::read_to_string(dir.join(DAYS_AHEAD)).ok());
+    let days = DIR
+        .get()
+        .and_then(|dir| fs::read_to_string(dir.join(DAYS_AHEAD)).ok());
     days.and_then(|days| days.trim().parse().ok()).unwrap_or_default()
 }
 
 /// Reads this process's clock error from the file [`CLOCK_ERROR`] in the failpoint directory.
 pub(crate) fn clock_error_ms() -> i64 {
-    let text = dir().and_then(|dir| fs::read_to_string(dir.join(CLOCK_ERROR)).ok());
+    let text = DIR
+        .get()
+        .and_then(|dir| fs::read_to_string(dir.join(CLOCK_ERROR)).ok());
     let text = text.unwrap_or_default();
     let numbers: Vec<i64> = text
         .split_whitespace()
@@ -88,7 +91,7 @@ pub(crate) fn clock_error_ms() -> i64 {
 
 /// Returns the step's signal and disarms the step, so that it fires once.
 fn armed_with(step: Failpoint) -> Option<Signal> {
-    let file = dir()?.join(format!("{}-{}", std::process::id(), step.name()));
+    let file = DIR.get()?.join(format!("{}-{}", std::process::id(), step.name()));
     let action = fs::read_to_string(&file).ok()?;
     fs::remove_file(&file).ok()?;
     match action.as_str() {

@@ -5,7 +5,7 @@
 mod armed;
 
 #[cfg(feature = "failpoints")]
-pub use armed::{DIR_ENV_VAR, simulate};
+pub use armed::{arm_from, simulate};
 
 macro_rules! steps {
     ($($(#[$doc:meta])* $name:ident $word:literal;)*) => {

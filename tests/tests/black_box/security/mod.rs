@@ -9,3 +9,4 @@ mod identity;
 mod records;
 mod refused_certificates;
 pub(crate) mod revocation;
+mod test_switches;

@@ -2,6 +2,8 @@
 //! `EUNOE_EXPORT_KEYS`, and is killed or stopped at the failpoints armed in the directory named by
 //! `EUNOE_FAILPOINTS`.
 
+mod export;
+
 use std::error::Error;
 use std::path::Path;
 
@@ -11,6 +13,13 @@ use eunoe_server::{runtime, telemetry};
 fn main() -> Result<(), Box<dyn Error>> {
     let path = std::env::args().nth(2).ok_or("usage: --config FILE")?;
     let config = Config::load(Path::new(&path))?;
+    if !config.development {
+        return Err("an instrumented node needs development = true".into());
+    }
+    eunoe_crypto::observe_keys(export::key);
+    if let Some(dir) = std::env::var_os("EUNOE_FAILPOINTS") {
+        eunoe_node::failpoint::arm_from(dir.into());
+    }
     telemetry::init(&config.log)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(runtime::run(config))?;

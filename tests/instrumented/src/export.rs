@@ -1,14 +1,13 @@
 //! Writes every key that this process ever held to a file, so that a test can search all other files for it.
 //!
-//! Built only with the feature `export-keys`, which no release binary enables, because a key written to disk
-//! cannot be erased.
+//! No other program contains this code, because a key written to disk cannot be erased.
 
 use std::collections::BTreeSet;
 use std::fs::{File, OpenOptions};
 use std::io::Write as _;
 use std::sync::{Mutex, OnceLock, PoisonError};
 
-use super::SecretKey;
+use eunoe_crypto::SecretKey;
 
 /// The environment variable that names the file. If it is unset, nothing is written.
 const FILE: &str = "EUNOE_EXPORT_KEYS";
