@@ -17,7 +17,7 @@ export EUNOE_BENCH_JSON="${EUNOE_BENCH_JSON:-$CARGO_TARGET_DIR/${figures// /-}.j
 if [ $# -gt 0 ]; then
     name=$1
     shift
-    exec cargo bench --locked -p eunoe-benches --bench "$name" -- "$@"
+    exec cargo bench --locked -p eunoe-benches --features peers --bench "$name" -- "$@"
 fi
 # The comparison with other systems needs their servers: see scripts/bench-peers.sh.
-exec cargo bench --locked -p eunoe-benches --bench end_to_end
+exec cargo bench --locked -p eunoe-benches --features peers --bench end_to_end

@@ -22,7 +22,7 @@ package_of() {
 mapfile -t packages < <(while read -r file; do package_of "$file"; done <<<"$changed" | sort -u)
 
 cargo fmt --all --check
-cargo clippy --locked --workspace --all-targets -- -D warnings
+cargo clippy --locked --workspace --all-targets --features eunoe-benches/peers -- -D warnings
 export NEXTEST_STATUS_LEVEL=slow NEXTEST_NO_TESTS=pass
 if [ "${#packages[@]}" -gt 0 ]; then
     echo "testing ${packages[*]}"

@@ -11,4 +11,4 @@ programs=("$CARGO_TARGET_DIR/quick/eunoed")
 [ -f "$first" ] || install -D "${programs[0]}" "$first"
 [ "${1:-}" != compare ] || programs=("$first" "${programs[@]}")
 # Only the nodes are measured, so the load generator shares the tests' build.
-exec cargo test --locked --workspace --bench peers -- quick "${programs[@]}"
+exec cargo test --locked --workspace --features eunoe-benches/peers --bench peers -- quick "${programs[@]}"
