@@ -29,6 +29,6 @@ if selects 'backup::it s3::'; then scripts/tools/moto.sh --help >/dev/null; fi
 if selects 'backup::it minio::'; then scripts/tools/minio.sh --version >/dev/null; fi
 if selects 'tests::black_box'; then scripts/build.sh --bin eunoed-instrumented; fi
 
-# One more thread than cores, because cluster tests mostly wait.
-export NEXTEST_TEST_THREADS="${NEXTEST_TEST_THREADS:-$(($(nproc) + 1))}"
+# A cluster test takes one slot, and any other test two. Two cores run five clusters and one other test, or three others.
+export NEXTEST_TEST_THREADS="${NEXTEST_TEST_THREADS:-$((2 * $(nproc) + 3))}"
 scripts/tools/nextest.sh run --locked --no-fail-fast "${packages[@]}" "$@"

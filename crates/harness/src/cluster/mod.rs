@@ -369,7 +369,11 @@ fn port_range() -> String {
     let slot = std::env::var("NEXTEST_TEST_GROUP_SLOT")
         .ok()
         .and_then(|slot| slot.parse::<u16>().ok());
-    let (first, count) = slot.map_or((10_000, 20_000), |slot| (10_000 + slot % 4 * 5_000, 5_000));
+    let (first, count) = match (std::env::var("NEXTEST_TEST_GROUP").as_deref(), slot) {
+        (Ok("writer"), _) => (26_000, 4_000),
+        (_, Some(slot)) => (10_000 + slot % 4 * 4_000, 4_000),
+        (_, None) => (10_000, 20_000),
+    };
     format!("{first}-{}", first + count - 1)
 }
 
