@@ -8,7 +8,7 @@ help: ## List the targets
 build: ## Build eunoed and eunoe
 	@scripts/build.sh
 
-check: ## Check formatting and clippy, and run the fast tests of the changed crates (BASE=commit)
+check: ## Check formatting, clippy and the docs, and run the fast tests of the changed crates (BASE=commit)
 	@scripts/check.sh $(BASE)
 
 dist: ## Build a tarball, a Debian package and the chart in target/dist (EUNOE_BINARIES=DIR skips compiling)

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Checks a change: formatting, clippy, the repository's rules, and the tests of the crates that it touches, without
-# the black-box tests and the slow ones. The change is everything that differs from the commit in the argument.
-# The default is HEAD, or the commit before it if nothing is uncommitted.
+# Checks a change: formatting, clippy, the repository's rules, wording, links, the generated pages, and the tests of
+# the crates that it touches, without the black-box tests and the slow ones. The change is everything that differs from
+# the commit in the argument. The default is HEAD, or the commit before it if nothing is uncommitted.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 scripts/setup.sh build
@@ -22,6 +22,8 @@ package_of() {
 mapfile -t packages < <(while read -r file; do package_of "$file"; done <<<"$changed" | sort -u)
 
 cargo fmt --all --check
+python3 -B scripts/docs/wording.py
+python3 -B scripts/docs/links.py
 cargo clippy --locked --workspace --all-targets --features eunoe-benches/peers -- -D warnings
 export NEXTEST_STATUS_LEVEL=slow NEXTEST_NO_TESTS=pass
 if [ "${#packages[@]}" -gt 0 ]; then
@@ -29,3 +31,12 @@ if [ "${#packages[@]}" -gt 0 ]; then
     scripts/test.sh "${packages[@]/#/--package=}" --filterset 'not (package(eunoe-tests) and kind(test))'
 fi
 scripts/test.sh --package eunoe-tests --test repository
+
+# Two pages come from the programs, which are slow to build. They are checked if their inputs have changed.
+programs=()
+if grep -qE '^(Cargo\.|proto/|scripts/docs/|docs/reference/(cli|openapi)\.|crates/(proto|server|types)/)' <<<"$changed" ||
+    grep -qFf <(grep -l '^clap' crates/*/Cargo.toml | grep -vE '/(attack|sim)/' | sed 's/Cargo.toml/src/') <<<"$changed"; then
+    scripts/build.sh
+    programs=("$CARGO_TARGET_DIR/debug")
+fi
+python3 -B scripts/docs/reference.py "${programs[@]}" --check

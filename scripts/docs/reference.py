@@ -1,6 +1,7 @@
 """Generates the command-line, configuration and error references and the OpenAPI document from the code.
 
-Usage: reference.py BIN_DIRECTORY [--check]. BIN_DIRECTORY contains `eunoe` and `eunoed`.
+Usage: reference.py [BIN_DIRECTORY] [--check]. BIN_DIRECTORY contains `eunoe` and `eunoed`. Without it, only the
+configuration and error references are generated.
 """
 
 import argparse
@@ -31,20 +32,18 @@ def publish(directory: Path, pages: dict[str, str], check: bool) -> list[str]:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("bin_directory", type=Path)
+    parser.add_argument("bin_directory", type=Path, nargs="?")
     parser.add_argument("--check", action="store_true", help="write nothing, and fail if a page is out of date")
     arguments = parser.parse_args()
-    for program in cli_page.PROGRAMS:
-        if not (arguments.bin_directory / program).is_file():
-            parser.error(f"{arguments.bin_directory} does not contain {program}; build it first")
     files = tracked_files(ROOT)
     configuration, errors = ConfigPage(files), ErrorsPage(files)
-    pages = {
-        "cli.md": cli_page.page(cli_page.help_from(arguments.bin_directory)),
-        "configuration.md": configuration.render(),
-        "errors.md": errors.render(),
-        "openapi.json": subprocess.check_output([arguments.bin_directory / "eunoed", "openapi"], encoding="utf-8"),
-    }
+    pages = {"configuration.md": configuration.render(), "errors.md": errors.render()}
+    if directory := arguments.bin_directory:
+        for program in cli_page.PROGRAMS:
+            if not (directory / program).is_file():
+                parser.error(f"{directory} does not contain {program}; build it first")
+        pages["cli.md"] = cli_page.page(cli_page.help_from(directory))
+        pages["openapi.json"] = subprocess.check_output([directory / "eunoed", "openapi"], encoding="utf-8")
     return report([*configuration.problems, *errors.problems, *publish(ROOT / "docs/reference", pages, arguments.check)])
 
 

@@ -12,9 +12,10 @@ Files = Mapping[str, str]
 
 
 def tracked_files(root: Path) -> Files:
-    """Reads the working copy of every file that git tracks."""
-    listing = subprocess.run(["git", "ls-files", "-z"], cwd=root, stdout=subprocess.PIPE, text=True, check=True)
-    return {name: _text(root / name) for name in listing.stdout.split("\0") if (root / name).is_file()}
+    """Reads the working copy of every file that git tracks, or would track after `git add`."""
+    command = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
+    listing = subprocess.run(command, cwd=root, stdout=subprocess.PIPE, text=True, check=True)
+    return {name: _text(root / name) for name in sorted(listing.stdout.split("\0")) if (root / name).is_file()}
 
 
 def _text(path: Path) -> str:
