@@ -9,6 +9,7 @@ use std::time::Duration;
 use eunoe_client::{Client, ClientCertificate, Context, Pem, Token};
 use eunoe_types::{Role, TenantId, text_file};
 use serde::{Deserialize, Serialize};
+use toml::{Table, Value};
 
 use crate::certificates::SERVER_NAME;
 use crate::failure::Failure;
@@ -16,9 +17,8 @@ use crate::files;
 use crate::options::Global;
 use crate::output;
 
-/// The contents of a context file.
+/// The contents of a context file. Programs up to 0.2.0 refuse unknown keys, so no further key may be written.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
 pub struct ContextFile {
     /// `host:port` of the nodes' client services.
     pub endpoints: Vec<String>,
@@ -44,7 +44,6 @@ pub struct ContextFile {
 
 /// A client certificate and its key.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
 pub struct Identity {
     /// The certificate's file.
     pub cert: PathBuf,
@@ -54,7 +53,6 @@ pub struct Identity {
 
 /// A node's id and endpoint.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
 pub struct NodeEndpoint {
     /// The node's id.
     pub id: u64,
@@ -64,6 +62,17 @@ pub struct NodeEndpoint {
 
 fn localhost() -> String {
     "localhost".to_owned()
+}
+
+const WRITE: &str = "write the context";
+
+fn read_text(path: &Path) -> std::io::Result<String> {
+    std::fs::read(path).and_then(|bytes| text_file::decode(&bytes))
+}
+
+fn write_toml(path: &Path, context: &impl Serialize) -> Result<(), Failure> {
+    let text = toml::to_string(context).map_err(|error| Failure::io(WRITE, &error))?;
+    files::write(path, &text, files::Access::Public)
 }
 
 impl ContextFile {
@@ -84,13 +93,23 @@ impl ContextFile {
         }
     }
 
-    fn read(path: &Path) -> Result<Self, Failure> {
-        let text = std::fs::read(path).and_then(|bytes| text_file::decode(&bytes));
-        let text = text.map_err(|error| {
+    /// Returns the context, and a warning for each key that is misspelt or from a later release.
+    fn read(path: &Path) -> Result<(Self, Vec<String>), Failure> {
+        let text = read_text(path).map_err(|error| {
             let hint = "set EUNOE_CONTEXT or --context to a context file; `eunoe dev` writes one";
             Failure::usage(format!("cannot read {}: {error}; {hint}", path.display()))
         })?;
-        toml::from_str(&text).map_err(|error| {
+        let mut warnings = Vec::new();
+        let parsed = toml::Deserializer::parse(&text).and_then(|table| {
+            serde_ignored::deserialize(table, |key| {
+                warnings.push(format!(
+                    "{}: the unknown key {:?} is ignored",
+                    path.display(),
+                    key.to_string()
+                ));
+            })
+        });
+        let file = parsed.map_err(|error| {
             // The error's own display would quote the line. A missing key has an empty span at the start.
             let span = error.span().filter(|span| span.end > 0);
             let line = span.map(|span| {
@@ -102,13 +121,41 @@ impl ContextFile {
             });
             let line = line.map(|line| format!("line {line}: ")).unwrap_or_default();
             Failure::usage(format!("{}: {line}{}", path.display(), error.message()))
-        })
+        })?;
+        Ok((file, warnings))
     }
 
     /// Writes the file atomically.
     pub fn write(&self, path: &Path) -> Result<(), Failure> {
-        let text = toml::to_string(self).map_err(|error| Failure::io("write the context", &error))?;
-        files::write(path, &text, files::Access::Public)
+        write_toml(path, self)
+    }
+
+    /// Gives an existing context these addresses and the roles that it lacks. Its other keys stay as they are, so that
+    /// the release that wrote it can still read it. Without a valid context at `path`, this writes a new one.
+    pub fn update(&self, path: &Path) -> Result<(), Failure> {
+        let old = read_text(path).ok().and_then(|text| text.parse::<Table>().ok());
+        let Some(old) = old.filter(|old| old.clone().try_into::<Self>().is_ok()) else {
+            return self.write(path);
+        };
+        let mut new = old.clone();
+        for (key, value) in Table::try_from(self).map_err(|error| Failure::io(WRITE, &error))? {
+            match (key.as_str(), new.get_mut(&key), value) {
+                ("roles", Some(Value::Table(roles)), Value::Table(all)) => {
+                    for (role, identity) in all {
+                        roles.entry(role).or_insert(identity);
+                    }
+                }
+                ("endpoints" | "nodes" | "roles", _, value) | ("http_url", Some(_), value) => {
+                    new.insert(key, value);
+                }
+                _ => {}
+            }
+        }
+        if new == old {
+            Ok(())
+        } else {
+            write_toml(path, &new)
+        }
     }
 
     /// Builds the SDK context for the caller that the arguments select.
@@ -178,7 +225,7 @@ pub fn has_token(global: &Global) -> Result<bool, Failure> {
 
 /// Returns the role of a certificate in the context with which nodes accept the token of a privacy link.
 pub fn role_for_links(global: &Global) -> Option<Role> {
-    let file = ContextFile::read(&global.context).ok()?;
+    let (file, _) = ContextFile::read(&global.context).ok()?;
     [Role::Dpo, Role::Platform]
         .into_iter()
         .find(|role| file.roles.contains_key(role.name()))
@@ -219,10 +266,17 @@ pub async fn auditor_client(global: &Global) -> Result<Client, Failure> {
 }
 
 fn load(global: &Global, default_role: Role) -> Result<Context, Failure> {
-    let context = ContextFile::read(&global.context)?.for_caller(global, default_role)?;
-    // A command may load several contexts that share files.
+    let (file, warnings) = ContextFile::read(&global.context)?;
+    warn_once(global, warnings);
+    let context = file.for_caller(global, default_role)?;
+    warn_once(global, context.warnings());
+    Ok(context)
+}
+
+/// A command may load several contexts that share files.
+fn warn_once(global: &Global, warnings: Vec<String>) {
     static WARNED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-    for warning in context.warnings() {
+    for warning in warnings {
         if WARNED
             .lock()
             .is_ok_and(|mut warned| warned.insert(warning.clone()))
@@ -230,7 +284,6 @@ fn load(global: &Global, default_role: Role) -> Result<Context, Failure> {
             output::warn(global.output, &warning);
         }
     }
-    Ok(context)
 }
 
 #[cfg(test)]
@@ -268,7 +321,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("context.toml");
         file.write(&path).unwrap();
-        assert_eq!(ContextFile::read(&path).unwrap(), file);
+        assert_eq!(ContextFile::read(&path).unwrap(), (file, Vec::new()));
     }
 
     #[test]
@@ -278,7 +331,57 @@ mod tests {
         let saved: Vec<u8> = FILE.encode_utf16().flat_map(u16::to_le_bytes).collect();
         std::fs::write(&path, saved).unwrap();
         let clean: ContextFile = toml::from_str(FILE).unwrap();
-        assert_eq!(ContextFile::read(&path).unwrap(), clean);
+        assert_eq!(ContextFile::read(&path).unwrap(), (clean, Vec::new()));
+    }
+
+    #[test]
+    fn an_unknown_key_gives_a_warning() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("context.toml");
+        let nested = FILE.replace("cert =", "later = 1\ncert =");
+        std::fs::write(&path, format!("\"a\\u001b\" = 'secret'\n{nested}later = 1")).unwrap();
+        let (file, mut warnings) = ContextFile::read(&path).unwrap();
+        assert_eq!(file, toml::from_str(FILE).unwrap());
+        warnings.sort();
+        let warning = |key| format!("{}: the unknown key \"{key}\" is ignored", path.display());
+        assert_eq!(
+            warnings,
+            ["a\\u{1b}", "nodes.0.later", "roles.platform.later"].map(warning)
+        );
+    }
+
+    #[test]
+    fn an_update_changes_only_addresses_and_missing_roles() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("context.toml");
+        let grown = FILE.replace(":2", ":3") + "[roles.dpo]\ncert = 'c'\nkey = 'k'";
+        let whole = format!("http_url = 'new'\nserver_name = 'localhost'\n{grown}");
+        let updated = |old: &str| {
+            std::fs::write(&path, old).unwrap();
+            toml::from_str::<ContextFile>(&whole)
+                .unwrap()
+                .update(&path)
+                .unwrap();
+            read_text(&path).unwrap()
+        };
+        let edited = |text: &str| format!("token_file = 't'\nlater = 1\n{}", text.replace("tls/", "own/"));
+        for (old, expected) in [
+            (FILE.to_owned(), grown.clone()),
+            (edited(FILE), edited(&grown)),
+            (
+                format!("http_url = 'old'{FILE}"),
+                format!("http_url = 'new'{grown}"),
+            ),
+            (String::new(), whole.clone()),
+        ] {
+            assert_eq!(
+                updated(&old).parse::<Table>().unwrap(),
+                expected.parse().unwrap(),
+                "{old}"
+            );
+        }
+        let commented = format!("# current{grown}");
+        assert_eq!(updated(&commented), commented);
     }
 
     #[test]

@@ -26,7 +26,7 @@ pub(super) struct Ready {
 /// Writes both files. `ready.json` is written last, because its presence signals that the other exists.
 pub(super) fn write(layout: &Layout, cluster: &Cluster) -> Result<Ready, Failure> {
     Authority::issue_missing_roles(&layout.tls(), &cluster.realm)?;
-    context(cluster).write(&layout.context_file())?;
+    context(cluster).update(&layout.context_file())?;
     let ready = ready(layout, cluster, &Processes::read(layout)?);
     let path = layout.ready_file();
     let text = serde_json::to_string(&ready).map_err(|error| Failure::file("write", &path, &error))?;
