@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use eunoe_core::VERSION_7;
+use eunoe_core::Capability;
 use eunoe_core::control::{self, Command, RightsAction, RightsCommand, WriteRecords};
 use eunoe_core::data::{self, Operation, RecordOf, RecordsUnder};
 use eunoe_core::record::{self, Expected, RecordName, RecordWrite, Sealed, StoredRecord, Written};
@@ -78,19 +78,19 @@ pub(crate) struct Records<'a> {
 impl<'a> Records<'a> {
     /// Returns whether every node supports records.
     pub(crate) async fn are_supported(self) -> ApiResult<bool> {
-        self.supports(VERSION_7).await
+        self.supports(Capability::Records).await
     }
 
-    /// Returns whether the cluster has reached a version. A new cluster starts at version 1, and this waits until
+    /// Returns whether the cluster has a capability. A new cluster starts at version 1, and this waits until
     /// it has raised that.
-    pub(crate) async fn supports(self, wanted: u32) -> ApiResult<bool> {
+    pub(crate) async fn supports(self, wanted: Capability) -> ApiResult<bool> {
         let control = self.groups.control();
         let (mut applied, deadline) = (control.watch_applied(), Instant::now() + WAIT_MAX);
         loop {
             applied.mark_unchanged();
             let version = control.with_view(control::cluster_version)??;
             if version > Some(1) || Instant::now() >= deadline {
-                return Ok(version >= Some(wanted));
+                return Ok(wanted.is_in(version));
             }
             let changed = wait_changed(&mut applied, deadline - Instant::now());
             self.keys.while_held(changed).await?;
@@ -99,12 +99,12 @@ impl<'a> Records<'a> {
 
     /// Fails unless every node supports records.
     pub(crate) async fn require_support(self) -> ApiResult<()> {
-        self.require(VERSION_7).await
+        self.require(Capability::Records).await
     }
 
-    /// Fails unless the cluster has reached a version.
-    pub(crate) async fn require(self, version: u32) -> ApiResult<()> {
-        if self.supports(version).await? {
+    /// Fails unless the cluster has a capability.
+    pub(crate) async fn require(self, wanted: Capability) -> ApiResult<()> {
+        if self.supports(wanted).await? {
             return Ok(());
         }
         let message = "this call is available once every node runs this release";

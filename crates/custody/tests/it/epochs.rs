@@ -5,7 +5,6 @@ use crate::support::people::{
     Message, bucket, new_bucket, new_conversation, new_subject, new_tenant, tenant,
 };
 use crate::support::{Cluster, Seeded, keyring, tenant_id};
-use eunoe_core::VERSION_2;
 use eunoe_core::control::{self, Command, Reply};
 use eunoe_custody::{Keyring, Unsealed};
 use eunoe_types::{ConversationId, Kid};
@@ -333,7 +332,7 @@ fn a_full_rekey_ends_an_epoch_at_the_first_page_that_does_not_fit() {
         );
     }
     let now = control::epoch(&cluster.rows).expect("decodes").expect("exists");
-    cluster.propose(&Command::RaiseVersion(VERSION_2).encode());
+    cluster.propose(&Command::RaiseVersion(2).encode());
     assert_eq!(
         cluster.propose(&Command::RotateRoot(now.epoch).encode()),
         Reply::Done

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use eunoe_core::Capability;
 use eunoe_core::record::{self, Collection, Expected, RecordName};
-use eunoe_core::{VERSION_13, control};
 use eunoe_custody::Tenant;
 use eunoe_proto::policy::ListTenantsResponse;
 use eunoe_proto::record::TenantName;
@@ -23,7 +23,10 @@ impl CallContext {
         let tenant = self.keys.tenant(id).await?;
         let kid = tenant.key().kid();
         if self.named.get(&kid).is_none()
-            && self.groups.control().with_view(control::cluster_version)?? >= Some(VERSION_13)
+            && self
+                .groups
+                .control()
+                .with_view(|view| Capability::TenantNames.is_enabled(view))??
         {
             self.named.insert(kid, ());
             if let Err(error) = Box::pin(self.store_name(kid, id)).await {
@@ -58,7 +61,7 @@ impl CallContext {
         let (_, after) = decode_cursor(page_token, |list, kid| list == 0 && kid.len() == size_of::<Kid>())?;
         let after = Kid::try_from(&after[..]).ok().map(record_name);
         self.keys.barrier().await?;
-        self.records().require(VERSION_13).await?;
+        self.records().require(Capability::TenantNames).await?;
         let scan = |view: &dyn eunoe_core::StateView| {
             record::scan_all(view, Collection::TenantName, after.as_ref(), limits::PAGE_MAX)
         };

@@ -1,7 +1,7 @@
 //! Lists a person's conversations by their last activity. A person has few, so each call sorts them, and no write
 //! maintains an index.
 
-use eunoe_core::VERSION_16;
+use eunoe_core::Capability;
 use eunoe_core::data::ActivityOf;
 use eunoe_types::{ConversationId, ErrorCode, Kid, TenantId, TimeMs, limits};
 use futures::future::try_join_all;
@@ -63,7 +63,7 @@ impl ChatService {
         token: Option<&str>,
     ) -> ApiResult<(Vec<ConversationView>, Option<String>)> {
         let (reader, before) = (caller.reader()?, token.map(decode).transpose()?);
-        self.context.records().require(VERSION_16).await?;
+        self.context.records().require(Capability::ActivityOrder).await?;
         let tenant = self.context.known_tenant(tenant).await?;
         let (kid, permitted) = self.listed_subject(&tenant, subject, purpose).await?;
         permitted?;

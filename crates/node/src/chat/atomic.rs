@@ -1,6 +1,6 @@
 //! Appends several messages to one conversation, all or none.
 
-use eunoe_core::VERSION_16;
+use eunoe_core::Capability;
 use eunoe_core::data::{self, Batch, Operation, Rejection, Reply};
 use eunoe_types::{ConversationId, Seq, TenantId, limits};
 
@@ -67,7 +67,7 @@ impl ChatService {
         self.context
             .quota
             .take(tenant, messages.len().try_into().unwrap_or(u32::MAX))?;
-        self.context.records().require(VERSION_16).await?;
+        self.context.records().require(Capability::AtomicAppends).await?;
         let tenant = self.context.known_tenant(tenant).await?;
         let mut encrypted = Vec::with_capacity(messages.len());
         for at in 0..messages.len() {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use eunoe_core::VERSION_10;
+use eunoe_core::Capability;
 use eunoe_core::data::{
     self, ConversationState, CreateConversation, NewParticipant, Operation, ParticipantKind, Profile, Reply,
 };
@@ -337,7 +337,7 @@ impl ChatService {
     async fn may_be_own_principal(&self, new: &NewConversation) -> ApiResult<bool> {
         Ok(new.profile == Profile::Peer
             || (new.first_visitor().is_none()
-                && Box::pin(self.context.records().supports(VERSION_10)).await?))
+                && Box::pin(self.context.records().supports(Capability::OwnPrincipal)).await?))
     }
 
     /// Like [`Self::find`], with a barrier if this node's state may be too old.

@@ -3,7 +3,7 @@
 //!
 //! An entry is written after its change and before the response. It is only an id, and ends with its conversation.
 
-use eunoe_core::VERSION_10;
+use eunoe_core::Capability;
 use eunoe_core::data::{DeskOf, ParticipantsOf, RedactionReason};
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_types::{ConversationId, DecodeError, Decoder, Kid, MessageId, limits};
@@ -52,7 +52,7 @@ impl ChatService {
     async fn has_journal(&self, cached: &CachedConversation) -> ApiResult<bool> {
         Ok(self.gate.rules(cached.tenant())?.is_active
             && self.context.groups.is_in_use(cached.id.kid())?
-            && self.context.records().supports(VERSION_10).await?)
+            && self.context.records().supports(Capability::Journal).await?)
     }
 
     fn entry_write(&self, cached: &CachedConversation, entry: Entry) -> ApiResult<RecordWrite> {

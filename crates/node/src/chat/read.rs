@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use eunoe_core::data::{MessageAt, MessageRef, MessagesFrom, Page, Start};
-use eunoe_core::{VERSION_6, control};
+use eunoe_core::{Capability, control};
 use eunoe_custody::Tenant;
 use eunoe_types::{ConversationId, Seq, TenantId, TimeMs};
 
@@ -202,7 +202,7 @@ impl ChatService {
                 .groups
                 .control()
                 .with_view(control::cluster_version)??;
-            cached.store(version >= Some(VERSION_6), Ordering::Relaxed);
+            cached.store(Capability::PageTokenState.is_in(version), Ordering::Relaxed);
         }
         Ok(cached.load(Ordering::Relaxed))
     }

@@ -4,8 +4,8 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use eunoe_core::Capability;
 use eunoe_core::data::{self, Rejection};
-use eunoe_core::{VERSION_16, control};
 use eunoe_types::{ConversationId, TenantId};
 use futures::future::{BoxFuture, FutureExt};
 use tokio::sync::SetOnce;
@@ -85,8 +85,7 @@ impl ChatService {
                 .context
                 .groups
                 .control()
-                .with_view(control::cluster_version)??
-                >= Some(VERSION_16),
+                .with_view(|view| Capability::ConditionalWrites.is_enabled(view))??,
         })
     }
 }

@@ -2,8 +2,8 @@
 
 use std::sync::atomic::Ordering;
 
+use eunoe_core::Capability;
 use eunoe_core::data::{DeskOf, Sight, Viewer};
-use eunoe_core::{VERSION_7, control};
 use eunoe_types::{ConversationId, Seq};
 
 use super::ChatService;
@@ -42,7 +42,7 @@ impl ChatService {
         let (control, marks) = (self.context.groups.control(), &self.marks_positions);
         if viewer.is_visitor
             && !marks.load(Ordering::Relaxed)
-            && control.with_view(control::cluster_version)?? >= Some(VERSION_7)
+            && control.with_view(|view| Capability::Desk.is_enabled(view))??
         {
             marks.store(true, Ordering::Relaxed);
         }

@@ -22,7 +22,7 @@ pub enum ConversationName {
     ExternalRef(String),
 }
 
-/// Returns the prefix of the names of a conversation's labels and fields. Before cluster version 10, it named their
+/// Returns the prefix of the names of a conversation's labels and fields. Before release 0.2.0, it named their
 /// only record.
 pub(crate) fn details_name(id: &ConversationId) -> RecordName {
     RecordName::new(Collection::Details, id.kid(), [])

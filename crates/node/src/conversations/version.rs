@@ -1,7 +1,7 @@
 //! A conversation's version, which makes a delayed change fail if a reopening or a legal hold has overtaken it.
 
+use eunoe_core::Capability;
 use eunoe_core::data::{self, DeskOf, Operation};
-use eunoe_core::{VERSION_16, control};
 use eunoe_types::ConversationId;
 use tokio::time::Instant;
 
@@ -31,7 +31,9 @@ impl Version {
 }
 
 fn is_supported(groups: &Groups) -> ApiResult<bool> {
-    Ok(groups.control().with_view(control::cluster_version)?? >= Some(VERSION_16))
+    Ok(groups
+        .control()
+        .with_view(|view| Capability::ConditionalWrites.is_enabled(view))??)
 }
 
 /// Raises the versions of conversations. When this returns, no change that was checked before can take effect.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use eunoe_core::VERSION_3;
+use eunoe_core::Capability;
 use eunoe_core::control::{self, Command, Reply};
 use eunoe_evidence::Statement;
 use eunoe_types::{Fault, GroupId, NodeId};
@@ -35,7 +35,7 @@ impl TransferSigner for NodeContext {
         let registered = control.with_view(|view| {
             // Earlier releases do not sign. A realm starts at the first version, because no node has keys in
             // an empty log.
-            let is_required = control::cluster_version(view)? >= Some(VERSION_3);
+            let is_required = Capability::SignedRootRequests.is_enabled(view)?;
             Ok::<_, Fault>((is_required, control::keys_of(view, taker)?))
         });
         let Ok(Ok((is_required, registered))) = registered else {

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use eunoe_core::VERSION_10;
+use eunoe_core::Capability;
 use eunoe_core::data::DeskAction;
 use eunoe_core::record::RecordName;
 use eunoe_proto::desk::UpdateConversationRequest;
@@ -155,7 +155,12 @@ impl DeskService {
         purpose: &str,
     ) -> ApiResult<(RecordName, Vec<Kid>)> {
         let mut keys = vec![cached.tenant(), cached.principal];
-        if !self.context.records().supports(VERSION_10).await? {
+        if !self
+            .context
+            .records()
+            .supports(Capability::DetailPurposes)
+            .await?
+        {
             return Ok((details_name(&cached.id), keys));
         }
         let key = cached

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use eunoe_core::VERSION_16;
+use eunoe_core::Capability;
 use eunoe_types::limits;
 
 use super::DeskService;
@@ -26,7 +26,7 @@ impl DeskService {
     ) -> ApiResult<(Arc<CachedConversation>, Vec<u8>, Option<&'static str>)> {
         bounded("title", title, 0, limits::TITLE_BYTES_MAX)?;
         let cached = self.changeable(target, &Reader::Tenant, false).await?;
-        self.context.records().require(VERSION_16).await?;
+        self.context.records().require(Capability::TitleChanges).await?;
         let stored = Permitted::for_write(self.chat.rows(&cached.id).await?);
         let (MaybeErased::Ok(old), _) = self.cipher.decrypt_naming(&stored)? else {
             return Err(ApiError::erased());

@@ -3,7 +3,7 @@
 use eunoe_core::control::{
     self, CancelErasure, Command, ErasureRow, ErasureState, Rejection, Reply, RequestErasure,
 };
-use eunoe_core::{StateView, VERSION_2};
+use eunoe_core::{Capability, StateView};
 use eunoe_crypto::KeyKind;
 use eunoe_types::{ErasureId, ErrorCode, Fault, TenantId, TimeMs};
 
@@ -26,7 +26,7 @@ pub struct ErasureCanceller {
 
 /// Returns the newest tenant if a command may include it. Version 1 replicas cannot decode such commands.
 fn newest_tenant_if_supported(view: &dyn StateView) -> Result<Option<u64>, Fault> {
-    let is_supported = control::cluster_version(view)? >= Some(VERSION_2);
+    let is_supported = Capability::NewestTenant.is_enabled(view)?;
     is_supported.then(|| control::newest_tenant(view)).transpose()
 }
 

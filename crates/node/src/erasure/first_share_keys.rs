@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_core::control::{self, Command, EpochRow, RootRow, ShareKeys};
-use eunoe_core::{StateView, VERSION_9};
+use eunoe_core::{Capability, StateView};
 use eunoe_types::Fault;
 
 use super::proposal::propose;
@@ -53,7 +53,7 @@ pub(crate) async fn record(shared: Arc<NodeContext>) -> Result<(), NodeError> {
 
 /// Returns the current root if the control group would accept its keys.
 fn recordable_root(view: &dyn StateView) -> Result<Option<(EpochRow, RootRow)>, Fault> {
-    if control::cluster_version(view)? < Some(VERSION_9) {
+    if !Capability::FirstShareKeys.is_enabled(view)? {
         return Ok(None);
     }
     let is_stored_by_all = |root: &RootRow| {

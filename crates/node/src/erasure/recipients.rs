@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use eunoe_core::control::{self, NodeState, Process, ShareKey};
-use eunoe_core::{StateView, VERSION_8, VERSION_9};
+use eunoe_core::{Capability, StateView};
 use eunoe_custody::share_with_absent;
 use eunoe_raft::Members;
 use eunoe_types::sabotage::{self, Sabotage};
@@ -62,7 +62,7 @@ impl Candidates {
         let control = shared.groups()?.control().clone();
         let (own, members) = (shared.config.node_id, control.leadership().members);
         let eligible = control.with_view(|view| eligible_holders(view, &members))??;
-        let can_defer = control.with_view(control::cluster_version)?? >= Some(VERSION_8);
+        let can_defer = control.with_view(|view| Capability::DeferredShares.is_enabled(view))??;
         // A node outside the group would not learn of the attempt.
         let given = control.with_view(root_recipients)??.into_iter();
         let given: Vec<NodeId> = given.filter(|id| members.nodes.contains_key(id)).collect();
@@ -194,7 +194,7 @@ pub(super) fn eligible_holders(view: &dyn StateView, members: &Members) -> Resul
     let barred = control::suspended(view)?;
     let suspended = members.voters.iter().filter(|id| barred.contains(id)).count();
     let mut deferred = Vec::new();
-    if control::cluster_version(view)? >= Some(VERSION_9) {
+    if Capability::SuspendedHolders.is_enabled(view)? {
         let staying = unretired(view)?.filter(|node| node.state != NodeState::Leaving);
         let staying = staying.map(|node| node.id);
         deferred.extend(staying.filter(|id| barred.contains(id) && members.voters.contains(id)));

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use eunoe_core::VERSION_7;
+use eunoe_core::Capability;
 use eunoe_types::{GroupId, NodeId};
 
 use crate::peer::outcome::PeerState;
@@ -31,7 +31,9 @@ impl Reachability {
     /// Records the answer of `node`, or that it gave none.
     pub(crate) fn record(&self, node: NodeId, answer: Option<PeerState>) {
         let report = answer.filter(|state| state.started).map(|state| Report {
-            reaches: (state.version >= VERSION_7).then_some(state.reaches),
+            reaches: Capability::Reachability
+                .is_in(Some(state.version))
+                .then_some(state.reaches),
             unsealed: state.unsealed,
             draining: state.draining,
             without_quorum: state.without_quorum,

@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
+use eunoe_core::Capability;
 use eunoe_core::data::{self, ParticipantKind, Profile};
-use eunoe_core::{VERSION_8, control};
 use eunoe_custody::Tenant;
 use eunoe_proto::record::ChangeKind;
 use eunoe_types::{ConversationId, Kid, Role, TenantId};
@@ -127,7 +127,9 @@ impl AccessLedger {
     ) -> ApiResult<Option<Visit>> {
         let tenant = self.context.known_tenant(tenant_id).await?;
         let (kid, groups) = (tenant.key().kid(), &self.context.groups);
-        if groups.control().with_view(control::cluster_version)?? < Some(VERSION_8)
+        if !groups
+            .control()
+            .with_view(|view| Capability::LedgerChanges.is_enabled(view))??
             || self.gate.rules(kid)?.settings.policy.is_none()
         {
             return Ok(None);

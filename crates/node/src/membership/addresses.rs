@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use eunoe_core::control::{self, AddressCommand, Addresses, Command, NodeRow, Reply, ReportAddresses};
-use eunoe_core::{StateView, VERSION_7};
+use eunoe_core::{Capability, StateView};
 use eunoe_raft::GroupHandle;
 use eunoe_types::{Fault, GroupId, NodeId};
 
@@ -91,7 +91,7 @@ fn unreported(
     view: &dyn StateView,
     report: &ReportAddresses,
 ) -> Result<Option<(Addresses, Addresses)>, Fault> {
-    if control::cluster_version(view)?.is_none_or(|version| version < VERSION_7) {
+    if !Capability::AddressChanges.is_enabled(view)? {
         return Ok(None);
     }
     let Some(row) = control::node(view, report.node)?.filter(|row| row.state.is_admitted()) else {

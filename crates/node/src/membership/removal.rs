@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use eunoe_core::VERSION_8;
+use eunoe_core::Capability;
 use eunoe_core::control::{self, Command, Rejection, RemovalCommand, RemovalRequest, Reply};
 use eunoe_raft::{GroupHandle, Removal};
 use eunoe_types::{Fault, NodeId, Retry};
@@ -136,7 +136,7 @@ async fn record(shared: &NodeContext, request: RemovalRequest) -> ApiResult<()> 
     let control = control_group(shared)?;
     control.read_barrier(CHANGE_TIMEOUT).await?;
     let version = control.with_view(control::cluster_version)??;
-    if version >= Some(VERSION_8) {
+    if Capability::RecordedRemovals.is_in(version) {
         propose(shared, &Command::Removal(RemovalCommand::Start(request))).await
     } else if request.lost {
         Ok(())
@@ -167,7 +167,7 @@ async fn check_not_cancelled(shared: &NodeContext, request: RemovalRequest) -> A
     let control = control_group(shared)?;
     control.read_barrier(CHANGE_TIMEOUT).await?;
     let is_wanted = control.with_view(|view| {
-        let is_unrecorded = request.lost && control::cluster_version(view)? < Some(VERSION_8);
+        let is_unrecorded = request.lost && !Capability::RecordedRemovals.is_enabled(view)?;
         let is_pending =
             control::pending_removal(view, request.node)?.is_some_and(|now| now.lost == request.lost);
         Ok::<_, Fault>(is_unrecorded || is_pending || !control::is_admitted(view, request.node)?)

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_core::control::{self, Command};
-use eunoe_core::{CLUSTER_VERSION, VERSION_11};
+use eunoe_core::{CLUSTER_VERSION, Capability};
 use eunoe_raft::RaftNode;
 use eunoe_types::{Fault, NodeId};
 use futures::future::join_all;
@@ -28,7 +28,7 @@ pub(crate) async fn raise_version(shared: Arc<NodeContext>, raft: RaftNode) -> R
         let (current, nodes) = control.with_view(|view| {
             Ok::<_, Fault>((control::cluster_version(view)?, control::admitted(view)?))
         })??;
-        if current >= Some(VERSION_11) {
+        if Capability::Links.is_in(current) {
             raft.use_links();
         }
         match current {

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use eunoe_core::Capability;
 use eunoe_core::control::{
-    self, Command, GroupPhase, GroupReplicas, Rejection, ReplicaCommand, ReplicaSettings, ReplicaTable,
+    Command, GroupPhase, GroupReplicas, Rejection, ReplicaCommand, ReplicaSettings, ReplicaTable,
     ReplicaTarget, Reply,
 };
-use eunoe_core::{VERSION_14, VERSION_15};
 use eunoe_types::limits::DATA_GROUPS_MAX;
 use eunoe_types::{ErrorCode, Fault, GroupId, NodeId, Retry};
 
@@ -26,7 +26,7 @@ pub async fn set_replicas(
 ) -> ApiResult<()> {
     let groups = caught_up(shared).await?;
     let settings = change(groups.table().map(|table| table.settings).unwrap_or_default());
-    check_version(&groups, VERSION_14)?;
+    check_version(&groups)?;
     let (nodes, table) = (
         Absences::default().survey(shared, &groups, settings).await?,
         groups.table(),
@@ -181,7 +181,6 @@ pub async fn split_groups(shared: &NodeContext, wanted: u32) -> ApiResult<u32> {
     }
     let groups = caught_up(shared).await?;
     let table = table(&groups)?;
-    check_version(&groups, VERSION_15)?;
     if table.source.is_some() {
         return Err(RemoteError::Unloaded.into());
     }
@@ -197,8 +196,11 @@ pub async fn split_groups(shared: &NodeContext, wanted: u32) -> ApiResult<u32> {
     Ok(groups.shards().count())
 }
 
-fn check_version(groups: &Groups, needed: u32) -> ApiResult<()> {
-    if groups.control().with_view(control::cluster_version)?? < Some(needed) {
+fn check_version(groups: &Groups) -> ApiResult<()> {
+    if !groups
+        .control()
+        .with_view(|view| Capability::ReplicaTable.is_enabled(view))??
+    {
         return Err(ApiError::precondition(
             "UPGRADE_UNDER_WAY",
             "not all nodes run a release that supports this yet",

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use eunoe_core::record::{Collection, RecordName};
-use eunoe_core::{VERSION_13, data};
+use eunoe_core::{Capability, data};
 use eunoe_proto::rights::{Case, DescribeSubjectRequest, DescribeSubjectResponse, StoredData};
 use eunoe_types::{Kid, Role, TenantId, TimeMs, limits};
 
@@ -35,7 +35,10 @@ impl RequestService {
     ) -> ApiResult<DescribeSubjectResponse> {
         let subject = self.gate.known_subject(tenant_id, &request.subject).await?;
         let tenant = subject.tenant;
-        self.context.records().require(VERSION_13).await?;
+        self.context
+            .records()
+            .require(Capability::SubjectRequests)
+            .await?;
         let own = self.rights.own_keys(tenant, &subject.kids)?;
         if caller.role == Role::Dpo
             && let Some(visit) = self.ledger.visit(tenant_id, caller, Object::Lookup, "").await?

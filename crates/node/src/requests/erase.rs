@@ -1,6 +1,6 @@
 //! Erases a person for a case.
 
-use eunoe_core::VERSION_13;
+use eunoe_core::Capability;
 use eunoe_proto::rights::{CaseStep, CaseStepKind};
 use eunoe_types::{Outcome, TenantId};
 
@@ -25,7 +25,10 @@ impl RequestService {
             ));
         };
         let mut subject = self.gate.subject(tenant, "subject", reference).await?;
-        self.context.records().require(VERSION_13).await?;
+        self.context
+            .records()
+            .require(Capability::SubjectRequests)
+            .await?;
         let is_repeated = subject.kids.is_empty();
         if is_repeated {
             // The first attempt has fenced the keys.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use eunoe_core::VERSION_13;
+use eunoe_core::Capability;
 use eunoe_crypto::{ContentKey, KeyRefs, RecordAad, SecretBytes, open, seal};
 use eunoe_proto::rights::{CaseStepKind, CreatePrivacyLinkRequest, CreatePrivacyLinkResponse};
 use eunoe_types::{Decoder, ErrorCode, Kid, Retry, Role, TenantId, TimeMs};
@@ -84,7 +84,10 @@ impl RequestService {
             ));
         }
         let subject = self.gate.known_subject(tenant_id, &request.subject).await?;
-        self.context.records().require(VERSION_13).await?;
+        self.context
+            .records()
+            .require(Capability::SubjectRequests)
+            .await?;
         if !request.case_id.is_empty() {
             self.rights.require_identity(&subject, &request.case_id)?;
             self.rights

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use eunoe_core::VERSION_13;
+use eunoe_core::Capability;
 use eunoe_core::record::{Collection, RecordName};
 use eunoe_proto::rights::{Attribute, FindSubjectsRequest, FindSubjectsResponse, FoundSubject};
 use eunoe_types::{Kid, TenantId, limits};
@@ -39,7 +39,10 @@ impl RequestService {
     ) -> ApiResult<FindSubjectsResponse> {
         required("query", &request.query, QUERY_BYTES_MAX)?;
         let tenant = self.context.start_call(tenant_id).await?;
-        self.context.records().require(VERSION_13).await?;
+        self.context
+            .records()
+            .require(Capability::SubjectRequests)
+            .await?;
         let visit = self.ledger.visit(tenant_id, caller, Object::Lookup, "").await?;
         let (address, mut found) = (Address::parse(&request.query), Found::new());
         let next_page_token = match request.in_messages {

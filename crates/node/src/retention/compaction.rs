@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_core::control::{self, AttestPurged, Command, GroupPhase, PurgeStatusRow, ReplicaTable, Reply};
-use eunoe_core::{ShardRange, VERSION_7, data};
+use eunoe_core::{Capability, ShardRange, data};
 use eunoe_raft::{CompactionError, GroupHandle, RaftNode};
 use eunoe_types::Fault;
 use eunoe_types::sabotage::{self, Sabotage};
@@ -144,7 +144,7 @@ impl ForcedCompaction {
             let (own, all) = (control::files(view, node)?, control::min_purge_status(view)?);
             // Data that only other nodes still hold is no reason to compact again.
             let age = control::oldest_unpurged_ms(view, own.clean, env::now())?;
-            let has_rounds = control::cluster_version(view)? >= Some(VERSION_7);
+            let has_rounds = Capability::PurgeRounds.is_enabled(view)?;
             let round = has_rounds.then_some(control::purge_round(view)?);
             // From the same view as the round, because every move starts a new one.
             let table = control::replica_table(view)?;

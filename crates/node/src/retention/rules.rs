@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use eunoe_core::VERSION_7;
+use eunoe_core::Capability;
 use eunoe_core::control::{self, Command, PutRetention, Rejection, Reply, RetentionRow};
 use eunoe_custody::Tenant;
 use eunoe_proto::policy::Retention;
@@ -59,7 +59,7 @@ impl RetentionService {
         let (control, clock) = (self.context.groups.control(), self.context.groups.clock());
         let clocks = Clocks::query(&self.context.peers, control).await?;
         let mut now = clock.date()?;
-        if control.with_view(control::cluster_version)?? < Some(VERSION_7) {
+        if !control.with_view(|view| Capability::ConfirmedTime.is_enabled(view))?? {
             // In these versions, a rule's date advances the time by which data expires.
             now = clock.limit(now);
         }

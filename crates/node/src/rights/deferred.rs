@@ -1,6 +1,6 @@
 //! Erasures that a legal hold prevents. Each is stored in the job of its target until it starts or is cancelled.
 
-use eunoe_core::VERSION_10;
+use eunoe_core::Capability;
 use eunoe_core::control::{self, Command, Rejection, Reply, RequestErasure};
 use eunoe_core::data::HeadOf;
 use eunoe_core::record::{Collection, RecordName};
@@ -57,7 +57,12 @@ impl RightsService {
     /// Stores an erasure that a hold prevents as a job, and restricts the person meanwhile. `is_own` states
     /// whether the person requests it themselves.
     pub(crate) async fn defer_erasure(&self, request: &RequestErasure, is_own: bool) -> ApiResult<()> {
-        let is_own = is_own && self.context.records().supports(VERSION_10).await?;
+        let is_own = is_own
+            && self
+                .context
+                .records()
+                .supports(Capability::DeferralDetails)
+                .await?;
         let family = retry_conflicts(|| self.try_defer(request, is_own)).await?;
         if let Some(family) = family {
             self.clean_now(&family).await?;
@@ -186,7 +191,7 @@ impl RightsService {
 
     async fn may_lift(&self, tenant: Kid, people: &[Kid]) -> ApiResult<bool> {
         let (groups, records) = (&self.context.groups, self.context.records());
-        if !records.supports(VERSION_10).await? {
+        if !records.supports(Capability::DeferralDetails).await? {
             return Ok(false);
         }
         for kid in people {

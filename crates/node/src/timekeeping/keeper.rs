@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_core::control::{self, Command, ConfirmTime};
-use eunoe_core::{StateView, VERSION_7};
+use eunoe_core::{Capability, StateView};
 use eunoe_types::{Fault, TimeMs};
 
 use super::token_revocations;
@@ -100,7 +100,11 @@ async fn confirm_after_grace(groups: &Groups, clocks: &Clocks) -> Result<(), Fau
     };
     // A concurrent round may have replaced the readings that the grace period was checked against.
     let is_of_round = track.is_majority_of(clocks);
-    if !is_of_round || groups.control().with_view(control::cluster_version)?? < Some(VERSION_7) {
+    if !is_of_round
+        || !groups
+            .control()
+            .with_view(|view| Capability::ConfirmedTime.is_enabled(view))??
+    {
         return Ok(());
     }
     let command = Command::ConfirmTime(ConfirmTime {

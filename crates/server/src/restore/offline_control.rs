@@ -7,7 +7,7 @@ use eunoe_core::control::{
     self, Command, ControlMachine, NodeRow, NodeState, Process, Rejection, ReplicaCommand, Reply,
     RestoreSource, RootRow, ShareEpoch, Sharing, StartEpoch, StartIncarnation, SwitchEpoch, VerifyEpoch,
 };
-use eunoe_core::{Machine as _, StateView, Txn, VERSION_15};
+use eunoe_core::{Capability, Machine as _, StateView, Txn};
 use eunoe_crypto::{KeyArena, RootKey};
 use eunoe_custody::{
     Keyring, KeyringLimits, ShareCombiner, VerifyError, root_commitments, share_among, sharing_params,
@@ -125,8 +125,8 @@ impl OfflineControl {
             return Ok(());
         }
         // No node of an earlier release is left, so the version would be raised at the start anyway.
-        if control::cluster_version(&self.view())? < Some(VERSION_15) {
-            self.propose(&Command::RaiseVersion(VERSION_15).encode())?;
+        if !Capability::ReplicaTable.is_enabled(&self.view())? {
+            self.propose(&Command::RaiseVersion(Capability::ReplicaTable.version()).encode())?;
         }
         let node = self.node.0;
         self.propose(

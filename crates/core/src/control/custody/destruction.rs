@@ -11,9 +11,8 @@ use eunoe_types::{DecodeError, Fault, NodeId, limits};
 
 use super::row::{HolderRow, RootRow};
 use crate::control::erasure::full_rekey;
-use crate::control::query::cluster_version;
 use crate::control::scan::prefixed;
-use crate::{Row, StateView, VERSION_2, table};
+use crate::{Capability, Row, StateView, table};
 
 /// Maximum number of roots of which shares may still exist. Each attempt leaves one until all its holders
 /// have attested.
@@ -37,7 +36,7 @@ impl DestructionStatus {
         let roots = prefixed(view, &[table::ROOT], ROOTS_MAX)?;
         let holder = |(key, row): &Row| Ok((HolderRow::node_of(key)?, HolderRow::decode(row)?));
         let root = |(key, row): Row| Ok((key, RootRow::decode(&row)?));
-        let tracks_safe_from = cluster_version(view)? >= Some(VERSION_2);
+        let tracks_safe_from = Capability::FullRekeys.is_enabled(view)?;
         Ok(Self {
             holders: holders.iter().map(holder).collect::<Result<_, DecodeError>>()?,
             roots: roots.into_iter().map(root).collect::<Result<_, DecodeError>>()?,

@@ -1,5 +1,5 @@
 //! The public keys to which later shares are encrypted for holders that are away
-//! (docs/design/erasure.md#absent-holders). They exist from [`VERSION_8`](crate::VERSION_8) on.
+//! (docs/design/erasure.md#absent-holders). They need [`crate::Capability::DeferredShares`].
 
 use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, limits};
 
@@ -99,7 +99,7 @@ impl ShareKeys {
 }
 
 /// Returns the share keys of a root. A realm's first root, the root of a restore and roots from before
-/// cluster version 8 have none on record until a leader adds them, from version 9 on.
+/// cluster version 8 have none on record until a leader adds them.
 pub fn share_keys(view: &dyn StateView, epoch: u64, attempt: u64) -> Result<Option<ShareKeys>, Fault> {
     let key = ShareKeys::key(&RootRow::key(epoch, attempt));
     decoded(view, &key, ShareKeys::decode_row)

@@ -26,7 +26,7 @@ use super::transparency::log_key::LogKeyRow;
 use super::{EpochRow, ReinstatedRow, ReplicaTable, SuspensionRow};
 use crate::invariant::Invariant as Rule;
 use crate::invariant::checks::{Pass, Unchecked, part, related_row, row_exists};
-use crate::{CLUSTER_VERSION, StateView, VERSION_7, table};
+use crate::{CLUSTER_VERSION, Capability, StateView, table};
 
 /// Two country codes and a hash.
 const CLAIMS_BYTES: usize = 2 + 2 + 32;
@@ -179,7 +179,8 @@ fn approval(pass: &mut Pass, view: &dyn StateView, key: &[u8], value: &[u8]) -> 
     let (approver, candidate) = (row(0)?, row(8)?);
     let is_approver = approver.is_some_and(|approver| approver.state.is_admitted());
     let version = related_row(view, &version_key(), |bytes| Decoder::new(bytes).array())?;
-    let is_candidate = candidate.is_none() || version.map(u32::from_be_bytes) >= Some(VERSION_7);
+    let is_candidate =
+        candidate.is_none() || Capability::TlsKeyChanges.is_in(version.map(u32::from_be_bytes));
     pass.expect(is_approver && is_candidate, Rule::NodesStored);
     Ok(())
 }

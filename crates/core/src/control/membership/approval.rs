@@ -12,10 +12,10 @@ use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, TimeMs};
 use super::recovery::recovery_holders;
 use super::tls_key::is_new_key;
 use crate::control::custody::attestation::{NodeAttestation, signature};
-use crate::control::query::{admitted, cluster_version, node};
+use crate::control::query::{admitted, node};
 use crate::control::transparency::event::Event;
 use crate::placement::SITE_BYTES_MAX;
-use crate::{FORMAT, StateView, VERSION_4, known_format, table};
+use crate::{Capability, FORMAT, StateView, known_format, table};
 
 /// A node's attestation that the certificate of a joining node is valid.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -132,9 +132,9 @@ impl ApprovalRow {
 }
 
 /// Returns the nodes, including suspended ones, of which a majority must approve a new node's certificate.
-/// Returns `None` if no approval is required: before [`VERSION_4`], or for a known node.
+/// Returns `None` if no approval is required: before [`Capability::NodeApprovals`], or for a known node.
 pub fn approvers(view: &dyn StateView, candidate: NodeId) -> Result<Option<Vec<NodeId>>, Fault> {
-    if cluster_version(view)? < Some(VERSION_4) || node(view, candidate)?.is_some() {
+    if !Capability::NodeApprovals.is_enabled(view)? || node(view, candidate)?.is_some() {
         return Ok(None);
     }
     all_approvers(view).map(Some)

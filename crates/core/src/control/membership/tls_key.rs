@@ -6,10 +6,10 @@
 use eunoe_types::{DecodeError, Decoder, Encoder, Fault, NodeId, TimeMs};
 
 use crate::control::membership::revocation::revoked_key;
-use crate::control::query::{cluster_version, node, nodes};
+use crate::control::query::{node, nodes};
 use crate::control::scan::prefixed;
 use crate::state_view::decoded;
-use crate::{FORMAT, StateView, VERSION_7, known_format, table};
+use crate::{Capability, FORMAT, StateView, known_format, table};
 
 /// A step in the change of a member's key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -116,7 +116,7 @@ pub fn has_retired_tls_key(view: &dyn StateView) -> Result<bool, Fault> {
 
 /// Returns what a key is to node `id`.
 pub fn tls_key_status(view: &dyn StateView, id: NodeId, key: &[u8; 32]) -> Result<TlsKeyStatus, Fault> {
-    if cluster_version(view)? < Some(VERSION_7) {
+    if !Capability::TlsKeyChanges.is_enabled(view)? {
         return Ok(TlsKeyStatus::Unsupported);
     }
     let Some(member) = node(view, id)?.filter(|row| row.state.is_admitted()) else {

@@ -11,10 +11,10 @@ use super::table::{
 };
 use crate::control::erasure::apply::purge;
 use crate::control::membership::recovery::storing_nodes;
-use crate::control::query::{cluster_version, genesis};
+use crate::control::query::genesis;
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::residency::suspension::suspended;
-use crate::{ShardMap, Txn, VERSION_14, VERSION_15};
+use crate::{Capability, ShardMap, Txn};
 
 /// The nodes that a command may name.
 struct Nodes {
@@ -24,12 +24,7 @@ struct Nodes {
 }
 
 pub(crate) fn apply(txn: &mut Txn<'_>, command: &ReplicaCommand) -> Result<Answer, Fault> {
-    let is_new = matches!(
-        command,
-        ReplicaCommand::Split { .. } | ReplicaCommand::PhaseEnded(_) | ReplicaCommand::Restore { .. }
-    );
-    let version = if is_new { VERSION_15 } else { VERSION_14 };
-    let (Some(genesis), true) = (genesis(txn)?, cluster_version(txn)? >= Some(version)) else {
+    let (Some(genesis), true) = (genesis(txn)?, Capability::ReplicaTable.is_enabled(txn)?) else {
         return Ok(Err(Rejection::WrongVersion));
     };
     let (nodes, before) = (

@@ -278,7 +278,7 @@ impl ReplicaTable {
         vec![table::REPLICAS]
     }
 
-    /// Without splits and restores, the row is that of cluster version 14.
+    /// Without splits and restores, the row ends after the groups.
     fn has_phases(&self) -> bool {
         self.source.is_some() || self.groups.iter().any(|group| group.parent.is_some())
     }

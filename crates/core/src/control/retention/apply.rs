@@ -10,11 +10,11 @@ use super::row::{DEFAULT_CLASS, RetentionRow, passed_key};
 use crate::control::erasure::apply::fence;
 use crate::control::erasure::command::{REASON_RETENTION, RequestErasure};
 use crate::control::erasure::lookup;
-use crate::control::query::{admitted, cluster_version, key_state};
+use crate::control::query::{admitted, key_state};
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::row::{KeyState, KeyStateRow};
 use crate::control::transparency::event::Event;
-use crate::{Txn, VERSION_7};
+use crate::{Capability, Txn};
 
 /// Stores a new version of a class's rule, and creates the class if it does not exist.
 pub(crate) fn put(txn: &mut Txn<'_>, new: &PutRetention<'_>) -> Result<Answer, Fault> {
@@ -35,7 +35,7 @@ pub(crate) fn put(txn: &mut Txn<'_>, new: &PutRetention<'_>) -> Result<Answer, F
         return Ok(Err(Rejection::TooManyRules));
     }
     // From version 7, a rule may be dated after the confirmed time, so its date does not advance that time.
-    let now = match cluster_version(txn)? >= Some(VERSION_7) {
+    let now = match Capability::ConfirmedTime.is_enabled(txn)? {
         true => passed(txn, &new.clocks)?,
         false => advance_time(txn, &new.clocks)?,
     };
@@ -127,7 +127,7 @@ pub(crate) fn expire(txn: &mut Txn<'_>, at: LogPosition, command: &Expire) -> Re
 
 /// Replaces the stored time with that of the majority's clocks, even if it is earlier.
 pub(crate) fn confirm_time(txn: &mut Txn<'_>, command: &ConfirmTime) -> Result<Answer, Fault> {
-    if cluster_version(txn)? < Some(VERSION_7) {
+    if !Capability::ConfirmedTime.is_enabled(txn)? {
         return Ok(Err(Rejection::WrongVersion));
     }
     if command.after != time_confirmations(txn)? {

@@ -4,8 +4,7 @@ use eunoe_types::{
     Bucket, DecodeError, Decoder, Encoder, Fault, Kid, RetentionClass, RetentionPeriods, TimeMs, limits,
 };
 
-use crate::control::query::cluster_version;
-use crate::{FORMAT, StateView, VERSION_3, known_format, table};
+use crate::{Capability, FORMAT, StateView, known_format, table};
 
 /// The name of the class for conversations that specify none.
 pub const DEFAULT_CLASS: &str = "default";
@@ -30,7 +29,7 @@ impl RetentionRow {
     /// Returns the rule that applies to a class for which none was set.
     pub fn default_rule(view: &dyn StateView) -> Result<Self, Fault> {
         let mut periods = RetentionPeriods::DEFAULT;
-        if cluster_version(view)? < Some(VERSION_3) {
+        if !Capability::DefaultExpiry.is_enabled(view)? {
             // Earlier cluster versions keep closed conversations indefinitely, and all replicas must expire
             // the same ones.
             periods.closed_days = None;

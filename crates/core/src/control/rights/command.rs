@@ -1,4 +1,4 @@
-//! Commands for records and legal holds. They exist from [`VERSION_7`](crate::VERSION_7) on.
+//! Commands for records and legal holds. They need [`crate::Capability::Records`].
 
 use eunoe_types::{DecodeError, Decoder, Encoder, HoldId, Kid, TimeMs, limits};
 

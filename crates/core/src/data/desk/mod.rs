@@ -1,5 +1,5 @@
 //! The state of a support desk: private notes, assignment, and the index of conversations by activity
-//! (docs/design/desk.md). Its operations exist from [`VERSION_7`](crate::VERSION_7) on.
+//! (docs/design/desk.md). Its operations need [`crate::Capability::Desk`].
 
 pub(super) mod apply;
 pub(super) mod command;

@@ -1,6 +1,5 @@
 //! Whether the cluster uses backups is replicated, and does not depend on the configuration of who asks.
 
-use eunoe_core::VERSION_7;
 use eunoe_core::control::{self, BackupSetKind, Command, Rejection, Reply};
 use eunoe_types::NodeId;
 
@@ -34,14 +33,14 @@ fn upgraded() -> Group {
         node: node(9),
     };
     accept(&mut group, &recovery_holder);
-    accept(&mut group, &Command::RaiseVersion(VERSION_7));
+    accept(&mut group, &Command::RaiseVersion(7));
     group
 }
 
 #[test]
 fn one_destination_binds_all_nodes_before_the_first_export() {
     let mut group = Group::with_subjects(1);
-    accept(&mut group, &Command::RaiseVersion(VERSION_7));
+    accept(&mut group, &Command::RaiseVersion(7));
     assert!(!retains(&group));
     report(&mut group, 2, true);
     assert!(retains(&group));

@@ -4,7 +4,6 @@ use eunoe_core::control::{
     self, BackupSetKind, Command, DestructionStatus, ErasureState, RecordBackup, Rejection, Reply,
     StartIncarnation,
 };
-use eunoe_core::{VERSION_4, VERSION_5};
 use eunoe_types::{Incarnation, NodeId, TimeMs};
 
 use super::group::{GENESIS_TIME, Group, erasure_id, kid, node, request};
@@ -78,7 +77,7 @@ fn newest_key_export_counts_in_any_order_and_data_backups_do_not() {
 
 #[test]
 fn key_export_recorded_after_its_epoch_does_not_count() {
-    for version in [VERSION_4, VERSION_5] {
+    for version in [4, 5] {
         let mut group = Group::with_subjects(1);
         assert_eq!(group.propose(&Command::RaiseVersion(version)), Reply::Done);
         group.propose(&Command::RecordBackup(backup(BackupSetKind::Keys, 0, 9)));
@@ -88,7 +87,7 @@ fn key_export_recorded_after_its_epoch_does_not_count() {
         }
         let late = Command::RecordBackup(backup(BackupSetKind::Keys, 1, 19));
         assert_eq!(group.propose(&late), Reply::Done);
-        let counts = if version < VERSION_5 { (1, 19) } else { (0, 9) };
+        let counts = if version < 5 { (1, 19) } else { (0, 9) };
         assert_eq!(exported(&group), Some(counts));
         group.propose(&Command::RecordBackup(backup(BackupSetKind::Keys, 2, 29)));
         assert_eq!(exported(&group), Some((2, 29)));

@@ -1,6 +1,5 @@
 //! Keys that one command creates together.
 
-use eunoe_core::VERSION_16;
 use eunoe_core::control::{self, Command, KeyOutcome, NewKey, NewRow, Reply};
 use eunoe_types::{KeyKind, Kid, TimeMs};
 
@@ -39,7 +38,7 @@ fn a_person_gets_no_key_if_the_name_of_their_conversation_is_taken() {
         create(&mut group, 0x72),
         (Reply::Keys(vec![created, exists]), true)
     );
-    group.propose(&Command::RaiseVersion(VERSION_16));
+    group.propose(&Command::RaiseVersion(16));
     assert_eq!(
         create(&mut group, 0x74),
         (Reply::Keys(vec![exists, KeyOutcome::ParentErased]), false)

@@ -4,7 +4,6 @@ use eunoe_core::control::{
     self, Command, GroupPhase, GroupReplicas, NodeSet, Rejection, ReplicaCommand, ReplicaReport,
     ReplicaSettings, ReplicaTable, ReplicaTarget, Reply, RestoreSource,
 };
-use eunoe_core::{VERSION_13, VERSION_14, VERSION_15};
 use eunoe_types::{GroupId, NodeId};
 
 use super::backups::start_incarnation;
@@ -81,7 +80,7 @@ impl Group {
 fn with_table() -> Group {
     let mut group = Group::bootstrapped();
     group.admit(4);
-    assert_eq!(group.propose(&Command::RaiseVersion(VERSION_14)), Reply::Done);
+    assert_eq!(group.propose(&Command::RaiseVersion(15)), Reply::Done);
     assert_eq!(group.create_table(&[1, 2, 3]), Reply::Done);
     assert_eq!(group.first().leaving, nodes(&[4]), "every node had every group");
     assert_eq!(group.report(ReplicaCommand::Moved, 1), Reply::Done);
@@ -90,13 +89,18 @@ fn with_table() -> Group {
 }
 
 #[test]
-fn the_table_needs_version_14_and_is_created_once() {
+fn the_table_needs_version_15_and_is_created_once() {
     let mut group = Group::bootstrapped();
-    group.propose(&Command::RaiseVersion(VERSION_13));
+    group.propose(&Command::RaiseVersion(14));
     assert_eq!(
         group.create_table(&[1, 2, 3]),
         Reply::Rejected(Rejection::WrongVersion)
     );
+    let split = ReplicaCommand::Split {
+        group: FIRST,
+        version: 0,
+    };
+    assert_eq!(group.change(split), Reply::Rejected(Rejection::WrongVersion));
     assert_eq!(
         with_table().create_table(&[2, 3, 4]),
         Reply::Rejected(Rejection::ReplicasChanged)
@@ -213,8 +217,6 @@ const BAD: Reply = Reply::Rejected(Rejection::BadReplicas);
 #[test]
 fn one_group_splits_at_a_time_and_keeps_its_nodes_meanwhile() {
     let mut group = with_table();
-    assert_eq!(group.split(1), Reply::Rejected(Rejection::WrongVersion));
-    group.propose(&Command::RaiseVersion(VERSION_15));
     group.place(&[2, 3, 4]);
     assert_eq!(group.split(1), BAD, "it is moving");
     group.place(&[1, 2, 3]);
@@ -254,7 +256,7 @@ fn one_group_splits_at_a_time_and_keeps_its_nodes_meanwhile() {
 fn only_the_assigned_node_loads_a_restored_group() {
     let mut group = Group::bootstrapped();
     group.admit(4);
-    group.propose(&Command::RaiseVersion(VERSION_15));
+    group.propose(&Command::RaiseVersion(15));
     let restore = |parent| ReplicaCommand::Restore {
         node: NodeId(1),
         parents: vec![GroupId(parent)],

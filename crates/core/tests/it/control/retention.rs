@@ -1,6 +1,5 @@
 //! Retention rules, which node clocks count, and what expires under the rules.
 
-use eunoe_core::VERSION_3;
 use eunoe_core::control::{
     self, Command, Expire, KeyOutcome, KeyState, KeyToExpire, NewKey, PutRetention, REASON_RETENTION,
     Rejection, Reply,
@@ -312,7 +311,7 @@ fn closed_conversation_expires_according_to_its_class() {
 fn without_a_rule_a_closed_conversation_expires_after_a_year() {
     let mut group = group();
     let (_, chat) = create_person_and_chat(&mut group);
-    group.propose(&Command::RaiseVersion(VERSION_3));
+    group.propose(&Command::RaiseVersion(3));
     let end = day(10 + u64::from(limits::RETENTION_DAYS_DEFAULT));
     for (now, is_expired) in [(TimeMs(end.0 - 1), false), (end, true)] {
         let expired = KeyToExpire {

@@ -1,6 +1,5 @@
 //! Confirmations of the time, which also take the stored time back.
 
-use eunoe_core::VERSION_7;
 use eunoe_core::control::{
     self, Command, ConfirmTime, Expire, KeyOutcome, KeyState, KeyToExpire, NewKey, PutRetention, Rejection,
     Reply,
@@ -22,7 +21,7 @@ fn confirm(after: u64, nodes: u64, day: u32) -> Command<'static> {
 
 fn group() -> Group {
     let mut group = Group::bootstrapped();
-    assert_eq!(group.propose(&Command::RaiseVersion(VERSION_7)), Reply::Done);
+    assert_eq!(group.propose(&Command::RaiseVersion(7)), Reply::Done);
     assert_eq!(group.create(TENANT, None, Vec::new()), KeyOutcome::Created);
     group
 }

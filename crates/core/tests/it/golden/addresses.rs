@@ -1,6 +1,5 @@
 //! Golden commands and rows for address changes, in a separate command history.
 
-use eunoe_core::VERSION_7;
 use eunoe_core::control::{AddressCommand, Addresses, Command, ReportAddresses, SetAddresses};
 use eunoe_types::NodeId;
 
@@ -28,7 +27,7 @@ fn commands() -> Vec<(&'static str, Command<'static>)> {
         has_joined: true,
     });
     vec![
-        ("raise the version", Command::RaiseVersion(VERSION_7)),
+        ("raise the version", Command::RaiseVersion(7)),
         ("set a peer address", Command::Addresses(set)),
         ("report addresses", Command::Addresses(report)),
     ]

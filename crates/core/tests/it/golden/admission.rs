@@ -1,6 +1,5 @@
 //! Golden commands, row and leaves for admission approval, in a separate command history.
 
-use eunoe_core::VERSION_4;
 use eunoe_core::control::{Command, NodeApproval};
 use eunoe_types::{NodeId, Realm, TimeMs};
 
@@ -44,7 +43,7 @@ fn commands() -> Vec<(&'static str, Command<'static>)> {
         node: new,
     };
     vec![
-        ("raise the version", Command::RaiseVersion(VERSION_4)),
+        ("raise the version", Command::RaiseVersion(4)),
         ("speak for a node", Command::ApproveNode(signed(REALM, approval))),
         ("admit it", admitted),
     ]

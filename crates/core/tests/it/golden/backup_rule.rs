@@ -1,6 +1,5 @@
 //! Golden commands and rows for enabling and disabling backups, in a separate command history.
 
-use eunoe_core::VERSION_7;
 use eunoe_core::control::Command;
 use eunoe_types::NodeId;
 
@@ -16,7 +15,7 @@ const COMMANDS: &[(&str, &str)] = &[
 
 fn commands() -> Vec<(&'static str, Command<'static>)> {
     vec![
-        ("raise the version", Command::RaiseVersion(VERSION_7)),
+        ("raise the version", Command::RaiseVersion(7)),
         (
             "report a destination",
             Command::ReportDestination(NodeId(1), true),

@@ -1,6 +1,5 @@
 //! Golden commands and row for rounds of purge attestations, in a separate command history.
 
-use eunoe_core::VERSION_7;
 use eunoe_core::control::{AttestPurged, Command, PurgeStatusRow};
 use eunoe_types::{NodeId, Realm, TimeMs};
 
@@ -26,7 +25,7 @@ fn commands() -> Vec<(&'static str, Command<'static>)> {
     };
     let attestation = signed(Realm([0xa0; 16]), attestation);
     vec![
-        ("raise the version", Command::RaiseVersion(VERSION_7)),
+        ("raise the version", Command::RaiseVersion(7)),
         ("start a round", Command::StartPurgeRound(NodeId(1))),
         (
             "attest in a round",

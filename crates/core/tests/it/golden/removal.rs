@@ -1,6 +1,5 @@
 //! Golden commands and rows for removals that have started, in a separate command history.
 
-use eunoe_core::VERSION_8;
 use eunoe_core::control::{Command, RemovalCommand, RemovalRequest};
 use eunoe_types::NodeId;
 
@@ -20,7 +19,7 @@ fn commands() -> Vec<(&'static str, Command<'static>)> {
         ..RemovalRequest::of(node)
     };
     vec![
-        ("raise the version", Command::RaiseVersion(VERSION_8)),
+        ("raise the version", Command::RaiseVersion(8)),
         (
             "start a removal as lost",
             Command::Removal(RemovalCommand::Start(lost)),

@@ -1,6 +1,5 @@
 //! Golden commands and the row of the replica table, in a separate command history.
 
-use eunoe_core::VERSION_14;
 use eunoe_core::control::{Command, ReplicaCommand, ReplicaReport, ReplicaSettings};
 use eunoe_types::{GroupId, NodeId};
 
@@ -9,7 +8,7 @@ use crate::control::replicas::{nodes, target};
 use crate::support::table::{assert_golden, rows_of};
 
 const COMMANDS: &[(&str, &str)] = &[
-    ("raise the version", "01070e"),
+    ("raise the version", "01070f"),
     ("create", "017801030000840701010104010101010101010101010101"),
     ("configure", "0178020501013c"),
     ("drain", "0178030101"),
@@ -63,7 +62,7 @@ fn commands() -> Vec<(&'static str, Command<'static>)> {
         ),
     ];
     let changes = changes.map(|(name, change)| (name, Command::Replicas(change)));
-    [("raise the version", Command::RaiseVersion(VERSION_14))]
+    [("raise the version", Command::RaiseVersion(15))]
         .into_iter()
         .chain(changes)
         .collect()

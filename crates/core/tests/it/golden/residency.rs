@@ -2,7 +2,6 @@
 
 use std::num::NonZeroU64;
 
-use eunoe_core::VERSION_2;
 use eunoe_core::control::{
     CancelErasure, Command, Declare, DocumentKind, LimitDistance, PeerLatency, Readmit, RecordDocument,
     RecordSite, RoundTrips, Suspend, SuspensionReason,
@@ -173,7 +172,7 @@ fn version_2_commands() -> Vec<(&'static str, Command<'static>)> {
         time: TimeMs(1_700_000_000_900),
     };
     vec![
-        ("raise the version", Command::RaiseVersion(VERSION_2)),
+        ("raise the version", Command::RaiseVersion(2)),
         ("say what is too far", Command::LimitDistance(limit)),
         (
             "take back an erasure that is none",

@@ -1,6 +1,5 @@
 //! Golden retention commands and the rows that they write, in a separate command history.
 
-use eunoe_core::VERSION_7;
 use eunoe_core::control::{
     AttestPurged, Command, ConfirmTime, Expire, KeyToExpire, NewKey, NewRow, PurgeStatusRow, PutRetention,
 };
@@ -147,7 +146,7 @@ fn confirmation_of_the_time_matches_golden_bytes() {
         )
     };
     assert_commands(&[("confirm the time", "0154000101acd295ffbc31")], vec![confirm()]);
-    let rows = rows_after(3, vec![("raise", Command::RaiseVersion(VERSION_7)), confirm()]);
+    let rows = rows_after(3, vec![("raise", Command::RaiseVersion(7)), confirm()]);
     let time_rows: Vec<_> = rows_of(&rows)
         .into_iter()
         .filter(|(key, _)| key.starts_with("45") || key.starts_with("84"))

@@ -1,6 +1,5 @@
 //! Golden commands, rows and leaves of revocations, in a separate command history.
 
-use eunoe_core::VERSION_8;
 use eunoe_core::control::{Command, Rejection, Reply, RevocationCommand, RevokedTokens};
 use eunoe_types::TimeMs;
 
@@ -55,7 +54,7 @@ fn commands() -> Vec<(&'static str, Command<'static>)> {
 }
 
 fn rows() -> Rows {
-    let mut all = vec![("raise the version", Command::RaiseVersion(VERSION_8))];
+    let mut all = vec![("raise the version", Command::RaiseVersion(8))];
     all.extend(commands());
     rows_after(2, all)
 }

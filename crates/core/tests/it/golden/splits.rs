@@ -1,8 +1,8 @@
 //! Golden commands, operations and rows of splits and of a restore onto many nodes.
 
+use eunoe_core::ShardRange;
 use eunoe_core::control::{Command, ReplicaCommand, ReplicaReport, RestoreSource};
 use eunoe_core::data::{self, DataMachine, Operation, Rejection, Reply, SplitStep};
-use eunoe_core::{ShardRange, VERSION_15};
 use eunoe_types::{GroupId, NodeId};
 
 use super::control_commands::{assert_commands, rows_after};
@@ -48,7 +48,7 @@ fn commands() -> Vec<(&'static str, Command<'static>)> {
     ];
     let changes = changes.map(|(name, change)| (name, Command::Replicas(change)));
     Vec::from_iter(
-        [("raise the version", Command::RaiseVersion(VERSION_15))]
+        [("raise the version", Command::RaiseVersion(15))]
             .into_iter()
             .chain(changes),
     )

@@ -1,6 +1,5 @@
 //! Golden commands, rows and leaves for a change of a node's TLS key, in a separate command history.
 
-use eunoe_core::VERSION_7;
 use eunoe_core::control::{Command, KeyChange, KeyCommand, NodeApproval};
 use eunoe_types::{NodeId, Realm, TimeMs};
 
@@ -55,7 +54,7 @@ fn rows_after_prefix(count: usize) -> Rows {
     };
     let mut all = vec![
         ("register keys", Command::RegisterKeys(keys(REALM, CHANGE.node))),
-        ("raise the version", Command::RaiseVersion(VERSION_7)),
+        ("raise the version", Command::RaiseVersion(7)),
         ("approve", Command::ApproveNode(signed(REALM, approval))),
     ];
     all.extend(commands().into_iter().take(count));

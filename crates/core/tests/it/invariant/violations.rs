@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use eunoe_core::VERSION_7;
 use eunoe_core::control::Command;
 use eunoe_core::data::{DataMachine, Operation};
 use eunoe_core::invariant::{Invariant, Pass};
@@ -50,7 +49,7 @@ fn control_rows() -> Rows {
     }
     group.expire_lease(3);
     group.propose(&request(erasure_id(1), kid(1), 1, false));
-    group.propose(&Command::RaiseVersion(VERSION_7));
+    group.propose(&Command::RaiseVersion(7));
     let status = RecordName::new(Collection::Status, kid(3), []);
     group.propose(&write(vec![put(&status, Expected::Absent, 1)]));
     group.propose(&place(HOLD, kid(3)));

@@ -1,7 +1,7 @@
 //! Records and updates breaches. A breach identifies its reader by key id, never by reference.
 
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
-use eunoe_core::{VERSION_8, control};
+use eunoe_core::{Capability, control};
 use eunoe_proto::accountability::{
     Breach, BreachRisk, BreachScope, ListBreachesRequest, ListBreachesResponse, OpenBreachRequest,
     OpenBreachResponse, UpdateBreachRequest, UpdateBreachResponse,
@@ -222,7 +222,7 @@ impl AccountabilityService {
                 // The key is stored, because the node may get a new one, which is not to be revoked.
                 // After a change of key, the current one may already be that replacement.
                 if request.scope() == BreachScope::Node
-                    && group.with_view(control::cluster_version)?? >= Some(VERSION_8)
+                    && group.with_view(|view| Capability::Revocations.is_enabled(view))??
                     && !group.with_view(control::has_retired_tls_key)??
                 {
                     breach.node_key_sha256 = hex::encode(row.spki_sha256);

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use eunoe_core::{VERSION_4, control};
+use eunoe_core::{Capability, control};
 use eunoe_custody::Keyring;
 use eunoe_raft::ReadError;
 use futures::StreamExt as _;
@@ -26,7 +26,7 @@ pub const FENCE_SPREAD: Duration = Duration::from_millis(1_000);
 /// Milliseconds for which the last barrier suffices for an ack that reports a message as readable. Any fence
 /// that this node does not know is more recent and not yet acknowledged.
 const RECENT_MS: u64 = 900;
-/// The same limit while some nodes may acknowledge a fence after 300 ms, as releases before [`VERSION_4`] do.
+/// The same limit while some nodes may acknowledge a fence after 300 ms, without [`Capability::FenceSpread`].
 const RECENT_BEFORE_V4_MS: u64 = 250;
 /// Milliseconds after which the next barrier is prefetched, if acks are pending.
 const PREFETCH_AFTER_MS: u64 = 300;
@@ -62,7 +62,7 @@ impl BarrierPrefetch {
         let position = control.read_barrier(BARRIER_TIMEOUT).await?;
         if self.recent_ms.load(Ordering::Acquire) < RECENT_MS
             && let Ok(Ok(version)) = control.with_view(control::cluster_version)
-            && version >= Some(VERSION_4)
+            && Capability::FenceSpread.is_in(version)
         {
             self.recent_ms.store(RECENT_MS, Ordering::Release);
         }

@@ -11,7 +11,6 @@ mod tests;
 use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_core::VERSION_15;
 use eunoe_core::control::{self, ReplicaCommand, ReplicaTable};
 use eunoe_types::Fault;
 use tokio::time::Instant;
@@ -84,11 +83,7 @@ async fn split(
     nodes: &Candidates,
     sizes_due: &mut Instant,
 ) -> Result<(), Fault> {
-    let is_supported = groups.control().with_view(control::cluster_version)?? >= Some(VERSION_15);
-    let Some(table) = groups
-        .table()
-        .filter(|table| is_supported && !table.settings.is_manual)
-    else {
+    let Some(table) = groups.table().filter(|table| !table.settings.is_manual) else {
         return Ok(());
     };
     let mut command = splits::of_widest(&table, nodes).filter(|_| splits::has_too_few_groups(&table));

@@ -1,6 +1,6 @@
 //! Opens, extends, closes and lists cases.
 
-use eunoe_core::VERSION_10;
+use eunoe_core::Capability;
 use eunoe_core::record::{Collection, RecordName};
 use eunoe_proto::rights::{
     Case, CaseKind, CaseOutcome, CloseCaseRequest, CloseCaseResponse, ExtendCaseRequest, ExtendCaseResponse,
@@ -55,7 +55,7 @@ impl RightsService {
             ));
         }
         if !request.time_zone.is_empty() {
-            self.context.records().require(VERSION_10).await?;
+            self.context.records().require(Capability::CaseDetails).await?;
         }
         // A person about whom nothing is stored is owed an answer too.
         self.context.tenant(tenant).await?;

@@ -1,6 +1,6 @@
 //! Who did what for a case. A step stores its actor's key id, so the name ends with the actor's erasure.
 
-use eunoe_core::VERSION_13;
+use eunoe_core::Capability;
 use eunoe_proto::record::{CaseSteps, StoredStep};
 use eunoe_proto::rights::{
     CaseStep, CaseStepKind, ConfirmIdentityRequest, ConfirmIdentityResponse, GetCaseRequest, GetCaseResponse,
@@ -93,7 +93,7 @@ impl RightsService {
             return Err(ApiError::invalid("method", "must be a known method"));
         }
         let tenant = self.context.start_call(tenant_id).await?;
-        self.context.records().require(VERSION_13).await?;
+        self.context.records().require(Capability::CaseDetails).await?;
         if self
             .named_case(tenant, &request.case_id)?
             .case
@@ -164,7 +164,7 @@ impl RightsService {
         step: CaseStep,
     ) -> ApiResult<()> {
         let records = self.context.records();
-        if !records.supports(VERSION_13).await? {
+        if !records.supports(Capability::CaseDetails).await? {
             return Ok(());
         }
         let tenant = self.context.known_tenant(tenant_id).await?;

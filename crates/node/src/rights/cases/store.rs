@@ -1,7 +1,7 @@
 //! Reads and writes the records of a case.
 
 use bytes::Bytes;
-use eunoe_core::VERSION_10;
+use eunoe_core::Capability;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_proto::record::CaseFacts;
 use eunoe_proto::rights::Case;
@@ -155,7 +155,7 @@ impl RightsService {
         stored: &mut StoredCase,
     ) -> ApiResult<Vec<RecordWrite>> {
         let records = self.context.records();
-        if stored.case.reviewer.is_empty() || !records.supports(VERSION_10).await? {
+        if stored.case.reviewer.is_empty() || !records.supports(Capability::CaseDetails).await? {
             return self.case_writes(stored);
         }
         let text = Case {

@@ -1,7 +1,7 @@
 //! Stores and returns the versions of a tenant's policy, and its reference rule.
 
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
-use eunoe_core::{VERSION_10, VERSION_12, VERSION_13, control};
+use eunoe_core::{Capability, control};
 use eunoe_proto::policy::{
     Expiry, GetProcessingPolicyRequest, GetProcessingPolicyResponse, ListTenantsResponse, Notice,
     ProcessingPolicy, Purpose, PutProcessingPolicyRequest, PutProcessingPolicyResponse,
@@ -117,18 +117,15 @@ impl RightsService {
         )?;
         reason.clone_into(&mut policy.keep_consents_reason);
         policy.expiry.take_if(|expiry| *expiry == Expiry::default());
-        if !reason.is_empty() || policy.expiry.is_some() {
-            self.context.records().require(VERSION_10).await?;
-        }
-        if policy.tokens.is_some() || policy.purposes.iter().any(|purpose| purpose.masking) {
-            self.context.records().require(VERSION_12).await?;
-        }
-        if policy
-            .purposes
-            .iter()
-            .any(|purpose| !purpose.identifying.is_empty())
+        if !reason.is_empty()
+            || policy.expiry.is_some()
+            || policy.tokens.is_some()
+            || policy
+                .purposes
+                .iter()
+                .any(|purpose| purpose.masking || !purpose.identifying.is_empty())
         {
-            self.context.records().require(VERSION_13).await?;
+            self.context.records().require(Capability::PolicyOptions).await?;
         }
         policy
             .recipients
@@ -166,7 +163,7 @@ impl RightsService {
             former::remember(&mut settings, old, log_size);
         }
         if new.keep_consents_reason.is_empty() {
-            if self.context.records().supports(VERSION_10).await? {
+            if self.context.records().supports(Capability::PolicyOptions).await? {
                 floors::raise(&mut settings, &before);
             }
         } else if settings == before {

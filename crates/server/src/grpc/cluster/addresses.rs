@@ -1,6 +1,6 @@
 //! Changing a member's addresses.
 
-use eunoe_core::VERSION_7;
+use eunoe_core::Capability;
 use eunoe_core::control::{self, AddressCommand, Addresses, Command, Rejection, SetAddresses};
 use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_node::membership::addresses::is_member_address;
@@ -20,7 +20,7 @@ impl Cluster {
         self.admitted(request.node_id).await?;
         // A node on an older release could not decode the command.
         let version = self.control().with_view(control::cluster_version)??;
-        if version.is_none_or(|version| version < VERSION_7) {
+        if !Capability::AddressChanges.is_in(version) {
             return Err(cluster_rejection(Rejection::WrongVersion));
         }
         let node = NodeId(request.node_id);

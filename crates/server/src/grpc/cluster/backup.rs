@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use eunoe_core::VERSION_7;
+use eunoe_core::Capability;
 use eunoe_core::control::{self, Command, Rejection};
 use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_proto::cluster as proto;
@@ -100,7 +100,7 @@ impl Cluster {
     pub(super) async fn turn_backups_off(&self) -> ApiResult<proto::DisableBackupsResponse> {
         let group = self.control();
         group.read_barrier(CHANGE_TIMEOUT).await?;
-        if group.with_view(control::cluster_version)?? < Some(VERSION_7) {
+        if !group.with_view(|view| Capability::BackupRule.is_enabled(view))?? {
             return Err(cluster_rejection(Rejection::WrongVersion));
         }
         // `apply` checks this too, but cannot name the nodes.

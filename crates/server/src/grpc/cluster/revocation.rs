@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use eunoe_core::control::{self, Command, NodeRow, Rejection, RevocationCommand, RevokedKey, RevokedTokens};
-use eunoe_core::{StateView, VERSION_8};
+use eunoe_core::{Capability, StateView};
 use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_node::identity::peer::SpkiHash;
 use eunoe_node::replicas::status;
@@ -133,7 +133,10 @@ impl Cluster {
     async fn prepare_revocation(&self) -> ApiResult<()> {
         self.check_may_change(self.control())?;
         self.control().read_barrier(CHANGE_TIMEOUT).await?;
-        match self.control().with_view(control::cluster_version)?? >= Some(VERSION_8) {
+        match self
+            .control()
+            .with_view(|view| Capability::Revocations.is_enabled(view))??
+        {
             true => Ok(()),
             false => Err(cluster_rejection(Rejection::WrongVersion)),
         }

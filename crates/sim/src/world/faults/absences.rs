@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_core::VERSION_9;
+use eunoe_core::Capability;
 use eunoe_core::control::{self, Command, Readmit, Suspend, SuspensionReason};
 use eunoe_node::env;
 use eunoe_raft::GroupHandle;
@@ -39,7 +39,7 @@ impl World {
     /// The violation, if two nodes do not destroy an erasure or do not serve.
     pub(crate) fn outlast_absences(&mut self) -> Result<(), String> {
         if !self.run_until(STEP_MAX, World::defers_shares) {
-            return Err("the cluster did not reach version 9".to_owned());
+            return Err("the cluster did not raise its version".to_owned());
         }
         let mut away = self.random.random_range(0..self.nodes.len());
         self.serve_without(away)?;
@@ -133,7 +133,7 @@ impl World {
         let version = self
             .control_of(0)
             .map(|group| group.with_view(control::cluster_version));
-        matches!(version, Some(Ok(Ok(Some(version)))) if version >= VERSION_9)
+        matches!(version, Some(Ok(Ok(version))) if Capability::SuspendedHolders.is_in(version))
     }
 
     /// The control group's leader, if it has started a re-key attempt.

@@ -7,14 +7,14 @@ use crate::control::backup::rule::{
 };
 use crate::control::backup::sets::ExportRow;
 use crate::control::membership::recovery::is_recovery_holder;
-use crate::control::query::{admitted, cluster_version, is_admitted};
+use crate::control::query::{admitted, is_admitted};
 use crate::control::reply::{Answer, Rejection, Reply};
-use crate::{Txn, VERSION_7};
+use crate::{Capability, Txn};
 
 /// Records whether a node has a backup destination. Removing a destination never disables backups, because it
 /// may be a mistake.
 pub(crate) fn report(txn: &mut Txn<'_>, node: NodeId, has_destination: bool) -> Result<Answer, Fault> {
-    if cluster_version(txn)? < Some(VERSION_7) {
+    if !Capability::BackupRule.is_enabled(txn)? {
         return Ok(Err(Rejection::WrongVersion));
     }
     // A recovery holder exports nothing.
@@ -43,7 +43,7 @@ fn all_have_reported(txn: &Txn<'_>) -> Result<bool, Fault> {
 
 /// Disables backups. Holders then destroy the shares that the last exported key trees need.
 pub(crate) fn disable(txn: &mut Txn<'_>) -> Result<Answer, Fault> {
-    if cluster_version(txn)? < Some(VERSION_7) {
+    if !Capability::BackupRule.is_enabled(txn)? {
         return Ok(Err(Rejection::WrongVersion));
     }
     if !nodes_by_destination(txn, true)?.is_empty() {

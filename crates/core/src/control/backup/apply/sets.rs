@@ -9,7 +9,7 @@ use crate::control::epoch;
 use crate::control::erasure::apply::{epoch, purge};
 use crate::control::membership::apply::lifecycle;
 use crate::control::membership::revocation::revoked_key;
-use crate::control::query::{cluster_version, genesis, node};
+use crate::control::query::{genesis, node};
 use crate::control::replicas;
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::residency::apply::entries;
@@ -17,7 +17,7 @@ use crate::control::residency::placement;
 use crate::control::row::{GenesisRow, NODES_MAX, NodeRow, PastIncarnation};
 use crate::control::transparency::event::Event;
 use crate::control::transparency::query::event_count;
-use crate::{Txn, VERSION_5, table};
+use crate::{Capability, Txn, table};
 
 /// Records a backup set. Every set appears in the transparency log, regardless of which node created it.
 pub(crate) fn record(txn: &mut Txn<'_>, new: &RecordBackup) -> Result<Answer, Fault> {
@@ -45,7 +45,7 @@ pub(crate) fn record(txn: &mut Txn<'_>, new: &RecordBackup) -> Result<Answer, Fa
     let is_newer = known.is_none_or(|known| (known.epoch, known.index) < (row.epoch, row.index));
     // Vaults have destroyed their shares of an intermediate epoch. Its key trees decrypt nothing, so they
     // must not replace an export that is still usable.
-    let is_usable = new.epoch == now.epoch || cluster_version(txn)? < Some(VERSION_5);
+    let is_usable = new.epoch == now.epoch || !Capability::CurrentExports.is_enabled(txn)?;
     if new.kind == BackupSetKind::Keys && is_newer && is_usable {
         txn.put(ExportRow::key(), row.encode());
     }

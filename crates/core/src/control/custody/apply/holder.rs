@@ -15,13 +15,13 @@ use crate::control::erasure::lookup::named_erasure;
 use crate::control::erasure::query::{holder, last_epoch_of};
 use crate::control::erasure::row::{EpochRow, ErasureRow, ErasureState, destroyed_key, kid_of};
 use crate::control::membership::recovery;
-use crate::control::query::{cluster_version, epoch, is_admitted, key_state, node};
+use crate::control::query::{epoch, is_admitted, key_state, node};
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::residency::suspension::is_suspended;
 use crate::control::row::{NodeState, ram_set_key, ram_set_node, ram_set_prefix};
 use crate::control::transparency::event::Event;
 use crate::control::transparency::query::epoch_event;
-use crate::{Txn, VERSION_9, table};
+use crate::{Capability, Txn, table};
 
 /// Whether a node is admitted and has not permanently retired from holding roots.
 fn may_hold(txn: &Txn<'_>, node: NodeId) -> Result<bool, Fault> {
@@ -34,11 +34,11 @@ pub(crate) fn may_receive_root(txn: &Txn<'_>, node: NodeId) -> Result<bool, Faul
     Ok(may_hold(txn, node)? && !is_suspended(txn, node)? && !recovery::is_recovery_holder(txn, node)?)
 }
 
-/// Whether a node may be a holder of a new root. A leaving node may not. From version 9 on a suspended one may,
-/// with a deferred share.
+/// Whether a node may be a holder of a new root. A leaving node may not. A suspended one may, with a deferred
+/// share, if the cluster has that capability.
 pub(crate) fn may_hold_share(txn: &Txn<'_>, id: NodeId) -> Result<bool, Fault> {
     let is_leaving = node(txn, id)?.is_some_and(|row| row.state == NodeState::Leaving);
-    let is_barred = is_suspended(txn, id)? && cluster_version(txn)? < Some(VERSION_9);
+    let is_barred = is_suspended(txn, id)? && !Capability::SuspendedHolders.is_enabled(txn)?;
     Ok(!is_leaving && !is_barred && may_hold(txn, id)?)
 }
 

@@ -5,11 +5,11 @@ use eunoe_types::{Fault, NodeId};
 
 use crate::control::custody::attestation::{NodeAttestation, RegisterKeys};
 use crate::control::custody::node_keys::{NodeKeys, keys_of};
-use crate::control::query::{self, genesis, is_admitted};
+use crate::control::query::{genesis, is_admitted};
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::residency::apply::index;
 use crate::control::transparency::event::record_cluster_event;
-use crate::{Txn, VERSION_2};
+use crate::{Capability, Txn};
 
 /// Appends a signed attestation and returns its leaf index.
 pub(crate) fn record_attestation(
@@ -62,7 +62,7 @@ pub(crate) fn register(txn: &mut Txn<'_>, request: &RegisterKeys) -> Result<Answ
         return Ok(Err(Rejection::NotSigned));
     }
     // Two nodes with the same key would be a single signer.
-    if query::cluster_version(txn)? >= Some(VERSION_2) {
+    if Capability::UniqueNodeKeys.is_enabled(txn)? {
         for node in crate::control::nodes(txn)? {
             if keys_of(txn, node.id)?.is_some_and(|known| known.attest == request.attest) {
                 return Ok(Err(Rejection::KeyMismatch));

@@ -5,10 +5,10 @@ use eunoe_types::Fault;
 use crate::control::custody::rotation::RotationRow;
 use crate::control::custody::seal;
 use crate::control::erasure::apply::full_rekey;
-use crate::control::query::{cluster_version, epoch};
+use crate::control::query::epoch;
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::transparency::event::Event;
-use crate::{Txn, VERSION_2};
+use crate::{Capability, Txn};
 
 /// Records a request to rotate the root of epoch `replaced`. Does nothing if that root is already replaced.
 pub(crate) fn request(txn: &mut Txn<'_>, replaced: u64) -> Result<Answer, Fault> {
@@ -28,7 +28,7 @@ pub(crate) fn request(txn: &mut Txn<'_>, replaced: u64) -> Result<Answer, Fault>
         return Ok(Err(Rejection::Sealed));
     }
     txn.put(RotationRow::key(), requested.encode());
-    if cluster_version(txn)? >= Some(VERSION_2) {
+    if Capability::FullRekeys.is_enabled(txn)? {
         full_rekey::start(txn, replaced);
     }
     Event::new()

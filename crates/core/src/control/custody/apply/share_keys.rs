@@ -6,11 +6,11 @@ use crate::control::custody::row::RootRow;
 use crate::control::custody::share_keys::{ShareKey, ShareKeys, absence_key, share_keys};
 use crate::control::erasure::query::{current_root, pending_root};
 use crate::control::erasure::row::EpochRow;
-use crate::control::query::{cluster_version, epoch};
+use crate::control::query::epoch;
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::residency::suspension::is_suspended;
 use crate::control::transparency::event::Event;
-use crate::{Txn, VERSION_8, VERSION_9};
+use crate::{Capability, Txn};
 
 /// Records the keys of the attempt in progress. This precedes the shares, so that the transparency log names
 /// the absent holders even if the attempt is aborted.
@@ -18,11 +18,12 @@ pub(crate) fn record(txn: &mut Txn<'_>, new: &ShareKeys) -> Result<Answer, Fault
     let Some(now) = epoch(txn)? else {
         return Ok(Err(Rejection::NoGenesis));
     };
-    if cluster_version(txn)? < Some(VERSION_8) {
+    if !Capability::DeferredShares.is_enabled(txn)? {
         return Ok(Err(Rejection::WrongVersion));
     }
-    let is_version_9 = cluster_version(txn)? >= Some(VERSION_9);
-    if is_version_9 && (new.root.0, u64::from(new.root.1)) == (now.epoch, now.attempt) {
+    if Capability::FirstShareKeys.is_enabled(txn)?
+        && (new.root.0, u64::from(new.root.1)) == (now.epoch, now.attempt)
+    {
         return record_current(txn, &now, new);
     }
     let Some(root) = pending_root(txn, &now)?.filter(|_| now.preparing() == Some(new.root)) else {
@@ -39,7 +40,7 @@ pub(crate) fn record(txn: &mut Txn<'_>, new: &ShareKeys) -> Result<Answer, Fault
     for key in &new.keys {
         is_valid &= match key.root == new.root {
             // The share would be sent to the node.
-            true => !(is_version_9 && is_suspended(txn, key.node)?),
+            true => !(Capability::SuspendedHolders.is_enabled(txn)? && is_suspended(txn, key.node)?),
             false => is_retained(txn, &now, key)?,
         };
     }

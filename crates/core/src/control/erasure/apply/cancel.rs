@@ -14,11 +14,11 @@ use crate::control::erasure::row::{
     ErasureRow, ErasureState, ReinstatedRow, expand_key, fenced_key, key_of_erasure, keys_of_erasure_prefix,
     kid_of, superseded_key,
 };
-use crate::control::query::{cluster_version, key_state};
+use crate::control::query::key_state;
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::row::{KeyState, KeyStateRow};
 use crate::control::transparency::event::Event;
-use crate::{Txn, VERSION_5};
+use crate::{Capability, Txn};
 
 /// Whether an erasure is cancelled and its keys are being reinstated. An erasure whose request is still being
 /// applied has no row yet.
@@ -87,7 +87,7 @@ pub(super) fn mark_superseded(
 ) -> Result<(), Fault> {
     let is_same_name = earlier != later && erasure(txn, earlier)?.is_some_and(|row| row.kind == kind);
     // The recorded erasure stays in effect at least as long as any later one.
-    if cluster_version(txn)? >= Some(VERSION_5) && is_same_name && !is_superseded(txn, earlier)? {
+    if Capability::SupersededErasures.is_enabled(txn)? && is_same_name && !is_superseded(txn, earlier)? {
         txn.put(superseded_key(earlier), later.0.to_vec());
     }
     Ok(())

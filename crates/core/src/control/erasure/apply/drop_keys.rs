@@ -16,7 +16,7 @@ use crate::control::retention::bucket_key;
 use crate::control::rights;
 use crate::control::row::{KeyState, KeyStateRow};
 use crate::control::transparency::event::Event;
-use crate::{Txn, VERSION_3, VERSION_4, table};
+use crate::{Capability, Txn, table};
 
 /// Maximum number of replaced pages that one command sweeps.
 const SWEEP_PAGES: usize = 16;
@@ -71,8 +71,8 @@ pub(super) fn drop_keys(txn: &mut Txn<'_>, keys: &[Kid], epoch: u64, time: TimeM
 pub(crate) fn sweep(txn: &mut Txn<'_>) -> Result<Answer, Fault> {
     let pages_max = match cluster_version(txn)? {
         // Each page needs a separate seek, which delays everything that waits for the group.
-        version if version >= Some(VERSION_4) => SWEEP_PAGES,
-        version if version >= Some(VERSION_3) => limits::SWEEP_PAGES_MAX,
+        version if Capability::ShortSweeps.is_in(version) => SWEEP_PAGES,
+        version if Capability::LongSweeps.is_in(version) => limits::SWEEP_PAGES_MAX,
         _ => 1,
     };
     rights::apply::erased::sweep(txn)?;

@@ -23,12 +23,12 @@ use crate::control::erasure::purge;
 use crate::control::erasure::row::{EpochRow, ErasureState, PendingEpoch, PendingRow, frozen_key, sweep_key};
 use crate::control::keys::apply::pages;
 use crate::control::membership::recovery;
-use crate::control::query::{cluster_version, epoch, key_state, page_generation};
+use crate::control::query::{epoch, key_state, page_generation};
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::row::{KeyState, PageName, epoch_event_key, page_generation_key, page_key};
 use crate::control::transparency::apply::log_key;
 use crate::control::transparency::event::Event;
-use crate::{Txn, VERSION_8, table};
+use crate::{Capability, Txn, table};
 
 /// Number of staged pages read in one scan.
 const STAGED_PAGES: usize = 1_024;
@@ -73,7 +73,7 @@ pub(crate) fn start(txn: &mut Txn<'_>, new: &StartEpoch) -> Result<Answer, Fault
         has_unlisted_holder |= !is_recipient && !recovery::is_recovery_holder(txn, *holder)?;
     }
     // From version 8 on, such a holder is absent.
-    if !sharing.is_valid() || (has_unlisted_holder && cluster_version(txn)? < Some(VERSION_8)) {
+    if !sharing.is_valid() || (has_unlisted_holder && !Capability::DeferredShares.is_enabled(txn)?) {
         return Ok(Err(Rejection::BadSharing));
     }
     abort_pending(txn, &mut row)?;
@@ -161,7 +161,8 @@ pub(crate) fn abort_if_shared_with(txn: &mut Txn<'_>, node: NodeId) -> Result<()
     let Some(row) = epoch(txn)?.filter(|row| row.pending.is_some()) else {
         return Ok(());
     };
-    if cluster_version(txn)? >= Some(VERSION_8) && pending_root(txn, &row)?.sharing.holders.contains(&node) {
+    if Capability::DeferredShares.is_enabled(txn)? && pending_root(txn, &row)?.sharing.holders.contains(&node)
+    {
         abandon(txn)?;
     }
     Ok(())

@@ -13,14 +13,14 @@ use crate::control::erasure::row::{
     ErasureRow, ErasureState, child_key, children_prefix, erasure_of_key, expand_key, fenced_key,
     key_of_erasure, kid_of, superseded_key,
 };
-use crate::control::query::{cluster_version, key_state};
+use crate::control::query::key_state;
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::rights::adoption::adopters;
 use crate::control::rights::hold::{is_pinned, unpin_all};
 use crate::control::rights::tenant::unconfirmed_since;
 use crate::control::row::{KeyState, KeyStateRow, fence_event_key};
 use crate::control::transparency::event::Event;
-use crate::{Txn, VERSION_10, table};
+use crate::{Capability, Txn, table};
 
 /// Records a request and fences its target, unless a second person must confirm it first.
 pub(crate) fn request(txn: &mut Txn<'_>, at: LogPosition, request: &RequestErasure) -> Result<Answer, Fault> {
@@ -102,7 +102,7 @@ fn repeated_request(
         known.hold_s = known.hold_s.max(request.hold_s);
         fence_target(txn, at, (request, None), &mut known)?;
         txn.put(ErasureRow::key(&request.id), known.encode());
-    } else if known.is_joined_by(request) && cluster_version(txn)? >= Some(VERSION_10) {
+    } else if known.is_joined_by(request) && Capability::JoinedErasures.is_enabled(txn)? {
         join(txn, request, known);
     }
     Ok(Ok(Reply::Erasure {

@@ -11,11 +11,11 @@ use crate::control::erasure::purge::{
     purge_round, round_key, unpurged_key,
 };
 use crate::control::erasure::row::{ErasureRow, kid_of};
-use crate::control::query::{admitted, cluster_version, is_admitted};
+use crate::control::query::{admitted, is_admitted};
 use crate::control::replicas::table::replica_table;
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::transparency::event::Event;
-use crate::{Txn, VERSION_7, table};
+use crate::{Capability, Txn, table};
 
 /// Assigns sequence numbers to erased keys and returns the last one.
 pub(super) fn number_erased_keys(txn: &mut Txn<'_>, keys: &[Kid]) -> Result<u64, Fault> {
@@ -76,7 +76,7 @@ pub(crate) fn clean_in_round(
     round: u64,
     attestation: &AttestPurged,
 ) -> Result<Answer, Fault> {
-    if cluster_version(txn)? < Some(VERSION_7) {
+    if !Capability::PurgeRounds.is_enabled(txn)? {
         return Ok(Err(Rejection::WrongVersion));
     }
     clean(txn, round, attestation)
@@ -84,7 +84,7 @@ pub(crate) fn clean_in_round(
 
 /// Starts a new round because `node` may have sent unpurged files to other nodes.
 pub(crate) fn request_round(txn: &mut Txn<'_>, node: NodeId) -> Result<Answer, Fault> {
-    if cluster_version(txn)? < Some(VERSION_7) {
+    if !Capability::PurgeRounds.is_enabled(txn)? {
         return Ok(Err(Rejection::WrongVersion));
     }
     if !is_admitted(txn, node)? {
@@ -97,7 +97,7 @@ pub(crate) fn request_round(txn: &mut Txn<'_>, node: NodeId) -> Result<Answer, F
 /// Discards the `settled` counts of all purges that are not complete, and those still in flight. Has no
 /// effect before cluster version 7.
 pub(crate) fn start_round(txn: &mut Txn<'_>) -> Result<(), Fault> {
-    if cluster_version(txn)? < Some(VERSION_7) {
+    if !Capability::PurgeRounds.is_enabled(txn)? {
         return Ok(());
     }
     let round = purge_round(txn)?.saturating_add(1);

@@ -9,12 +9,12 @@ use crate::control::erasure::lookup;
 use crate::control::erasure::query::reinstated;
 use crate::control::erasure::row::frozen_key;
 use crate::control::keys::command::NewKey;
-use crate::control::query::{cluster_version, epoch, page_generation};
+use crate::control::query::{epoch, page_generation};
 use crate::control::reply::{Answer, KeyOutcome, Rejection, Reply};
 use crate::control::retention;
 use crate::control::row::{KeyState, KeyStateRow, leaf_row_key};
 use crate::control::transparency::event::{Event, LeafAppender};
-use crate::{Txn, VERSION_2, VERSION_16, table};
+use crate::{Capability, Txn, table};
 
 /// State shared by all keys of one command.
 struct Creation {
@@ -60,7 +60,7 @@ impl Creation {
         if let Some(next) =
             next.filter(|next| next.parent == Some(key.kid) && next.kind == KeyKind::Conv.tag())
             && let Some(conflict) = self.row_conflict(txn, next)?
-            && cluster_version(txn)? >= Some(VERSION_16)
+            && Capability::PairedKeyCreation.is_enabled(txn)?
         {
             return Ok(conflict);
         }
@@ -87,7 +87,7 @@ impl Creation {
         };
         txn.put(KeyStateRow::key(&key.kid), state.encode());
         match &key.parent {
-            None if cluster_version(txn)? >= Some(VERSION_2) => {
+            None if Capability::NewestTenant.is_enabled(txn)? => {
                 txn.put(vec![table::NEWEST_TENANT], created_leaf.to_be_bytes().to_vec());
             }
             None => {}

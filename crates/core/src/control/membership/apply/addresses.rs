@@ -6,12 +6,12 @@ use crate::control::membership::addresses::{AddressCommand, Addresses, ReportAdd
 use crate::control::query::{cluster_version, node, nodes};
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::row::NodeRow;
-use crate::{Txn, VERSION_7};
+use crate::{Capability, Txn};
 
 pub(crate) fn apply(txn: &mut Txn<'_>, command: &AddressCommand) -> Result<Answer, Fault> {
     match cluster_version(txn)? {
         None => return Ok(Err(Rejection::NoGenesis)),
-        Some(version) if version < VERSION_7 => return Ok(Err(Rejection::WrongVersion)),
+        version if !Capability::AddressChanges.is_in(version) => return Ok(Err(Rejection::WrongVersion)),
         Some(_) => {}
     }
     let id = match command {

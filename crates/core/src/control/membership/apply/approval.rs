@@ -8,21 +8,21 @@ use crate::control::custody::attestation::NodeAttestation as _;
 use crate::control::membership::approval::{ApprovalRow, NodeApproval, approvers};
 use crate::control::membership::recovery;
 use crate::control::membership::tls_key::is_new_key;
-use crate::control::query::{cluster_version, is_admitted, node};
+use crate::control::query::{is_admitted, node};
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::residency::apply::index;
 use crate::control::residency::placement::check_site;
 use crate::control::residency::suspension::is_suspended;
 use crate::control::retention::newest_time;
 use crate::control::row::NodeRow;
-use crate::{Txn, VERSION_4, table};
+use crate::{Capability, Txn, table};
 
 /// Maximum number of open approvals per approver. Beyond that, the oldest is dropped.
 const OPEN_MAX: usize = 16;
 
 /// Records an approval, replacing the approver's previous one for the same candidate.
 pub(crate) fn record_approval(txn: &mut Txn<'_>, approval: &NodeApproval) -> Result<Answer, Fault> {
-    if cluster_version(txn)? < Some(VERSION_4) {
+    if !Capability::NodeApprovals.is_enabled(txn)? {
         return Ok(Err(Rejection::WrongVersion));
     }
     let is_approver = is_admitted(txn, approval.node)? && !recovery::is_recovery_holder(txn, approval.node)?;

@@ -4,12 +4,12 @@ use eunoe_types::{Fault, NodeId};
 
 use super::lifecycle::mark_leaving;
 use crate::control::membership::removal::{RemovalCommand, RemovalRequest, pending_removal};
-use crate::control::query::{cluster_version, node};
+use crate::control::query::node;
 use crate::control::reply::{Answer, Rejection, Reply};
-use crate::{Txn, VERSION_8};
+use crate::{Capability, Txn};
 
 pub(crate) fn apply(txn: &mut Txn<'_>, command: RemovalCommand) -> Result<Answer, Fault> {
-    if cluster_version(txn)? < Some(VERSION_8) {
+    if !Capability::RecordedRemovals.is_enabled(txn)? {
         return Ok(Err(Rejection::WrongVersion));
     }
     match command {

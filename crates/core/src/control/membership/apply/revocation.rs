@@ -7,13 +7,13 @@ use crate::control::membership::revocation::{
     RevocationCommand, RevocationCounts, RevokedKey, RevokedTokens, revocation_counts, revoked_key,
     revoked_subject, revoked_subjects,
 };
-use crate::control::query::{cluster_version, epoch};
+use crate::control::query::epoch;
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::transparency::event::Event;
-use crate::{Txn, VERSION_8};
+use crate::{Capability, Txn};
 
 pub(crate) fn apply(txn: &mut Txn<'_>, command: &RevocationCommand) -> Result<Answer, Fault> {
-    if cluster_version(txn)? < Some(VERSION_8) {
+    if !Capability::Revocations.is_enabled(txn)? {
         return Ok(Err(Rejection::WrongVersion));
     }
     match *command {

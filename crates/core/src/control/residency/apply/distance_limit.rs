@@ -5,19 +5,19 @@ use std::collections::BTreeMap;
 use eunoe_types::{Fault, NodeId, TimeMs};
 
 use super::{latency, suspension};
-use crate::control::query::{admitted, cluster_version};
+use crate::control::query::admitted;
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::residency;
 use crate::control::residency::distance_limit::{LimitDistance, distance_limit};
 use crate::control::residency::suspension::{Suspend, SuspensionReason, is_suspended};
 use crate::control::transparency::event::Event;
-use crate::{Txn, VERSION_2, table};
+use crate::{Capability, Txn, table};
 
 /// For each node, whether its measurements show each peer to be within the limit.
 type DistanceReports = BTreeMap<NodeId, BTreeMap<NodeId, bool>>;
 
 pub(crate) fn limit(txn: &mut Txn<'_>, new: &LimitDistance) -> Result<Answer, Fault> {
-    if cluster_version(txn)? < Some(VERSION_2) {
+    if !Capability::ResidencyEvidence.is_enabled(txn)? {
         return Ok(Err(Rejection::WrongVersion));
     }
     if distance_limit(txn)?.unwrap_or_default() == new.km {

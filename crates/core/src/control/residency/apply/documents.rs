@@ -2,15 +2,15 @@
 
 use eunoe_types::Fault;
 
-use crate::control::query::{cluster_version, is_admitted};
+use crate::control::query::is_admitted;
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::residency::documents::RecordDocument;
 use crate::control::transparency::event::Event;
-use crate::{Txn, VERSION_2, table};
+use crate::{Capability, Txn, table};
 
 /// Records a document, replacing the node's previous one of the same kind.
 pub(crate) fn record_document(txn: &mut Txn<'_>, request: &RecordDocument) -> Result<Answer, Fault> {
-    if cluster_version(txn)? < Some(VERSION_2) {
+    if !Capability::ResidencyEvidence.is_enabled(txn)? {
         return Ok(Err(Rejection::WrongVersion));
     }
     if !is_admitted(txn, request.node)? {

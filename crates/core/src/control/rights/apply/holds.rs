@@ -8,7 +8,7 @@ use eunoe_types::{Fault, HoldId, KeyKind, Kid, LogPosition, limits};
 use super::records::{note_binding, write_all};
 use crate::control::erasure::lookup::{is_in_use, named_erasure};
 use crate::control::erasure::row::{ErasureState, kid_of};
-use crate::control::query::{cluster_version, key_state};
+use crate::control::query::key_state;
 use crate::control::reply::{Answer, Rejection, Reply};
 use crate::control::rights::adoption::adopters;
 use crate::control::rights::command::RightsCommand;
@@ -16,7 +16,7 @@ use crate::control::rights::hold::{HoldRow, PERSON, hold, holds, pin_key, pin_of
 use crate::control::rights::tenant::RightsRow;
 use crate::control::row::KeyState;
 use crate::record::{self, Collection, RecordName, RecordWrite};
-use crate::{Txn, VERSION_9, table};
+use crate::{Capability, Txn, table};
 
 pub(super) fn place(
     txn: &mut Txn<'_>,
@@ -66,7 +66,7 @@ pub(super) fn pin(
 /// Whether an erasure that is still expanding may reach a key through its adopters. The expansion removes pins,
 /// so a hold on that key would keep nothing.
 pub(super) fn awaits_fence(txn: &Txn<'_>, kid: Kid) -> Result<bool, Fault> {
-    if cluster_version(txn)? < Some(VERSION_9) {
+    if !Capability::HoldsAwaitFences.is_enabled(txn)? {
         return Ok(false);
     }
     let (mut next, mut seen) = (vec![kid], BTreeSet::new());

@@ -8,16 +8,15 @@ use eunoe_types::{Fault, LogPosition};
 
 use super::command::{RightsAction, RightsCommand};
 use crate::control::erasure::lookup::is_in_use;
-use crate::control::query::cluster_version;
 use crate::control::reply::{Answer, Rejection};
-use crate::{Txn, VERSION_7};
+use crate::{Capability, Txn};
 
 pub(in crate::control) fn apply(
     txn: &mut Txn<'_>,
     at: LogPosition,
     command: &RightsCommand,
 ) -> Result<Answer, Fault> {
-    if cluster_version(txn)? < Some(VERSION_7) {
+    if !Capability::Records.is_enabled(txn)? {
         return Ok(Err(Rejection::WrongVersion));
     }
     if !is_in_use(txn, command.tenant)? {

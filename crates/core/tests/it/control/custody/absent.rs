@@ -1,10 +1,10 @@
 //! Holders that are away during a re-key.
 
+use eunoe_core::StateView as _;
 use eunoe_core::control::{
     self, BackupSetKind, Command, DestructionStatus, RecordBackup, Rejection, Reply, ShareKey, ShareKeys,
     StartEpoch, Suspend, SuspensionReason,
 };
-use eunoe_core::{StateView as _, VERSION_8, VERSION_9};
 use eunoe_types::{NodeId, TimeMs};
 
 use crate::control::group::{BOOT, Group, among, node, process};
@@ -17,7 +17,7 @@ type Change = fn(&mut ShareKeys, (u64, u32));
 
 fn group() -> Group {
     let mut group = Group::with_subjects(0);
-    assert_eq!(group.propose(&Command::RaiseVersion(VERSION_8)), Reply::Done);
+    assert_eq!(group.propose(&Command::RaiseVersion(8)), Reply::Done);
     group
 }
 
@@ -243,7 +243,7 @@ fn a_leaving_node_is_a_holder_while_an_attempt_shares_its_root_with_it() {
     assert!(replies.iter().all(|reply| *reply == Reply::Done), "{replies:?}");
     let is_holder = |group: &Group| control::shares_root(&group.rows, NodeId(3)).unwrap();
     assert!(!is_holder(&group));
-    assert_eq!(group.propose(&Command::RaiseVersion(VERSION_8)), Reply::Done);
+    assert_eq!(group.propose(&Command::RaiseVersion(8)), Reply::Done);
     start(&mut group, None);
     assert_eq!(group.propose(&Command::MarkLeaving(NodeId(3))), Reply::Done);
     assert!(is_holder(&group));
@@ -273,7 +273,7 @@ fn share_keys_match_golden_bytes() {
 }
 
 #[test]
-fn a_suspended_node_is_a_holder_only_with_a_deferred_share_and_from_version_9() {
+fn a_suspended_node_is_a_holder_only_with_a_deferred_share_and_from_version_15() {
     let mut group = group();
     let first = current(&group);
     let suspend = Suspend {
@@ -295,7 +295,7 @@ fn a_suspended_node_is_a_holder_only_with_a_deferred_share_and_from_version_9() 
     };
     let refused = Reply::Rejected(Rejection::NoSuchNode);
     assert_eq!(group.propose(&attempt(&group, 2)), refused);
-    assert_eq!(group.propose(&Command::RaiseVersion(VERSION_9)), Reply::Done);
+    assert_eq!(group.propose(&Command::RaiseVersion(15)), Reply::Done);
     assert_eq!(
         group.propose(&attempt(&group, 3)),
         refused,
@@ -311,7 +311,7 @@ fn a_suspended_node_is_a_holder_only_with_a_deferred_share_and_from_version_9() 
 }
 
 #[test]
-fn the_keys_of_the_first_root_are_recorded_once_from_version_9() {
+fn the_keys_of_the_first_root_are_recorded_once_from_version_15() {
     let mut group = group();
     let root = current(&group);
     let valid = ShareKeys {
@@ -323,7 +323,7 @@ fn the_keys_of_the_first_root_are_recorded_once_from_version_9() {
         record(&mut group, &valid),
         Reply::Rejected(Rejection::WrongAttempt)
     );
-    assert_eq!(group.propose(&Command::RaiseVersion(VERSION_9)), Reply::Done);
+    assert_eq!(group.propose(&Command::RaiseVersion(15)), Reply::Done);
     let changes: [Change; 3] = [
         |keys, _| keys.keys.truncate(2),
         |keys, other| keys.keys[2].root = other,

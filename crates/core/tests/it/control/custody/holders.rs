@@ -1,6 +1,5 @@
 //! Which nodes count as holders of a root, and the effect of their attestations.
 
-use eunoe_core::VERSION_2;
 use eunoe_core::control::{
     self, Command, ErasureState, HOLDS_NONE, KeyOutcome, Rejection, Reply, VaultRolledBack,
 };
@@ -277,7 +276,7 @@ fn log_records_for_which_keys_evidence_replaces_an_attestation() {
 fn lost_node_lowers_the_grade_of_new_keys_until_a_full_rekey() {
     const REMAINING: [u64; 4] = [1, 2, 4, 5];
     let mut group = Group::with_subjects(0);
-    group.propose(&Command::RaiseVersion(VERSION_2));
+    group.propose(&Command::RaiseVersion(2));
     (4..=5).for_each(|node| group.admit(node));
     assert_eq!(
         group.start_rekey_for([1, 4, 5], Vec::new(), Vec::new()),

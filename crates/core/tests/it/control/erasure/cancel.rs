@@ -3,7 +3,6 @@
 use eunoe_core::control::{
     self, Command, ErasureState, KeyOutcome, KeyState, NewKey, Rejection, Reply, RequestErasure, Stage,
 };
-use eunoe_core::{VERSION_2, VERSION_5};
 use eunoe_types::{ErasureId, KeyKind, Kid, TimeMs, limits};
 
 use crate::control::group::{
@@ -103,7 +102,7 @@ fn cancelling_a_tenant_erasure_requires_the_newest_tenant() {
     let newest = |group: &Group| control::newest_tenant(&group.rows).expect("decodes");
     let id = erasure_id(0);
     group.propose(&request(id, TENANT, 1, false));
-    assert_eq!(group.propose(&Command::RaiseVersion(VERSION_2)), Reply::Done);
+    assert_eq!(group.propose(&Command::RaiseVersion(2)), Reply::Done);
     let seen = newest(&group);
     // The state machine cannot determine whether the new tenant has the same name.
     assert_eq!(group.create(kid(8), None, Vec::new()), KeyOutcome::Created);
@@ -331,7 +330,7 @@ fn request_again(id: ErasureId, target: Kid, same_name_keys: Vec<Kid>) -> Comman
 fn superseded_erasure_cannot_be_cancelled() {
     let superseded = Reply::Rejected(Rejection::Superseded);
     let mut group = Group::with_subjects(3);
-    assert_eq!(group.propose(&Command::RaiseVersion(VERSION_5)), Reply::Done);
+    assert_eq!(group.propose(&Command::RaiseVersion(5)), Reply::Done);
     let [first, second, third] = [0, 1, 2].map(erasure_id);
     group.propose(&request(first, kid(0), 1, false));
     group.propose(&request_again(second, kid(1), vec![kid(0)]));
@@ -367,7 +366,7 @@ fn superseded_erasure_cannot_be_cancelled() {
 #[test]
 fn superseded_erasure_of_two_same_name_keys_cannot_be_cancelled() {
     let mut group = Group::with_subjects(3);
-    assert_eq!(group.propose(&Command::RaiseVersion(VERSION_5)), Reply::Done);
+    assert_eq!(group.propose(&Command::RaiseVersion(5)), Reply::Done);
     let (first, second) = (erasure_id(0), erasure_id(1));
     group.propose(&request_again(first, kid(0), vec![kid(1)]));
     // Listing a key twice has no further effect.
@@ -388,7 +387,7 @@ fn superseded_erasure_of_two_same_name_keys_cannot_be_cancelled() {
 fn tenant_erasure_can_be_cancelled_despite_a_later_subject_erasure() {
     let children = 2 * limits::EXPAND_KEYS_MAX as u32;
     let mut group = Group::bootstrapped();
-    assert_eq!(group.propose(&Command::RaiseVersion(VERSION_5)), Reply::Done);
+    assert_eq!(group.propose(&Command::RaiseVersion(5)), Reply::Done);
     let key = NewKey {
         kind: KeyKind::Tenant.tag(),
         ..group.new_key(TENANT, None)

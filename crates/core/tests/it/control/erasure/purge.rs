@@ -1,7 +1,6 @@
 //! Purge tracking. An erasure is purged once every admitted node has attested twice that its files hold none
 //! of the erased data.
 
-use eunoe_core::VERSION_7;
 use eunoe_core::control::{self, AttestPurged, Command, PurgeStatusRow, Rejection, Reply, StartIncarnation};
 use eunoe_types::{NodeId, TimeMs};
 
@@ -42,7 +41,7 @@ fn settle(group: &mut Group, round: u64, node: u64) {
 /// Returns a group at version 7 in which only node 2 has not given its second attestation.
 fn waiting_for_node_2() -> Group {
     let mut group = erased();
-    assert_eq!(group.propose(&Command::RaiseVersion(VERSION_7)), Reply::Done);
+    assert_eq!(group.propose(&Command::RaiseVersion(7)), Reply::Done);
     for node in 1..=3 {
         assert_eq!(attest_purged(&mut group, node, 1, 0), Reply::Done);
     }
@@ -192,7 +191,7 @@ fn snapshot_passed_on_between_attestations_delays_the_purge() {
 #[test]
 fn a_move_discards_attestations_and_a_former_replica_counts_only_after_its_deletion() {
     let mut group = waiting_for_node_2();
-    group.propose(&Command::RaiseVersion(eunoe_core::VERSION_14));
+    group.propose(&Command::RaiseVersion(15));
     let settle_now =
         |group: &mut Group, node| settle(group, control::purge_round(&group.rows).unwrap(), node);
     assert_eq!(group.create_table(&[1, 2, 3]), Reply::Done);
@@ -242,7 +241,7 @@ fn rounds_require_version_7_and_an_admitted_node() {
         assert_eq!(group.propose(&command), Reply::Rejected(Rejection::WrongVersion));
     }
     assert_eq!(group.propose(&Command::RemoveNode(NodeId(3))), Reply::Done);
-    assert_eq!(group.propose(&Command::RaiseVersion(VERSION_7)), Reply::Done);
+    assert_eq!(group.propose(&Command::RaiseVersion(7)), Reply::Done);
     let removed = group.propose(&Command::StartPurgeRound(NodeId(3)));
     assert_eq!(removed, Reply::Rejected(Rejection::NoSuchNode));
     assert_eq!(control::purge_round(&group.rows).expect("decodes"), 0);

@@ -1,6 +1,5 @@
 //! A member's addresses follow an operator's command, or an edit of its own configuration.
 
-use eunoe_core::VERSION_7;
 use eunoe_core::control::{
     self, AddressCommand, Addresses, Command, NodeRow, Rejection, Reply, ReportAddresses, SetAddresses,
 };
@@ -17,7 +16,7 @@ fn at(client: &str, peer: &str) -> Addresses {
 
 fn upgraded() -> Group {
     let mut group = Group::bootstrapped();
-    assert_eq!(group.propose(&Command::RaiseVersion(VERSION_7)), Reply::Done);
+    assert_eq!(group.propose(&Command::RaiseVersion(7)), Reply::Done);
     group
 }
 

@@ -2,7 +2,6 @@
 //! approve its certificate.
 
 use eunoe_core::control::{self, Command, NodeApproval, NodeAttestation, Rejection, Reply};
-use eunoe_core::{VERSION_3, VERSION_4};
 use eunoe_types::{NodeId, TimeMs};
 
 use crate::control::group::{GENESIS_TIME, Group, REALM, node};
@@ -14,7 +13,7 @@ const NOT_APPROVED: Reply = Reply::Rejected(Rejection::NotApproved);
 
 fn group_at_version_4() -> Group {
     let mut group = Group::bootstrapped();
-    assert_eq!(group.propose(&Command::RaiseVersion(VERSION_4)), Reply::Done);
+    assert_eq!(group.propose(&Command::RaiseVersion(4)), Reply::Done);
     group
 }
 
@@ -216,14 +215,14 @@ fn node_has_approvals_for_at_most_sixteen_candidates() {
 #[test]
 fn no_approval_is_required_before_version_4() {
     let mut group = Group::bootstrapped();
-    assert_eq!(group.propose(&Command::RaiseVersion(VERSION_3)), Reply::Done);
+    assert_eq!(group.propose(&Command::RaiseVersion(3)), Reply::Done);
     let early = submit(&mut group, approval_by(1, 4));
     assert_eq!(early, Reply::Rejected(Rejection::WrongVersion));
     assert_eq!(control::approvers(&group.rows, NodeId(4)).expect("reads"), None);
     assert_eq!(admit(&mut group, 4), Reply::Done);
     assert!(last_leaf(&group).starts_with(r#"{"node":4,"#));
 
-    assert_eq!(group.propose(&Command::RaiseVersion(VERSION_4)), Reply::Done);
+    assert_eq!(group.propose(&Command::RaiseVersion(4)), Reply::Done);
     let approvers = |new| control::approvers(&group.rows, NodeId(new)).expect("reads");
     assert_eq!(approvers(5), Some((1..=4).map(NodeId).collect()));
     assert_eq!(approvers(4), None, "node 4 is already a member");

@@ -1,6 +1,5 @@
 //! A removal is recorded from its start until it is complete or cancelled.
 
-use eunoe_core::VERSION_8;
 use eunoe_core::control::{self, Command, NodeState, Rejection, RemovalCommand, RemovalRequest, Reply};
 use eunoe_types::NodeId;
 
@@ -30,7 +29,7 @@ fn status(group: &Group, request: RemovalRequest) -> (NodeState, Option<RemovalR
 
 fn removing_both() -> Group {
     let mut group = Group::bootstrapped();
-    assert_eq!(group.propose(&Command::RaiseVersion(VERSION_8)), Reply::Done);
+    assert_eq!(group.propose(&Command::RaiseVersion(8)), Reply::Done);
     for request in [GRACEFUL, LOST] {
         assert_eq!(start(&mut group, request), Reply::Done);
     }

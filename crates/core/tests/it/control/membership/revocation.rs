@@ -3,7 +3,6 @@
 use eunoe_core::control::{
     self, BackupSetKind, Command, Rejection, Reply, RevocationCommand, RevokedTokens, TlsKeyStatus,
 };
-use eunoe_core::{VERSION_7, VERSION_8};
 use eunoe_types::limits::REVOCATIONS_MAX;
 use eunoe_types::{NodeId, TimeMs};
 
@@ -48,7 +47,7 @@ fn assert_no_effect(group: &mut Group, command: &Command<'_>, reply: Reply) {
 
 #[test]
 fn nothing_is_revoked_before_version_8() {
-    let mut group = group_at(VERSION_7);
+    let mut group = group_at(7);
     for command in [key([9; 32], 0), tokens(SUBJECT, 1, 2), expire(3)] {
         assert_no_effect(&mut group, &command, Reply::Rejected(Rejection::WrongVersion));
     }
@@ -56,7 +55,7 @@ fn nothing_is_revoked_before_version_8() {
 
 #[test]
 fn a_repeated_revocation_is_harmless_and_a_concurrent_one_is_rejected() {
-    let mut group = group_at(VERSION_8);
+    let mut group = group_at(8);
     assert_eq!(group.propose(&key([1; 32], 0)), Reply::Done);
     assert_no_effect(&mut group, &key([1; 32], 0), Reply::Done);
     assert_no_effect(
@@ -70,7 +69,7 @@ fn a_repeated_revocation_is_harmless_and_a_concurrent_one_is_rejected() {
 
 #[test]
 fn a_revoked_key_never_becomes_a_nodes_key() {
-    let mut group = group_at(VERSION_8);
+    let mut group = group_at(8);
     let (time, node) = (GENESIS_TIME, node(9));
     let status =
         |group: &Group, key: u8| control::tls_key_status(&group.rows, NodeId(2), &[key; 32]).unwrap();
@@ -93,7 +92,7 @@ fn a_revoked_key_never_becomes_a_nodes_key() {
 
 #[test]
 fn a_revocation_of_tokens_only_grows_until_it_ends() {
-    let mut group = group_at(VERSION_8);
+    let mut group = group_at(8);
     assert_eq!(group.propose(&tokens(SUBJECT, 10, 100)), Reply::Done);
     assert_no_effect(&mut group, &tokens(SUBJECT, 9, 100), Reply::Done);
     assert_eq!(group.propose(&tokens(SUBJECT, 20, 50)), Reply::Done);
@@ -111,7 +110,7 @@ fn a_revocation_of_tokens_only_grows_until_it_ends() {
 
 #[test]
 fn each_kind_has_its_own_limit() {
-    let mut group = group_at(VERSION_8);
+    let mut group = group_at(8);
     let hash = |number: u64| {
         let mut hash = [0xee; 32];
         hash[..8].copy_from_slice(&number.to_be_bytes());
@@ -138,7 +137,7 @@ fn each_kind_has_its_own_limit() {
 
 #[test]
 fn a_revocation_needs_a_new_epoch_and_its_export() {
-    let mut group = group_at(VERSION_8);
+    let mut group = group_at(8);
     let needs = |group: &Group| {
         let epoch = control::has_unsaved_revocation(&group.rows).unwrap();
         (epoch, control::revocation_awaits_export(&group.rows).unwrap())

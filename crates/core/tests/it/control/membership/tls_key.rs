@@ -1,7 +1,6 @@
 //! A member changes its TLS key: a majority approves the new one, and its first use retires the old one.
 
 use eunoe_core::control::{self, Command, KeyChange, KeyCommand, NodeApproval, Rejection, Reply};
-use eunoe_core::{VERSION_4, VERSION_7};
 use eunoe_types::NodeId;
 
 use super::approval::{approval_by, submit};
@@ -57,7 +56,7 @@ fn assert_no_effect(group: &mut Group, kind: fn(KeyChange) -> KeyCommand, key: u
 
 #[test]
 fn a_key_needs_a_majority_and_each_step_can_be_repeated() {
-    let mut group = group_at(VERSION_7);
+    let mut group = group_at(7);
     assert_eq!(submit(&mut group, approval(2, 20)), Reply::Done);
     assert_eq!(submit(&mut group, approval(3, 21)), Reply::Done);
     assert_no_effect(&mut group, KeyCommand::Announce, 20, NOT_APPROVED);
@@ -73,7 +72,7 @@ fn a_key_needs_a_majority_and_each_step_can_be_repeated() {
 
 #[test]
 fn an_unused_key_is_replaced_by_the_next() {
-    let mut group = group_at(VERSION_7);
+    let mut group = group_at(7);
     announce_approved(&mut group, 20);
     announce_approved(&mut group, 21);
     assert_eq!(keys(&group), (2, Some(21)));
@@ -83,7 +82,7 @@ fn an_unused_key_is_replaced_by_the_next() {
 
 #[test]
 fn a_retired_key_another_nodes_key_and_another_site_are_not_approved() {
-    let mut group = group_at(VERSION_7);
+    let mut group = group_at(7);
     announce_approved(&mut group, 20);
     assert!(!control::has_retired_tls_key(&group.rows).unwrap());
     assert_eq!(step(&mut group, KeyCommand::Adopt, 20), Reply::Done);
@@ -103,7 +102,7 @@ fn a_retired_key_another_nodes_key_and_another_site_are_not_approved() {
 
 #[test]
 fn a_key_changes_only_for_a_member_and_from_version_7() {
-    let mut group = group_at(VERSION_4);
+    let mut group = group_at(4);
     assert_eq!(
         submit(&mut group, approval(1, 20)),
         Reply::Rejected(Rejection::NodeIdUsed)
@@ -115,7 +114,7 @@ fn a_key_changes_only_for_a_member_and_from_version_7() {
         Reply::Rejected(Rejection::WrongVersion),
     );
 
-    let mut group = group_at(VERSION_7);
+    let mut group = group_at(7);
     announce_approved(&mut group, 20);
     assert_eq!(group.propose(&Command::RemoveNode(NODE)), Reply::Done);
     assert_no_effect(

@@ -2,7 +2,6 @@
 
 use std::num::NonZeroU64;
 
-use eunoe_core::VERSION_2;
 use eunoe_core::control::{
     self, Command, LimitDistance, PeerLatency, Readmit, RecordSite, Rejection, Reply, RoundTrips,
     SuspensionReason,
@@ -167,7 +166,7 @@ fn node_is_suspended_if_a_majority_reports_it_beyond_the_distance_limit() {
         Reply::Rejected(Rejection::WrongVersion),
         "not all nodes support the distance limit yet"
     );
-    group.propose(&Command::RaiseVersion(VERSION_2));
+    group.propose(&Command::RaiseVersion(2));
     assert_eq!(group.propose(&limit(1_000)), Reply::Done);
     assert_eq!(
         control::distance_limit(&group.rows).expect("decodes"),

@@ -1,6 +1,5 @@
 //! Legal holds and their pins.
 
-use eunoe_core::VERSION_9;
 use eunoe_core::control::{self, Command, NewKey, Rejection, Reply, RightsAction};
 use eunoe_types::{HoldId, Kid, TimeMs, limits};
 
@@ -120,7 +119,7 @@ fn no_key_is_pinned_where_an_expanding_erasure_will_reach_it() {
     let mut group = upgraded(4);
     // The request fences subjects 0 and 1, and the next step of its expansion fences subject 2.
     let steps = [
-        Command::RaiseVersion(VERSION_9),
+        Command::RaiseVersion(15),
         adopt(kid(0), kid(1)),
         adopt(kid(1), kid(2)),
     ];

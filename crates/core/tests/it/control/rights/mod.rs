@@ -5,7 +5,6 @@ mod holds;
 mod properties;
 mod records;
 
-use eunoe_core::VERSION_7;
 use eunoe_core::control::{Command, HoldRow, Reply, RightsAction, RightsCommand, WriteRecords};
 use eunoe_core::invariant::Pass;
 use eunoe_core::record::RecordWrite;
@@ -19,7 +18,7 @@ const TIME: TimeMs = TimeMs(300);
 /// A group at version 7 with one tenant that has `count` subjects.
 pub(crate) fn upgraded(count: u32) -> Group {
     let mut group = Group::with_subjects(count);
-    assert_eq!(group.propose(&Command::RaiseVersion(VERSION_7)), Reply::Done);
+    assert_eq!(group.propose(&Command::RaiseVersion(7)), Reply::Done);
     group
 }
 
