@@ -6,3 +6,6 @@
 include!("gen/client.rs");
 include!("gen/evidence.rs");
 include!("gen/proto.rs");
+// Some names of this release are now hidden aliases, which rustdoc does not list.
+include!("gen/0.1.0/client.rs");
+include!("gen/0.1.0/evidence.rs");

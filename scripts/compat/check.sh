@@ -2,7 +2,7 @@
 # Checks that programs and data of the last release (compat/RELEASE) still work.
 #   check.sh quick       the protocol and the public Rust items
 #   check.sh baseline    also the release's own programs and data
-#   check.sh             also the data of the oldest release (compat/OLDEST_RELEASE)
+#   check.sh             also the data of the earlier releases (compat/*_RELEASE)
 # The first run that needs a release builds it.
 set -euo pipefail
 mode="${1:-}"
@@ -31,10 +31,11 @@ EUNOE_RELEASE="$(scripts/compat/build-release.sh "$commit")"
 export EUNOE_RELEASE
 tests=(compat::)
 if [ "$mode" = baseline ]; then
-    tests+=(--skip compat::oldest:: --skip compat::version_7::)
+    tests+=(--skip compat::oldest:: --skip compat::version_)
 else
-    EUNOE_VERSION_7_RELEASE="$(scripts/compat/build-release.sh "$(cat compat/VERSION_7_RELEASE)")"
-    EUNOE_OLDEST_RELEASE="$(scripts/compat/build-release.sh "$(cat compat/OLDEST_RELEASE)")"
-    export EUNOE_VERSION_7_RELEASE EUNOE_OLDEST_RELEASE
+    for file in compat/*_RELEASE; do
+        programs="$(scripts/compat/build-release.sh "$(cat "$file")")"
+        export "EUNOE_${file#compat/}=$programs"
+    done
 fi
 EUNOE_TESTS=all scripts/test.sh --test black_box -- "${tests[@]}"

@@ -9,8 +9,8 @@
 #   test.sh exec COMMAND...   run kubectl, helm, eunoe or bash in the cluster's network
 #   test.sh down              tear down
 #   test.sh list              list the steps
-# EUNOE_BINARIES and EUNOE_RELEASE name directories with the programs of this checkout and of the last
-# release. Without them, the programs are built. State and logs are in EUNOE_K8S_DIR (target/kubernetes).
+# EUNOE_BINARIES and EUNOE_VERSION_8_RELEASE name directories with the programs of this checkout and of
+# release 0.1.0. Without them, the programs are built. State and logs are in EUNOE_K8S_DIR (target/kubernetes).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . scripts/env.sh
@@ -19,7 +19,7 @@ cd "$(dirname "$0")/../.."
 
 # The last commit whose chart needed certificates from the user.
 old_commit=c971034dd74441638678cd2b8b543e3cfbdb4812
-released_commit=$(cat compat/RELEASE)
+released_commit=$(cat compat/VERSION_8_RELEASE)
 work=$(realpath -m "${EUNOE_K8S_DIR:-$CARGO_TARGET_DIR/kubernetes}")
 rootfs=$EUNOE_CACHE/debian-12-$(uname -m)
 cluster=scripts/kubernetes/cluster.sh
@@ -92,8 +92,8 @@ load_current_image() {
 load_old_release() { # STEP...
     local programs
     [[ $# -eq 0 || " $*" == *" old-"* || " $*" == *" released-"* ]] && [ ! -d "$work/old/source" ] || return 0
-    programs=${EUNOE_RELEASE:-$(scripts/compat/build-release.sh "$released_commit")}
-    [ -n "${EUNOE_RELEASE:-}" ] || scripts/compat/build-release.sh "$released_commit" eunoe-kubernetes >/dev/null
+    programs=${EUNOE_VERSION_8_RELEASE:-$(scripts/compat/build-release.sh "$released_commit")}
+    [ -n "${EUNOE_VERSION_8_RELEASE:-}" ] || scripts/compat/build-release.sh "$released_commit" eunoe-kubernetes >/dev/null
     load_image localhost/eunoe:0.1.0 "$programs" "$work/old/layer" eunoed eunoe eunoe-kubernetes
     git archive --prefix=released/ "$released_commit" deploy helm | tar -x -C "$work/old"
     git archive --prefix=source/ "$old_commit" deploy docs/operations | tar -x -C "$work/old"

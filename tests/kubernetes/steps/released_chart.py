@@ -1,4 +1,4 @@
-"""A release that was installed with the last release's chart, programs and default tag upgrades with its data."""
+"""A release that was installed with the chart, programs and default tag of 0.1.0 upgrades with its data."""
 
 from commands import check
 from readiness import check_image, rolling_replacement

@@ -20,7 +20,11 @@ use crate::security::revocation::{call, certify, listener};
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make compat"]
 async fn the_released_cli_verifies_receipts_that_depend_on_an_absent_holder() {
-    let (_cluster, old) = erase_twice_during_an_absence(BASELINE).await;
+    assert_receipts_of_an_absence_verify(BASELINE).await;
+}
+
+pub(super) async fn assert_receipts_of_an_absence_verify(release: Release) {
+    let (_cluster, old) = erase_twice_during_an_absence(release).await;
     let verified = old.verify_evidence("second").await;
     assert!(verified[0]["not_proved"]["A11"].is_string(), "{verified}");
 }
@@ -90,10 +94,14 @@ pub(super) async fn assert_absence_after_upgrade_is_survived(release: Release) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make compat"]
 async fn released_revocations_and_a_deferred_share_survive_the_loss_of_a_node() {
-    let mut data = ReleasedData::start(BASELINE).await;
-    BASELINE.until_upgraded(&data.cluster).await;
+    assert_revocations_and_a_deferred_share_survive(BASELINE).await;
+}
+
+pub(super) async fn assert_revocations_and_a_deferred_share_survive(release: Release) {
+    let mut data = ReleasedData::start(release).await;
+    release.until_upgraded(&data.cluster).await;
     until_shared_among(&data.cluster, &[1, 2, 3]).await;
-    let [old, _] = Cli::both(BASELINE, &data.cluster);
+    let [old, _] = Cli::both(release, &data.cluster);
     let operator = old.with("--role operator --node 1");
     let stolen = certify(&data.cluster, &KeyPair::generate().unwrap()).await;
     fs::write(data.cluster.dir().join("stolen.pem"), &stolen.cert).unwrap();

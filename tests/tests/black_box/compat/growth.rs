@@ -11,7 +11,7 @@ use eunoe_tests::scan::Needles;
 use eunoe_tests::wait::{WAIT_TIMEOUT, until_true};
 use eunoe_types::ConversationId;
 
-use super::{BASELINE, Cli};
+use super::{BASELINE, Cli, Release};
 use crate::erasure::{TENANT, assert_erased, assert_intact, create_chat, erase, subject, wait_for};
 use crate::load::Load;
 use crate::operations::upgrade::run_from_now_on;
@@ -38,9 +38,9 @@ async fn assert_reports(mut watch: InboxWatch, changed: &[String], quiet: &[Stri
 
 /// Starts the release with one group, writes conversations and a backup, and upgrades. Returns the conversations, and
 /// the ciphertext of the first two.
-async fn upgraded(directory: &std::path::Path) -> (Cluster, Vec<String>, Needles) {
+async fn upgraded(release: Release, directory: &std::path::Path) -> (Cluster, Vec<String>, Needles) {
     let eunoed = directory.join("eunoed");
-    run_from_now_on(&eunoed, &BASELINE.program("eunoed"));
+    run_from_now_on(&eunoed, &release.program("eunoed"));
     let mut cluster = Cluster::start_with(Setup {
         eunoed: eunoed.clone(),
         arguments: &[
@@ -60,7 +60,7 @@ async fn upgraded(directory: &std::path::Path) -> (Cluster, Vec<String>, Needles
     for number in 0..24 {
         chats.push(create_chat(&client, &format!("old-{number}")).await);
     }
-    Cli::both(BASELINE, &cluster)[0]
+    Cli::both(release, &cluster)[0]
         .run("cluster backup --role operator")
         .await;
     cluster.stop().await;
@@ -75,8 +75,12 @@ async fn upgraded(directory: &std::path::Path) -> (Cluster, Vec<String>, Needles
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make compat"]
 async fn one_group_splits_into_nine_during_appends_a_purge_and_a_watch_with_a_node_down() {
+    assert_one_group_splits(BASELINE).await;
+}
+
+pub(super) async fn assert_one_group_splits(release: Release) {
     let directory = tempfile::tempdir().unwrap();
-    let (mut cluster, old, ciphertext) = upgraded(directory.path()).await;
+    let (mut cluster, old, ciphertext) = upgraded(release, directory.path()).await;
     let ((erased, kept), client) = (old.split_at(2), cluster.client_of(1, TENANT).await);
     set_replicas(&cluster, "3").await;
     let position = client

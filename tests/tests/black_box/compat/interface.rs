@@ -6,7 +6,7 @@ use eunoe_tests::cluster::{Cluster, Setup, programs};
 use eunoe_tests::exposition;
 use serde_json::Value;
 
-use super::{BASELINE, Cli, shop};
+use super::{BASELINE, Cli, Release, shop};
 use crate::erasure::SHORT_LEASE;
 use crate::rights::tenant::until_upgraded;
 
@@ -40,12 +40,16 @@ fn assert_kept(old: &BTreeSet<String>, new: &BTreeSet<String>) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make compat"]
 async fn the_released_cli_works_with_new_nodes_and_verifies_their_evidence() {
+    assert_cli_works_with_new_nodes(BASELINE).await;
+}
+
+pub(super) async fn assert_cli_works_with_new_nodes(release: Release) {
     let cluster = Cluster::start_with(Setup {
         arguments: SHORT_LEASE,
         ..Setup::default()
     })
     .await;
-    let [old, new] = Cli::both(BASELINE, &cluster);
+    let [old, new] = Cli::both(release, &cluster);
     old.store_chat("kept").await;
     new.store_chat("erased").await;
     new.erase_with_evidence("erased").await;

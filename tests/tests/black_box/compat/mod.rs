@@ -2,17 +2,17 @@
 
 mod absent;
 mod commands;
+mod context;
 mod data;
 mod growth;
 mod interface;
 mod oldest;
 mod records;
+mod requests;
 mod shop;
-mod staff;
-mod stuck;
 mod version_7;
+mod version_8;
 
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
@@ -32,6 +32,11 @@ struct Release {
 /// The release in `compat/RELEASE`.
 const BASELINE: Release = Release {
     variable: "EUNOE_RELEASE",
+    version: 16,
+};
+/// The release in `compat/VERSION_8_RELEASE`.
+const VERSION_8: Release = Release {
+    variable: "EUNOE_VERSION_8_RELEASE",
     version: 8,
 };
 /// The release in `compat/VERSION_7_RELEASE`.
@@ -84,13 +89,24 @@ struct Cli {
 }
 
 impl Cli {
-    /// The released program and the current one.
-    fn both(release: Release, cluster: &Cluster) -> [Self; 2] {
-        [release.program("eunoe"), programs::eunoe()].map(|program| Self {
+    fn new(program: PathBuf, cluster: &Cluster) -> Self {
+        Self {
             program,
             directory: cluster.dir(),
             options: "--tenant demo".to_owned(),
-        })
+        }
+    }
+
+    /// The released program and the current one, for a cluster that this build's `eunoe dev` created.
+    fn both(release: Release, cluster: &Cluster) -> [Self; 2] {
+        if release.version <= VERSION_8.version {
+            // A new context has a key that 0.1.0 refuses. `context.rs` tests the release's own context.
+            let path = cluster.dir().join("context.toml");
+            let mut context: toml::Table = fs::read_to_string(&path).unwrap().parse().unwrap();
+            context.remove("http_url");
+            fs::write(path, context.to_string()).unwrap();
+        }
+        [release.program("eunoe"), programs::eunoe()].map(|program| Self::new(program, cluster))
     }
 
     /// The same program with other global options.
@@ -103,16 +119,10 @@ impl Cli {
     }
 
     fn command(&self, line: &str) -> Command {
-        // Released programs refuse the key `http_url`, which this build's `eunoe dev` writes.
-        let context = fs::read_to_string(self.directory.join("context.toml")).unwrap();
-        let lines = Vec::from_iter(context.lines().filter(|line| !line.starts_with("http_url ")));
-        let mut copy = tempfile::NamedTempFile::new_in(&self.directory).unwrap();
-        copy.write_all(lines.join("\n").as_bytes()).unwrap();
-        copy.persist(self.directory.join("released.toml")).unwrap();
         let mut command = Command::new(&self.program);
         command
             .current_dir(&self.directory)
-            .args(["--context", "released.toml", "--output", "json"])
+            .args(["--context", "context.toml", "--output", "json"])
             .args(self.options.split(' '))
             .args(line.split(' '));
         command

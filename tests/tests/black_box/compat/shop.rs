@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::Cli;
 
 /// The second version of the policy has another notice text.
-const POLICY: &str = r#"[controller]
+pub(super) const POLICY: &str = r#"[controller]
 name = "Fahrrad Nord GmbH"
 address = "Hafenweg 3, 20457 Hamburg"
 contact = "privacy@nord.example"
@@ -146,7 +146,7 @@ pub(super) async fn read(cli: &Cli) -> Printed {
 }
 
 /// Runs command lines that must each print something. `$key` stands for that key of the previous output.
-async fn run_all(cli: &Cli, lines: &[&'static str]) -> Printed {
+pub(super) async fn run_all(cli: &Cli, lines: &[&'static str]) -> Printed {
     let mut printed = Printed::new();
     let mut previous = Value::Null;
     for &line in lines {

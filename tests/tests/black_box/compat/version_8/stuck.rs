@@ -1,18 +1,18 @@
 //! People whom the release left blocked without an open case.
 
-use super::data::ReleasedData;
-use super::{BASELINE, Cli};
+use crate::compat::data::ReleasedData;
+use crate::compat::{Cli, VERSION_8};
 use crate::rights::tenant::{POLICY, until_upgraded};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make compat"]
 async fn a_dpo_frees_the_customers_whom_the_release_left_blocked() {
-    if BASELINE.is_this_build() {
+    if VERSION_8.is_this_build() {
         return eprintln!("skipped: only the release leaves them blocked");
     }
-    let mut data = ReleasedData::start(BASELINE).await;
-    BASELINE.until_upgraded(&data.cluster).await;
-    let [old, new] = Cli::both(BASELINE, &data.cluster);
+    let mut data = ReleasedData::start(VERSION_8).await;
+    VERSION_8.until_upgraded(&data.cluster).await;
+    let [old, new] = Cli::both(VERSION_8, &data.cluster);
     std::fs::write(data.cluster.dir().join("policy.toml"), POLICY).unwrap();
     old.run("policy apply policy.toml").await;
     for name in ["anna", "anon", "bert", "carl"] {

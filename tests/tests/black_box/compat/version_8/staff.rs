@@ -4,19 +4,19 @@ use eunoe_client::input;
 use eunoe_client::types::ParticipantKind;
 use eunoe_tests::wait::until_true;
 
-use super::data::ReleasedData;
-use super::{BASELINE, Cli};
+use crate::compat::data::ReleasedData;
+use crate::compat::{Cli, VERSION_8};
 use crate::rights::tenant::until_upgraded;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make compat"]
 async fn only_a_dpo_can_erase_an_agent_with_the_chats_of_their_customers() {
-    if BASELINE.is_this_build() {
+    if VERSION_8.is_this_build() {
         return eprintln!("skipped: only the release stores such conversations");
     }
-    let mut data = ReleasedData::start(BASELINE).await;
-    BASELINE.until_upgraded(&data.cluster).await;
-    let [old, new] = Cli::both(BASELINE, &data.cluster);
+    let mut data = ReleasedData::start(VERSION_8).await;
+    VERSION_8.until_upgraded(&data.cluster).await;
+    let [old, new] = Cli::both(VERSION_8, &data.cluster);
     let (client, mut ids) = (data.cluster.client("demo").await, Vec::new());
     for name in ["ida", "tom", "uwe"] {
         let opening = input::support(name, input::participant(ParticipantKind::Agent, name), "support");

@@ -1,0 +1,39 @@
+//! A directory that a release's `eunoe dev` created, and that this build's then runs.
+
+use eunoe_tests::cluster::{Cluster, Setup};
+
+use super::{BASELINE, Cli, Release};
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make compat"]
+async fn the_released_cli_reads_its_context_after_an_upgrade() {
+    assert_context_stays_readable(BASELINE).await;
+}
+
+pub(super) async fn assert_context_stays_readable(release: Release) {
+    let directory = tempfile::tempdir().unwrap();
+    let start = |setup| {
+        Cluster::start_with(Setup {
+            nodes: 1,
+            kept_dir: Some(directory.path().to_owned()),
+            kill_on_drop: false,
+            ..setup
+        })
+    };
+    let released = start(Setup::with_programs(
+        release.program("eunoe"),
+        release.program("eunoed"),
+    ))
+    .await;
+    let old = Cli::new(release.program("eunoe"), &released);
+    old.store_chat("kept").await;
+    drop(released);
+
+    let mut upgraded = start(Setup::default()).await;
+    assert_eq!(old.run("read --ref kept").await[0]["text"], "edited");
+    let added = upgraded.add_learner().await;
+    assert_eq!(
+        old.run(&format!("read --ref kept --node {added}")).await[0]["text"],
+        "edited"
+    );
+}
