@@ -44,10 +44,13 @@ if [ "$mode" = slice ]; then
     # shellcheck disable=SC2086
     scripts/test/run.sh --profile slow --test black_box -- --ignored --exact ${tests:?the slice has no test}
 fi
+# The dashboard's queries must return data from a real Prometheus. That check mostly waits, so the others run meanwhile.
+python3 -B scripts/chart/dashboard.py "$CARGO_TARGET_DIR/debug" &
+dashboard=$!
+trap wait EXIT
 cargo test --locked --workspace --doc
 # The generated reference pages must match the code and the programs that the tests built.
 python3 -B scripts/docs/reference.py "$CARGO_TARGET_DIR/debug" --check
 # Check the instruction limits per message.
 scripts/instructions.sh
-# The dashboard's queries must return data from a real Prometheus.
-python3 -B scripts/chart/dashboard.py "$CARGO_TARGET_DIR/debug"
+wait "$dashboard"
