@@ -41,8 +41,10 @@ if [ "$mode" = slice ]; then
     slice="${EUNOE_SLICE:-$((16#$(git rev-parse HEAD | cut -c1-7) % SLICES))}"
     tests="$(list_slice "$slice")"
     echo "running slice $slice of $SLICES of the slow tests"
+    # Most slow tests put their cluster under load, so fewer run side by side.
     # shellcheck disable=SC2086
-    scripts/test/run.sh --profile slow --test black_box -- --ignored --exact ${tests:?the slice has no test}
+    NEXTEST_TEST_THREADS="${NEXTEST_TEST_THREADS:-$(($(nproc) + 1))}" \
+        scripts/test/run.sh --profile slow --test black_box -- --ignored --exact ${tests:?the slice has no test}
 fi
 # The dashboard's queries must return data from a real Prometheus. That check mostly waits, so the others run meanwhile.
 python3 -B scripts/chart/dashboard.py "$CARGO_TARGET_DIR/debug" &
