@@ -1,7 +1,7 @@
-//! State shared by the parts of a node.
+//! The state that a node's background tasks share. No service has access to it.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock, PoisonError, RwLock, Weak};
+use std::sync::{Arc, PoisonError, RwLock};
 
 use eunoe_core::control::{self, Process};
 use eunoe_crypto::{Entropy, KeyArena, Locking};
@@ -11,25 +11,20 @@ use eunoe_types::{BootId, GroupId, NodeId};
 use eunoe_vault::ErasableVault;
 use tokio::sync::{Mutex, mpsc};
 
-use crate::backup::Backups;
 use crate::backup::inventory::Inventory;
-use crate::chat::Hub;
+use crate::change_counter::ChangeCounter;
 use crate::config::Config;
 use crate::custody::attester::{Signer, SigningParts};
 use crate::custody::granted_leases::GrantedLeases;
 use crate::env::{BootClock, SystemEntropy};
 use crate::error::NodeError;
-use crate::gate::rule_cache::RuleCache;
 use crate::groups::{Groups, Reachability, Traffic};
 use crate::health::{Faults, Health};
 use crate::identity::candidate::Authorities;
 use crate::identity::directory::PeerDirectory;
-use crate::ledger::buffer::Ledger;
-use crate::observer::Custodian;
 use crate::peer::calls::Peers;
 use crate::peer::outcome::Load;
-use crate::readiness::Quorums;
-use crate::residency::transfers::TransferPolicy;
+use crate::quorums::Quorums;
 
 /// Maximum keys in memory apart from the caches: key tree pages and keys in use.
 const UNCACHED_KEYS_MAX: usize = 1 << 20;
@@ -49,20 +44,17 @@ pub struct NodeContext {
     /// configuration. It is locked while the directory is updated.
     pub(crate) knows_member_keys: std::sync::Mutex<bool>,
     pub(crate) authorities: Authorities,
-    /// The transfer policy and read counts by country.
-    pub readers: TransferPolicy,
     /// Calls to other nodes.
     pub peers: Peers,
     pub(crate) vault: Arc<dyn ErasableVault>,
     blocking: Blocking,
     /// The keys that this process holds.
     pub keyring: Arc<Keyring>,
-    pub(crate) hub: Arc<Hub>,
+    /// Counts changes to the set of usable keys and to rules.
+    pub(crate) key_changes: ChangeCounter,
+    /// Counts changes to the control group's state, and to whether keys may be used.
+    pub(crate) control_changes: ChangeCounter,
     pub(crate) traffic: Traffic,
-    pub(crate) rules: Arc<RuleCache>,
-    /// The reads that this node has served.
-    pub ledger: Arc<Ledger>,
-    pub(crate) custodian: Arc<Custodian>,
     /// Whether the node serves.
     pub health: Health,
     /// Where calls report a fault that stops the node.
@@ -87,8 +79,6 @@ pub struct NodeContext {
     too_near: AtomicU64,
     log_is_damaged: AtomicBool,
     disk_is_full: AtomicBool,
-    /// The backup service, which uploads parts for other nodes.
-    pub(crate) backups: OnceLock<Weak<Backups>>,
     failures: (mpsc::Sender<NodeError>, Mutex<mpsc::Receiver<NodeError>>),
 }
 
@@ -114,21 +104,18 @@ impl NodeContext {
         SystemEntropy.fill(&mut boot.0).map_err(|_| NodeError::Entropy)?;
         let signer = Signer::new(&config, &*vault, signing)?;
         let (failed, failures) = mpsc::channel(1);
-        let shared = Arc::new(Self {
+        Ok(Arc::new(Self {
             boot,
             directory,
             knows_member_keys: std::sync::Mutex::new(false),
             authorities,
-            readers: TransferPolicy::default(),
             peers,
             vault,
             blocking,
             keyring: Arc::new(Keyring::new(arena, cached, Arc::new(BootClock))),
-            hub: Arc::new(Hub::default()),
+            key_changes: ChangeCounter::default(),
+            control_changes: ChangeCounter::default(),
             traffic: Traffic::default(),
-            rules: Arc::new(RuleCache::new(config.limits.cached_conversations)),
-            ledger: Arc::new(Ledger::new(boot, config.limits.cached_conversations)),
-            custodian: Arc::new(Custodian::default()),
             health: Health::default(),
             faults: Faults::default(),
             quorums: Quorums::default(),
@@ -147,12 +134,9 @@ impl NodeContext {
             too_near: AtomicU64::new(0),
             log_is_damaged: AtomicBool::new(false),
             disk_is_full: AtomicBool::new(false),
-            backups: OnceLock::new(),
             failures: (failed, Mutex::new(failures)),
             config,
-        });
-        shared.custodian.attach(&shared);
-        Ok(shared)
+        }))
     }
 
     /// Returns this run of the node's process, as root grants record it.

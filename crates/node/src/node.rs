@@ -12,8 +12,10 @@ use eunoe_vault::ErasableVault;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::backup::report;
+use crate::backup::setup::{self, BackupHandle};
+use crate::backup::{Backups, report};
 use crate::call::CallContext;
+use crate::chat_services::ServiceState;
 use crate::config::Config;
 use crate::context::NodeContext;
 use crate::custody::attester::SigningParts;
@@ -26,11 +28,13 @@ use crate::health::HealthState;
 use crate::identity::candidate::Authorities;
 use crate::identity::directory::PeerDirectory;
 use crate::membership::{addresses, bootstrap, drain, peer_entries, resume, step_down, version};
+use crate::observer::Observer;
 use crate::peer::calls::Peers;
 use crate::peer::handler::PeerHandler;
 use crate::peer_handler::Handler;
 use crate::replicas::local::{self, LocalReplicas};
 use crate::replicas::{balancer, disk, split};
+use crate::residency::transfers::TransferPolicy;
 use crate::residency::{latency, placement};
 use crate::retention::{compaction, expiry, purge, upload_gc};
 use crate::scrub;
@@ -48,7 +52,6 @@ pub struct NodeComponents<L, F> {
     /// Its configuration. Paths and addresses in it are ignored.
     pub config: Config,
     /// The settings of its groups.
-    /// The Raft groups of the node.
     pub raft: RaftConfig,
     /// The Raft log shared by all groups.
     pub log: L,
@@ -86,6 +89,11 @@ pub struct Node {
     pub shared: Arc<NodeContext>,
     /// The Raft groups of the node.
     pub raft: RaftNode,
+    /// The transfer policy and read counts by country.
+    pub readers: TransferPolicy,
+    /// The state of its services.
+    pub service_state: ServiceState,
+    backups: BackupHandle,
     control_machine: Arc<dyn Machine>,
     replicas: LocalReplicas,
     first_run_marker: Arc<Option<FirstRunMarker>>,
@@ -109,6 +117,8 @@ impl Node {
         shared
             .directory
             .trust(configured.filter(|(id, _)| trusted.contains(id)));
+        let service_state = ServiceState::new(&shared);
+        let (readers, backups) = (TransferPolicy::default(), BackupHandle::default());
         let raft = RaftNode::new(NodeParts {
             id: shared.config.node_id,
             config: RaftConfig {
@@ -119,18 +129,28 @@ impl Node {
             log: parts.log,
             states: parts.states,
             transport: parts.transport,
-            observer: shared.custodian.clone(),
+            observer: Arc::new(Observer {
+                shared: Arc::downgrade(&shared),
+                hub: Arc::clone(&service_state.hub),
+                rules: Arc::clone(&service_state.rules),
+                readers: readers.clone(),
+            }),
             blocking: parts.blocking,
         })?;
         Ok(Self {
             replicas: LocalReplicas {
                 shared: Arc::clone(&shared),
+                backups: backups.clone(),
+                hub: Arc::clone(&service_state.hub),
                 raft: raft.clone(),
                 machine: parts.machines.1,
                 reads_remotely: parts.reads_remotely,
             },
             shared,
             raft,
+            readers,
+            service_state,
+            backups,
             control_machine: parts.machines.0,
             first_run_marker: Arc::new(parts.first_run_marker),
             tasks: TaskTracker::new(),
@@ -141,6 +161,9 @@ impl Node {
     pub fn handler(&self) -> Arc<impl PeerHandler + use<>> {
         Arc::new(Handler {
             shared: Arc::clone(&self.shared),
+            backups: self.backups.clone(),
+            hub: Arc::clone(&self.service_state.hub),
+            ledger: Arc::clone(&self.service_state.ledger),
         })
     }
 
@@ -177,7 +200,10 @@ impl Node {
         let shared = &self.shared;
         let starting = |what| shared.health.set(HealthState::Starting(what));
         let groups = shared.groups()?;
-        shared.spawn(placement::follow_members(Arc::clone(shared)));
+        shared.spawn(placement::follow_members(
+            Arc::clone(shared),
+            self.readers.clone(),
+        ));
         shared.spawn(addresses::follow_configuration(Arc::clone(shared)));
         shared.spawn(bootstrap::bootstrap_realm(Arc::clone(shared)));
         if !shared.config.recovery {
@@ -270,11 +296,12 @@ impl Node {
             &shared.config.limits,
             stopping,
         );
-        let services = Services::new(shared, context);
-        if !shared.config.recovery {
-            services.start_tasks(shared);
-        }
-        Ok(services)
+        Ok(Services::start(shared, context, self.service_state.clone()))
+    }
+
+    /// Opens the backup destination, if one is configured, once the groups are running.
+    pub fn open_backups(&self) -> Result<Option<Arc<Backups>>, NodeError> {
+        setup::open(&self.shared, &self.raft, &self.backups)
     }
 
     /// Waits for a fault that requires the node to shut down.

@@ -1,41 +1,29 @@
 //! Updates the keyring and notifies subscribers when a group applies entries or installs a snapshot.
 
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, Weak};
 
 use eunoe_core::{Effect, control};
 use eunoe_custody::Reconciled;
-use eunoe_raft::{StateObserver, watch};
+use eunoe_raft::StateObserver;
 use eunoe_types::{GroupId, NodeId};
 
+use crate::chat::Hub;
 use crate::context::NodeContext;
+use crate::gate::rule_cache::RuleCache;
+use crate::residency::transfers::TransferPolicy;
 
 /// Observes the entries applied on this node.
-#[derive(Default)]
-pub(crate) struct Custodian {
-    shared: OnceLock<Weak<NodeContext>>,
-    /// Counts changes to the control group's state.
-    changed: watch::Sender<u64>,
+pub(crate) struct Observer {
+    /// Weak, because the node's groups own their observer.
+    pub(crate) shared: Weak<NodeContext>,
+    pub(crate) hub: Arc<Hub>,
+    pub(crate) rules: Arc<RuleCache>,
+    pub(crate) readers: TransferPolicy,
 }
 
-impl Custodian {
-    /// Attaches the node. No key can have been used for anything applied before this call.
-    pub(crate) fn attach(&self, shared: &Arc<NodeContext>) {
-        // Called once, when the node is assembled.
-        let _first = self.shared.set(Arc::downgrade(shared));
-    }
-
+impl Observer {
     fn node(&self) -> Option<Arc<NodeContext>> {
-        self.shared.get().and_then(Weak::upgrade)
-    }
-
-    /// Signals that keys may be used again.
-    pub(crate) fn lease_renewed(&self) {
-        self.changed.send_modify(|count| *count += 1);
-    }
-
-    /// Subscribes to changes to the control group's state, or to whether keys may be used.
-    pub(crate) fn watch(&self) -> watch::Receiver<u64> {
-        self.changed.subscribe()
+        self.shared.upgrade()
     }
 
     fn reconcile(&self, shared: &NodeContext) {
@@ -47,8 +35,8 @@ impl Custodian {
             let (former, mut rules_changed) = (shared.keyring.unsealed().ok(), false);
             let reconciled = control.with_view(|view| {
                 shared.directory.revocations().reconcile(view)?;
-                shared.readers.reconcile(view)?;
-                rules_changed = shared.rules.reconcile(view)?;
+                self.readers.reconcile(view)?;
+                rules_changed = self.rules.reconcile(view)?;
                 if shared.keyring.holds_any_root()
                     && control::suspension(view, shared.config.node_id)?.is_some()
                 {
@@ -62,13 +50,13 @@ impl Custodian {
                 shared.detached(move || drop(former));
             }
             match reconciled {
-                Ok(Ok(Reconciled::Unchanged)) if rules_changed => shared.hub.keys_changed(),
+                Ok(Ok(Reconciled::Unchanged)) if rules_changed => shared.key_changes.notify(),
                 Ok(Ok(Reconciled::Unchanged)) => {}
                 // Each open stream checks for itself before it reports a position after a fence.
-                Ok(Ok(Reconciled::NoKeys)) => shared.hub.keys_changed(),
+                Ok(Ok(Reconciled::NoKeys)) => shared.key_changes.notify(),
                 Ok(Ok(change)) => {
                     tracing::info!(?change, "keyring reconciled with the control group");
-                    shared.hub.keys_changed();
+                    shared.key_changes.notify();
                 }
                 Ok(Err(error)) => {
                     // No key may be used without a correct view of the fences.
@@ -81,34 +69,34 @@ impl Custodian {
                 }
             }
         }
-        self.changed.send_modify(|count| *count += 1);
+        shared.control_changes.notify();
     }
-}
 
-fn reconcile_statuses(shared: &NodeContext) {
-    let Some(control) = shared.group(GroupId::CONTROL) else {
-        return;
-    };
-    match control
-        .with_view(|view| shared.rules.reconcile(view))
-        .and_then(|changed| changed)
-    {
-        Ok(true) => shared.hub.keys_changed(),
-        Ok(false) => {}
-        Err(fault) => {
-            shared.keyring.seal();
-            shared.fail(fault.into());
+    fn reconcile_statuses(&self, shared: &NodeContext) {
+        let Some(control) = shared.group(GroupId::CONTROL) else {
+            return;
+        };
+        match control
+            .with_view(|view| self.rules.reconcile(view))
+            .and_then(|changed| changed)
+        {
+            Ok(true) => shared.key_changes.notify(),
+            Ok(false) => {}
+            Err(fault) => {
+                shared.keyring.seal();
+                shared.fail(fault.into());
+            }
         }
     }
 }
 
-impl StateObserver for Custodian {
+impl StateObserver for Observer {
     fn applied(&self, group: GroupId, effects: &[Effect]) {
         let Some(shared) = self.node() else { return };
         if group.is_control() && effects.contains(&Effect::ControlChanged) {
             self.reconcile(&shared);
         } else if group.is_control() && effects.contains(&Effect::StatusesChanged) {
-            reconcile_statuses(&shared);
+            self.reconcile_statuses(&shared);
         }
         if !group.is_control() {
             shared.traffic.count(effects.len());
@@ -117,7 +105,7 @@ impl StateObserver for Custodian {
             groups.changes.applied(group, effects);
             groups
                 .with_id(group)
-                .if_local(|replica| shared.hub.applied(effects, replica.last_logged()));
+                .if_local(|replica| self.hub.applied(effects, replica.last_logged()));
         }
     }
 
@@ -130,7 +118,7 @@ impl StateObserver for Custodian {
         !group.is_control()
             && self
                 .node()
-                .is_some_and(|shared| shared.hub.has_listeners() && leads(&shared))
+                .is_some_and(|shared| self.hub.has_listeners() && leads(&shared))
     }
 
     fn may_lead(&self, group: GroupId, node: NodeId) -> Option<bool> {
@@ -150,7 +138,7 @@ impl StateObserver for Custodian {
             // The snapshot's fences are unknown until it is installed, so nothing may be decrypted until
             // then.
             shared.keyring.seal();
-            shared.hub.keys_changed();
+            shared.key_changes.notify();
         }
     }
 
@@ -160,7 +148,7 @@ impl StateObserver for Custodian {
             self.reconcile(&shared);
         }
         shared.record_snapshot_install();
-        shared.hub.replaced();
+        self.hub.replaced();
         if let Ok(groups) = shared.groups() {
             groups.changes.replaced(group);
         }

@@ -1,6 +1,6 @@
 //! Handlers for calls from peers.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -17,13 +17,15 @@ use eunoe_vault::Slot;
 use futures::stream::{self, BoxStream, StreamExt as _};
 
 use crate::backup::parts;
-use crate::chat::TypingNotice;
+use crate::backup::setup::BackupHandle;
+use crate::chat::{Hub, TypingNotice};
 use crate::context::NodeContext;
 use crate::custody::{install, lease, release};
 use crate::env;
 use crate::groups::{
     Groups, change_locally, may_propose, may_propose_data, needs_voter, propose_as_leader, serve,
 };
+use crate::ledger::buffer::Ledger;
 use crate::membership::{admission, bootstrap, drain, peer_entries, retire};
 use crate::peer::handler::{PeerHandler, TransferSigner};
 use crate::peer::outcome::{
@@ -42,6 +44,9 @@ const ROUND_COMMAND_BYTES_MAX: usize = 64 << 10;
 /// Handles calls from peers.
 pub(crate) struct Handler {
     pub(crate) shared: Arc<NodeContext>,
+    pub(crate) backups: BackupHandle,
+    pub(crate) hub: Arc<Hub>,
+    pub(crate) ledger: Arc<Ledger>,
 }
 
 impl TransferSigner for Handler {
@@ -94,7 +99,7 @@ impl ReplicaHandler for Handler {
     }
 
     async fn upload_part(&self, from: NodeId, request: UploadPartRequest) -> Option<UploadPartResponse> {
-        let Some(backups) = self.shared.backups.get().and_then(Weak::upgrade) else {
+        let Some(backups) = self.backups.get() else {
             return Some(parts::refusal("has no backup destination, or is starting"));
         };
         let uploaded = backups.upload_part(from, request).await;
@@ -194,12 +199,11 @@ impl PeerHandler for Handler {
     }
 
     async fn flush_ledger(&self) -> bool {
-        self.shared.ledger.flushed_with_counts().await
+        self.ledger.flushed_with_counts().await
     }
 
     async fn relay_typing(&self, conversation: ConversationId, participant: u32, active: bool) {
-        self.shared
-            .hub
+        self.hub
             .typing(&conversation, TypingNotice { participant, active });
     }
 

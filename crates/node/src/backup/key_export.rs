@@ -36,7 +36,7 @@ pub(crate) fn has_old_copy(shared: &NodeContext) -> bool {
 /// Exports each epoch's key trees whenever it is this node's turn. Runs until the node shuts down.
 pub async fn export(shared: Arc<NodeContext>, backups: Arc<Backups>) -> Result<(), NodeError> {
     let control = shared.groups()?.control().clone();
-    let mut changed = shared.custodian.watch();
+    let mut changed = shared.control_changes.watch();
     let mut due_since: Option<Instant> = None;
     loop {
         changed.mark_unchanged();

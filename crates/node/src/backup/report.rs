@@ -20,7 +20,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 pub(crate) async fn report_destination(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let own = shared.config.node_id;
     let has_destination = shared.config.backup.is_some();
-    let mut changed = shared.custodian.watch();
+    let mut changed = shared.control_changes.watch();
     loop {
         changed.mark_unchanged();
         let groups = shared.groups()?;

@@ -1,15 +1,31 @@
 //! Opens the configured backup destination of a node.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock, Weak};
+
+use eunoe_raft::RaftNode;
 
 use super::key_export::DRILL_DIR;
 use crate::backup::{BackupParts, Backups, has_fetched, remove_fetched};
+use crate::context::NodeContext;
 use crate::error::NodeError;
-use crate::node::Node;
 
-/// Opens the backup destination, if one is configured.
-pub fn open(core: &Node) -> Result<Option<Arc<Backups>>, NodeError> {
-    let shared = &core.shared;
+/// Refers to a node's backup service, for the parts that start before it. Clones refer to the same one.
+#[derive(Clone, Default)]
+pub(crate) struct BackupHandle(Arc<OnceLock<Weak<Backups>>>);
+
+impl BackupHandle {
+    /// Returns the service while it is open.
+    pub(crate) fn get(&self) -> Option<Arc<Backups>> {
+        self.0.get().and_then(Weak::upgrade)
+    }
+}
+
+/// Opens the backup destination, if one is configured, and makes `handle` refer to it.
+pub(crate) fn open(
+    shared: &NodeContext,
+    raft: &RaftNode,
+    handle: &BackupHandle,
+) -> Result<Option<Arc<Backups>>, NodeError> {
     let scratch = shared.config.data_dir.join(DRILL_DIR);
     // The node stopped during a drill, possibly with a destination that has since been removed from its
     // configuration.
@@ -28,7 +44,7 @@ pub fn open(core: &Node) -> Result<Option<Arc<Backups>>, NodeError> {
         realm: shared.config.realm,
         groups: shared.groups()?,
         peers: shared.peers.clone(),
-        raft: core.raft.clone(),
+        raft: raft.clone(),
         keyring: Arc::clone(&shared.keyring),
         site: config.site,
         location: config.location(),
@@ -36,6 +52,6 @@ pub fn open(core: &Node) -> Result<Option<Arc<Backups>>, NodeError> {
         free_bytes: super::space::free_bytes,
     });
     let backups = Arc::new(backups?);
-    let _first = shared.backups.set(Arc::downgrade(&backups));
+    let _first = handle.0.set(Arc::downgrade(&backups));
     Ok(Some(backups))
 }

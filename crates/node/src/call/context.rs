@@ -13,11 +13,9 @@ use quick_cache::sync::Cache;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::permits::{CallLimiter, Kind};
 use super::quota::Quota;
 use crate::api_error::{ApiError, ApiResult};
 use crate::config::Limits;
-use crate::config::permits::CallLimits;
 use crate::custody::keys::{BARRIER_TIMEOUT, FENCE_SPREAD, Keys};
 use crate::groups::{DataGroup, Groups};
 use crate::peer::calls::Peers;
@@ -25,14 +23,6 @@ use crate::records::Records;
 use crate::telemetry::metrics;
 use crate::telemetry::trace::{self, Stage};
 use crate::wire::timestamp;
-
-/// Limits on concurrent attachment uploads and downloads. Each uses about 1 MiB of memory: a chunk as
-/// received, its ciphertext, and the connection's buffer.
-const TRANSFERS: CallLimits = CallLimits {
-    all: 128,
-    per_tenant: 64,
-    per_person: 4,
-};
 
 /// Number of tenants of which a node remembers that their names are stored.
 const NAMED_MAX: usize = 4_096;
@@ -43,9 +33,6 @@ pub(crate) struct CallContext {
     pub(crate) keys: Keys,
     pub(crate) peers: Peers,
     pub(crate) quota: Quota,
-    pub(crate) tails: Arc<CallLimiter>,
-    pub(crate) subscriptions: Arc<CallLimiter>,
-    pub(crate) transfers: Arc<CallLimiter>,
     pub(crate) stopping: CancellationToken,
     incarnation: OnceLock<Incarnation>,
     /// The tenants whose names are stored, or are being stored.
@@ -66,9 +53,6 @@ impl CallContext {
             keys,
             peers,
             quota: Quota::new(NonZeroU32::new(limits.tenant_messages_per_second)),
-            tails: Arc::new(CallLimiter::new(Kind::Tails, limits.tails)),
-            subscriptions: Arc::new(CallLimiter::new(Kind::Tails, limits.subscriptions)),
-            transfers: Arc::new(CallLimiter::new(Kind::Transfers, TRANSFERS)),
             stopping,
             incarnation: OnceLock::new(),
             named: Cache::new(NAMED_MAX),

@@ -13,6 +13,7 @@ use super::tail::hub::Hub;
 use super::tokens::Position;
 use crate::api_error::ApiResult;
 use crate::call::CallContext;
+use crate::call::permits::CallLimiter;
 use crate::cipher::Cipher;
 use crate::conversations::cache::ConversationCache;
 use crate::gate::PolicyGate;
@@ -32,6 +33,9 @@ pub struct ChatService {
     pub(crate) cipher: Arc<Cipher>,
     pub(crate) conversations: Arc<ConversationCache>,
     pub(crate) ledger: Arc<AccessLedger>,
+    pub(crate) tails: Arc<CallLimiter>,
+    pub(crate) transfers: Arc<CallLimiter>,
+    pub(crate) subscriptions: Arc<CallLimiter>,
     pub(crate) retention: Arc<RetentionService>,
     pub(crate) hub: Arc<Hub>,
     /// Whether every node can decode page tokens that include the control index.

@@ -65,7 +65,7 @@ pub(crate) async fn sweep_keyring(shared: Arc<NodeContext>) -> Result<(), NodeEr
 
 /// Destroys obsolete roots and records an attestation of that. Runs until the node shuts down.
 pub(crate) async fn destroy_old_roots(shared: Arc<NodeContext>) -> Result<(), NodeError> {
-    let mut changed = shared.custodian.watch();
+    let mut changed = shared.control_changes.watch();
     let (mut done, mut next_scan) = (None, Instant::now());
     let mut share_read = ShareReadState::default();
     loop {

@@ -103,7 +103,7 @@ async fn store_share(
 
 /// Waits until the attempt of `slot` is the pending one on this node.
 async fn wait_pending(shared: &Arc<NodeContext>, slot: Slot) -> Result<(), RefusedGrant> {
-    let mut changed = shared.custodian.watch();
+    let mut changed = shared.control_changes.watch();
     let is_pending = || {
         let groups = shared.groups().ok()?;
         let epoch = groups.control().with_view(control::epoch).ok()?.ok()??;

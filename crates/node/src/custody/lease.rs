@@ -46,7 +46,7 @@ pub(crate) async fn keep_renewed(shared: Arc<NodeContext>) -> Result<(), NodeErr
 /// other nodes rely on none remaining (docs/design/erasure.md#leases-and-unsealing). The caller must then
 /// terminate the process immediately.
 pub(crate) async fn enforce_expiry(shared: Arc<NodeContext>) -> Result<(), NodeError> {
-    let mut changed = shared.custodian.watch();
+    let mut changed = shared.control_changes.watch();
     loop {
         changed.mark_unchanged();
         let left_ms = shared.keyring.lease().left_ms();
@@ -57,7 +57,7 @@ pub(crate) async fn enforce_expiry(shared: Arc<NodeContext>) -> Result<(), NodeE
         // This also covers a keyring that holds only the root of an upcoming epoch.
         if !shared.keyring.is_wiped() {
             shared.keyring.seal();
-            shared.hub.keys_changed();
+            shared.key_changes.notify();
             tracing::warn!("the key lease expired: the node holds no keys until the cluster renews it");
         }
         let deadline = Instant::now() + WIPE_TIMEOUT;
@@ -103,7 +103,7 @@ async fn renew(shared: &Arc<NodeContext>, ttl: Duration) -> Result<Option<Durati
     }
     let ttl_ms = effective_ttl_ms(granted, &shared.config.erasure);
     shared.keyring.lease().renew(requested_ms, ttl_ms);
-    shared.custodian.lease_renewed();
+    shared.control_changes.notify();
     Ok(Some(Duration::from_millis(ttl_ms)))
 }
 

@@ -28,7 +28,7 @@ const BACKOFF_MAX: Duration = Duration::from_secs(2);
 /// Keeps the keyring unsealed with the current root, as long as the lease lasts.
 pub(crate) async fn keep_unsealed(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let control = shared.groups()?.control().clone();
-    let (mut changed, mut backoff) = (shared.custodian.watch(), BACKOFF_MIN);
+    let (mut changed, mut backoff) = (shared.control_changes.watch(), BACKOFF_MIN);
     loop {
         changed.mark_unchanged();
         if !shared.keyring.holds_root()
@@ -49,7 +49,7 @@ pub(crate) async fn keep_unsealed(shared: Arc<NodeContext>) -> Result<(), NodeEr
 
 /// Waits until the keyring is first unsealed.
 pub(crate) async fn wait_first_unseal(shared: &NodeContext) {
-    let mut keys = shared.hub.watch_keys();
+    let mut keys = shared.key_changes.watch();
     while shared.keyring.unsealed().is_err() && keys.changed().await.is_ok() {}
 }
 
@@ -90,7 +90,7 @@ async fn unseal(shared: &Arc<NodeContext>, epoch: &EpochRow) -> Result<bool, Nod
         Err(error) => return Err(error.into()),
     }
     tracing::info!("the node is unsealed");
-    shared.hub.keys_changed();
+    shared.key_changes.notify();
     Ok(true)
 }
 

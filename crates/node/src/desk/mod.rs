@@ -13,6 +13,7 @@ pub mod watch;
 use std::sync::Arc;
 
 use crate::call::CallContext;
+use crate::call::permits::CallLimiter;
 use crate::chat::ChatService;
 use crate::cipher::Cipher;
 use crate::conversations::cache::ConversationCache;
@@ -27,6 +28,7 @@ pub struct DeskService {
     pub(crate) cipher: Arc<Cipher>,
     pub(crate) conversations: Arc<ConversationCache>,
     pub(crate) ledger: Arc<AccessLedger>,
+    pub(crate) tails: Arc<CallLimiter>,
     pub(crate) chat: Arc<ChatService>,
     pub(crate) rights: Arc<RightsService>,
     pub(crate) polls: polls::Polls,

@@ -129,7 +129,7 @@ impl DeskService {
         request: WatchInboxRequest,
     ) -> ApiResult<BoxStream<'static, ApiResult<InboxChanges>>> {
         let inbox = Inbox::new(tenant_id, caller, request.filter)?;
-        let permit = self.context.tails.acquire(tenant_id, &inbox.reader)?;
+        let permit = self.tails.acquire(tenant_id, &inbox.reader)?;
         self.context.known_tenant(tenant_id).await?;
         let changes = self.indexed().await?;
         let tenant = self.desk_tenant(tenant_id, &inbox.filter.purpose).await?;

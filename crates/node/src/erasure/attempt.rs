@@ -120,7 +120,7 @@ async fn prepare(
 /// Waits until enough nodes have verified the attempt.
 async fn await_verified(shared: &Arc<NodeContext>, attempt: u32) -> Result<(), RekeyError> {
     let control = shared.groups()?.control().clone();
-    let mut changed = shared.custodian.watch();
+    let mut changed = shared.control_changes.watch();
     let deadline = Instant::now() + VERIFY_TIMEOUT;
     loop {
         changed.mark_unchanged();

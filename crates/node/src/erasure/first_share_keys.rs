@@ -26,7 +26,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// ones do.
 pub(crate) async fn record(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let control = shared.groups()?.control().clone();
-    let mut changed = shared.custodian.watch();
+    let mut changed = shared.control_changes.watch();
     while control.with_view(control::current_share_keys)??.is_none() {
         changed.mark_unchanged();
         if control.leadership().is_leader

@@ -38,7 +38,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Runs due re-key steps whenever this node leads the control group. Runs until the node shuts down.
 pub(crate) async fn drive(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let control = shared.groups()?.control().clone();
-    let mut changed = shared.custodian.watch();
+    let mut changed = shared.control_changes.watch();
     let period = Duration::from_secs(shared.config.erasure.epoch_period_s.into());
     let (mut waiting, mut retries) = (FenceTimers::new(period), RekeyRetries::new(period));
     let (mut refresh, mut exports) = (reshare::ReshareState::default(), ExportWait::default());

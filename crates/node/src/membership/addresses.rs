@@ -56,7 +56,7 @@ pub(crate) async fn follow_configuration(shared: Arc<NodeContext>) -> Result<(),
         addresses: configured(own),
         has_joined: shared.config.join,
     };
-    let mut changed = shared.custodian.watch();
+    let mut changed = shared.control_changes.watch();
     let (mut logged, mut is_reported) = (BTreeMap::new(), false);
     while let Some(control) = shared.group(GroupId::CONTROL) {
         changed.mark_unchanged();

@@ -56,7 +56,7 @@ async fn destroy_all_roots(shared: &Arc<NodeContext>) -> Result<bool, NodeError>
         loop {
             // A root that was in flight may have come into use in the meantime.
             shared.keyring.retire();
-            shared.hub.keys_changed();
+            shared.key_changes.notify();
             if shared.keyring.is_empty() {
                 return;
             }

@@ -21,7 +21,7 @@ const INTERVAL: Duration = Duration::from_secs(5);
 /// Returns once the cluster is at the newest version that this release supports. Fails if the cluster is at a
 /// later version.
 pub(crate) async fn raise_version(shared: Arc<NodeContext>, raft: RaftNode) -> Result<(), NodeError> {
-    let mut changed = shared.custodian.watch();
+    let mut changed = shared.control_changes.watch();
     loop {
         changed.mark_unchanged();
         let control = shared.groups()?.control().clone();

@@ -1,6 +1,6 @@
 //! Starts and deletes this node's replicas as the replica table assigns them, and chooses the route to each group.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_core::Machine;
@@ -9,6 +9,8 @@ use eunoe_raft::{GroupHandle, RaftNode, ReadError};
 use eunoe_types::{Fault, GroupId};
 
 use super::{BARRIER_TIMEOUT, RETRY, confirmed, end_phase, members, propose, split};
+use crate::backup::setup::BackupHandle;
+use crate::chat::Hub;
 use crate::context::NodeContext;
 use crate::error::NodeError;
 use crate::failpoint::{self, Failpoint};
@@ -23,6 +25,8 @@ const LOAD_RETRY: Duration = Duration::from_secs(5);
 #[derive(Clone)]
 pub(crate) struct LocalReplicas {
     pub(crate) shared: Arc<NodeContext>,
+    pub(crate) backups: BackupHandle,
+    pub(crate) hub: Arc<Hub>,
     pub(crate) raft: RaftNode,
     pub(crate) machine: Arc<dyn Machine>,
     /// For tests: no route is ever local.
@@ -153,7 +157,7 @@ impl LocalReplicas {
             return Ok(());
         }
         // The subscriptions may have missed changes that only the former route reports.
-        group.switch(replica, || self.shared.hub.replaced())
+        group.switch(replica, || self.hub.replaced())
     }
 
     async fn create(&self, groups: &Groups, id: GroupId, nodes: &GroupReplicas) -> Result<(), NodeError> {
@@ -179,7 +183,7 @@ impl LocalReplicas {
     /// Loads a group from the backup that is being restored. The group starts once the table has the report, because
     /// until then the table may assign it to another node.
     async fn load(&self, groups: &Groups, id: GroupId, nodes: &GroupReplicas) -> Result<(), NodeError> {
-        let loaded = match self.shared.backups.get().and_then(Weak::upgrade) {
+        let loaded = match self.backups.get() {
             Some(backups) => backups.load_part(id).await,
             None => {
                 tracing::warn!(group = %id, "this node must load a group, but has no backup destination");

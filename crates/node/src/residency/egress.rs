@@ -8,6 +8,7 @@ use eunoe_core::control::{self, Command, CountReads, EgressCommand, RecordSink, 
 use eunoe_core::placement::Site;
 use tokio::time::sleep;
 
+use super::transfers::TransferPolicy;
 use crate::context::NodeContext;
 use crate::env;
 use crate::error::NodeError;
@@ -18,7 +19,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(5);
 const REPORT_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Records the location of each of this node's sinks, then reports read counts for as long as the node runs.
-pub async fn report_egress(shared: Arc<NodeContext>) -> Result<(), NodeError> {
+pub async fn report_egress(shared: Arc<NodeContext>, readers: TransferPolicy) -> Result<(), NodeError> {
     for (field, site) in shared.config.sinks() {
         let kind = match field {
             "vault.site" => SinkKind::Vault,
@@ -33,7 +34,7 @@ pub async fn report_egress(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     }
     loop {
         sleep(REPORT_INTERVAL).await;
-        let reads = shared.readers.take();
+        let reads = readers.take();
         if reads.is_empty() {
             continue;
         }

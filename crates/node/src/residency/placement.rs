@@ -8,18 +8,22 @@ use eunoe_core::placement::Policy;
 use eunoe_types::{Fault, NodeId};
 
 use super::policy::{check_node, expired_sinks};
+use super::transfers::TransferPolicy;
 use crate::context::NodeContext;
 use crate::env;
 use crate::error::NodeError;
 use crate::membership::peer_entries::update_directory;
 
 /// Keeps the peer directory and the placement policy in sync with the control group.
-pub(crate) async fn follow_members(shared: Arc<NodeContext>) -> Result<(), NodeError> {
+pub(crate) async fn follow_members(
+    shared: Arc<NodeContext>,
+    readers: TransferPolicy,
+) -> Result<(), NodeError> {
     let control = shared.groups()?.control().clone();
     {
         // From now on, the observer of applied entries does this under the same lock.
         let _guard = shared.keyring.update_lock();
-        control.with_view(|view| shared.readers.reconcile(view))??;
+        control.with_view(|view| readers.reconcile(view))??;
     }
     let mut applied = control.watch_applied();
     let mut last_logged = None;

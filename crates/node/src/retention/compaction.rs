@@ -89,7 +89,7 @@ impl From<CompactionError> for StepError {
 pub(crate) async fn compact(shared: Arc<NodeContext>, raft: RaftNode) -> Result<(), NodeError> {
     let deadline = Duration::from_secs(shared.config.erasure.purge_deadline_s.into());
     let mut compaction = ForcedCompaction::new(deadline);
-    let (mut changed, mut trimmed) = (shared.custodian.watch(), Trimmed::default());
+    let (mut changed, mut trimmed) = (shared.control_changes.watch(), Trimmed::default());
     loop {
         changed.mark_unchanged();
         trimmed.rewrite(&shared).await?;

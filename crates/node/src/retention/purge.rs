@@ -29,7 +29,7 @@ const DELAY_MIN: Duration = Duration::from_millis(20);
 
 /// Purges for as long as the node runs.
 pub(crate) async fn purge(shared: Arc<NodeContext>) -> Result<(), NodeError> {
-    let mut changed = shared.custodian.watch();
+    let mut changed = shared.control_changes.watch();
     let mut redacted = BTreeMap::new();
     loop {
         changed.mark_unchanged();

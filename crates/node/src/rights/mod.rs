@@ -31,6 +31,7 @@ pub mod start;
 use std::sync::Arc;
 
 use crate::call::CallContext;
+use crate::call::permits::CallLimiter;
 use crate::chat::ChatService;
 use crate::cipher::Cipher;
 use crate::conversations::cache::ConversationCache;
@@ -47,6 +48,7 @@ pub struct RightsService {
     pub(crate) cipher: Arc<Cipher>,
     pub(crate) conversations: Arc<ConversationCache>,
     pub(crate) ledger: Arc<AccessLedger>,
+    pub(crate) transfers: Arc<CallLimiter>,
     pub(crate) retention: Arc<RetentionService>,
     pub(crate) notifier: Arc<Notifier>,
     pub(crate) eraser: Arc<Eraser>,

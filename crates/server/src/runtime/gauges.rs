@@ -9,6 +9,8 @@ use eunoe_node::clock::cluster_clock::ClockStatus;
 use eunoe_node::context::NodeContext;
 use eunoe_node::env;
 use eunoe_node::health::HealthState;
+use eunoe_node::ledger::buffer::Ledger;
+use eunoe_node::node::Node;
 use eunoe_node::residency::policy::seconds_left;
 use eunoe_node::rights::cases::deadline::overdue_cases;
 use eunoe_node::telemetry::attribute::Attribute;
@@ -18,12 +20,13 @@ use eunoe_store::{LogStats, RocksStates, SegmentLog};
 use eunoe_types::{Fault, GroupId, NodeId};
 use tokio::time::Instant;
 
-/// Registers the gauges. They report values for as long as `shared` exists.
-pub(super) fn observe_all(shared: &Arc<NodeContext>, log: &SegmentLog, states: Arc<RocksStates>) {
+/// Registers the gauges. They report values for as long as the node exists.
+pub(super) fn observe_all(core: &Node, log: &SegmentLog, states: Arc<RocksStates>) {
+    let shared = &core.shared;
     if !shared.config.recovery {
         observe_seal(shared);
         observe_clock(shared);
-        observe_rights(shared);
+        observe_rights(shared, &core.service_state.ledger);
     }
     of_node(shared, &metrics::EPOCH, |shared, observed| {
         if let Ok(keys) = shared.keyring.unsealed() {
@@ -234,12 +237,12 @@ fn observe_groups(shared: &Arc<NodeContext>) {
     });
 }
 
-fn of_node(
-    shared: &Arc<NodeContext>,
+fn of_node<T: Send + Sync + 'static>(
+    shared: &Arc<T>,
     definition: &'static Definition,
-    values: impl Fn(&NodeContext, &Observed<'_>) + Send + Sync + 'static,
+    values: impl Fn(&T, &Observed<'_>) + Send + Sync + 'static,
 ) {
-    let shared: Weak<NodeContext> = Arc::downgrade(shared);
+    let shared: Weak<T> = Arc::downgrade(shared);
     observe(definition, move |observed| {
         if let Some(shared) = shared.upgrade() {
             values(&shared, observed);
@@ -337,7 +340,7 @@ fn statuses(shared: &NodeContext) -> Vec<GroupStatus> {
         .collect()
 }
 
-fn observe_rights(shared: &Arc<NodeContext>) {
+fn observe_rights(shared: &Arc<NodeContext>, ledger: &Arc<Ledger>) {
     of_control(shared, &metrics::CASES_OVERDUE, |view, observed| {
         observed.set(overdue_cases(view, env::now())? as f64, &[]);
         Ok(())
@@ -348,11 +351,11 @@ fn observe_rights(shared: &Arc<NodeContext>) {
         }
         Ok(())
     });
-    of_node(shared, &metrics::UNUSUAL_READERS, |shared, observed| {
-        observed.set(shared.ledger.unusual_readers(env::now()) as f64, &[]);
+    of_node(ledger, &metrics::UNUSUAL_READERS, |ledger, observed| {
+        observed.set(ledger.unusual_readers(env::now()) as f64, &[]);
     });
-    of_node(shared, &metrics::LEDGER_PENDING, |shared, observed| {
-        observed.set(shared.ledger.pending() as f64, &[]);
+    of_node(ledger, &metrics::LEDGER_PENDING, |ledger, observed| {
+        observed.set(ledger.pending() as f64, &[]);
     });
     of_control(shared, &metrics::HOLDS_DUE, |view, observed| {
         let (holds, now) = (control::holds(view, None)?, env::now());

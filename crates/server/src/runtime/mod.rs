@@ -75,7 +75,7 @@ pub async fn run(config: Config) -> Result<(), NodeError> {
     let network = NetworkStack::open(&config)?;
     let core = Node::new(parts(config, disk, &network))?;
     let telemetry = Telemetry::start(&core.shared.config, &network.material, &network.directory)?;
-    gauges::observe_all(&core.shared, &log, states);
+    gauges::observe_all(&core, &log, states);
     gauges::observe_rounds(core.raft());
     let _watchdog = watch_disk(log.clone())?;
     let ended = serve(&core, &network, &log).await;

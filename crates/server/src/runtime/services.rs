@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use eunoe_node::backup::{Backups, comparison, key_export, setup};
+use eunoe_node::backup::{Backups, comparison, key_export};
 use eunoe_node::context::NodeContext;
 use eunoe_node::env;
 use eunoe_node::error::NodeError;
@@ -133,7 +133,7 @@ pub(super) async fn recovery_holder(core: &Node) -> Result<(), NodeError> {
     let shared = &core.shared;
     shared.spawn(readiness::watch(Arc::clone(shared)));
     core.unseal().await?;
-    shared.spawn(egress::report_egress(Arc::clone(shared)));
+    shared.spawn(egress::report_egress(Arc::clone(shared), core.readers.clone()));
     shared.health.set(HealthState::Serving);
     tracing::info!("the node is a recovery holder and stores only a share of the root");
     let mut health = shared.health.watch();
@@ -151,12 +151,12 @@ pub(super) async fn clients(
     stop: &CancellationToken,
 ) -> Result<(), NodeError> {
     let shared = &core.shared;
-    let backups = setup::open(core)?;
+    let backups = core.open_backups()?;
     shared.spawn(readiness::watch(Arc::clone(shared)));
     shared.spawn(load::sample(Arc::clone(shared), log.clone()));
     let services = core.services(stop.clone())?;
     let stores = (log, transparency_log, backups.clone());
-    let served = client_service(shared, services.clone(), network, stores, stop).await?;
+    let served = client_service(core, services.clone(), network, stores, stop).await?;
     let service = async move {
         served.await?;
         if !matches!(
@@ -180,7 +180,7 @@ pub(super) async fn clients(
             shared.spawn(key_export::export(Arc::clone(shared), backups));
         }
         shared.spawn(publisher::publish(Arc::clone(transparency_log)));
-        shared.spawn(egress::report_egress(Arc::clone(shared)));
+        shared.spawn(egress::report_egress(Arc::clone(shared), core.readers.clone()));
         shared.health.set(HealthState::Serving);
         tracing::info!("the node serves");
         Ok(())
@@ -216,21 +216,23 @@ fn with_accountability(routes: Routes, service: Accountability) -> Routes {
         .add_service(ReportServiceServer::new(service).max_decoding_message_size(REQUEST_BYTES_MAX))
 }
 
-fn gate(shared: &NodeContext, network: &NetworkStack) -> Gate {
+fn gate(core: &Node, network: &NetworkStack) -> Gate {
+    let shared = &core.shared;
     let revocations = shared.directory.revocations().clone();
-    let (health, readers) = (shared.health.clone(), shared.readers.clone());
+    let (health, readers) = (shared.health.clone(), core.readers.clone());
     Gate::new(network.issuer.clone(), grpc::roles, health, readers)
         .refusing(RevokedCallers::new(revocations, Arc::clone(&shared.keyring)))
 }
 
 /// Opens the client listener and builds its services.
 async fn client_service(
-    shared: &Arc<NodeContext>,
+    core: &Node,
     node: Services,
     network: &NetworkStack,
     (log, transparency_log, backups): (&SegmentLog, &Arc<TransparencyLog>, Option<Arc<Backups>>),
     stop: &CancellationToken,
 ) -> Result<Service, NodeError> {
+    let shared = &core.shared;
     let audit: Arc<dyn Audit> = Arc::<TransparencyLog>::clone(transparency_log);
     let rights = Rights::new(&node, shared.faults.clone());
     let erasures = Erasures::new(&node, Arc::clone(&audit), shared.faults.clone());
@@ -266,7 +268,7 @@ async fn client_service(
     let (revocations, tokens) = (shared.directory.revocations(), network.issuer.is_some());
     let acceptor = Acceptor::clients(&network.material, revocations, tokens, handshakes)?;
     let listener = listen(shared.config.listen.client).await?;
-    let gate = gate(shared, network).with_links(node.requests);
+    let gate = gate(core, network).with_links(node.requests);
     let services = with_accountability(with_rights(Routes::new(health), rights), accountability)
         .add_service(reflection_v1)
         .add_service(reflection_v1alpha)

@@ -49,7 +49,7 @@ impl ChatService {
         offset: u64,
     ) -> ApiResult<BoxStream<'static, ApiResult<Piece>>> {
         let reader = &caller.reader()?;
-        let permit = self.context.transfers.acquire(tenant, reader)?;
+        let permit = self.transfers.acquire(tenant, reader)?;
         let read = self.readable(tenant, reader, name, purpose).await?;
         let visit = self.ledger.visit_conversation(tenant, caller, &read).await?;
         let (conversation, viewer) = (read.conversation().id, read.viewer());

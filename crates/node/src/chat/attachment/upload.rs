@@ -80,7 +80,7 @@ impl ChatService {
         caller: &Reader,
         mut input: UploadInput,
     ) -> ApiResult<Upload> {
-        let permit = self.context.transfers.acquire(tenant, caller)?;
+        let permit = self.transfers.acquire(tenant, caller)?;
         let name = tenant;
         let tenant = self.context.known_tenant(name).await?;
         let cached = self

@@ -12,6 +12,7 @@ use eunoe_types::{ConversationId, GroupId, Kid};
 use super::guard::Checked;
 use super::inbox::{LiveMessage, Signal};
 use super::known_keys::KnownKeys;
+use crate::change_counter::ChangeCounter;
 
 /// The longest that a feed waits for the screen.
 const SCREEN_WAIT_MAX: Duration = Duration::from_millis(5);
@@ -52,7 +53,7 @@ impl Listeners {
 pub struct Hub {
     listeners: Mutex<Listeners>,
     /// Counts changes to the set of usable keys and to rules.
-    alerts: watch::Sender<u64>,
+    alerts: ChangeCounter,
     /// Every listener that a change up to here may concern has been marked as suspect.
     screened: watch::Sender<Checked>,
 }
@@ -107,6 +108,13 @@ impl Drop for Listener {
 }
 
 impl Hub {
+    pub(crate) fn new(alerts: ChangeCounter) -> Self {
+        Self {
+            alerts,
+            ..Self::default()
+        }
+    }
+
     fn lock(&self) -> MutexGuard<'_, Listeners> {
         self.listeners.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -150,19 +158,14 @@ impl Hub {
         self.lock().of(*id).for_each(|signal| signal.typing(notice));
     }
 
-    /// Signals that keys were fenced, changed or dropped, or that rules changed.
-    pub fn keys_changed(&self) {
-        self.alerts.send_modify(|count| *count += 1);
-    }
-
-    /// The number of calls to [`keys_changed`](Self::keys_changed).
+    /// The number of times that keys were fenced, changed or dropped, or that rules changed.
     pub(super) fn alerts(&self) -> u64 {
-        *self.alerts.borrow()
+        self.alerts.count()
     }
 
-    /// Subscribes to calls to [`keys_changed`](Self::keys_changed).
-    pub fn watch_keys(&self) -> watch::Receiver<u64> {
-        self.alerts.subscribe()
+    /// Subscribes to the [`alerts`](Self::alerts).
+    pub(super) fn watch_keys(&self) -> watch::Receiver<u64> {
+        self.alerts.watch()
     }
 
     pub(super) fn screened(&self) -> Checked {
@@ -317,7 +320,7 @@ mod tests {
             participants: vec![(person, ParticipantKind::Visitor)],
             ..ConversationKeys::default()
         });
-        hub.keys_changed();
+        hub.alerts.notify();
         assert_eq!(inbox.take(8), [], "an alert alone wakes no subscription");
         for (kid, suspects) in [
             (ACME, [true, false]),

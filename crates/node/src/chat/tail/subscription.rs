@@ -130,10 +130,7 @@ impl Subscriber {
         let Self {
             chat, tenant, reader, ..
         } = self;
-        let permits = (
-            chat.context.subscriptions.acquire(tenant, reader)?,
-            self.tail_permit()?,
-        );
+        let permits = (chat.subscriptions.acquire(tenant, reader)?, self.tail_permit()?);
         let read = chat
             .readable(tenant, reader, &request.name, &request.purpose)
             .await?;
@@ -196,7 +193,7 @@ impl Subscriber {
         if let Some(permit) = shared.upgrade() {
             return Ok(permit);
         }
-        let permit = Arc::new(self.chat.context.tails.acquire(&self.tenant, &self.reader)?);
+        let permit = Arc::new(self.chat.tails.acquire(&self.tenant, &self.reader)?);
         *shared = Arc::downgrade(&permit);
         Ok(permit)
     }

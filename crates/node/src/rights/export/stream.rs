@@ -75,7 +75,7 @@ impl RightsService {
             true => Reader::Tenant,
             false => caller.reader()?,
         };
-        let permit = self.context.transfers.acquire(tenant, &reader)?;
+        let permit = self.transfers.acquire(tenant, &reader)?;
         let subject = self.gate.known_subject(tenant, &request.subject).await?;
         if caller.role == Role::Dpo {
             self.require_identity(&subject, &request.case_id)?;

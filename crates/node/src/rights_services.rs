@@ -1,0 +1,72 @@
+//! Connects the services for rights and accountability. Each depends only on those that are created before it.
+
+use std::sync::Arc;
+
+use crate::accountability::AccountabilityService;
+use crate::chat_services::ChatServices;
+use crate::connect;
+use crate::context::NodeContext;
+use crate::desk::{DeskService, index};
+use crate::eraser::Eraser;
+use crate::erasure::ErasureService;
+use crate::notifier::Notifier;
+use crate::requests::RequestService;
+use crate::rights::{RightsService, jobs};
+
+/// The services that depend on the rights of data subjects.
+pub(crate) struct RightsServices {
+    /// Policies, consent, the rights of data subjects, cases and legal holds.
+    pub(crate) rights: Arc<RightsService>,
+    /// The support desk.
+    pub(crate) desk: Arc<DeskService>,
+    /// Erasures.
+    pub(crate) erasure: Arc<ErasureService>,
+    /// Finding a person, and acting on their request.
+    pub(crate) requests: Arc<RequestService>,
+    /// Recipients, the access ledger, breaches, documents and reports.
+    pub(crate) accountability: Arc<AccountabilityService>,
+}
+
+impl RightsServices {
+    /// Creates the services, without starting their tasks.
+    pub(crate) fn new(handles: &ChatServices) -> Self {
+        let ChatServices {
+            context,
+            gate,
+            cipher,
+            conversations,
+            ledger,
+            tails,
+            transfers,
+            retention,
+            chat,
+        } = handles;
+        let notifier = connect!(Notifier[context, gate, conversations]);
+        let eraser = connect!(Eraser[context, notifier]);
+        let rights = connect!(RightsService[
+            context, gate, cipher, conversations, ledger, transfers, retention, notifier, eraser, chat
+        ]);
+        let desk = connect!(DeskService[context, gate, cipher, conversations, ledger, tails, chat, rights] {
+            polls: Default::default(),
+        });
+        let erasure =
+            connect!(ErasureService[context, gate, conversations, ledger, notifier, eraser, rights]);
+        let requests = connect!(RequestService[context, gate, cipher, ledger, rights, desk, erasure]);
+        let accountability = connect!(AccountabilityService[
+            context, gate, ledger, retention, notifier, rights
+        ]);
+        Self {
+            rights,
+            desk,
+            erasure,
+            requests,
+            accountability,
+        }
+    }
+
+    /// Starts the background tasks. They do not keep the services alive.
+    pub(crate) fn start_tasks(&self, shared: &NodeContext) {
+        shared.spawn(jobs::run(&self.rights));
+        shared.spawn(index::run(&self.desk));
+    }
+}
