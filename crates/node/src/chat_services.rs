@@ -14,12 +14,12 @@ use crate::cipher::Cipher;
 use crate::config::Limits;
 use crate::config::permits::CallLimits;
 use crate::context::NodeContext;
-use crate::conversations::cache::ConversationCache;
 use crate::gate::PolicyGate;
 use crate::gate::rule_cache::RuleCache;
 use crate::ledger::buffer::Ledger;
 use crate::ledger::{AccessLedger, flush};
-use crate::retention::rules::RetentionService;
+use crate::retention_rules::RetentionService;
+use crate::storage::cache::ConversationCache;
 
 /// Limits on concurrent attachment uploads and downloads. Each uses about 1 MiB of memory: a chunk as
 /// received, its ciphertext, and the connection's buffer.

@@ -18,20 +18,19 @@ use crate::call::CallContext;
 use crate::chat_services::ServiceState;
 use crate::config::Config;
 use crate::context::NodeContext;
-use crate::custody::attester::SigningParts;
 use crate::custody::keys::Keys;
 use crate::custody::{custodian, key_registration, lease, unseal};
-use crate::erasure::{first_share_keys, rekey, verify};
-use crate::error::NodeError;
 use crate::groups::{Groups, RemoteParts};
 use crate::health::HealthState;
 use crate::identity::candidate::Authorities;
 use crate::identity::directory::PeerDirectory;
 use crate::membership::{addresses, bootstrap, drain, peer_entries, resume, step_down, version};
+use crate::node_error::NodeError;
 use crate::observer::Observer;
 use crate::peer::calls::Peers;
 use crate::peer::handler::PeerHandler;
 use crate::peer_handler::Handler;
+use crate::rekey::{driver, first_share_keys, verify};
 use crate::replicas::local::{self, LocalReplicas};
 use crate::replicas::{balancer, disk, split};
 use crate::residency::transfers::TransferPolicy;
@@ -39,7 +38,8 @@ use crate::residency::{latency, placement};
 use crate::retention::{compaction, expiry, purge, upload_gc};
 use crate::scrub;
 use crate::services::Services;
-use crate::timekeeping::keeper;
+use crate::signing::attester::SigningParts;
+use crate::time_sync::keeper;
 
 /// A Raft log write that takes longer means that the disk is hung. The node then shuts down so that other
 /// nodes can lead.
@@ -243,7 +243,7 @@ impl Node {
         // Holds are measured when they are first seen, so the re-key driver needs the time from its start.
         keeper::learn_time(shared).await?;
         shared.spawn(keeper::keep_time(Arc::clone(shared)));
-        shared.spawn(rekey::drive(Arc::clone(shared)));
+        shared.spawn(driver::drive(Arc::clone(shared)));
         shared.spawn(first_share_keys::record(Arc::clone(shared)));
         shared.spawn(expiry::expire_periodically(Arc::clone(shared)));
         shared.spawn(purge::purge(Arc::clone(shared)));

@@ -10,8 +10,8 @@ use eunoe_types::{Fault, NodeId};
 use tokio::time::Instant;
 
 use crate::context::NodeContext;
-use crate::error::NodeError;
 use crate::health::{HealthState, Impairment};
+use crate::node_error::NodeError;
 
 /// How often readiness is checked.
 const INTERVAL: Duration = Duration::from_millis(500);

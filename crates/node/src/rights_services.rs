@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use crate::accountability::AccountabilityService;
+use crate::cascade::ErasureCascade;
 use crate::chat_services::ChatServices;
 use crate::connect;
 use crate::context::NodeContext;
 use crate::desk::{DeskService, index};
-use crate::eraser::Eraser;
+use crate::dsar::RequestService;
 use crate::erasure::ErasureService;
 use crate::notifier::Notifier;
-use crate::requests::RequestService;
 use crate::rights::{RightsService, jobs};
 
 /// The services that depend on the rights of data subjects.
@@ -42,15 +42,15 @@ impl RightsServices {
             chat,
         } = handles;
         let notifier = connect!(Notifier[context, gate, conversations]);
-        let eraser = connect!(Eraser[context, notifier]);
+        let cascade = connect!(ErasureCascade[context, notifier]);
         let rights = connect!(RightsService[
-            context, gate, cipher, conversations, ledger, transfers, retention, notifier, eraser, chat
+            context, gate, cipher, conversations, ledger, transfers, retention, notifier, cascade, chat
         ]);
         let desk = connect!(DeskService[context, gate, cipher, conversations, ledger, tails, chat, rights] {
             polls: Default::default(),
         });
         let erasure =
-            connect!(ErasureService[context, gate, conversations, ledger, notifier, eraser, rights]);
+            connect!(ErasureService[context, gate, conversations, ledger, notifier, cascade, rights]);
         let requests = connect!(RequestService[context, gate, cipher, ledger, rights, desk, erasure]);
         let accountability = connect!(AccountabilityService[
             context, gate, ledger, retention, notifier, rights

@@ -12,7 +12,7 @@ use eunoe_types::{Fault, GroupId};
 use tokio::time::Instant;
 
 use crate::context::NodeContext;
-use crate::error::NodeError;
+use crate::node_error::NodeError;
 use crate::telemetry::attribute::Attribute;
 use crate::telemetry::metrics::{self, count};
 

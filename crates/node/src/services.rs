@@ -12,10 +12,10 @@ use crate::chat::ChatService;
 use crate::chat_services::{ChatServices, ServiceState};
 use crate::context::NodeContext;
 use crate::desk::DeskService;
+use crate::dsar::RequestService;
 use crate::erasure::ErasureService;
 use crate::ledger::AccessLedger;
-use crate::requests::RequestService;
-use crate::retention::rules::RetentionService;
+use crate::retention_rules::RetentionService;
 use crate::rights::RightsService;
 use crate::rights_services::RightsServices;
 

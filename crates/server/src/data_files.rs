@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 
 use eunoe_crypto::{SecretBytes, SecretKey};
 use eunoe_node::config::Config;
-use eunoe_node::custody::attester::SigningParts;
-use eunoe_node::custody::cosigned::{LastCosigned, NEVER_COSIGNED};
 use eunoe_node::env::SystemEntropy;
-use eunoe_node::error::NodeError;
+use eunoe_node::node_error::NodeError;
+use eunoe_node::signing::attester::SigningParts;
+use eunoe_node::signing::cosigned::{LastCosigned, NEVER_COSIGNED};
 use eunoe_types::Fault;
 
 /// The file with the seed of the node's signing keys.

@@ -5,10 +5,9 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Parser, Subcommand};
 use eunoe_node::backup::space;
-use eunoe_node::config::Config;
-use eunoe_node::error;
+use eunoe_node::config::{Config, placement};
 use eunoe_node::identity::revocations::Revocations;
-use eunoe_node::residency::policy;
+use eunoe_node::node_error::NodeError;
 use eunoe_server::json::openapi;
 use eunoe_server::oidc::Issuer;
 use eunoe_server::restore::{self, hand_over};
@@ -131,8 +130,8 @@ fn load(path: &Path) -> Result<Config, Box<dyn std::error::Error>> {
 /// errors that appear only in their own logs.
 fn check_config(path: &Path) -> Outcome {
     let config = load(path)?;
-    policy::check_config(&config)?;
-    if let Some(violation) = policy::expired_sinks(config.placement, &config).next() {
+    placement::check_config(&config)?;
+    if let Some(violation) = placement::expired_sinks(config.placement, &config).next() {
         return Err(violation.into());
     }
     if !TlsMaterial::load_for_member(&config)?.has_configured_key(&config) {
@@ -169,7 +168,7 @@ const SWAP: &str = "swap is on, so decrypted messages and parts of the root key 
 /// Common set-up for every command that holds keys.
 fn prepare(path: &Path) -> Result<(Config, tokio::runtime::Runtime), Box<dyn std::error::Error>> {
     let config = load(path)?;
-    policy::check_config(&config)?;
+    placement::check_config(&config)?;
     telemetry::init(&config.log)?;
     if let Err(error) = process::choose_page_size(config.limits.block_cache_bytes) {
         tracing::warn!(%error, "failed to disable huge pages; this node will use more memory");
@@ -275,10 +274,7 @@ fn run(path: &Path) -> Outcome {
         let full = space::full_disk(&data_dir, &format!("{error}: {causes}"));
         let full = full.map_or_else(String::new, |full| format!("; {full}"));
         tracing::error!(causes, "the node stops: {error}{full}");
-        let is_removed = matches!(
-            error,
-            error::NodeError::Removed(_) | error::NodeError::HandedOver(_)
-        );
+        let is_removed = matches!(error, NodeError::Removed(_) | NodeError::HandedOver(_));
         return Ok(if is_removed { REMOVED } else { FAILED });
     }
     Ok(SUCCESS)

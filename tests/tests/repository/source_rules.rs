@@ -18,7 +18,8 @@ fn repository_follows_the_source_rules() {
 /// A node may not store a group, so a service that used a replica would miss that group's data.
 #[test]
 fn no_service_uses_a_replica_of_a_data_group() {
-    let services = "call conversations gate cipher ledger notifier eraser chat rights desk erasure requests accountability";
+    let services =
+        "call storage gate cipher ledger notifier cascade chat rights desk erasure rekey dsar accountability";
     let is_service = |path: &str| {
         services
             .split(' ')

@@ -9,8 +9,8 @@ use eunoe_types::{ErrorCode, Role, TenantId};
 
 use super::AccountabilityService;
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::Caller;
 use crate::gate::subject::Subject;
-use crate::identity::caller::Caller;
 use crate::ledger::entry::ID_BYTES;
 use crate::ledger::names::accessor;
 use crate::page_token::{decode_cursor, encode_cursor};

@@ -14,7 +14,7 @@ use crate::call::CallContext;
 use crate::gate::PolicyGate;
 use crate::ledger::AccessLedger;
 use crate::notifier::Notifier;
-use crate::retention::rules::RetentionService;
+use crate::retention_rules::RetentionService;
 use crate::rights::RightsService;
 
 /// The calls on recipients, the access ledger, breaches, documents and reports.

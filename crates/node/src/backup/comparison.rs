@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 
 use super::Backups;
 use crate::context::NodeContext;
-use crate::error::NodeError;
+use crate::node_error::NodeError;
 
 /// How often a node checks whether there is a new export.
 const INTERVAL: Duration = Duration::from_secs(5);

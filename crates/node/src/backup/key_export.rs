@@ -11,8 +11,8 @@ use tokio::time::Instant;
 
 use crate::backup::{BARRIER_TIMEOUT, Backups, has_fetched};
 use crate::context::NodeContext;
-use crate::error::NodeError;
 use crate::groups::wait_changed;
+use crate::node_error::NodeError;
 
 /// How often a node polls without a change notification.
 const INTERVAL: Duration = Duration::from_secs(2);

@@ -7,7 +7,6 @@
 
 pub mod comparison;
 mod drill;
-pub mod inventory;
 pub mod key_export;
 mod loading;
 pub(crate) mod parts;
@@ -38,10 +37,10 @@ use crate::groups::{Groups, RemoteError};
 use crate::identity::site::allowed;
 use crate::peer::calls::Peers;
 
+use crate::context::backup_inventory::Inventory;
+pub use crate::context::backup_inventory::can_decrypt;
 pub use drill::DrillReport;
 pub(crate) use drill::{has_fetched, remove_fetched};
-use inventory::Inventory;
-pub use inventory::can_decrypt;
 
 /// A majority either responds promptly or does not exist.
 const BARRIER_TIMEOUT: Duration = Duration::from_secs(10);

@@ -3,7 +3,7 @@
 use eunoe_types::{Incarnation, NodeId, Realm};
 
 use super::*;
-use crate::backup::inventory::Inventory;
+use crate::context::backup_inventory::Inventory;
 
 /// The first entry of the control group's log that was not inherited from the previous incarnation.
 const LOST: u64 = 51;

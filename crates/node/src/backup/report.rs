@@ -8,8 +8,8 @@ use eunoe_core::{Capability, StateView};
 use eunoe_types::{Fault, NodeId};
 
 use crate::context::NodeContext;
-use crate::error::NodeError;
 use crate::groups::wait_changed;
+use crate::node_error::NodeError;
 
 /// How often the node checks its report without a change notification.
 const INTERVAL: Duration = Duration::from_secs(5);

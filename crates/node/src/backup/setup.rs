@@ -7,7 +7,7 @@ use eunoe_raft::RaftNode;
 use super::key_export::DRILL_DIR;
 use crate::backup::{BackupParts, Backups, has_fetched, remove_fetched};
 use crate::context::NodeContext;
-use crate::error::NodeError;
+use crate::node_error::NodeError;
 
 /// Refers to a node's backup service, for the parts that start before it. Clones refer to the same one.
 #[derive(Clone, Default)]

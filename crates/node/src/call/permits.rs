@@ -7,8 +7,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use eunoe_types::TenantId;
 
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::Reader;
 use crate::config::permits::CallLimits;
-use crate::identity::caller::Reader;
 
 /// Suggested retry delay. There is no way to predict when such a call ends.
 const RETRY_AFTER_MS: u64 = 5_000;

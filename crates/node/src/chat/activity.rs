@@ -8,8 +8,8 @@ use futures::future::try_join_all;
 
 use super::{ChatService, ConversationView, page_size};
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::{Caller, Reader};
 use crate::groups::DataGroup;
-use crate::identity::caller::{Caller, Reader};
 use crate::page_token::{decode_cursor, encode_cursor, invalid_token};
 
 /// The most conversations that one call sorts.

@@ -15,14 +15,14 @@ use super::idempotency::request_id;
 use super::{ChatService, Position};
 use crate::api_error::{ApiError, ApiResult};
 use crate::cipher::encrypt::EncryptedSection;
-use crate::conversations::cache::{CachedConversation, Numbers};
-use crate::conversations::content::PartInput;
-use crate::conversations::naming::Person;
-use crate::conversations::rejection::rejection_error;
 use crate::failpoint::{self, Failpoint};
 use crate::gate::masking;
 use crate::gate::ownership::Writer;
 use crate::groups::{SubmitError, Submitted};
+use crate::storage::cache::{CachedConversation, Numbers};
+use crate::storage::content::PartInput;
+use crate::storage::naming::Person;
+use crate::storage::rejection::rejection_error;
 use crate::telemetry::metrics;
 
 /// A message to append, checked against the limits.

@@ -15,19 +15,19 @@ use futures::future::try_join_all;
 use super::tokens::{decode_conversation, encode_conversation};
 use super::{ChatService, page_size};
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::{Caller, Reader};
 use crate::cipher::decrypt::{MaybeErased, ParticipantView};
-use crate::conversations::cache::{CachedConversation, conversation_not_found};
-use crate::conversations::content::Naming;
-use crate::conversations::encrypted::EncryptedView;
-use crate::conversations::naming::ConversationName;
-use crate::conversations::rejection::rejection_error;
-use crate::conversations::version::Version;
 use crate::gate::permit::{Involvement, is_permitted};
 use crate::gate::permitted::Permitted;
 use crate::gate::permitted_read::PermittedRead;
 use crate::groups::SubmitError;
-use crate::identity::caller::{Caller, Reader};
 use crate::records::retry_conflicts;
+use crate::storage::cache::{CachedConversation, conversation_not_found};
+use crate::storage::content::Naming;
+use crate::storage::encrypted::EncryptedView;
+use crate::storage::naming::ConversationName;
+use crate::storage::rejection::rejection_error;
+use crate::storage::version::Version;
 
 /// Maximum conversations scanned for one page, including those filtered out.
 const SCAN_MAX: usize = 4_000;

@@ -16,15 +16,15 @@ use super::ChatService;
 use super::conversations::{ConversationView, reply_error};
 use super::service::CAPACITY_TIMEOUT;
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::Caller;
 use crate::cipher::decrypt::ParticipantView;
-use crate::conversations::cache::by_external_ref;
-use crate::conversations::content::{Naming, ROW_CONVERSATION};
-use crate::conversations::naming::Person;
-use crate::conversations::rejection::rejection_error;
 use crate::gate::permit::{Involvement, Refusal};
 use crate::groups::SubmitError;
-use crate::identity::caller::Caller;
 use crate::records::conflict;
+use crate::storage::cache::by_external_ref;
+use crate::storage::content::{Naming, ROW_CONVERSATION};
+use crate::storage::naming::Person;
+use crate::storage::rejection::rejection_error;
 
 /// A conversation to create, already validated against the limits.
 #[derive(Clone)]

@@ -5,7 +5,7 @@ use eunoe_types::TimeMs;
 
 use super::ChatService;
 use crate::api_error::{ApiError, ApiResult};
-use crate::conversations::cache::CachedConversation;
+use crate::storage::cache::CachedConversation;
 
 /// How far a caller's clock may be ahead. Such a time becomes the present.
 const SKEW_MS: u64 = 5 * 60_000;

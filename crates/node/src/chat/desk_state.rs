@@ -8,10 +8,10 @@ use eunoe_types::{Seq, limits};
 use super::{ChatService, ConversationView};
 use crate::api_error::ApiResult;
 use crate::cipher::decrypt::MaybeErased;
-use crate::conversations::encrypted::{EncryptedView, ObsoletePurpose};
-use crate::conversations::naming::marker_name;
 use crate::gate::permitted::Permitted;
 use crate::records::{Opened, Records};
+use crate::storage::encrypted::{EncryptedView, ObsoletePurpose};
+use crate::storage::naming::marker_name;
 
 /// Returns the records of a conversation's labels and fields, without those of obsolete purposes.
 pub(crate) async fn stored_details(

@@ -8,7 +8,7 @@ use super::tokens::{
     MessagesPage, Position, decode_conversation, decode_number, encode_conversation, encode_number,
 };
 use crate::api_error::{ApiError, ApiResult};
-use crate::conversations::content::{
+use crate::storage::content::{
     Naming, decode_reference, decode_section, encode_reference, encode_section, split_row,
 };
 

@@ -11,13 +11,13 @@ use super::{Ack, ChatService, MessageInput};
 use crate::api_error::{ApiError, ApiResult};
 use crate::call::random_id;
 use crate::cipher::decrypt::{MaybeErased, MessageView, PartView};
-use crate::conversations::content::{PartContent, PartInput};
-use crate::conversations::encrypted::EncryptedPage;
-use crate::conversations::naming::Person;
-use crate::conversations::rejection::rejection_error;
 use crate::gate::masking;
 use crate::gate::permit::Refusal;
 use crate::gate::permitted::Permitted;
+use crate::storage::content::{PartContent, PartInput};
+use crate::storage::encrypted::EncryptedPage;
+use crate::storage::naming::Person;
+use crate::storage::rejection::rejection_error;
 
 /// Returns the id by which a retry of the request is recognised.
 pub(super) fn request_id(keys: &Conversation, given: Option<&str>) -> ApiResult<MessageId> {

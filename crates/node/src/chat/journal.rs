@@ -10,7 +10,7 @@ use eunoe_types::{ConversationId, DecodeError, Decoder, Kid, MessageId, limits};
 
 use super::ChatService;
 use crate::api_error::{ApiError, ApiResult};
-use crate::conversations::cache::CachedConversation;
+use crate::storage::cache::CachedConversation;
 
 /// A change that a restore must not undo.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -24,14 +24,14 @@ pub(crate) mod sight;
 mod tail;
 pub(crate) mod tokens;
 
-pub use crate::identity::caller::{Caller, Reader};
+pub use crate::call::caller::{Caller, Reader};
 pub use append::{Ack, MessageInput};
 pub use attachment::download::Piece;
 pub use attachment::upload::{Upload, UploadInput};
 
 pub use crate::cipher::decrypt::{MaybeErased, MessageView, PartView, ParticipantView};
-pub use crate::conversations::content::{PartContent, PartInput};
-pub use crate::conversations::naming::{ConversationName, Person};
+pub use crate::storage::content::{PartContent, PartInput};
+pub use crate::storage::naming::{ConversationName, Person};
 pub use conversations::{ConversationView, DeskView};
 pub use create::NewConversation;
 pub use eunoe_core::data::MessageRef;

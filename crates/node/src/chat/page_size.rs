@@ -6,7 +6,7 @@ use eunoe_core::data::ReadLimit;
 
 use super::conversations::ConversationView;
 use crate::cipher::decrypt::{MaybeErased, MessageView, PartView, ParticipantView};
-use crate::conversations::content::PartContent;
+use crate::storage::content::PartContent;
 
 /// Maximum encoded size of a page's items. Any single item is far smaller.
 pub(crate) const RESPONSE_BYTES_MAX: usize = 3 << 20;

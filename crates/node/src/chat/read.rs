@@ -11,13 +11,13 @@ use eunoe_types::{ConversationId, Seq, TenantId, TimeMs};
 use super::tokens::MessagesPage;
 use super::{ChatService, Position, page_size};
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::{Caller, Reader};
 use crate::cipher::decrypt::MessageView;
-use crate::conversations::cache::{CachedConversation, conversation_not_found};
-use crate::conversations::naming::ConversationName;
-use crate::conversations::rejection::no_such_message;
 use crate::gate::permitted_read::PermittedRead;
-use crate::identity::caller::{Caller, Reader};
 use crate::ledger::buffer::Visit;
+use crate::storage::cache::{CachedConversation, conversation_not_found};
+use crate::storage::naming::ConversationName;
+use crate::storage::rejection::no_such_message;
 
 /// Where the first page starts.
 pub enum PageStart {

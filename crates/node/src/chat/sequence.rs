@@ -13,8 +13,8 @@ use tokio::sync::SetOnce;
 use super::append::EncryptedMessage;
 use super::{Ack, ChatService, MessageInput};
 use crate::api_error::{ApiError, ApiResult};
-use crate::conversations::rejection::{predecessor_refused, rejection_error};
 use crate::groups::Submitted;
+use crate::storage::rejection::{predecessor_refused, rejection_error};
 
 /// Maximum attempts to store a message that overtook its predecessor.
 const ATTEMPTS: usize = 16;

@@ -15,11 +15,11 @@ use crate::api_error::ApiResult;
 use crate::call::CallContext;
 use crate::call::permits::CallLimiter;
 use crate::cipher::Cipher;
-use crate::conversations::cache::ConversationCache;
 use crate::gate::PolicyGate;
 use crate::groups::Submitted;
 use crate::ledger::AccessLedger;
-use crate::retention::rules::RetentionService;
+use crate::retention_rules::RetentionService;
+use crate::storage::cache::ConversationCache;
 
 /// How long an operation waits for queue capacity before its call is rejected.
 pub(super) const CAPACITY_TIMEOUT: Duration = Duration::from_secs(5);

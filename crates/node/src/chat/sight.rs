@@ -8,7 +8,7 @@ use eunoe_types::{ConversationId, Seq};
 
 use super::ChatService;
 use crate::api_error::ApiResult;
-use crate::conversations::cache::conversation_not_found;
+use crate::storage::cache::conversation_not_found;
 
 /// Marks the sequence number in a position as one that visitors see. Any reader can then resume from it.
 const PUBLIC: u64 = 1 << 62;

@@ -10,9 +10,9 @@ use eunoe_types::{ConversationId, Day, Fault, MessageId, Realm, Seq, TimeMs};
 
 use super::Cipher;
 use crate::api_error::{ApiError, ApiResult};
-use crate::conversations::content::{self, Naming, PartContent, ROW_CONVERSATION, ROW_PARTICIPANT};
-use crate::conversations::encrypted::{EncryptedPage, EncryptedView, SectionKind};
 use crate::gate::permitted::Permitted;
+use crate::storage::content::{self, Naming, PartContent, ROW_CONVERSATION, ROW_PARTICIPANT};
+use crate::storage::encrypted::{EncryptedPage, EncryptedView, SectionKind};
 
 /// A value that may have been erased.
 #[derive(Clone, PartialEq, Eq)]

@@ -11,10 +11,10 @@ use eunoe_types::{ConversationId, Day, Fault, Kid};
 use super::decrypt::MaybeErased;
 use super::{Cipher, with_nonces};
 use crate::api_error::{ApiError, ApiResult};
-use crate::conversations::cache::Numbers;
-use crate::conversations::content::{self, PartInput, ROW_PARTICIPANT};
-use crate::conversations::naming::Person;
 use crate::gate::ownership::Ownership;
+use crate::storage::cache::Numbers;
+use crate::storage::content::{self, PartInput, ROW_PARTICIPANT};
+use crate::storage::naming::Person;
 
 /// Parts that are encrypted together.
 pub(crate) struct EncryptedSection {

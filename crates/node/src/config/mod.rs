@@ -10,6 +10,7 @@ mod limits;
 mod machine;
 mod oidc;
 pub(crate) mod permits;
+pub mod placement;
 mod telemetry;
 mod tls;
 mod vault;

@@ -346,7 +346,7 @@ fn external_sinks_must_satisfy_the_placement_policy() {
         let (_, name) = field.split_once('.').unwrap();
         let check = |site: &str| {
             let config = Config::parse(&format!("{GOOD}\n{table}\n{name} = \"{site}\"\n")).unwrap();
-            crate::residency::policy::check_config(&config).map_err(|refusal| refusal.to_string())
+            placement::check_config(&config).map_err(|refusal| refusal.to_string())
         };
         assert_eq!(check("fr/par/par1"), Ok(()));
         let refused = check("us/iad/iad1").unwrap_err();
@@ -377,16 +377,12 @@ fn an_expired_site_disables_optional_sinks_but_not_the_node() {
         let (_, name) = field.split_once('.').unwrap();
         let config = Config::parse(&format!("{GOOD}\n{table}\n{name} = \"gb/lon/lon1\"\n")).unwrap();
         let policy = config.placement;
+        assert_eq!(placement::check_config(&config).is_ok(), starts, "{field}");
         assert_eq!(
-            crate::residency::policy::check_config(&config).is_ok(),
-            starts,
-            "{field}"
-        );
-        assert_eq!(
-            crate::residency::policy::expired_sinks(policy, &config).count(),
+            placement::expired_sinks(policy, &config).count(),
             usize::from(starts)
         );
-        let left: Vec<_> = crate::residency::policy::seconds_left(policy, &config).collect();
+        let left: Vec<_> = placement::seconds_left(policy, &config).collect();
         assert_eq!(left, [(field, 0)]);
     }
 }

@@ -13,12 +13,13 @@ use eunoe_vault::{Slot, VaultError};
 use tokio::time::Instant;
 
 use super::share_cleanup::Retention;
-use super::{attester, key_registration, share_cleanup};
+use super::{key_registration, share_cleanup};
 use crate::backup::key_export;
 use crate::context::NodeContext;
-use crate::error::NodeError;
 use crate::failpoint::{self, Failpoint};
 use crate::groups::wait_changed;
+use crate::node_error::NodeError;
+use crate::signing::attester;
 use crate::telemetry::metrics;
 
 /// Interval between checks while work in progress still holds keys of a former root.

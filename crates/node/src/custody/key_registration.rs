@@ -9,10 +9,10 @@ use eunoe_evidence::Statement;
 use eunoe_types::{Fault, GroupId, NodeId};
 use tokio::time::sleep;
 
-use super::attester::{KeyRegistration, signed_bytes};
 use crate::context::NodeContext;
-use crate::error::NodeError;
+use crate::node_error::NodeError;
 use crate::peer::handler::TransferSigner;
+use crate::signing::attester::{KeyRegistration, signed_bytes};
 
 /// Delay between attempts to register the keys.
 const RETRY_DELAY: std::time::Duration = std::time::Duration::from_millis(500);

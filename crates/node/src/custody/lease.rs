@@ -12,8 +12,8 @@ use tokio::time::Instant;
 
 use crate::config::Erasure;
 use crate::context::NodeContext;
-use crate::error::NodeError;
 use crate::groups::wait_changed;
+use crate::node_error::NodeError;
 use crate::peer::outcome::{GrantedLease, RefusedGrant};
 
 /// How long the leader may take to confirm its leadership.

@@ -6,9 +6,9 @@ use eunoe_core::StateView;
 use eunoe_core::control::{self, DestructionStatus, HolderRow, LeaseExpired};
 use eunoe_types::{Fault, NodeId};
 
-use super::attester::{KeyRegistration, UNSIGNED};
 use crate::context::NodeContext;
 use crate::env;
+use crate::signing::attester::{KeyRegistration, UNSIGNED};
 
 /// Returns a signed expiry attestation for a node whose memory blocks an erasure and whose lease has expired.
 pub(crate) fn next_lease_expiry(

@@ -1,10 +1,7 @@
 //! Custody of keys: key lookup and creation, unsealing, leases, vault shares and attestations.
 
-pub mod attester;
-pub mod cosigned;
 pub mod custodian;
 pub(crate) mod eligible;
-pub(crate) mod granted_leases;
 pub(crate) mod install;
 pub(crate) mod key_registration;
 pub mod keys;
@@ -15,4 +12,3 @@ pub(crate) mod release;
 pub mod seal_check;
 pub mod share_cleanup;
 pub(crate) mod unseal;
-pub mod vaults;

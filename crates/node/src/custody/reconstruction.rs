@@ -12,7 +12,7 @@ use eunoe_vault::{Slot, VaultError};
 use futures::stream::{FuturesUnordered, StreamExt as _};
 
 use crate::context::NodeContext;
-use crate::error::NodeError;
+use crate::node_error::NodeError;
 use crate::peer::outcome::{GrantError, RootPart};
 
 /// How long holders may take to release their shares, if the lease lasts that long.

@@ -11,7 +11,7 @@ use eunoe_vault::Slot;
 use super::custodian::{pending_slot, slot_of};
 use super::reconstruction::{own_deferred_share, own_share};
 use crate::context::NodeContext;
-use crate::error::NodeError;
+use crate::node_error::NodeError;
 use crate::peer::outcome::{RefusedGrant, RootPart};
 
 /// How long a holder may take to catch up with the control group before it releases a share.

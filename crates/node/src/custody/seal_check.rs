@@ -11,7 +11,7 @@ use super::custodian::slot_of;
 use super::reconstruction::request_shares;
 use crate::api_error::{ApiError, ApiResult};
 use crate::context::NodeContext;
-use crate::error::NodeError;
+use crate::node_error::NodeError;
 
 /// Reconstructs the root from the vaults, as an unseal would have to.
 ///

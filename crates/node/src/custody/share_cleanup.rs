@@ -6,9 +6,9 @@ use std::{fs, io};
 use eunoe_types::Fault;
 use eunoe_vault::{Destroyed, ErasableVault, Slot, VaultError};
 
-use super::vaults::{FILES, file_of, open};
 use crate::config::Config;
-use crate::error::NodeError;
+use crate::node_error::NodeError;
+use crate::vaults::{FILES, file_of, open};
 
 /// The slots that a vault lists after its obsolete shares were destroyed.
 pub(super) struct RemainingSlots {

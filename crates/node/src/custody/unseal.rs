@@ -11,15 +11,15 @@ use eunoe_custody::KeyringError;
 use eunoe_types::Fault;
 use eunoe_vault::Slot;
 
-use super::attester::KeyRegistration;
 use super::custodian::slot_of;
 use super::eligible::root_recipients;
 use super::key_registration::ensure_registered;
 use super::reconstruction::{reconstruct_root, request_timeout};
 use crate::context::NodeContext;
-use crate::error::NodeError;
 use crate::groups::wait_changed;
+use crate::node_error::NodeError;
 use crate::peer::outcome::RootPart;
+use crate::signing::attester::KeyRegistration;
 
 const BACKOFF_MIN: Duration = Duration::from_millis(200);
 /// Maximum backoff. It doubles after each failed attempt, because each attempt adds a command to the Raft

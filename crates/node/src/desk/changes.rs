@@ -11,16 +11,16 @@ use eunoe_types::{ConversationId, Kid, TenantId, TimeMs, limits};
 
 use super::DeskService;
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::{Caller, Reader};
 use crate::chat::ConversationView;
 use crate::chat::conversations::reply_error;
 use crate::chat::dating::already_expired;
-use crate::conversations::cache::CachedConversation;
-use crate::conversations::held::{legal_hold, unless_held};
-use crate::conversations::naming::{ConversationName, Person};
-use crate::conversations::version::Version;
 use crate::gate::permit::Involvement;
-use crate::identity::caller::{Caller, Reader};
 use crate::records::retry_conflicts;
+use crate::storage::cache::CachedConversation;
+use crate::storage::held::{legal_hold, unless_held};
+use crate::storage::naming::{ConversationName, Person};
+use crate::storage::version::Version;
 
 /// How long before its expiry a conversation can no longer be reopened, so that the two never race.
 const REOPEN_MARGIN_MS: u64 = 60_000;

@@ -13,16 +13,16 @@ use eunoe_types::{Kid, Seq};
 use super::DeskService;
 use super::changes::Target;
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::{Caller, Reader};
 use crate::chat::ConversationView;
 use crate::chat::desk_state::{merged, stored_details};
-use crate::conversations::cache::{CachedConversation, conversation_not_found};
-use crate::conversations::held::{legal_hold, unless_held};
-use crate::conversations::naming::{details_name, marker_name, purpose_details_name};
-use crate::conversations::version::Version;
 use crate::gate::permit::{Involvement, Rules};
 use crate::gate::permitted::Permitted;
-use crate::identity::caller::{Caller, Reader};
 use crate::records::{retry_conflicts, unchanged};
+use crate::storage::cache::{CachedConversation, conversation_not_found};
+use crate::storage::held::{legal_hold, unless_held};
+use crate::storage::naming::{details_name, marker_name, purpose_details_name};
+use crate::storage::version::Version;
 use crate::wire::{bounded, required};
 
 /// Maximum labels, and maximum fields.

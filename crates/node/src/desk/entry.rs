@@ -12,15 +12,15 @@ use eunoe_types::{ConversationId, Kid, Seq, TenantId, TimeMs, content_type, limi
 use super::DeskService;
 use super::details::NAME_BYTES_MAX;
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::{Caller, Reader};
 use crate::chat::{ConversationView, page_size};
 use crate::cipher::decrypt::{MaybeErased, MessageView, ParticipantView};
-use crate::conversations::cache::CachedConversation;
-use crate::conversations::content::PartContent;
-use crate::conversations::naming::marker_name;
 use crate::gate::permit::{Involvement, is_permitted};
 use crate::gate::permitted_read::PermittedRead;
-use crate::identity::caller::{Caller, Reader};
 use crate::ledger::buffer::Visit;
+use crate::storage::cache::CachedConversation;
+use crate::storage::content::PartContent;
+use crate::storage::naming::marker_name;
 use crate::wire::bounded;
 
 /// Characters of a preview.

@@ -7,8 +7,8 @@ use super::DeskService;
 use super::entry::{Inbox, InboxEntry};
 use super::index::Activities;
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::{Caller, Reader};
 use crate::chat::page_size::RESPONSE_BYTES_MAX;
-use crate::identity::caller::{Caller, Reader};
 use crate::page_token::{decode_cursor, encode_cursor, invalid_token};
 use crate::wire::page_size;
 

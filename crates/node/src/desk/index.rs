@@ -5,15 +5,14 @@ use std::time::Duration;
 
 use eunoe_core::data::{self, Activity, ActivityBefore, IndexStatus, Operation};
 use eunoe_core::{ShardMap, ShardRange};
-
 use eunoe_types::{ConversationId, GroupId, Kid, TimeMs};
 use futures::future::try_join_all;
 use tokio::time::Instant;
 
 use super::DeskService;
 use crate::api_error::{ApiError, ApiResult};
-use crate::error::NodeError;
 use crate::groups::{DataGroup, Groups, QueryError, RemoteError};
+use crate::node_error::NodeError;
 
 /// How long a call, or a round of the control group's leader, builds the index.
 const BUILD_TIME: Duration = Duration::from_secs(2);

@@ -16,10 +16,10 @@ use crate::call::CallContext;
 use crate::call::permits::CallLimiter;
 use crate::chat::ChatService;
 use crate::cipher::Cipher;
-use crate::conversations::cache::ConversationCache;
 use crate::gate::PolicyGate;
 use crate::ledger::AccessLedger;
 use crate::rights::RightsService;
+use crate::storage::cache::ConversationCache;
 
 /// The calls of a support desk: inbox, assignment, labels, read markers and search.
 pub struct DeskService {

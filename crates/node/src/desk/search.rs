@@ -20,11 +20,11 @@ use super::entry::texts;
 use super::inbox::{PAGE_MAX, Place, decode_place, encode_place};
 use super::index::{self, Activities};
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::{Caller, Reader};
 use crate::chat::page_size::RESPONSE_BYTES_MAX;
 use crate::cipher::decrypt::MessageView;
-use crate::conversations::naming::ConversationName;
 use crate::gate::permitted_read::PermittedRead;
-use crate::identity::caller::{Caller, Reader};
+use crate::storage::naming::ConversationName;
 use crate::wire::{bounded, optional_time, page_size};
 
 /// The work after which a page ends. A message costs 1.

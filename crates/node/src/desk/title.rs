@@ -8,12 +8,12 @@ use eunoe_types::limits;
 use super::DeskService;
 use super::changes::Target;
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::Reader;
 use crate::cipher::decrypt::MaybeErased;
-use crate::conversations::cache::CachedConversation;
-use crate::conversations::content::{Naming, ROW_CONVERSATION};
-use crate::conversations::held::{is_held, legal_hold};
 use crate::gate::permitted::Permitted;
-use crate::identity::caller::Reader;
+use crate::storage::cache::CachedConversation;
+use crate::storage::content::{Naming, ROW_CONVERSATION};
+use crate::storage::held::{is_held, legal_hold};
 use crate::wire::bounded;
 
 impl DeskService {

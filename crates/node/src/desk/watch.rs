@@ -19,8 +19,8 @@ use super::DeskService;
 use super::entry::{Inbox, InboxEntry};
 use super::index;
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::{Caller, Reader};
 use crate::groups::QueryError;
-use crate::identity::caller::{Caller, Reader};
 
 /// Interval at which a stream looks for changes.
 const INTERVAL: Duration = Duration::from_millis(100);

@@ -10,7 +10,7 @@ use eunoe_types::{ErasureId, ErrorCode, Fault, TenantId, TimeMs};
 use super::ErasureService;
 use super::request::{ErasureView, erasure_not_found, erasure_rejection};
 use crate::api_error::{ApiError, ApiResult};
-use crate::identity::requester::RequesterIdentity;
+use crate::call::requester::RequesterIdentity;
 
 /// Maximum attempts of a cancellation that races with the creation of tenants.
 const ATTEMPTS: usize = 8;

@@ -10,13 +10,13 @@ use tokio::time::Instant;
 
 use super::ErasureService;
 use crate::api_error::{ApiError, ApiResult};
-use crate::conversations::held::legal_hold;
-use crate::conversations::naming::ConversationName;
-pub use crate::eraser::Coverage;
+use crate::call::caller::Caller;
+use crate::call::requester::RequesterIdentity;
+pub use crate::cascade::Coverage;
 use crate::gate::permit::Refusal;
-use crate::identity::caller::Caller;
-use crate::identity::requester::RequesterIdentity;
 use crate::records::conflict;
+use crate::storage::held::legal_hold;
+use crate::storage::naming::ConversationName;
 use crate::telemetry::metrics;
 
 /// Maximum attempts of a request that races with cancellations of other erasures of its target.
@@ -192,7 +192,7 @@ impl ErasureService {
     ) -> ApiResult<(Reply, Option<Coverage>)> {
         for _ in 0..JOIN_ATTEMPTS {
             let result = self
-                .eraser
+                .cascade
                 .start_erasure(command.clone(), other_spellings, request.includes_others)
                 .await?;
             let Reply::Erasure { id, created: false } = result.0 else {

@@ -12,8 +12,8 @@ use super::ErasureService;
 use super::request::{ErasureRequest, ErasureTarget};
 use crate::api_error::{ApiError, ApiResult};
 use crate::call::random_id;
-use crate::conversations::naming::ConversationName;
-use crate::identity::requester::RequesterIdentity;
+use crate::call::requester::RequesterIdentity;
+use crate::storage::naming::ConversationName;
 
 impl ErasureService {
     /// Returns the id of the requested erasure. The same request id yields the same erasure id.

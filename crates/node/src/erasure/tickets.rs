@@ -9,8 +9,8 @@ use eunoe_types::{ErasureId, Kid, Realm};
 use super::ErasureService;
 use super::request::ErasureTarget;
 use crate::api_error::ApiResult;
-use crate::conversations::cache::by_external_ref;
-use crate::conversations::naming::ConversationName;
+use crate::storage::cache::by_external_ref;
+use crate::storage::naming::ConversationName;
 
 /// The data for a ticket, before the erasure has an id.
 pub(crate) struct CommitmentOpening {

@@ -6,7 +6,7 @@ use iban::Iban;
 use zeroize::Zeroizing;
 
 use super::permit::Rules;
-use crate::conversations::content::{PartContent, PartInput};
+use crate::storage::content::{PartContent, PartInput};
 
 /// How many characters stay readable at the end of a number.
 const KEPT: usize = 4;

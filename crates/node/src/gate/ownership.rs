@@ -11,9 +11,9 @@ use super::PolicyGate;
 use super::permit::{self, Involvement, Refusal, Rules};
 use super::permitted_read::{Content, ReadFor};
 use crate::api_error::{ApiError, ApiResult};
-use crate::conversations::cache::CachedConversation;
-use crate::conversations::naming::Person;
-use crate::conversations::rejection::rejection_error;
+use crate::storage::cache::CachedConversation;
+use crate::storage::naming::Person;
+use crate::storage::rejection::rejection_error;
 
 /// The author of new content.
 #[derive(Clone, Copy)]

@@ -6,8 +6,8 @@ use eunoe_types::ConversationId;
 
 use super::PolicyGate;
 use crate::api_error::ApiResult;
+use crate::call::caller::Reader;
 use crate::groups::DataGroup;
-use crate::identity::caller::Reader;
 
 impl PolicyGate {
     /// Returns a reader's place in a conversation of its tenant, or `None` if it may not read it. Pass the

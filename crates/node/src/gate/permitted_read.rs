@@ -6,7 +6,7 @@ use eunoe_core::data::Viewer;
 use eunoe_types::{KeyRefs, Kid};
 
 use super::permit::Rules;
-use crate::conversations::cache::CachedConversation;
+use crate::storage::cache::CachedConversation;
 
 /// A reader may read a conversation for a purpose. The gate exchanges it for each [`Permitted`](super::permitted::Permitted) piece of that
 /// conversation, according to the rules at that time.

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use eunoe_core::control;
 use eunoe_core::data::Viewer;
-
 use eunoe_core::record::RecordName;
 use eunoe_custody::Tenant;
 use eunoe_types::Kid;
@@ -16,9 +15,9 @@ use super::permitted::Permitted;
 use super::permitted_read::{PermittedRead, ReadFor, ReadPurpose};
 use super::rule_cache::CachedStatus;
 use crate::api_error::ApiResult;
-use crate::conversations::cache::{CachedConversation, conversation_not_found};
-use crate::conversations::held::is_held;
-use crate::identity::caller::Reader;
+use crate::call::caller::Reader;
+use crate::storage::cache::{CachedConversation, conversation_not_found};
+use crate::storage::held::is_held;
 
 impl PolicyGate {
     /// Returns a tenant's rules, according to this node's state.

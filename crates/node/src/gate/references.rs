@@ -7,7 +7,7 @@ use eunoe_types::{Kid, limits, reference};
 use super::PolicyGate;
 use super::permit::Rules;
 use crate::api_error::{ApiError, ApiResult};
-use crate::conversations::content::PartInput;
+use crate::storage::content::PartInput;
 
 /// Returns the other spellings under which a person may be stored, the one for new people last.
 fn other_spellings(rules: &Rules, given: &str) -> Vec<String> {

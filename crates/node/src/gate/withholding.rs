@@ -10,10 +10,10 @@ use super::permit::{self, Involvement, Refusal, Rules, is_permitted};
 use super::permitted::Permitted;
 use super::permitted_read::{Content, PermittedRead, ReadFor};
 use crate::api_error::ApiResult;
-use crate::conversations::attachment::StoredAttachment;
-use crate::conversations::cache::CachedConversation;
-use crate::conversations::encrypted::{EncryptedPage, EncryptedView, ObsoletePurpose, SectionKind};
-use crate::conversations::naming::details_name;
+use crate::storage::attachment::StoredAttachment;
+use crate::storage::cache::CachedConversation;
+use crate::storage::encrypted::{EncryptedPage, EncryptedView, ObsoletePurpose, SectionKind};
+use crate::storage::naming::details_name;
 
 impl Permitted<EncryptedView> {
     /// Withholds all content, which leaves what is stored unencrypted.

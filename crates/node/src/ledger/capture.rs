@@ -8,10 +8,10 @@ use eunoe_types::{Kid, Role, TenantId};
 use super::AccessLedger;
 use super::buffer::{HOUR_MS, Key, Object, ReaderId, Visit};
 use crate::api_error::{ApiError, ApiResult};
-use crate::conversations::cache::CachedConversation;
-use crate::conversations::encrypted::{EncryptedPage, EncryptedView, SectionKind};
+use crate::call::caller::Caller;
 use crate::gate::permitted_read::PermittedRead;
-use crate::identity::caller::Caller;
+use crate::storage::cache::CachedConversation;
+use crate::storage::encrypted::{EncryptedPage, EncryptedView, SectionKind};
 
 fn unavailable() -> ApiError {
     let message = "the access ledger cannot be written, so nothing is served; try again";

@@ -12,9 +12,9 @@ use eunoe_types::{ConversationId, Kid, Role, TenantId};
 use super::AccessLedger;
 use super::buffer::{Change, Object, ReaderId, Visit};
 use crate::api_error::ApiResult;
-use crate::conversations::cache::CachedConversation;
+use crate::call::caller::Caller;
 use crate::gate::subject::Subject;
-use crate::identity::caller::Caller;
+use crate::storage::cache::CachedConversation;
 
 fn change(kind: ChangeKind, conversation: Option<ConversationId>) -> Change {
     Change {

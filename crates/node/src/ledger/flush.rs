@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use super::buffer::{FLUSH_TIMEOUT, HOUR_MS, Key, Tally};
 use super::{AccessLedger, entry};
 use crate::api_error::{ApiError, ApiResult};
-use crate::error::NodeError;
+use crate::node_error::NodeError;
 
 /// Interval between flushes. Together with [`SPREAD`], it bounds the accesses that a crash can lose.
 const INTERVAL: Duration = Duration::from_secs(4);

@@ -10,9 +10,9 @@ use eunoe_types::{Kid, Role, limits};
 use super::AccessLedger;
 use crate::api_error::ApiResult;
 use crate::call::keyed::keyed;
-use crate::conversations::scan::Conversations;
 use crate::gate::permitted::Permitted;
 use crate::gate::subject::Subject;
+use crate::storage::scan::Conversations;
 
 /// Number of conversations that are searched for a person's reference.
 const CONVERSATIONS_MAX: usize = 64;

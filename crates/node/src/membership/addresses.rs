@@ -14,8 +14,8 @@ use eunoe_types::{Fault, GroupId, NodeId};
 
 use crate::config::{Config, Member};
 use crate::context::NodeContext;
-use crate::error::NodeError;
 use crate::groups::wait_changed;
+use crate::node_error::NodeError;
 use crate::peer::outcome::ProposeOutcome;
 
 /// Interval between attempts to report.

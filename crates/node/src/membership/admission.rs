@@ -6,12 +6,12 @@ use std::time::Duration;
 use eunoe_core::control::{self, Command, NodeApproval, Reply};
 
 use crate::context::NodeContext;
-use crate::custody::attester::{KeyRegistration, UNSIGNED};
 use crate::custody::key_registration;
 use crate::env;
-use crate::error::NodeError;
 use crate::identity::candidate::Candidate;
+use crate::node_error::NodeError;
 use crate::peer::outcome::ApprovalRefusal;
+use crate::signing::attester::{KeyRegistration, UNSIGNED};
 
 /// How long this node may take to catch up with the requesting node.
 const BARRIER_MAX: Duration = Duration::from_secs(5);

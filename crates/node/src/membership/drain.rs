@@ -9,8 +9,8 @@ use tokio::time::Instant;
 
 use super::step_down::{rank, suspended, transfer_to_best};
 use crate::context::NodeContext;
-use crate::error::NodeError;
 use crate::groups::{Groups, transfer_leadership};
+use crate::node_error::NodeError;
 
 /// How often leader balance is checked.
 const INTERVAL: Duration = Duration::from_secs(2);

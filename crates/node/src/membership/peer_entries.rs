@@ -10,8 +10,8 @@ use eunoe_raft::GroupHandle;
 use eunoe_types::{Fault, NodeId};
 
 use crate::context::NodeContext;
-use crate::error::NodeError;
 use crate::identity::peer::{PeerEntry, SpkiHash};
+use crate::node_error::NodeError;
 
 /// Makes the directory match what this node has applied. Before genesis, the configured members stay.
 ///

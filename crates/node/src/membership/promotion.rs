@@ -9,8 +9,8 @@ use tokio::time::{sleep, timeout};
 use super::changes::{CHANGE_TIMEOUT, change_all};
 use crate::api_error::ApiResult;
 use crate::context::NodeContext;
-use crate::erasure::recipients::Candidates;
 use crate::peer::outcome::GroupChange;
+use crate::rekey::recipients::Candidates;
 
 /// How long the leader may take to reshare the root.
 const SHARE_TIMEOUT: Duration = Duration::from_secs(20);

@@ -14,8 +14,8 @@ use super::changes::{add_to_groups, change_all};
 use super::removal;
 use crate::api_error::{ApiError, ApiResult};
 use crate::context::NodeContext;
-use crate::error::NodeError;
 use crate::groups::Groups;
+use crate::node_error::NodeError;
 use crate::peer::outcome::GroupChange;
 
 /// How often the members are checked.

@@ -11,7 +11,7 @@ use eunoe_vault::VaultError;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::context::NodeContext;
-use crate::error::NodeError;
+use crate::node_error::NodeError;
 use crate::peer::outcome::ProposeOutcome;
 
 /// How long work in progress has to finish. Longer than a peer may take to respond to a request for a root.

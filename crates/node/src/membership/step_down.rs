@@ -11,8 +11,8 @@ use futures::future::join_all;
 use tokio::time::{Instant, sleep};
 
 use crate::context::NodeContext;
-use crate::error::NodeError;
 use crate::groups::{Groups, Ranking, transfer_leadership};
+use crate::node_error::NodeError;
 
 /// Delay between two rounds of calls to the voters.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);

@@ -11,8 +11,8 @@ use eunoe_types::GroupId;
 use super::peer_entries::update_directory;
 use crate::context::NodeContext;
 use crate::env;
-use crate::error::NodeError;
 use crate::identity::peer::PeerIdentity;
+use crate::node_error::NodeError;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const BARRIER_MAX: Duration = Duration::from_secs(5);

@@ -12,8 +12,8 @@ use eunoe_types::{Fault, NodeId};
 use futures::future::join_all;
 
 use crate::context::NodeContext;
-use crate::error::NodeError;
 use crate::groups::wait_changed;
+use crate::node_error::NodeError;
 
 /// Polling interval while the cluster version is below this release's version.
 const INTERVAL: Duration = Duration::from_secs(5);

@@ -17,9 +17,9 @@ use super::item::Outbox;
 use crate::api_error::ApiResult;
 use crate::call::keyed::keyed;
 use crate::call::random_id;
-use crate::conversations::naming::ConversationName;
 use crate::gate::permit::{self, Rules};
 use crate::gate::subject::Subject;
+use crate::storage::naming::ConversationName;
 
 /// The notifications of one change: the purposes for each recipient and kind.
 type Events<'a> = BTreeMap<(&'a str, Kind), Vec<String>>;

@@ -8,8 +8,8 @@ pub(crate) mod item;
 use std::sync::Arc;
 
 use crate::call::CallContext;
-use crate::conversations::cache::ConversationCache;
 use crate::gate::PolicyGate;
+use crate::storage::cache::ConversationCache;
 
 /// Prepares the notifications that a change owes to recipients.
 pub(crate) struct Notifier {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::context::NodeContext;
 use crate::data_dir::{LOG_DIR, STATE_DIR};
-use crate::error::NodeError;
+use crate::node_error::NodeError;
 
 /// A node whose disk is at least this full gets no replica. A purge rewrites the state, and needs the rest.
 pub const DISK_PERCENT_MAX: u64 = 80;

@@ -12,9 +12,9 @@ use super::{BARRIER_TIMEOUT, RETRY, confirmed, end_phase, members, propose, spli
 use crate::backup::setup::BackupHandle;
 use crate::chat::Hub;
 use crate::context::NodeContext;
-use crate::error::NodeError;
 use crate::failpoint::{self, Failpoint};
 use crate::groups::{Groups, wait_changed};
+use crate::node_error::NodeError;
 
 /// Interval between warnings while recovery to the committed index is in progress.
 const RECOVERY_REPORT: Duration = Duration::from_secs(30);

@@ -10,9 +10,9 @@ use eunoe_types::{Fault, GroupId, NodeId};
 
 use super::{BARRIER_TIMEOUT, RETRY, confirmed, propose};
 use crate::context::NodeContext;
-use crate::error::NodeError;
 use crate::failpoint::{self, Failpoint};
 use crate::groups::{Groups, transfer_leadership, wait_changed};
+use crate::node_error::NodeError;
 
 /// How often the members of a group that is not moving are checked.
 const INTERVAL: Duration = Duration::from_secs(2);

@@ -14,9 +14,9 @@ use tokio::time::{sleep, timeout};
 
 use super::{BARRIER_TIMEOUT, RETRY, end_phase};
 use crate::context::NodeContext;
-use crate::error::NodeError;
 use crate::failpoint::{self, Failpoint};
 use crate::groups::{Groups, wait_changed};
+use crate::node_error::NodeError;
 
 /// How long the parent stays frozen for a replica beyond the majority. One that is too late receives the whole child.
 const GRACE: Duration = Duration::from_secs(1);

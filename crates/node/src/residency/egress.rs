@@ -11,7 +11,7 @@ use tokio::time::sleep;
 use super::transfers::TransferPolicy;
 use crate::context::NodeContext;
 use crate::env;
-use crate::error::NodeError;
+use crate::node_error::NodeError;
 
 /// Delay before retrying a proposal.
 const RETRY_DELAY: Duration = Duration::from_secs(5);

@@ -21,9 +21,9 @@ use eunoe_types::{Fault, GroupId, NodeId};
 use tokio::time::{Instant, sleep};
 
 use crate::context::NodeContext;
-use crate::custody::attester::{KeyRegistration, UNSIGNED};
 use crate::env::{self, SystemEntropy};
-use crate::error::NodeError;
+use crate::node_error::NodeError;
+use crate::signing::attester::{KeyRegistration, UNSIGNED};
 
 /// How often a node checks for something new to measure.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);

@@ -3,5 +3,4 @@
 pub mod egress;
 pub(crate) mod latency;
 pub(crate) mod placement;
-pub mod policy;
 pub mod transfers;

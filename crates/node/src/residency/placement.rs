@@ -7,12 +7,12 @@ use eunoe_core::control::{self, NodeRow};
 use eunoe_core::placement::Policy;
 use eunoe_types::{Fault, NodeId};
 
-use super::policy::{check_node, expired_sinks};
 use super::transfers::TransferPolicy;
+use crate::config::placement::{check_node, expired_sinks};
 use crate::context::NodeContext;
 use crate::env;
-use crate::error::NodeError;
 use crate::membership::peer_entries::update_directory;
+use crate::node_error::NodeError;
 
 /// Keeps the peer directory and the placement policy in sync with the control group.
 pub(crate) async fn follow_members(

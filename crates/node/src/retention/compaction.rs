@@ -19,11 +19,11 @@ use tokio::time::{Instant, sleep, timeout};
 use super::trimmed::Trimmed;
 use crate::backup::key_export;
 use crate::context::NodeContext;
-use crate::custody::attester;
 use crate::custody::keys::BARRIER_TIMEOUT;
 use crate::env;
-use crate::error::NodeError;
 use crate::groups::{Groups, wait_changed};
+use crate::node_error::NodeError;
+use crate::signing::attester;
 
 /// How often a node checks for a compaction or attestation that is due.
 const INTERVAL: Duration = Duration::from_secs(1);

@@ -17,12 +17,12 @@ use eunoe_types::{ConversationId, ErasureId, Fault, Kid, NodeId, RetentionClass,
 use tokio::time::sleep;
 
 use crate::context::NodeContext;
-use crate::conversations::pins;
 use crate::custody::keys::BARRIER_TIMEOUT;
 use crate::env::SystemEntropy;
-use crate::error::NodeError;
 use crate::groups::{DataGroup, QueryError};
-use crate::timekeeping::keeper;
+use crate::node_error::NodeError;
+use crate::storage::pins;
+use crate::time_sync::keeper;
 
 /// Interval between rounds. Expiry has a granularity of one day.
 const ROUND_INTERVAL: Duration = Duration::from_secs(10);

@@ -12,11 +12,11 @@ use eunoe_raft::GroupHandle;
 use eunoe_types::KeyKind;
 use tokio::time::{Instant, sleep};
 
+use crate::cascade;
 use crate::context::NodeContext;
-use crate::eraser;
-use crate::error::NodeError;
 use crate::failpoint::{self, Failpoint};
 use crate::groups::wait_changed;
+use crate::node_error::NodeError;
 
 /// How often a leader polls without a change notification.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -81,7 +81,7 @@ async fn step(shared: &Arc<NodeContext>, group: &GroupHandle, redacted: &mut u64
         let key = control.with_view(|view| control::key_state(view, kid))??;
         if number > *redacted
             && key.is_some_and(|key| key.kind == KeyKind::Subject.tag())
-            && let Err(error) = eraser::remove_unkeyed(&groups, data, *kid).await
+            && let Err(error) = cascade::remove_unkeyed(&groups, data, *kid).await
         {
             tracing::debug!(group = %group.id(), reason = error.reason, "a redaction got no reply; retrying");
             return error.fault.map_or(Ok(true), |fault| Err(fault.into()));

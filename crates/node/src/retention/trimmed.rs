@@ -11,8 +11,8 @@ use eunoe_types::GroupId;
 
 use super::compaction::{StepError, compact_group};
 use crate::context::NodeContext;
-use crate::error::NodeError;
 use crate::groups::table_change::end_phase;
+use crate::node_error::NodeError;
 
 /// The shards that each replica had when this process rewrote it.
 #[derive(Default)]

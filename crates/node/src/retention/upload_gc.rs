@@ -8,8 +8,8 @@ use eunoe_types::{ConversationId, TimeMs};
 use tokio::time::Instant;
 
 use crate::context::NodeContext;
-use crate::error::NodeError;
 use crate::groups::Groups;
+use crate::node_error::NodeError;
 
 /// Interval between scans. The upload retention period is used instead if it is shorter.
 const SCAN_INTERVAL_MAX: Duration = Duration::from_secs(60);

@@ -12,9 +12,9 @@ use eunoe_types::{Bucket, Kid, TenantId, limits};
 use super::RightsService;
 use super::minimise::{is_form_text, minimise};
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::Caller;
 use crate::gate::permit::{self, Involvement};
 use crate::gate::subject::{Subject, TEXT_BYTES_MAX};
-use crate::identity::caller::Caller;
 use crate::ledger::buffer::Object;
 use crate::wire::bounded;
 

@@ -16,13 +16,13 @@ use super::family::{Family, job_name, stored_kid};
 use super::inventory::Owner;
 use super::obsolete::Sweep;
 use crate::api_error::ApiResult;
-use crate::conversations::scan::{self, Conversations, SealedMessage};
-use crate::conversations::{held, pins};
-use crate::eraser::erase_unasked;
+use crate::cascade::erase_unasked;
 use crate::gate::ended::{self, Opening};
 use crate::gate::permit;
 use crate::groups::Groups;
 use crate::records::{conflict, retry_conflicts};
+use crate::storage::scan::{self, Conversations, SealedMessage};
+use crate::storage::{held, pins};
 
 /// How long a call waits for its cleanup. The control group's leader completes the rest.
 const WAIT_MAX: Duration = Duration::from_secs(5);

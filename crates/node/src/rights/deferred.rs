@@ -12,12 +12,12 @@ use super::RightsService;
 use super::family::{Family, job_name};
 use crate::api_error::ApiResult;
 use crate::call::random_id;
-use crate::conversations::held::is_held;
-use crate::conversations::pins;
-use crate::conversations::scan::Participations;
-use crate::eraser::survey;
+use crate::cascade::survey;
 use crate::page_token::{decode_token, encode_token};
 use crate::records::retry_conflicts;
+use crate::storage::held::is_held;
+use crate::storage::pins;
+use crate::storage::scan::Participations;
 use crate::wire::timestamp;
 
 /// Number of jobs per page. With 1,000 holds for each erasure, a page stays below 4 MiB.
@@ -116,11 +116,11 @@ impl RightsService {
             return Ok(false);
         }
         request.time = self.context.groups.clock().start_of_wait();
-        let (mut reply, _) = self.eraser.start_erasure(request.clone(), &[], false).await?;
+        let (mut reply, _) = self.cascade.start_erasure(request.clone(), &[], false).await?;
         if reply == Reply::Rejected(Rejection::RequestIdReused) {
             // Another erasure took the id meanwhile. The commitment to the nonce is bound to that id.
             (request.id, request.nonce) = (ErasureId(random_id()?), None);
-            (reply, _) = self.eraser.start_erasure(request, &[], false).await?;
+            (reply, _) = self.cascade.start_erasure(request, &[], false).await?;
         }
         Ok(reply != Reply::Rejected(Rejection::Held))
     }

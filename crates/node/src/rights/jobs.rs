@@ -14,8 +14,7 @@ use super::family::stored_kid;
 use super::holds::expired_days::{self, Done};
 use super::{RightsService, expiry};
 use crate::api_error::ApiResult;
-
-use crate::error::NodeError;
+use crate::node_error::NodeError;
 
 /// Interval between rounds.
 const INTERVAL: Duration = Duration::from_secs(1);

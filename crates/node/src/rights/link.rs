@@ -10,11 +10,11 @@ use prost_types::Timestamp;
 use super::RightsService;
 use super::family::{Family, stored_kid, strictness};
 use crate::api_error::{ApiError, ApiResult};
-use crate::conversations::pins;
+use crate::call::caller::Caller;
 use crate::gate::permit::{self, Involvement};
 use crate::gate::subject::Subject;
-use crate::identity::caller::Caller;
 use crate::records::retry_conflicts;
+use crate::storage::pins;
 
 /// Gives all members the strictest of their decisions, restrictions and reviews.
 fn merge(family: &mut Family, settings: &Settings, now: Option<Timestamp>) {

@@ -32,14 +32,14 @@ use std::sync::Arc;
 
 use crate::call::CallContext;
 use crate::call::permits::CallLimiter;
+use crate::cascade::ErasureCascade;
 use crate::chat::ChatService;
 use crate::cipher::Cipher;
-use crate::conversations::cache::ConversationCache;
-use crate::eraser::Eraser;
 use crate::gate::PolicyGate;
 use crate::ledger::AccessLedger;
 use crate::notifier::Notifier;
-use crate::retention::rules::RetentionService;
+use crate::retention_rules::RetentionService;
+use crate::storage::cache::ConversationCache;
 
 /// The calls on policies, consent, the rights of data subjects, cases and legal holds.
 pub struct RightsService {
@@ -51,6 +51,6 @@ pub struct RightsService {
     pub(crate) transfers: Arc<CallLimiter>,
     pub(crate) retention: Arc<RetentionService>,
     pub(crate) notifier: Arc<Notifier>,
-    pub(crate) eraser: Arc<Eraser>,
+    pub(crate) cascade: Arc<ErasureCascade>,
     pub(crate) chat: Arc<ChatService>,
 }

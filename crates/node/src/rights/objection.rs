@@ -11,9 +11,9 @@ use super::RightsService;
 use super::consent::check_retired_keys;
 use super::family::{Family, strictness};
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::Caller;
 use crate::gate::permit::{self, is_based_on_consent};
 use crate::gate::subject::TEXT_BYTES_MAX;
-use crate::identity::caller::Caller;
 use crate::records::retry_conflicts;
 use crate::wire::bounded;
 

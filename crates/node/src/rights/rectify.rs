@@ -4,13 +4,13 @@ use eunoe_types::{TenantId, limits};
 
 use super::RightsService;
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::Caller;
 use crate::chat::journal::Entry;
 use crate::chat::revision::edit::Revision;
 use crate::chat::{EditAck, MessageRef};
-use crate::conversations::content::PartInput;
-use crate::conversations::naming::ConversationName;
-use crate::identity::caller::Caller;
 use crate::records::retry_conflicts;
+use crate::storage::content::PartInput;
+use crate::storage::naming::ConversationName;
 use crate::wire::bounded;
 
 /// A message's corrected content. The parts are already validated against the limits.

@@ -11,7 +11,7 @@ use eunoe_types::TenantId;
 use super::RightsService;
 use super::family::Family;
 use crate::api_error::{ApiError, ApiResult};
-use crate::identity::caller::Caller;
+use crate::call::caller::Caller;
 use crate::records::retry_conflicts;
 use crate::wire::stored_time;
 

@@ -16,11 +16,11 @@ use super::consent::{check_choice, not_based_on_consent, not_shown};
 use super::family::grant_name;
 use super::notices::shown_name;
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::Caller;
 use crate::chat::create::Creation;
 use crate::chat::{ConversationView, NewConversation};
 use crate::gate::permit::{self, is_based_on_consent};
 use crate::gate::subject::Subject;
-use crate::identity::caller::Caller;
 use crate::records::is_conflict;
 
 /// A conversation, with what is recorded for its visitor.

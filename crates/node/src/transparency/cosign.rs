@@ -11,7 +11,7 @@ use eunoe_types::{Fault, GroupId};
 use futures::future::join_all;
 
 use crate::context::NodeContext;
-use crate::custody::attester;
+use crate::signing::attester;
 use crate::telemetry::attribute::Attribute;
 use crate::telemetry::metrics;
 

@@ -9,7 +9,7 @@ use eunoe_custody::VerifyError;
 use eunoe_evidence::{Attester, LogKey, Statement};
 use eunoe_types::{Fault, Realm};
 
-use crate::custody::attester::origin;
+use crate::signing::attester::origin;
 
 /// Derives the key from a seed, named after the log's origin.
 pub fn from_seed(genesis: &GenesisRow, seed: &SecretKey) -> Result<LogKey, Fault> {

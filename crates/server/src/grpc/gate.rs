@@ -9,8 +9,8 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use eunoe_node::api_error::{ApiError, ApiResult};
+use eunoe_node::dsar::{RequestService, link};
 use eunoe_node::health::{Faults, Health, HealthState, Impairment};
-use eunoe_node::requests::{RequestService, link};
 use eunoe_node::residency::transfers::{Recipient, TransferPolicy};
 use eunoe_node::telemetry::attribute::Attribute;
 use eunoe_node::telemetry::trace;

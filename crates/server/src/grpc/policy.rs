@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_node::health::Faults;
-use eunoe_node::retention::rules::{NewRetention, RetentionService};
+use eunoe_node::retention_rules::{NewRetention, RetentionService};
 use eunoe_node::rights::RightsService;
 use eunoe_proto::policy as proto;
 use eunoe_proto::policy::policy_service_server::PolicyService;

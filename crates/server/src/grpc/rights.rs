@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_node::chat::ChatService;
+use eunoe_node::dsar::RequestService;
 use eunoe_node::health::Faults;
-use eunoe_node::requests::RequestService;
 use eunoe_node::rights::RightsService;
 use eunoe_node::rights::export::stream::ExportItem;
 use eunoe_node::rights::rectify::Rectification;

@@ -3,7 +3,7 @@
 
 use eunoe_core::control;
 use eunoe_node::api_error::ApiResult;
-use eunoe_node::backup::inventory::Inventory;
+use eunoe_node::context::backup_inventory::Inventory;
 use eunoe_proto::cluster as proto;
 use eunoe_raft::GroupHandle;
 use eunoe_types::Fault;

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use eunoe_backup::BackupError;
 use eunoe_core::control::Rejection;
 use eunoe_node::config::ConfigError;
-use eunoe_node::error::NodeError;
+use eunoe_node::node_error::NodeError;
 use eunoe_types::{Fault, NodeId};
 
 /// Why a restore failed or is incomplete. It is always safe to repeat.

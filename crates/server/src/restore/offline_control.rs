@@ -13,10 +13,10 @@ use eunoe_custody::{
     Keyring, KeyringLimits, ShareCombiner, VerifyError, root_commitments, share_among, sharing_params,
 };
 use eunoe_node::config::Config;
-use eunoe_node::custody::attester::{Signer, UNSIGNED};
 use eunoe_node::custody::custodian;
 use eunoe_node::env::{self, BootClock, SystemEntropy};
-use eunoe_node::error::NodeError;
+use eunoe_node::node_error::NodeError;
+use eunoe_node::signing::attester::{Signer, UNSIGNED};
 use eunoe_node::transparency::log_key;
 use eunoe_raft::Node;
 use eunoe_store::{RocksState, StateEngine as _};

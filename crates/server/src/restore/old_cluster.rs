@@ -4,9 +4,9 @@
 use eunoe_core::{StateView, control};
 use eunoe_crypto::{HandOver, SecretBytes};
 use eunoe_node::config::Config;
-use eunoe_node::error::NodeError;
 use eunoe_node::identity::directory::PeerDirectory;
 use eunoe_node::membership::peer_entries::peer_entry;
+use eunoe_node::node_error::NodeError;
 use eunoe_proto::peer::holder_service_client::HolderServiceClient;
 use eunoe_proto::peer::{ForgetSharesRequest, GiveShareRequest, ListSharesRequest, ShareName};
 use eunoe_types::NodeId;

@@ -3,7 +3,7 @@
 
 use eunoe_core::control;
 use eunoe_node::config::Config;
-use eunoe_node::custody::vaults;
+use eunoe_node::vaults;
 use eunoe_store::{StateEngine as _, StateFactory as _};
 use eunoe_types::{Fault, GroupId, NodeId};
 

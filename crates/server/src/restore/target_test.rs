@@ -6,8 +6,8 @@ mod fixture;
 use std::fs::File;
 
 use eunoe_crypto::SecretBytes;
-use eunoe_node::custody::vaults;
-use eunoe_node::error::NodeError;
+use eunoe_node::node_error::NodeError;
+use eunoe_node::vaults;
 use eunoe_vault::Slot;
 
 use super::*;

@@ -6,8 +6,8 @@ use std::{fs, io};
 
 use eunoe_crypto::SecretKey;
 use eunoe_node::config::{Config, VaultConfig};
-use eunoe_node::custody::vaults;
 use eunoe_node::data_dir::{LOG_DIR, STATE_DIR};
+use eunoe_node::vaults;
 use eunoe_store::fsck::{self, Condition, Finding};
 use eunoe_types::Fault;
 use eunoe_vault::{FileVault, VaultCheck, check_catalog};

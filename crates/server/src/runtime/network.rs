@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use eunoe_node::config::Config;
-use eunoe_node::error::NodeError;
 use eunoe_node::identity::directory::PeerDirectory;
+use eunoe_node::node_error::NodeError;
 
 use crate::oidc::Issuer;
 use crate::peer::PeerLinks;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_node::context::NodeContext;
-use eunoe_node::error::NodeError;
+use eunoe_node::node_error::NodeError;
 use eunoe_raft::TransportError;
 use eunoe_types::NodeId;
 use futures::future::join_all;

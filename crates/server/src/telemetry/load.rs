@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use eunoe_node::context::NodeContext;
-use eunoe_node::error::NodeError;
+use eunoe_node::node_error::NodeError;
 use eunoe_node::peer::outcome::Load;
 use eunoe_proto::cluster::NodeLoad;
 use eunoe_store::SegmentLog;

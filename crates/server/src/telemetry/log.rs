@@ -108,8 +108,8 @@ mod tests {
             [
                 "eunoe_node::ledger::flush",
                 "eunoe_node::rights::jobs",
-                "eunoe_node::erasure::rekey",
-                "eunoe_node::erasure::verify",
+                "eunoe_node::rekey::driver",
+                "eunoe_node::rekey::verify",
                 "eunoe_node::rekeying",
                 "eunoe_node::observer",
                 "eunoe_custody::rekey"

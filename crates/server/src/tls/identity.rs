@@ -8,8 +8,8 @@ use std::fmt;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use eunoe_core::placement::{Country, Site};
+use eunoe_node::call::requester::RequesterIdentity;
 use eunoe_node::identity::peer::{IdentityError, PeerIdentity, SpkiHash};
-use eunoe_node::identity::requester::RequesterIdentity;
 use eunoe_types::{NodeId, Realm, Role, TenantId, TimeMs};
 use sha2::{Digest as _, Sha256};
 use tokio_util::sync::CancellationToken;

@@ -18,8 +18,8 @@ use eunoe_evidence::{
 use eunoe_node::context::NodeContext;
 use eunoe_node::custody::keys::BARRIER_TIMEOUT;
 use eunoe_node::env;
-use eunoe_node::error::NodeError;
 use eunoe_node::groups::SubmitError;
+use eunoe_node::node_error::NodeError;
 use eunoe_node::telemetry::metrics;
 use eunoe_node::transparency::{cosign, log_key};
 use eunoe_types::{ErasureId, Fault, GroupId};

@@ -3,7 +3,7 @@
 use eunoe_core::control::{GenesisRow, NodeKeys};
 use eunoe_evidence::{ATTESTATIONS_ONLY_LINE, SignatureType, VerifierKey};
 use eunoe_node::config::AuditConfig;
-use eunoe_node::custody::attester::{cosigner, origin};
+use eunoe_node::signing::attester::{cosigner, origin};
 use eunoe_types::Fault;
 
 /// Builds the policy: the log's key and the required cosigners of a checkpoint, namely a majority of the

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use eunoe_core::control;
-use eunoe_node::error::NodeError;
+use eunoe_node::node_error::NodeError;
 use eunoe_node::telemetry::metrics::{self, observe};
 use tokio::time::Instant;
 

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use eunoe_core::Machine;
 use eunoe_node::config::Config;
-use eunoe_node::custody::attester::SigningParts;
 use eunoe_node::identity::candidate::Authorities;
 use eunoe_node::identity::directory::PeerDirectory;
 use eunoe_node::node::{Node as RealNode, NodeComponents};
 use eunoe_node::peer::calls::Peers;
 use eunoe_node::services::Services;
+use eunoe_node::signing::attester::SigningParts;
 use eunoe_types::NodeId;
 use tokio::runtime::Runtime;
 use tokio_util::sync::CancellationToken;

@@ -14,7 +14,7 @@ use eunoe_types::{ErasureId, GroupId, Kid, Role, TenantId};
 use super::pull::PAGE_MAX;
 use crate::accountability::AccountabilityService;
 use crate::api_error::{ApiError, ApiResult};
-use crate::identity::caller::Caller;
+use crate::call::caller::Caller;
 use crate::notifier::erasures::{Readiness, erasure_of};
 use crate::notifier::item::Outbox;
 use crate::records::{self, retry_conflicts};

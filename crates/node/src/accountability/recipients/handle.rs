@@ -11,10 +11,10 @@ use eunoe_types::{Kid, TenantId};
 
 use crate::accountability::AccountabilityService;
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::Caller;
 use crate::call::keyed::keyed;
 use crate::gate::subject::Subject;
 use crate::hex_bytes::parse_hex;
-use crate::identity::caller::Caller;
 use crate::rights::attributes::check_count;
 
 fn masked(tenant: &Tenant, tag: &[u8], bytes: &[u8]) -> [u8; 16] {

@@ -8,13 +8,13 @@ use futures::stream::{self, BoxStream};
 
 use super::send::{CHUNK_BYTES, attachment_gone};
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::Caller;
 use crate::chat::tail::guard::ErasureGuard;
 use crate::chat::{ChatService, sight};
-use crate::conversations::attachment::{StoredAttachment, stored};
-use crate::conversations::naming::ConversationName;
 use crate::gate::permitted::Permitted;
 use crate::gate::permitted_read::PermittedRead;
-use crate::identity::caller::Caller;
+use crate::storage::attachment::{StoredAttachment, stored};
+use crate::storage::naming::ConversationName;
 
 /// A piece of an attachment.
 pub struct Piece {

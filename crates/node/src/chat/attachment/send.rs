@@ -8,11 +8,11 @@ use eunoe_types::{AttachmentId, ConversationId, Kid, Seq, limits};
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::ChatService;
 use crate::cipher::decrypt::decryption_fault;
-use crate::conversations::attachment::{StoredAttachment, stored};
-use crate::conversations::cache::CachedConversation;
-use crate::conversations::content::{PartContent, PartInput};
 use crate::gate::ownership::Ownership;
 use crate::gate::permitted::Permitted;
+use crate::storage::attachment::{StoredAttachment, stored};
+use crate::storage::cache::CachedConversation;
+use crate::storage::content::{PartContent, PartInput};
 
 /// Size in bytes of every chunk except the last.
 pub(crate) const CHUNK_BYTES: u64 = limits::CHUNK_BYTES_MAX as u64;

@@ -13,20 +13,20 @@ use tokio::time::Instant;
 use zeroize::{Zeroize as _, Zeroizing};
 
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::Reader;
 use crate::call::permits::CallPermit;
 use crate::chat::conversations::reply_error;
 use crate::chat::idempotency::request_id;
 use crate::chat::service::CAPACITY_TIMEOUT;
 use crate::chat::{ChatService, MessageRef};
 use crate::cipher::with_nonces;
-use crate::conversations::attachment::{ChunkKeys, stored};
-use crate::conversations::cache::CachedConversation;
-use crate::conversations::naming::Person;
-use crate::conversations::rejection::rejection_error;
 use crate::gate::ownership::Writer;
 use crate::gate::permitted::Permitted;
 use crate::groups::SubmitError;
-use crate::identity::caller::Reader;
+use crate::storage::attachment::{ChunkKeys, stored};
+use crate::storage::cache::CachedConversation;
+use crate::storage::naming::Person;
+use crate::storage::rejection::rejection_error;
 
 /// The header of an upload, already validated against the limits.
 pub struct UploadInput {

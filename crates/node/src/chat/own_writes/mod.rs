@@ -15,10 +15,10 @@ use super::conversations::reply_error;
 use super::create::by_request_id;
 use super::{Ack, ChatService, MessageInput, NewConversation, Upload, UploadInput};
 use crate::api_error::{ApiError, ApiResult};
-use crate::conversations::cache::conversation_not_found;
-use crate::conversations::content::PartContent;
-use crate::conversations::naming::{ConversationName, Person};
-use crate::identity::caller::{Caller, Reader};
+use crate::call::caller::{Caller, Reader};
+use crate::storage::cache::conversation_not_found;
+use crate::storage::content::PartContent;
+use crate::storage::naming::{ConversationName, Person};
 use allowance::{Allowance, Kind};
 
 /// A person whose tenant lets them write, for one call.

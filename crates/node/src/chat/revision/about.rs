@@ -4,7 +4,7 @@ use eunoe_types::limits;
 
 use crate::api_error::{ApiError, ApiResult};
 use crate::cipher::decrypt::{MaybeErased, PartView};
-use crate::conversations::content::{PartContent, PartInput};
+use crate::storage::content::{PartContent, PartInput};
 
 fn is_unchanged(old: &PartView, new: &PartInput) -> bool {
     match (&old.content, &new.content) {

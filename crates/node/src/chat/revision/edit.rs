@@ -11,21 +11,21 @@ use eunoe_types::{ConversationId, Day, ErrorCode, Fault, Kid, MessageId, Seq, Te
 
 use super::about;
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::{Caller, Reader};
 use crate::chat::conversations::reply_error;
 use crate::chat::idempotency::request_id;
 use crate::chat::{ChatService, MessageRef};
 use crate::cipher::encrypt::EncryptedSection;
-use crate::conversations::cache::CachedConversation;
-use crate::conversations::content::PartInput;
-use crate::conversations::held;
-use crate::conversations::naming::{ConversationName, Person};
-use crate::conversations::rejection::{no_such_message, rejection_error};
-use crate::conversations::version::Version;
 use crate::gate::masking;
 use crate::gate::ownership::Writer;
 use crate::gate::permit::{self, Refusal};
 use crate::gate::permitted::Permitted;
-use crate::identity::caller::{Caller, Reader};
+use crate::storage::cache::CachedConversation;
+use crate::storage::content::PartInput;
+use crate::storage::held;
+use crate::storage::naming::{ConversationName, Person};
+use crate::storage::rejection::{no_such_message, rejection_error};
+use crate::storage::version::Version;
 
 /// Maximum attempts of an edit that races with other edits of the same message.
 const ATTEMPTS: usize = 8;

@@ -5,14 +5,14 @@ use eunoe_proto::record::ChangeKind;
 use eunoe_types::{MessageId, Seq, TenantId, TimeMs};
 
 use crate::api_error::ApiResult;
+use crate::call::caller::{Caller, Reader};
 use crate::chat::conversations::reply_error;
 use crate::chat::journal::Entry;
 use crate::chat::{ChatService, MessageRef};
-use crate::conversations::held;
-use crate::conversations::naming::ConversationName;
 use crate::gate::permit::Refusal;
-use crate::identity::caller::{Caller, Reader};
 use crate::records::retry_conflicts;
+use crate::storage::held;
+use crate::storage::naming::ConversationName;
 
 /// Acknowledges that a message's content was removed.
 #[derive(Clone, Copy, Debug)]

@@ -4,11 +4,11 @@
 use eunoe_types::TenantId;
 
 use crate::api_error::ApiResult;
+use crate::call::caller::Reader;
 use crate::chat::idempotency::request_id;
 use crate::chat::{ChatService, MessageRef};
-use crate::conversations::naming::ConversationName;
-use crate::conversations::rejection::no_such_message;
-use crate::identity::caller::Reader;
+use crate::storage::naming::ConversationName;
+use crate::storage::rejection::no_such_message;
 
 /// How a request names a message.
 pub enum MessageName {

@@ -17,8 +17,8 @@ use super::subscription::{Subscriber, Subscription, TailEvent};
 use crate::api_error::ApiResult;
 use crate::chat::Position;
 use crate::chat::sight::admit;
-use crate::conversations::cache::conversation_not_found;
 use crate::groups::Following;
+use crate::storage::cache::conversation_not_found;
 
 /// Limits of what one subscription reads in a round.
 const BATCH: ReadLimit = ReadLimit {

@@ -17,9 +17,9 @@ use super::outbox::{Outbox, outbox};
 use super::reads::{Answer, Reads};
 use super::subscription::{Opened, Subscriber, Subscription, TailEvent, TailRequest, TailStart, Verdict};
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::Caller;
 use crate::chat::{ChatService, Position};
-use crate::conversations::naming::ConversationName;
-use crate::identity::caller::Caller;
+use crate::storage::naming::ConversationName;
 
 /// A round takes no further subscription once it has read this many bytes, or this many subscriptions.
 const ROUND_BYTES: usize = 256 * 1024;

@@ -16,14 +16,14 @@ use super::hub::Hub;
 use super::inbox::Signal;
 use super::known_keys::KnownKeys;
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::Caller;
 use crate::chat::ChatService;
 use crate::cipher::decrypt::MessageView;
-use crate::conversations::cache::CachedConversation;
 use crate::gate::permit;
 use crate::gate::permitted_read::PermittedRead;
 use crate::gate::rule_cache::RuleCache;
 use crate::groups::Groups;
-use crate::identity::caller::Caller;
+use crate::storage::cache::CachedConversation;
 
 /// Delay after which the caller should resume an ended stream.
 const RESUME_AFTER_MS: u64 = 10;

@@ -12,7 +12,7 @@ use eunoe_types::{ConversationId, GroupId, Kid};
 use super::guard::Checked;
 use super::inbox::{LiveMessage, Signal};
 use super::known_keys::KnownKeys;
-use crate::change_counter::ChangeCounter;
+use crate::context::change_counter::ChangeCounter;
 
 /// The longest that a feed waits for the screen.
 const SCREEN_WAIT_MAX: Duration = Duration::from_millis(5);

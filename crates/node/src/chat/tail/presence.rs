@@ -9,7 +9,7 @@ use futures::future::join_all;
 use futures::stream::FuturesUnordered;
 
 use crate::chat::ChatService;
-use crate::error::NodeError;
+use crate::node_error::NodeError;
 
 /// Returns the task that runs until the node stops. While it waits, it does not keep the service alive.
 pub(crate) fn run(chat: &Arc<ChatService>) -> impl Future<Output = Result<(), NodeError>> + Send + use<> {

@@ -12,9 +12,9 @@ use eunoe_types::{Fault, Kid};
 use super::guard::{Checked, FENCES, epoch_of};
 use super::hub::Hub;
 use crate::chat::ChatService;
-use crate::error::NodeError;
 use crate::gate::rule_cache::RuleCache;
 use crate::groups::Groups;
+use crate::node_error::NodeError;
 
 /// Maximum erased keys that are looked up in one pass.
 const ERASED_MAX: usize = 4_096;

@@ -10,12 +10,12 @@ use super::cursor::Cursor;
 use super::guard::{Checked, Watched};
 use super::inbox::{Inbox, Signal};
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::{Caller, Reader};
 use crate::call::permits::CallPermit;
 use crate::chat::sight::resumed;
 use crate::chat::{ChatService, Position};
 use crate::cipher::decrypt::{MessageView, ParticipantView};
-use crate::conversations::naming::ConversationName;
-use crate::identity::caller::{Caller, Reader};
+use crate::storage::naming::ConversationName;
 
 /// Where a tail starts.
 pub enum TailStart {

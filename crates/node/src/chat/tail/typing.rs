@@ -8,10 +8,10 @@ use eunoe_custody::Tenant;
 use eunoe_types::{ConversationId, TenantId};
 
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::Reader;
 use crate::chat::{ChatService, TypingNotice};
-use crate::conversations::cache::conversation_not_found;
-use crate::conversations::naming::Person;
-use crate::identity::caller::Reader;
+use crate::storage::cache::conversation_not_found;
+use crate::storage::naming::Person;
 
 impl ChatService {
     /// Notifies a conversation's tails that a participant is typing or has stopped. To a caller who is not a

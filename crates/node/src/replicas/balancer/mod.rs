@@ -18,9 +18,9 @@ use tokio::time::Instant;
 use super::{BARRIER_TIMEOUT, propose, status};
 use crate::context::NodeContext;
 use crate::env;
-use crate::error::NodeError;
 use crate::failpoint::{self, Failpoint};
 use crate::groups::{Groups, wait_changed};
+use crate::node_error::NodeError;
 use nodes::{Absences, Candidates};
 use plan::Change;
 

@@ -12,7 +12,7 @@ use super::deadline::{self, end_of_months};
 use super::settle::objection_binding;
 use super::store::case_closed;
 use crate::api_error::{ApiError, ApiResult};
-use crate::eraser::survey;
+use crate::cascade::survey;
 use crate::gate::permit::is_based_on_consent;
 use crate::gate::subject::{ID_BYTES, TEXT_BYTES_MAX};
 use crate::page_token::{decode_token, encode_token};

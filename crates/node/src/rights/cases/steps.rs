@@ -11,8 +11,8 @@ use prost::Message as _;
 
 use super::store::{StoredCase, case_closed};
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::Caller;
 use crate::gate::subject::Subject;
-use crate::identity::caller::Caller;
 use crate::records::retry_conflicts;
 use crate::rights::RightsService;
 

@@ -11,9 +11,9 @@ use futures::future::join_all;
 
 use super::{PAGE, has_passed, unless_fault};
 use crate::api_error::ApiResult;
-use crate::conversations::held::is_held;
-use crate::conversations::version::Version;
 use crate::rights::RightsService;
+use crate::storage::held::is_held;
+use crate::storage::version::Version;
 
 /// Number of idle conversations that are collected before they are closed.
 const BATCH: usize = 4_096;

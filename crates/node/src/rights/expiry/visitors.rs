@@ -11,13 +11,13 @@ use eunoe_types::{Kid, TimeMs};
 
 use super::{PAGE, has_passed, unless_fault};
 use crate::api_error::ApiResult;
-use crate::conversations::pins;
-use crate::conversations::scan::Conversations;
-use crate::eraser::erase_unasked;
+use crate::cascade::erase_unasked;
 use crate::gate::permit;
 use crate::rights::RightsService;
 use crate::rights::family::{job_name, stored_kid};
 use crate::rights::inventory::{self, Owner, Purpose};
+use crate::storage::pins;
+use crate::storage::scan::Conversations;
 
 impl RightsService {
     /// Marks or erases each of a tenant's people.

@@ -14,11 +14,11 @@ use super::stream::{Export, ExportItem};
 use crate::api_error::{ApiError, ApiResult};
 use crate::chat::attachment::send::CHUNK_BYTES;
 use crate::cipher::decrypt::{MaybeErased, MessageView, PartView, ParticipantView};
-use crate::conversations::attachment::stored;
-use crate::conversations::content::PartContent;
-use crate::conversations::scan;
 use crate::gate::permit;
 use crate::gate::permitted::Permitted;
+use crate::storage::attachment::stored;
+use crate::storage::content::PartContent;
+use crate::storage::scan;
 
 /// Number of uploads read per batch.
 const UPLOADS: usize = 64;

@@ -11,11 +11,11 @@ use futures::stream::{self, BoxStream, StreamExt as _};
 use tokio::sync::mpsc;
 
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::{Caller, Reader};
 use crate::chat::ConversationView;
 use crate::cipher::decrypt::MessageView;
 use crate::gate::permit::{Refusal, Rules};
 use crate::gate::subject::Subject;
-use crate::identity::caller::{Caller, Reader};
 use crate::ledger::buffer::Object;
 use crate::records::retry_conflicts;
 use crate::rights::RightsService;

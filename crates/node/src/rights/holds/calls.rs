@@ -11,10 +11,10 @@ use eunoe_proto::rights::{
 use eunoe_types::{ConversationId, HoldId, Kid, TenantId, limits};
 
 use crate::api_error::{ApiError, ApiResult};
-use crate::conversations::naming::ConversationName;
-use crate::conversations::pins;
 use crate::records::propose;
 use crate::rights::RightsService;
+use crate::storage::naming::ConversationName;
+use crate::storage::pins;
 use crate::wire::{self, bounded, id16, stored_time, timestamp};
 
 /// Maximum bytes of a hold's note, which keeps the list of all holds below 3 MiB.

@@ -9,9 +9,9 @@ use eunoe_core::{StateView, control};
 use eunoe_types::{Fault, Kid, limits};
 
 use crate::api_error::ApiResult;
-use crate::conversations::scan::{self, Conversations, SealedMessage};
-use crate::conversations::{held, pins};
 use crate::records::Records;
+use crate::storage::scan::{self, Conversations, SealedMessage};
+use crate::storage::{held, pins};
 
 /// The day keys that need no more work, each with the number of holds that its tenant had released by then.
 pub(crate) type Done = BTreeSet<(Kid, u64)>;

@@ -10,11 +10,11 @@ use eunoe_types::{ConversationId, Fault, Kid, MessageId, Seq, TimeMs};
 use crate::api_error::ApiResult;
 use crate::chat::conversations::reply_error;
 use crate::chat::journal::Entry;
-use crate::conversations::held::unless_held;
-use crate::conversations::version::Version;
 use crate::records::retry_conflicts;
 use crate::rights::RightsService;
 use crate::rights::scan::TenantRecords;
+use crate::storage::held::unless_held;
+use crate::storage::version::Version;
 
 /// Maximum lost rectifications that a response lists.
 const LISTED_MAX: usize = 1_000;

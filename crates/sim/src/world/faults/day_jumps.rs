@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use eunoe_core::control;
 use eunoe_node::chat::PageStart;
-use eunoe_node::timekeeping::confirm::{Direction, confirm_time};
+use eunoe_node::time_sync::confirm::{Direction, confirm_time};
 use eunoe_types::{Fault, Kid};
 use rand::RngExt as _;
 use rand::rngs::SmallRng;

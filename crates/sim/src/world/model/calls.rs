@@ -3,13 +3,13 @@
 use eunoe_core::control::DEFAULT_CLASS;
 use eunoe_core::data::{ParticipantKind, Profile};
 use eunoe_node::api_error::{ApiError, ApiResult};
+use eunoe_node::call::requester::RequesterIdentity;
 use eunoe_node::chat::{
     Caller, ConversationName, MaybeErased, MessageInput, NewConversation, PageRequest, PageStart,
     PartContent, PartInput, Person,
 };
 use eunoe_node::erasure::cancel::ErasureCanceller;
 use eunoe_node::erasure::request::{ErasureRequest, ErasureTarget, ErasureViewer};
-use eunoe_node::identity::requester::RequesterIdentity;
 use eunoe_node::services::Services;
 use eunoe_node::wire::timestamp;
 use eunoe_proto::desk;

@@ -2,10 +2,10 @@
 
 use eunoe_core::control::DEFAULT_CLASS;
 use eunoe_core::data::{ParticipantKind, Profile as Owner, RevisionState};
+use eunoe_node::call::requester::RequesterIdentity;
 use eunoe_node::chat::{
     MaybeErased, MessageView, NewConversation, PartContent, PartInput, ParticipantView, Person as Named,
 };
-use eunoe_node::identity::requester::RequesterIdentity;
 use eunoe_types::{AttachmentId, TenantId, limits};
 use rand::rngs::SmallRng;
 use rand::{Rng as _, SeedableRng as _};

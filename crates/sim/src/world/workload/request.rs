@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use eunoe_node::api_error::{ApiError, ApiResult};
+use eunoe_node::call::caller;
 use eunoe_node::chat::{
     Ack, ConversationName, MessageInput, MessagePage, PageRequest, PageStart, TailStart as Start,
 };
-use eunoe_node::identity::caller;
 use eunoe_node::services::Services;
 use eunoe_raft::TransportError;
 use eunoe_types::AttachmentId;

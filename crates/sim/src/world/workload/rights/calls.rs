@@ -3,9 +3,9 @@
 use eunoe_core::control::DEFAULT_CLASS;
 use eunoe_core::data::Profile;
 use eunoe_node::api_error::{ApiError, ApiResult};
+use eunoe_node::call::caller;
 use eunoe_node::chat::{ConversationName, MessageInput, NewConversation, PageRequest, PageStart};
 use eunoe_node::erasure::request::{ErasureRequest, ErasureTarget};
-use eunoe_node::identity::caller;
 use eunoe_node::services::Services;
 use eunoe_node::wire::timestamp;
 use eunoe_proto::chat::conversation_name::Name;

@@ -8,10 +8,10 @@ use super::RequestService;
 use super::address::Address;
 use super::lookup::{BUDGET, Found, PEOPLE};
 use crate::api_error::{ApiError, ApiResult};
-use crate::conversations::scan::{messages_after, served_person};
 use crate::desk::entry::texts;
 use crate::gate::permitted::Permitted;
 use crate::page_token::{data_lists, decode_cursor, encode_cursor, list_of, start_of};
+use crate::storage::scan::{messages_after, served_person};
 use crate::wire::{stored_time, timestamp};
 
 /// The cost of each batch, for the keys and rows of its conversation. A message costs 1.

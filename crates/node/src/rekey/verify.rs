@@ -15,10 +15,11 @@ use tokio::time::Instant;
 use crate::context::NodeContext;
 use crate::custody::custodian::pending_slot;
 use crate::custody::keys::BARRIER_TIMEOUT;
-use crate::custody::{attester, key_registration, reconstruction};
-use crate::error::NodeError;
+use crate::custody::{key_registration, reconstruction};
 use crate::failpoint::{self, Failpoint};
 use crate::groups::wait_changed;
+use crate::node_error::NodeError;
+use crate::signing::attester;
 use crate::transparency::log_key;
 
 const INTERVAL: Duration = Duration::from_secs(1);

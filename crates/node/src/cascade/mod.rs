@@ -16,17 +16,16 @@ use eunoe_core::data::{
 use eunoe_core::record::{Collection, Expected, RecordName};
 use eunoe_proto::erasure::ErasureReason;
 use eunoe_proto::record::ErasureNote;
-
 use eunoe_types::{ConversationId, ErasureId, ErrorCode, Fault, Kid, RequesterMac, limits};
 use futures::future::try_join_all;
 
 use crate::api_error::{ApiError, ApiResult};
 use crate::call::{CallContext, random_id};
-use crate::conversations::scan::{self, Conversations, SealedMessage};
-use crate::conversations::{held, pins};
 use crate::groups::{DataGroup, Groups};
 use crate::notifier::Notifier;
 use crate::records::{self, retry_conflicts};
+use crate::storage::scan::{self, Conversations, SealedMessage};
+use crate::storage::{held, pins};
 
 /// How long an erasure waits for the data groups. A fence needs only the control group, so it then continues
 /// with the state of any replica, or without the group. The purge catches up with what it missed.
@@ -246,12 +245,12 @@ async fn has_other_visitor(groups: &Groups, id: &ConversationId, people: &[Kid])
 }
 
 /// Starts an erasure with everything that it covers.
-pub(crate) struct Eraser {
+pub(crate) struct ErasureCascade {
     pub(crate) context: Arc<CallContext>,
     pub(crate) notifier: Arc<Notifier>,
 }
 
-impl Eraser {
+impl ErasureCascade {
     /// Proposes an erasure with its whole scope. `others` are keys of the same person under other spellings.
     /// If the reply names an erasure, everything that it covers is unreadable once the fences have
     /// propagated. It fails if that includes conversations about other people, unless `includes_others` is set.

@@ -15,7 +15,7 @@ use super::first_share_keys::derive;
 use super::rekey_error::RekeyError;
 use crate::context::NodeContext;
 use crate::custody::eligible::{root_recipients, share_recipients, unretired};
-use crate::error::NodeError;
+use crate::node_error::NodeError;
 use crate::peer::outcome::PeerState;
 
 /// The processes that receive the new root, and how it is shared among the voters and the recovery holders.

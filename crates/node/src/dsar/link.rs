@@ -14,9 +14,9 @@ use eunoe_types::{Decoder, ErrorCode, Kid, Retry, Role, TenantId, TimeMs};
 
 use super::RequestService;
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::Caller;
 use crate::call::keyed::keyed;
 use crate::env::SystemEntropy;
-use crate::identity::caller::Caller;
 use crate::wire::{stored_time, timestamp};
 
 /// How the token of a privacy link starts. No JSON Web Token does.

@@ -9,11 +9,11 @@ use eunoe_vault::{
 
 use crate::config::{Config, VaultConfig};
 use crate::env::{self, SystemEntropy};
-use crate::error::NodeError;
+use crate::node_error::NodeError;
 
 /// File names by vault kind. Each is the vault itself, or the local file of a vault that stores its keys
 /// externally.
-pub(super) const FILES: [&str; 3] = ["vault", "vault-pkcs11", "vault-transit"];
+pub(crate) const FILES: [&str; 3] = ["vault", "vault-pkcs11", "vault-transit"];
 
 /// The name of a vault's file in the data directory.
 pub fn file_of(vault: &VaultConfig) -> &'static str {
@@ -53,7 +53,7 @@ pub fn open(config: &Config, is_new: bool) -> Result<Arc<dyn ErasableVault>, Nod
 
 /// The vault class (how reliably it erases) that the node attests in the log. A development node attests
 /// `Test` whatever its vault is, because its memory may end up in core dumps and swap.
-pub(super) fn attested_class(config: &Config, vault: &dyn ErasableVault) -> VaultClass {
+pub(crate) fn attested_class(config: &Config, vault: &dyn ErasableVault) -> VaultClass {
     match config.development {
         true => VaultClass::Test,
         false => vault.descriptor().class,

@@ -16,8 +16,8 @@ use super::proposal::propose;
 use super::recipients::Recipients;
 use super::rekey_error::RekeyError;
 use crate::context::NodeContext;
-use crate::error::NodeError;
 use crate::failpoint::{self, Failpoint};
+use crate::node_error::NodeError;
 use crate::peer::outcome::RootMaterial;
 
 /// Sends the new root to the memory of all recipients and its shares to the holders' vaults. Returns the

@@ -12,9 +12,9 @@ use eunoe_types::{BootId, Fault, NodeId, Realm, VaultClass};
 use eunoe_vault::ErasableVault;
 
 use super::cosigned::{CosignState, LastCosigned};
-use super::vaults;
 use crate::config::{Config, VaultConfig};
 use crate::env;
+use crate::vaults;
 
 /// The seeds of a node's signing keys, which never change during its lifetime, and its last cosigned
 /// checkpoint.
@@ -157,7 +157,7 @@ impl Signer {
 }
 
 /// Returns the signed bytes. They include the sender's id, or it could replay the request to other nodes.
-pub(super) fn signed_bytes(giver: NodeId, keys: &[u8]) -> Vec<u8> {
+pub(crate) fn signed_bytes(giver: NodeId, keys: &[u8]) -> Vec<u8> {
     [&giver.0.to_be_bytes()[..], keys].concat()
 }
 

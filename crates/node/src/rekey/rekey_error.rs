@@ -4,7 +4,7 @@ use eunoe_core::control::Rejection;
 use eunoe_custody::KeyringError;
 use eunoe_types::{Fault, NodeId};
 
-use crate::error::NodeError;
+use crate::node_error::NodeError;
 
 /// Why a re-key attempt failed. Nothing is lost: the next attempt starts from scratch.
 #[derive(Debug, thiserror::Error)]

@@ -12,10 +12,10 @@ use futures::future::join_all;
 use tokio::time::Instant;
 
 use super::recipients::eligible_holders;
-use crate::backoff::Backoff;
 use crate::context::NodeContext;
-use crate::error::NodeError;
+use crate::node_error::NodeError;
 use crate::peer::outcome::PeerState;
+use crate::rekey::backoff::Backoff;
 
 /// How often holders are compared with voters.
 const INTERVAL: Duration = Duration::from_secs(2);

@@ -9,10 +9,10 @@ use eunoe_types::{Kid, Role, TenantId, TimeMs, limits};
 
 use super::RequestService;
 use crate::api_error::{ApiError, ApiResult};
-use crate::conversations::scan::Conversations;
-use crate::eraser::survey;
-use crate::identity::caller::Caller;
+use crate::call::caller::Caller;
+use crate::cascade::survey;
 use crate::ledger::buffer::Object;
+use crate::storage::scan::Conversations;
 use crate::wire::{stored_time, timestamp};
 
 /// Maximum cases in a description, which keeps those with the longest texts below 2 MiB.

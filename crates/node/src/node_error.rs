@@ -7,8 +7,8 @@ use eunoe_raft::{MembershipError, StartError};
 use eunoe_types::{Fault, NodeId};
 use eunoe_vault::VaultError;
 
+use crate::config::placement::PlacementViolation;
 use crate::groups::{QueryError, RemoteError};
-use crate::residency::policy::PlacementViolation;
 
 /// Why a node fails to start or shuts down.
 #[derive(Debug, thiserror::Error)]

@@ -17,7 +17,7 @@ pub struct Inventory {
 
 impl Inventory {
     /// `epochs` are those whose roots the vaults have: the current one, and that of the last recorded export.
-    pub(super) fn of(
+    pub(crate) fn of(
         (data, keys): (&[ListedBackupSet], &[ListedBackupSet]),
         genesis: &GenesisRow,
         epochs: &[u64],

@@ -12,8 +12,8 @@ use super::token_revocations;
 use crate::clock::readings::Clocks;
 use crate::clock::track::Stored;
 use crate::context::NodeContext;
-use crate::error::NodeError;
 use crate::groups::Groups;
+use crate::node_error::NodeError;
 use crate::peer::calls::Peers;
 
 /// Interval between rounds.

@@ -6,8 +6,8 @@ use eunoe_types::{Outcome, TenantId};
 
 use super::RequestService;
 use crate::api_error::{ApiError, ApiResult};
+use crate::call::caller::Caller;
 use crate::erasure::request::{ErasureRequest, ErasureResponse, ErasureTarget};
-use crate::identity::caller::Caller;
 
 impl RequestService {
     /// Requests the erasure of a case's person, and records it in the case even if it is deferred.

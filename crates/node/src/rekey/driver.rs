@@ -20,10 +20,10 @@ use super::schedule::due;
 use super::unsaved::UnsavedTimer;
 use crate::backup::key_export::ExportWait;
 use crate::context::NodeContext;
-use crate::custody::attester::KeyRegistration;
 use crate::custody::lease_expiry;
-use crate::error::NodeError;
 use crate::groups::wait_changed;
+use crate::node_error::NodeError;
+use crate::signing::attester::KeyRegistration;
 
 /// How often the leader polls for work without a change notification.
 const INTERVAL: Duration = Duration::from_millis(500);

@@ -9,9 +9,9 @@ use tokio::time::Instant;
 
 use super::recipients::eligible_holders;
 use super::reshare::active_peers;
-use crate::backoff::Backoff;
 use crate::context::NodeContext;
-use crate::error::NodeError;
+use crate::node_error::NodeError;
+use crate::rekey::backoff::Backoff;
 
 /// How often to check for a change. Also the minimum backoff.
 const INTERVAL: Duration = Duration::from_secs(1);

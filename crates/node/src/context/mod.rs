@@ -1,5 +1,10 @@
 //! The state that a node's background tasks share. No service has access to it.
 
+pub mod backup_inventory;
+pub(crate) mod change_counter;
+pub(crate) mod granted_leases;
+pub mod quorums;
+
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 
@@ -11,20 +16,20 @@ use eunoe_types::{BootId, GroupId, NodeId};
 use eunoe_vault::ErasableVault;
 use tokio::sync::{Mutex, mpsc};
 
-use crate::backup::inventory::Inventory;
-use crate::change_counter::ChangeCounter;
 use crate::config::Config;
-use crate::custody::attester::{Signer, SigningParts};
-use crate::custody::granted_leases::GrantedLeases;
+use crate::context::backup_inventory::Inventory;
+use crate::context::change_counter::ChangeCounter;
+use crate::context::granted_leases::GrantedLeases;
+use crate::context::quorums::Quorums;
 use crate::env::{BootClock, SystemEntropy};
-use crate::error::NodeError;
 use crate::groups::{Groups, Reachability, Traffic};
 use crate::health::{Faults, Health};
 use crate::identity::candidate::Authorities;
 use crate::identity::directory::PeerDirectory;
+use crate::node_error::NodeError;
 use crate::peer::calls::Peers;
 use crate::peer::outcome::Load;
-use crate::quorums::Quorums;
+use crate::signing::attester::{Signer, SigningParts};
 
 /// Maximum keys in memory apart from the caches: key tree pages and keys in use.
 const UNCACHED_KEYS_MAX: usize = 1 << 20;

@@ -14,8 +14,8 @@ use super::rekey_error::RekeyError;
 use crate::context::NodeContext;
 use crate::custody::custodian::slot_of;
 use crate::custody::reconstruction::request_shares;
-use crate::error::NodeError;
 use crate::groups::wait_changed;
+use crate::node_error::NodeError;
 
 /// How often the node checks without a change notification.
 const INTERVAL: Duration = Duration::from_millis(500);
