@@ -42,16 +42,16 @@ macro_rules! connect {
 #[derive(Clone)]
 pub struct ServiceState {
     /// The chat service's subscriptions.
-    pub(crate) hub: Arc<Hub>,
+    pub hub: Arc<Hub>,
     /// The policy gate's decrypted rules.
-    pub(crate) rules: Arc<RuleCache>,
+    pub rules: Arc<RuleCache>,
     /// The reads that the access ledger has not stored yet.
     pub ledger: Arc<Ledger>,
 }
 
 impl ServiceState {
     /// Creates the state of a process that has served no call.
-    pub(crate) fn new(shared: &NodeContext) -> Self {
+    pub fn new(shared: &NodeContext) -> Self {
         let cached = shared.config.limits.cached_conversations;
         Self {
             hub: Arc::new(Hub::new(shared.key_changes.clone())),
@@ -62,30 +62,30 @@ impl ServiceState {
 }
 
 /// The handles from which each further service takes those that it uses.
-pub(crate) struct ChatServices {
+pub struct ChatServices {
     /// Groups, keys and barriers.
-    pub(crate) context: Arc<CallContext>,
+    pub context: Arc<CallContext>,
     /// The policy gate.
-    pub(crate) gate: Arc<PolicyGate>,
+    pub gate: Arc<PolicyGate>,
     /// Encryption and decryption of content.
-    pub(crate) cipher: Arc<Cipher>,
+    pub cipher: Arc<Cipher>,
     /// Finds conversations.
-    pub(crate) conversations: Arc<ConversationCache>,
+    pub conversations: Arc<ConversationCache>,
     /// The access ledger.
-    pub(crate) ledger: Arc<AccessLedger>,
+    pub ledger: Arc<AccessLedger>,
     /// Limits the open tails and inbox watches together.
-    pub(crate) tails: Arc<CallLimiter>,
+    pub tails: Arc<CallLimiter>,
     /// Limits uploads, downloads and exports together.
-    pub(crate) transfers: Arc<CallLimiter>,
+    pub transfers: Arc<CallLimiter>,
     /// Retention rules.
-    pub(crate) retention: Arc<RetentionService>,
+    pub retention: Arc<RetentionService>,
     /// Conversations, messages, attachments and tails.
-    pub(crate) chat: Arc<ChatService>,
+    pub chat: Arc<ChatService>,
 }
 
 impl ChatServices {
     /// Creates the services, without starting their tasks.
-    pub(crate) fn new(context: CallContext, state: ServiceState, limits: &Limits) -> Self {
+    pub fn new(context: CallContext, state: ServiceState, limits: &Limits) -> Self {
         let context = Arc::new(context);
         let gate = connect!(PolicyGate[context] { cache: state.rules });
         let cipher = connect!(Cipher[context, gate]);
@@ -118,7 +118,7 @@ impl ChatServices {
     }
 
     /// Starts the background tasks. They do not keep the services alive.
-    pub(crate) fn start_tasks(&self, shared: &NodeContext) {
+    pub fn start_tasks(&self, shared: &NodeContext) {
         shared.spawn(flush::run(&self.ledger));
         shared.spawn(screen::run(&self.chat));
         shared.spawn(presence::run(&self.chat));

@@ -10,18 +10,14 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::groups::Groups;
 
 /// Returns the token of the page after a record.
-pub(crate) fn encode_token(last: Option<&RecordName>) -> String {
+pub fn encode_token(last: Option<&RecordName>) -> String {
     last.map(|name| URL_SAFE_NO_PAD.encode(&name.id))
         .unwrap_or_default()
 }
 
 /// Returns the record of `prefix`'s owner and collection after which a page starts. The ids in that
 /// collection have `id_bytes` bytes.
-pub(crate) fn decode_token(
-    prefix: &RecordName,
-    id_bytes: usize,
-    token: &str,
-) -> ApiResult<Option<RecordName>> {
+pub fn decode_token(prefix: &RecordName, id_bytes: usize, token: &str) -> ApiResult<Option<RecordName>> {
     match token_bytes(token)? {
         id if id.is_empty() => Ok(None),
         id if id.len() == id_bytes => Ok(Some(RecordName::new(prefix.collection, prefix.owner, id))),
@@ -30,23 +26,23 @@ pub(crate) fn decode_token(
 }
 
 /// Returns the token of a position in the `list`th of several lists.
-pub(crate) fn encode_cursor(list: usize, position: &[u8]) -> String {
+pub fn encode_cursor(list: usize, position: &[u8]) -> String {
     URL_SAFE_NO_PAD.encode([&[u8::try_from(list).unwrap_or(u8::MAX)], position].concat())
 }
 
 /// The number of lists that the data groups form in a token. Each is the shards of one group with which the realm was
 /// created, so that a token stays valid when groups split.
-pub(crate) fn data_lists(groups: &Groups) -> usize {
+pub fn data_lists(groups: &Groups) -> usize {
     groups.shards().initial_count() as usize
 }
 
 /// Returns the one of those lists that has a shard.
-pub(crate) fn list_of(groups: &Groups, shard: VirtualShard) -> usize {
+pub fn list_of(groups: &Groups, shard: VirtualShard) -> usize {
     shard.group(groups.shards().initial_count()).0 as usize - 1
 }
 
 /// Returns the first shard of one of those lists.
-pub(crate) fn start_of(groups: &Groups, list: usize) -> VirtualShard {
+pub fn start_of(groups: &Groups, list: usize) -> VirtualShard {
     let count = groups.shards().initial_count();
     let first = (0..=u8::MAX)
         .map(VirtualShard)
@@ -56,7 +52,7 @@ pub(crate) fn start_of(groups: &Groups, list: usize) -> VirtualShard {
 
 /// Parses the token of a position in one of several lists. The empty token is the start of the first list, and any other must satisfy
 /// `is_valid`.
-pub(crate) fn decode_cursor(
+pub fn decode_cursor(
     token: &str,
     is_valid: impl FnOnce(usize, &[u8]) -> bool,
 ) -> ApiResult<(usize, Vec<u8>)> {
@@ -70,7 +66,8 @@ pub(crate) fn decode_cursor(
         .ok_or_else(invalid_token)
 }
 
-pub(crate) fn invalid_token() -> ApiError {
+/// The error for a token that no page returned.
+pub fn invalid_token() -> ApiError {
     ApiError::invalid("page_token", "must be a token that a page returned")
 }
 

@@ -32,10 +32,10 @@ const WAIT_MAX: Duration = Duration::from_secs(6);
 
 /// A kind of record that the policy check does not withhold: rules, evidence and bookkeeping. Attributes, labels,
 /// fields and automated decisions are content, and are read only under a [`Permitted`] name.
-pub(crate) trait Ungated: Message + Default {}
+pub trait Ungated: Message + Default {}
 
 /// A kind of record that only the control group stores.
-pub(crate) trait InControl: Message + Default {}
+pub trait InControl: Message + Default {}
 
 macro_rules! mark {
     ($trait:ident: $($module:ident::{$($record:ident),*}),*) => {
@@ -57,12 +57,17 @@ mark! { Ungated:
 }
 
 /// A decrypted record.
-pub(crate) struct Opened<T> {
-    pub(crate) name: RecordName,
-    pub(crate) value: T,
-    pub(crate) version: u64,
-    pub(crate) refs: KeyRefs,
-    pub(crate) written: Written,
+pub struct Opened<T> {
+    /// The name that it is stored under.
+    pub name: RecordName,
+    /// Its content.
+    pub value: T,
+    /// The version that a conditional write must expect.
+    pub version: u64,
+    /// The keys that it is encrypted under.
+    pub refs: KeyRefs,
+    /// When it was written.
+    pub written: Written,
 }
 
 /// The readable records of a page, and the name after which the next page starts. `None` after the last page.
@@ -70,20 +75,21 @@ pub(crate) type Page<T> = (Vec<Opened<T>>, Option<RecordName>);
 
 /// Access to the records of all groups.
 #[derive(Clone, Copy)]
-pub(crate) struct Records<'a> {
+pub struct Records<'a> {
     pub(crate) keys: &'a Keys,
-    pub(crate) groups: &'a Groups,
+    /// The groups that store the records.
+    pub groups: &'a Groups,
 }
 
 impl<'a> Records<'a> {
     /// Returns whether every node supports records.
-    pub(crate) async fn are_supported(self) -> ApiResult<bool> {
+    pub async fn are_supported(self) -> ApiResult<bool> {
         self.supports(Capability::Records).await
     }
 
     /// Returns whether the cluster has a capability. A new cluster starts at version 1, and this waits until
     /// it has raised that.
-    pub(crate) async fn supports(self, wanted: Capability) -> ApiResult<bool> {
+    pub async fn supports(self, wanted: Capability) -> ApiResult<bool> {
         let control = self.groups.control();
         let (mut applied, deadline) = (control.watch_applied(), Instant::now() + WAIT_MAX);
         loop {
@@ -98,12 +104,12 @@ impl<'a> Records<'a> {
     }
 
     /// Fails unless every node supports records.
-    pub(crate) async fn require_support(self) -> ApiResult<()> {
+    pub async fn require_support(self) -> ApiResult<()> {
         self.require(Capability::Records).await
     }
 
     /// Fails unless the cluster has a capability.
-    pub(crate) async fn require(self, wanted: Capability) -> ApiResult<()> {
+    pub async fn require(self, wanted: Capability) -> ApiResult<()> {
         if self.supports(wanted).await? {
             return Ok(());
         }
@@ -117,12 +123,12 @@ impl<'a> Records<'a> {
     }
 
     /// The id of the group that stores a record.
-    pub(crate) fn group_id(self, name: &RecordName) -> GroupId {
+    pub fn group_id(self, name: &RecordName) -> GroupId {
         self.group(name).map_or(GroupId::CONTROL, DataGroup::id)
     }
 
     /// Passes the barriers of a record's group and of the control group.
-    pub(crate) async fn barriers(self, name: &RecordName) -> ApiResult<()> {
+    pub async fn barriers(self, name: &RecordName) -> ApiResult<()> {
         let Some(group) = self.group(name) else {
             return self.keys.barrier().await.map(drop);
         };
@@ -134,7 +140,7 @@ impl<'a> Records<'a> {
     }
 
     /// Returns a record of the control group, unless it does not exist or one of its keys is fenced or erased.
-    pub(crate) fn get<T: InControl>(self, name: &RecordName) -> ApiResult<Option<Opened<T>>> {
+    pub fn get<T: InControl>(self, name: &RecordName) -> ApiResult<Option<Opened<T>>> {
         let stored = self
             .groups
             .control()
@@ -143,7 +149,7 @@ impl<'a> Records<'a> {
     }
 
     /// Returns a page of the control group's records whose names start with `prefix`.
-    pub(crate) fn page<T: InControl>(
+    pub fn page<T: InControl>(
         self,
         prefix: &RecordName,
         after: Option<&RecordName>,
@@ -153,7 +159,7 @@ impl<'a> Records<'a> {
     }
 
     /// Like [`page`](Self::page), without decrypting.
-    pub(crate) fn rows(
+    pub fn rows(
         self,
         prefix: &RecordName,
         after: Option<&RecordName>,
@@ -171,7 +177,7 @@ impl<'a> Records<'a> {
     }
 
     /// Returns all such records, in a collection whose size is limited.
-    pub(crate) fn all<T: InControl>(self, prefix: &RecordName) -> ApiResult<Vec<Opened<T>>> {
+    pub fn all<T: InControl>(self, prefix: &RecordName) -> ApiResult<Vec<Opened<T>>> {
         let (mut found, mut after) = (Vec::new(), None);
         loop {
             let (page, last) = self.page(prefix, after.as_ref(), limits::PAGE_MAX)?;
@@ -184,12 +190,12 @@ impl<'a> Records<'a> {
     }
 
     /// Like [`get`](Self::get), in any group.
-    pub(crate) async fn fetch<T: Ungated>(self, name: &RecordName) -> ApiResult<Option<Opened<T>>> {
+    pub async fn fetch<T: Ungated>(self, name: &RecordName) -> ApiResult<Option<Opened<T>>> {
         self.read(name).await
     }
 
     /// Like [`fetch`](Self::fetch), for a record with content.
-    pub(crate) async fn fetch_permitted<T: Message + Default>(
+    pub async fn fetch_permitted<T: Message + Default>(
         self,
         name: &Permitted<RecordName>,
     ) -> ApiResult<Option<Opened<T>>> {
@@ -208,7 +214,7 @@ impl<'a> Records<'a> {
     }
 
     /// Like [`page`](Self::page), in any group.
-    pub(crate) async fn fetch_page<T: Ungated>(
+    pub async fn fetch_page<T: Ungated>(
         self,
         prefix: &RecordName,
         after: Option<&RecordName>,
@@ -218,7 +224,7 @@ impl<'a> Records<'a> {
     }
 
     /// Like [`fetch_page`](Self::fetch_page), for records with content.
-    pub(crate) async fn fetch_page_permitted<T: Message + Default>(
+    pub async fn fetch_page_permitted<T: Message + Default>(
         self,
         prefix: &Permitted<RecordName>,
         after: Option<&RecordName>,
@@ -228,7 +234,7 @@ impl<'a> Records<'a> {
     }
 
     /// Like [`rows`](Self::rows), in any group.
-    pub(crate) async fn fetch_rows(
+    pub async fn fetch_rows(
         self,
         prefix: &RecordName,
         after: Option<&RecordName>,
@@ -250,16 +256,12 @@ impl<'a> Records<'a> {
     }
 
     /// Decrypts a record, unless one of its keys is fenced or erased.
-    pub(crate) fn open<T: Ungated>(
-        self,
-        name: RecordName,
-        stored: StoredRecord,
-    ) -> ApiResult<Option<Opened<T>>> {
+    pub fn open<T: Ungated>(self, name: RecordName, stored: StoredRecord) -> ApiResult<Option<Opened<T>>> {
         self.decrypt(name, stored)
     }
 
     /// Like [`open`](Self::open), for a record with content.
-    pub(crate) fn open_permitted<T: Message + Default>(
+    pub fn open_permitted<T: Message + Default>(
         self,
         name: &Permitted<RecordName>,
         stored: StoredRecord,
@@ -296,7 +298,7 @@ impl<'a> Records<'a> {
     }
 
     /// Encrypts a record under its owner's key and under `keys`, which must include the tenant's.
-    pub(crate) fn put(
+    pub fn put(
         self,
         name: RecordName,
         keys: &[Kid],
@@ -332,7 +334,7 @@ impl<'a> Records<'a> {
     }
 
     /// Writes records of one data group, all or none.
-    pub(crate) async fn write_data(self, writes: Vec<RecordWrite>) -> ApiResult<()> {
+    pub async fn write_data(self, writes: Vec<RecordWrite>) -> ApiResult<()> {
         let Some(first) = writes.first() else {
             return Ok(());
         };
@@ -355,7 +357,7 @@ impl<'a> Records<'a> {
     }
 
     /// Like [`write_control`](Self::write_control), for records that a restore must not lose unnoticed.
-    pub(crate) async fn write_binding(self, tenant: Kid, writes: Vec<RecordWrite>) -> ApiResult<()> {
+    pub async fn write_binding(self, tenant: Kid, writes: Vec<RecordWrite>) -> ApiResult<()> {
         let batch = WriteRecords {
             writes,
             is_binding: true,
@@ -365,7 +367,7 @@ impl<'a> Records<'a> {
     }
 
     /// Writes a tenant's records to the control group, all or none. No processing depends on them.
-    pub(crate) async fn write_control(self, tenant: Kid, writes: Vec<RecordWrite>) -> ApiResult<()> {
+    pub async fn write_control(self, tenant: Kid, writes: Vec<RecordWrite>) -> ApiResult<()> {
         let batch = WriteRecords {
             writes,
             ..WriteRecords::default()
@@ -375,7 +377,7 @@ impl<'a> Records<'a> {
 }
 
 /// Proposes an action to the control group.
-pub(crate) async fn propose(groups: &Groups, tenant: Kid, action: RightsAction) -> ApiResult<()> {
+pub async fn propose(groups: &Groups, tenant: Kid, action: RightsAction) -> ApiResult<()> {
     let count = match &action {
         RightsAction::Write(WriteRecords { writes, .. }) | RightsAction::PlaceHold { writes, .. } => {
             writes.len()
@@ -425,7 +427,7 @@ fn check_size(writes: usize, bytes: usize) -> ApiResult<()> {
 }
 
 /// The error for a write that another one overtook.
-pub(crate) fn conflict() -> ApiError {
+pub fn conflict() -> ApiError {
     ApiError {
         retry: Retry::SameRequestId,
         ..ApiError::new(
@@ -437,17 +439,17 @@ pub(crate) fn conflict() -> ApiError {
 }
 
 /// Returns whether another write overtook the one that failed.
-pub(crate) fn is_conflict(error: &ApiError) -> bool {
+pub fn is_conflict(error: &ApiError) -> bool {
     error.reason == CONFLICT
 }
 
 /// Returns the state that a write must expect to replace what was read.
-pub(crate) fn unchanged<T>(read: Option<&Opened<T>>) -> Expected {
+pub fn unchanged<T>(read: Option<&Opened<T>>) -> Expected {
     read.map_or(Expected::Absent, |read| Expected::Version(read.version))
 }
 
 /// Runs `attempt`, which reads and then writes records, until no other write overtakes it.
-pub(crate) async fn retry_conflicts<T, F>(attempt: impl Fn() -> F) -> ApiResult<T>
+pub async fn retry_conflicts<T, F>(attempt: impl Fn() -> F) -> ApiResult<T>
 where
     F: Future<Output = ApiResult<T>>,
 {

@@ -102,7 +102,7 @@ impl RetentionService {
     }
 
     /// Like [`retentions`](Self::retentions), from this node's state.
-    pub(crate) fn applied_retentions<T: From<RetentionView>>(&self, tenant: Kid) -> ApiResult<Vec<T>> {
+    pub fn applied_retentions<T: From<RetentionView>>(&self, tenant: Kid) -> ApiResult<Vec<T>> {
         let control = self.context.groups.control();
         let rules = control.with_view(|view| control::retentions(view, &tenant))??;
         let views = rules
@@ -112,7 +112,7 @@ impl RetentionService {
     }
 
     /// Returns the number of a class. The class may have just been created on another node.
-    pub(crate) async fn retention_class(&self, tenant: &Tenant, name: &str) -> ApiResult<RetentionClass> {
+    pub async fn retention_class(&self, tenant: &Tenant, name: &str) -> ApiResult<RetentionClass> {
         let (control, tenant) = (self.context.groups.control(), tenant.key().kid());
         let find = || control.with_view(|view| control::retention_class(view, &tenant, name));
         if let Some(class) = find()?? {

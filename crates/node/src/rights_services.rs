@@ -14,22 +14,22 @@ use crate::notifier::Notifier;
 use crate::rights::{RightsService, jobs};
 
 /// The services that depend on the rights of data subjects.
-pub(crate) struct RightsServices {
+pub struct RightsServices {
     /// Policies, consent, the rights of data subjects, cases and legal holds.
-    pub(crate) rights: Arc<RightsService>,
+    pub rights: Arc<RightsService>,
     /// The support desk.
-    pub(crate) desk: Arc<DeskService>,
+    pub desk: Arc<DeskService>,
     /// Erasures.
-    pub(crate) erasure: Arc<ErasureService>,
+    pub erasure: Arc<ErasureService>,
     /// Finding a person, and acting on their request.
-    pub(crate) requests: Arc<RequestService>,
+    pub requests: Arc<RequestService>,
     /// Recipients, the access ledger, breaches, documents and reports.
-    pub(crate) accountability: Arc<AccountabilityService>,
+    pub accountability: Arc<AccountabilityService>,
 }
 
 impl RightsServices {
     /// Creates the services, without starting their tasks.
-    pub(crate) fn new(handles: &ChatServices) -> Self {
+    pub fn new(handles: &ChatServices) -> Self {
         let ChatServices {
             context,
             gate,
@@ -65,7 +65,7 @@ impl RightsServices {
     }
 
     /// Starts the background tasks. They do not keep the services alive.
-    pub(crate) fn start_tasks(&self, shared: &NodeContext) {
+    pub fn start_tasks(&self, shared: &NodeContext) {
         shared.spawn(jobs::run(&self.rights));
         shared.spawn(index::run(&self.desk));
     }

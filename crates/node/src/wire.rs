@@ -18,7 +18,7 @@ pub fn bounded(field: &str, value: &str, min: usize, max: usize) -> ApiResult<()
 }
 
 /// Checks that a string is not blank and has at most `max` bytes.
-pub(crate) fn required(field: &str, value: &str, max: usize) -> ApiResult<()> {
+pub fn required(field: &str, value: &str, max: usize) -> ApiResult<()> {
     bounded(field, value, 1, max)?;
     match value.trim().is_empty() {
         true => Err(ApiError::invalid(field, "must not be blank")),
@@ -65,7 +65,7 @@ pub fn optional_time(field: &str, at: Option<Timestamp>) -> ApiResult<Option<Tim
 }
 
 /// Returns a time that the cluster stored itself, or the start of 1970 if there is none.
-pub(crate) fn stored_time(at: Option<Timestamp>) -> TimeMs {
+pub fn stored_time(at: Option<Timestamp>) -> TimeMs {
     at.and_then(|at| time("time", at).ok()).unwrap_or(TimeMs(0))
 }
 

@@ -28,7 +28,7 @@ const EXPORT_WAIT_INTERVAL: Duration = Duration::from_secs(300);
 pub(super) const DRILL_DIR: &str = "drill";
 
 /// Returns whether a drill's copy of old data is on this node's disk. Drills require a destination.
-pub(crate) fn has_old_copy(shared: &NodeContext) -> bool {
+pub fn has_old_copy(shared: &NodeContext) -> bool {
     let config = &shared.config;
     config.backup.is_some() && has_fetched(&config.data_dir.join(DRILL_DIR))
 }

@@ -9,7 +9,7 @@ use crate::groups::RemoteError;
 
 impl Backups {
     /// Gives this node a group's state from the backup set that the table names, with itself as the only member.
-    pub(crate) async fn load_part(&self, group: GroupId) -> ApiResult<()> {
+    pub async fn load_part(&self, group: GroupId) -> ApiResult<()> {
         let source = self.parts.groups.table().and_then(|table| table.source.clone());
         let listed = self
             .destination

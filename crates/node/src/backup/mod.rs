@@ -9,9 +9,9 @@ pub mod comparison;
 mod drill;
 pub mod key_export;
 mod loading;
-pub(crate) mod parts;
+pub mod parts;
 mod prune;
-pub(crate) mod report;
+pub mod report;
 pub mod setup;
 pub mod space;
 

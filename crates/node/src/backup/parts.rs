@@ -78,7 +78,7 @@ impl Backups {
     }
 
     /// Uploads this node's replica for the backup set that `from` has started. `None` if the upload failed.
-    pub(crate) async fn upload_part(
+    pub async fn upload_part(
         &self,
         from: NodeId,
         request: UploadPartRequest,
@@ -128,7 +128,7 @@ impl Backups {
 }
 
 /// The answer of a node that has written nothing.
-pub(crate) fn refusal(cause: &str) -> UploadPartResponse {
+pub fn refusal(cause: &str) -> UploadPartResponse {
     UploadPartResponse {
         refusal: cause.to_owned(),
         ..UploadPartResponse::default()

@@ -17,7 +17,7 @@ const INTERVAL: Duration = Duration::from_secs(5);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Keeps this node's report equal to its configuration. Runs until the node shuts down.
-pub(crate) async fn report_destination(shared: Arc<NodeContext>) -> Result<(), NodeError> {
+pub async fn report_destination(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let own = shared.config.node_id;
     let has_destination = shared.config.backup.is_some();
     let mut changed = shared.control_changes.watch();

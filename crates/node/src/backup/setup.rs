@@ -11,17 +11,17 @@ use crate::node_error::NodeError;
 
 /// Refers to a node's backup service, for the parts that start before it. Clones refer to the same one.
 #[derive(Clone, Default)]
-pub(crate) struct BackupHandle(Arc<OnceLock<Weak<Backups>>>);
+pub struct BackupHandle(Arc<OnceLock<Weak<Backups>>>);
 
 impl BackupHandle {
     /// Returns the service while it is open.
-    pub(crate) fn get(&self) -> Option<Arc<Backups>> {
+    pub fn get(&self) -> Option<Arc<Backups>> {
         self.0.get().and_then(Weak::upgrade)
     }
 }
 
 /// Opens the backup destination, if one is configured, and makes `handle` refer to it.
-pub(crate) fn open(
+pub fn open(
     shared: &NodeContext,
     raft: &RaftNode,
     handle: &BackupHandle,

@@ -54,7 +54,7 @@ impl Caller {
     }
 
     /// Fails if the caller is a recipient other than the named one.
-    pub(crate) fn check_recipient(&self, recipient: &str) -> ApiResult<()> {
+    pub fn check_recipient(&self, recipient: &str) -> ApiResult<()> {
         if self.role != Role::Recipient || self.name.as_deref() == Some(recipient) {
             return Ok(());
         }

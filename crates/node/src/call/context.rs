@@ -28,12 +28,16 @@ use crate::wire::timestamp;
 const NAMED_MAX: usize = 4_096;
 
 /// What every client call of one node uses.
-pub(crate) struct CallContext {
-    pub(crate) groups: Arc<Groups>,
-    pub(crate) keys: Keys,
+pub struct CallContext {
+    /// Routes proposals and queries to the groups.
+    pub groups: Arc<Groups>,
+    /// Finds and creates keys.
+    pub keys: Keys,
     pub(crate) peers: Peers,
-    pub(crate) quota: Quota,
-    pub(crate) stopping: CancellationToken,
+    /// Limits each tenant's rate of calls.
+    pub quota: Quota,
+    /// Cancelled when the node starts to shut down.
+    pub stopping: CancellationToken,
     incarnation: OnceLock<Incarnation>,
     /// The tenants whose names are stored, or are being stored.
     pub(super) named: Cache<Kid, ()>,
@@ -41,7 +45,7 @@ pub(crate) struct CallContext {
 
 impl CallContext {
     /// Long-running calls end when `stopping` is cancelled.
-    pub(crate) fn new(
+    pub fn new(
         groups: Arc<Groups>,
         keys: Keys,
         peers: Peers,
@@ -60,7 +64,7 @@ impl CallContext {
     }
 
     /// The records of all groups.
-    pub(crate) fn records(&self) -> Records<'_> {
+    pub fn records(&self) -> Records<'_> {
         Records {
             keys: &self.keys,
             groups: &self.groups,
@@ -68,7 +72,7 @@ impl CallContext {
     }
 
     /// Returns a tenant that has keys. A tenant without keys has no conversation to read or append to.
-    pub(crate) async fn known_tenant(&self, id: &TenantId) -> ApiResult<Arc<Tenant>> {
+    pub async fn known_tenant(&self, id: &TenantId) -> ApiResult<Arc<Tenant>> {
         if let Some(tenant) = self.keys.known_tenant(id)? {
             return Ok(tenant);
         }
@@ -92,7 +96,7 @@ impl CallContext {
     }
 
     /// Passes the barrier of one group.
-    pub(crate) async fn barrier_of(&self, group: DataGroup<'_>) -> ApiResult<()> {
+    pub async fn barrier_of(&self, group: DataGroup<'_>) -> ApiResult<()> {
         let barrier = group.barrier(BARRIER_TIMEOUT);
         // Boxed, like the control group's barrier.
         Box::pin(self.keys.while_held(barrier)).await??;
@@ -100,13 +104,14 @@ impl CallContext {
     }
 
     /// Passes the barriers of all groups.
-    pub(crate) async fn barrier_of_all(&self) -> ApiResult<()> {
+    pub async fn barrier_of_all(&self) -> ApiResult<()> {
         let data = try_join_all(self.groups.data().into_iter().map(|group| self.barrier_of(group)));
         tokio::try_join!(biased; self.keys.barrier(), data)?;
         Ok(())
     }
 
-    pub(crate) fn incarnation(&self) -> ApiResult<Incarnation> {
+    /// Returns the realm's incarnation. Fails before the bootstrap.
+    pub fn incarnation(&self) -> ApiResult<Incarnation> {
         if let Some(cached) = self.incarnation.get() {
             return Ok(*cached);
         }
@@ -117,7 +122,7 @@ impl CallContext {
     }
 
     /// Rejects a token from another incarnation, where sequence numbers may refer to different messages.
-    pub(crate) fn check_incarnation(&self, given: Incarnation) -> ApiResult<()> {
+    pub fn check_incarnation(&self, given: Incarnation) -> ApiResult<()> {
         if given == self.incarnation()? {
             return Ok(());
         }
@@ -132,7 +137,7 @@ impl CallContext {
     }
 
     /// Starts a call on behalf of a tenant: passes the control barrier and returns the tenant's key.
-    pub(crate) async fn start_call(&self, tenant: &TenantId) -> ApiResult<Kid> {
+    pub async fn start_call(&self, tenant: &TenantId) -> ApiResult<Kid> {
         self.quota.take(tenant, 1)?;
         self.keys.barrier().await?;
         self.records().require_support().await?;
@@ -144,7 +149,7 @@ impl CallContext {
     }
 
     /// The time for a record. A person's request is never refused because of the clocks.
-    pub(crate) fn now(&self) -> Option<Timestamp> {
+    pub fn now(&self) -> Option<Timestamp> {
         Some(timestamp(self.groups.clock().date_or_own()))
     }
 
@@ -152,7 +157,7 @@ impl CallContext {
     /// they reject appends and end streams before the response is sent. A node that does not confirm is
     /// waited for only until the deadline: it applies the fence before it decrypts anything again, and before
     /// it reports a message as readable.
-    pub(crate) async fn propagate_fences(&self) -> ApiResult<()> {
+    pub async fn propagate_fences(&self) -> ApiResult<()> {
         let control_index = self.keys.barrier().await?;
         let control = self.groups.control();
         control.send_commit(control_index);
@@ -176,7 +181,8 @@ impl CallContext {
         Ok(())
     }
 
-    pub(crate) fn erasure_row(&self, id: &ErasureId) -> ApiResult<Option<ErasureRow>> {
+    /// Reads an erasure from this node's state, without a barrier.
+    pub fn erasure_row(&self, id: &ErasureId) -> ApiResult<Option<ErasureRow>> {
         Ok(self
             .groups
             .control()

@@ -3,7 +3,7 @@
 use eunoe_custody::Tenant;
 
 /// Returns a keyed hash of a label and a list of values.
-pub(crate) fn keyed(tenant: &Tenant, label: &str, values: &[&[u8]]) -> [u8; 16] {
+pub fn keyed(tenant: &Tenant, label: &str, values: &[&[u8]]) -> [u8; 16] {
     // Request ids use the same key, and are text, which never starts with this byte.
     let mut input = vec![0xfe];
     for value in [label.as_bytes()].iter().chain(values) {

@@ -2,13 +2,13 @@
 
 pub mod caller;
 mod context;
-pub(crate) mod keyed;
-pub(crate) mod permits;
+pub mod keyed;
+pub mod permits;
 mod quota;
 mod random_id;
 pub mod requester;
-pub(crate) mod rows;
+pub mod rows;
 mod tenants;
 
-pub(crate) use context::CallContext;
-pub(crate) use random_id::random_id;
+pub use context::CallContext;
+pub use random_id::random_id;

@@ -48,7 +48,7 @@ impl Kind {
 }
 
 /// Tracks a node's calls of one kind.
-pub(crate) struct CallLimiter {
+pub struct CallLimiter {
     kind: Kind,
     limits: CallLimits,
     counts: Mutex<CallCounts>,
@@ -61,7 +61,7 @@ struct CallCounts {
 }
 
 /// A call's permit, released on drop.
-pub(crate) struct CallPermit {
+pub struct CallPermit {
     limiter: Arc<CallLimiter>,
     caller: Caller,
 }
@@ -76,7 +76,7 @@ impl CallLimiter {
     }
 
     /// Acquires a permit for a call, or returns which limit was reached.
-    pub(crate) fn acquire(self: &Arc<Self>, tenant: &TenantId, reader: &Reader) -> ApiResult<CallPermit> {
+    pub fn acquire(self: &Arc<Self>, tenant: &TenantId, reader: &Reader) -> ApiResult<CallPermit> {
         let (person, own_max) = match reader {
             Reader::Tenant => (None, self.limits.per_tenant),
             Reader::Participant(person) | Reader::Visitor(person) => {

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use crate::api_error::{ApiError, ApiResult};
 
 /// Limits writes per second for each tenant.
-pub(crate) struct Quota {
+pub struct Quota {
     limiter: Option<DefaultKeyedRateLimiter<TenantId>>,
     clock: DefaultClock,
 }
@@ -46,7 +46,7 @@ impl Quota {
     }
 
     /// Takes `count` units from the tenant's quota, or fails.
-    pub(crate) fn take(&self, tenant: &TenantId, count: u32) -> ApiResult<()> {
+    pub fn take(&self, tenant: &TenantId, count: u32) -> ApiResult<()> {
         let (Some(limiter), Some(count)) = (&self.limiter, NonZeroU32::new(count)) else {
             return Ok(());
         };

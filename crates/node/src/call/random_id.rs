@@ -6,7 +6,7 @@ use crate::api_error::{ApiError, ApiResult};
 use crate::env::SystemEntropy;
 
 /// Generates an id for a caller that supplied none.
-pub(crate) fn random_id() -> ApiResult<[u8; 16]> {
+pub fn random_id() -> ApiResult<[u8; 16]> {
     let mut id = [0; 16];
     SystemEntropy
         .fill(&mut id)

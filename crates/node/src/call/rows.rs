@@ -8,18 +8,21 @@ use crate::api_error::ApiResult;
 use crate::groups::Groups;
 
 /// A position in such a scan. The records of one owner are adjacent.
-pub(crate) struct Rows {
-    pub(crate) tenant: Kid,
+pub struct Rows {
+    /// The tenant's key.
+    pub tenant: Kid,
     pub(crate) collection: Collection,
     /// The first shard of the group to read while `after` is `None`. `None` after the last group.
     shard: Option<VirtualShard>,
-    pub(crate) after: Option<RecordName>,
+    /// The record after which the scan continues.
+    pub after: Option<RecordName>,
     /// The number of rows read so far, including those of other tenants.
-    pub(crate) scanned: u64,
+    pub scanned: u64,
 }
 
 impl Rows {
-    pub(crate) fn new(tenant: Kid, collection: Collection) -> Self {
+    /// Starts before the tenant's first record of a collection.
+    pub fn new(tenant: Kid, collection: Collection) -> Self {
         Self {
             tenant,
             collection,
@@ -30,10 +33,7 @@ impl Rows {
     }
 
     /// Returns the next batch , which may be empty, or `None` after the last.
-    pub(crate) async fn next(
-        &mut self,
-        groups: &Groups,
-    ) -> ApiResult<Option<Vec<(RecordName, StoredRecord)>>> {
+    pub async fn next(&mut self, groups: &Groups) -> ApiResult<Option<Vec<(RecordName, StoredRecord)>>> {
         let Some(shard) = self.after.as_ref().map(RecordName::shard).or(self.shard) else {
             return Ok(None);
         };

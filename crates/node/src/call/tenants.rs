@@ -19,7 +19,7 @@ fn record_name(tenant: Kid) -> RecordName {
 
 impl CallContext {
     /// Returns a tenant, which is created on first use.
-    pub(crate) async fn tenant(&self, id: &TenantId) -> ApiResult<Arc<Tenant>> {
+    pub async fn tenant(&self, id: &TenantId) -> ApiResult<Arc<Tenant>> {
         let tenant = self.keys.tenant(id).await?;
         let kid = tenant.key().kid();
         if self.named.get(&kid).is_none()
@@ -57,7 +57,7 @@ impl CallContext {
     }
 
     /// Returns a page of the names of the tenants that are not erased.
-    pub(crate) async fn tenants(&self, page_token: &str) -> ApiResult<ListTenantsResponse> {
+    pub async fn tenants(&self, page_token: &str) -> ApiResult<ListTenantsResponse> {
         let (_, after) = decode_cursor(page_token, |list, kid| list == 0 && kid.len() == size_of::<Kid>())?;
         let after = Kid::try_from(&after[..]).ok().map(record_name);
         self.keys.barrier().await?;

@@ -101,7 +101,7 @@ pub(crate) async fn erase_unasked(
 }
 
 /// Removes what an erased visitor's key did not encrypt in one group, unless a legal hold keeps it.
-pub(crate) async fn remove_unkeyed(groups: &Groups, group: DataGroup<'_>, person: Kid) -> ApiResult<()> {
+pub async fn remove_unkeyed(groups: &Groups, group: DataGroup<'_>, person: Kid) -> ApiResult<()> {
     let mut conversations = Conversations::within(groups, group.shards(), person);
     while let Some((id, row)) = conversations.next().await? {
         match place(groups, person, &id, &row).await? {

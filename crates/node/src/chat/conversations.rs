@@ -73,7 +73,7 @@ pub struct DeskView {
 
 impl ChatService {
     /// Submits an operation and waits for its reply.
-    pub(crate) async fn execute(&self, id: &ConversationId, operation: Vec<u8>) -> ApiResult<Reply> {
+    pub async fn execute(&self, id: &ConversationId, operation: Vec<u8>) -> ApiResult<Reply> {
         let submitted = self.submit_operation(id, operation).await?;
         Ok(submitted.await.unwrap_or(Err(SubmitError::Unknown))?)
     }
@@ -211,7 +211,7 @@ impl ChatService {
     }
 
     /// Returns the subject's smallest conversation id after `after`. The ids are spread over all data groups.
-    pub(crate) async fn next_conversation(
+    pub async fn next_conversation(
         &self,
         kid: &Kid,
         after: Option<&ConversationId>,
@@ -228,7 +228,7 @@ impl ChatService {
 
     /// Returns a conversation's current state, for the response to the caller that changed it. That is a read,
     /// so all content is withheld if a read for the purpose would fail.
-    pub(crate) async fn changed_view(
+    pub async fn changed_view(
         &self,
         tenant: &TenantId,
         caller: &Caller,
@@ -277,7 +277,7 @@ impl ChatService {
     }
 
     /// Reads a conversation, without a barrier.
-    pub(crate) async fn rows(&self, id: &ConversationId) -> ApiResult<EncryptedView> {
+    pub async fn rows(&self, id: &ConversationId) -> ApiResult<EncryptedView> {
         let query = (ConversationOf(*id), HeadOf(*id), ParticipantsOf(*id));
         let (row, head, participants) = self.context.groups.of(id).ask(query).await?;
         let (row, head) = row
@@ -295,7 +295,7 @@ impl ChatService {
     }
 
     /// Decrypts a conversation, with as much of what a desk has stored as the viewer may see.
-    pub(crate) async fn decrypt_view(
+    pub async fn decrypt_view(
         &self,
         permitted: &Permitted<EncryptedView>,
         viewer: Viewer,
@@ -320,7 +320,7 @@ impl ChatService {
 }
 
 /// Converts an unexpected reply into an error: the operation was rejected, or the reply has the wrong type.
-pub(crate) fn reply_error(reply: &Reply) -> ApiError {
+pub fn reply_error(reply: &Reply) -> ApiError {
     if let Reply::Rejected(rejection) = reply {
         return rejection_error(rejection);
     }

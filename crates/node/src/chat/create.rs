@@ -75,7 +75,7 @@ struct Found {
 }
 
 /// A creation that has passed its checks. It holds no key, so a call may keep it while it waits for a quorum.
-pub(crate) struct Creation {
+pub struct Creation {
     tenant: Kid,
     new: NewConversation,
     name: Vec<u8>,
@@ -83,21 +83,22 @@ pub(crate) struct Creation {
     origin: Option<RecordName>,
     found: Found,
     /// Records of the principal, to store in the same command.
-    pub(crate) records: Vec<RecordWrite>,
+    pub records: Vec<RecordWrite>,
 }
 
 impl Creation {
     /// Whether neither its principal nor its name has a key.
-    pub(crate) fn is_about_new_person(&self) -> bool {
+    pub fn is_about_new_person(&self) -> bool {
         let found = &self.found;
         found.id.is_none() && !found.is_own_principal && found.kids.get(found.first) == Some(&None)
     }
 }
 
 /// The keys of a conversation to create.
-pub(crate) struct CreationKeys {
+pub struct CreationKeys {
     id: ConversationId,
-    pub(crate) principal: Option<Kid>,
+    /// The principal's key, unless the conversation is its own principal.
+    pub principal: Option<Kid>,
     kids: Vec<Kid>,
 }
 
@@ -106,7 +107,8 @@ fn differs() -> ApiError {
 }
 
 impl NewConversation {
-    pub(crate) fn first_visitor(&self) -> Option<usize> {
+    /// The position of the first visitor among the participants.
+    pub fn first_visitor(&self) -> Option<usize> {
         self.participants
             .iter()
             .position(|person| person.kind == ParticipantKind::Visitor)
@@ -133,7 +135,7 @@ impl ChatService {
 
     /// Checks a creation against the policy and the stored names, and changes nothing. `granted` is the status that
     /// its person is about to get, if they are new. The caller has then passed the control barrier.
-    pub(crate) async fn check_creation(
+    pub async fn check_creation(
         &self,
         tenant_id: &TenantId,
         mut new: NewConversation,
@@ -168,7 +170,7 @@ impl ChatService {
     }
 
     /// Creates the keys that a creation lacks. A new principal also gets the purpose keys that `grants` name.
-    pub(crate) async fn create_keys(
+    pub async fn create_keys(
         &self,
         tenant_id: &TenantId,
         Creation {
@@ -240,7 +242,7 @@ impl ChatService {
     }
 
     /// Stores a conversation. Also returns whether it is new.
-    pub(crate) async fn store_creation(
+    pub async fn store_creation(
         &self,
         tenant_id: &TenantId,
         caller: &Caller,

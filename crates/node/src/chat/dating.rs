@@ -10,7 +10,8 @@ use crate::storage::cache::CachedConversation;
 /// How far a caller's clock may be ahead. Such a time becomes the present.
 const SKEW_MS: u64 = 5 * 60_000;
 
-pub(crate) fn already_expired(message: &'static str) -> ApiError {
+/// The error for data whose retention period has already ended.
+pub fn already_expired(message: &'static str) -> ApiError {
     ApiError::precondition("ALREADY_EXPIRED", message)
 }
 

@@ -14,7 +14,7 @@ use crate::storage::encrypted::{EncryptedView, ObsoletePurpose};
 use crate::storage::naming::marker_name;
 
 /// Returns the records of a conversation's labels and fields, without those of obsolete purposes.
-pub(crate) async fn stored_details(
+pub async fn stored_details(
     records: Records<'_>,
     prefix: &Permitted<RecordName>,
     obsolete: &[ObsoletePurpose],
@@ -38,7 +38,7 @@ pub(crate) async fn stored_details(
 }
 
 /// Returns the labels and fields of several records as one.
-pub(crate) fn merged(records: &[Opened<Details>]) -> Details {
+pub fn merged(records: &[Opened<Details>]) -> Details {
     let mut all = Details::default();
     for record in records {
         all.labels.extend(record.value.labels.iter().cloned());
@@ -84,11 +84,7 @@ impl ChatService {
     }
 
     /// Adds the read markers of the participants whose references the view has.
-    pub(crate) async fn add_read_markers(
-        &self,
-        view: &mut ConversationView,
-        viewer: Viewer,
-    ) -> ApiResult<()> {
+    pub async fn add_read_markers(&self, view: &mut ConversationView, viewer: Viewer) -> ApiResult<()> {
         let sight = self.sight(&view.id, viewer).await?;
         for (number, person) in (0..).zip(&view.participants).filter(|_| sight.desk.has_records) {
             if let Some(marker) = self

@@ -14,7 +14,7 @@ use crate::storage::cache::CachedConversation;
 
 /// A change that a restore must not undo.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Entry {
+pub enum Entry {
     /// The participant with this key was removed.
     Removal(Kid),
     /// A message was redacted.
@@ -34,7 +34,8 @@ impl Entry {
         RecordName::new(Collection::Journal, conversation.kid(), id)
     }
 
-    pub(crate) fn parse(name: &RecordName) -> Result<Self, DecodeError> {
+    /// Decodes an entry from its record's name.
+    pub fn parse(name: &RecordName) -> Result<Self, DecodeError> {
         let mut d = Decoder::new(&name.id);
         let entry = match d.u8()? {
             1 => Self::Removal(Kid(d.array()?)),
@@ -62,7 +63,7 @@ impl ChatService {
     }
 
     /// Records a change of a message that has taken effect.
-    pub(crate) async fn journal(&self, cached: &CachedConversation, entry: Entry) -> ApiResult<()> {
+    pub async fn journal(&self, cached: &CachedConversation, entry: Entry) -> ApiResult<()> {
         let work = async {
             if self.has_journal(cached).await? {
                 let write = self.entry_write(cached, entry)?;
@@ -78,7 +79,7 @@ impl ChatService {
 
     /// Records who is removed from a conversation after a change of its participants, which `joined` may have
     /// rejoined. It checks again after each write, because another change may overtake it.
-    pub(crate) async fn journal_removals(
+    pub async fn journal_removals(
         &self,
         cached: &CachedConversation,
         mut joined: Option<Kid>,

@@ -3,26 +3,26 @@
 mod activity;
 mod append;
 mod atomic;
-pub(crate) mod attachment;
-pub(crate) mod conversations;
-pub(crate) mod create;
-pub(crate) mod dating;
-pub(crate) mod desk_state;
+pub mod attachment;
+pub mod conversations;
+pub mod create;
+pub mod dating;
+pub mod desk_state;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 pub(crate) mod idempotency;
-pub(crate) mod journal;
+pub mod journal;
 mod leader_hint;
 mod origin;
 pub(crate) mod own_writes;
-pub(crate) mod page_size;
+pub mod page_size;
 pub(crate) mod read;
-pub(crate) mod revision;
+pub mod revision;
 mod sequence;
 pub(crate) mod service;
 pub(crate) mod sight;
 mod tail;
-pub(crate) mod tokens;
+pub mod tokens;
 
 pub use crate::call::caller::{Caller, Reader};
 pub use append::{Ack, MessageInput};

@@ -9,10 +9,10 @@ use crate::cipher::decrypt::{MaybeErased, MessageView, PartView, ParticipantView
 use crate::storage::content::PartContent;
 
 /// Maximum encoded size of a page's items. Any single item is far smaller.
-pub(crate) const RESPONSE_BYTES_MAX: usize = 3 << 20;
+pub const RESPONSE_BYTES_MAX: usize = 3 << 20;
 
 /// Returns the limit for reading a page of messages.
-pub(crate) fn limit(rows: usize) -> ReadLimit {
+pub fn limit(rows: usize) -> ReadLimit {
     let bytes = RESPONSE_BYTES_MAX;
     ReadLimit { rows, bytes }
 }

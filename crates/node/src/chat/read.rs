@@ -134,7 +134,7 @@ impl ChatService {
     }
 
     /// Decrypts what the policy permits of a page, and notes the read in the ledger.
-    pub(crate) fn serve_page(
+    pub fn serve_page(
         &self,
         read: &PermittedRead,
         visit: Option<&Arc<Visit>>,
@@ -209,7 +209,7 @@ impl ChatService {
 
     /// Returns a conversation that may be read for `purpose`, after passing both barriers. The read then sees
     /// every write acknowledged and every rule in effect before the call.
-    pub(crate) async fn readable(
+    pub async fn readable(
         &self,
         tenant: &TenantId,
         reader: &Reader,
@@ -222,7 +222,7 @@ impl ChatService {
 
     /// Like [`readable`](Self::readable) without the policy check, for calls that neither serve nor add
     /// content.
-    pub(crate) async fn accessible(
+    pub async fn accessible(
         &self,
         tenant: &TenantId,
         reader: &Reader,

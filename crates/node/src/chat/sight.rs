@@ -31,7 +31,7 @@ pub(crate) fn admit(sight: &Sight) -> ApiResult<()> {
 
 impl ChatService {
     /// Returns what a reader sees of a conversation, without a barrier.
-    pub(crate) async fn sight(&self, id: &ConversationId, viewer: Viewer) -> ApiResult<Sight> {
+    pub async fn sight(&self, id: &ConversationId, viewer: Viewer) -> ApiResult<Sight> {
         let desk = self.context.groups.of(id).ask(DeskOf(*id)).await?;
         Ok(Sight { desk, viewer })
     }

@@ -118,14 +118,14 @@ pub(super) fn decode_conversation(token: &str) -> ApiResult<ConversationId> {
 }
 
 /// Encodes a token for the number of a page's last item.
-pub(crate) fn encode_number(number: u64) -> String {
+pub fn encode_number(number: u64) -> String {
     let mut e = Encoder::new();
     e.u8(FORMAT).varint(number);
     URL_SAFE_NO_PAD.encode(e.as_slice())
 }
 
 /// Decodes a numbered page token.
-pub(crate) fn decode_number(token: &str) -> ApiResult<u64> {
+pub fn decode_number(token: &str) -> ApiResult<u64> {
     decode(token, "page_token", |d| d.varint())
 }
 

@@ -63,7 +63,7 @@ pub struct PartView {
 
 impl PartView {
     /// A part without content.
-    pub(crate) fn missing(withheld: bool) -> Self {
+    pub fn missing(withheld: bool) -> Self {
         Self {
             content: MaybeErased::Erased,
             about: Vec::new(),
@@ -103,7 +103,7 @@ struct SectionDecryptor {
 
 impl Cipher {
     /// Decrypts a page.
-    pub(crate) fn decrypt_page(
+    pub fn decrypt_page(
         &self,
         id: &ConversationId,
         page: &Permitted<EncryptedPage>,
@@ -153,10 +153,7 @@ impl Cipher {
     }
 
     /// Decrypts a conversation's title and external reference. Also returns whether they are withheld.
-    pub(crate) fn decrypt_naming(
-        &self,
-        view: &Permitted<EncryptedView>,
-    ) -> ApiResult<(MaybeErased<Naming>, bool)> {
+    pub fn decrypt_naming(&self, view: &Permitted<EncryptedView>) -> ApiResult<(MaybeErased<Naming>, bool)> {
         if view.is_withheld {
             return Ok((MaybeErased::Erased, !self.is_erased(&view.id, &view.row.sealed)?));
         }
@@ -220,7 +217,7 @@ impl Cipher {
     }
 
     /// Returns the error for damaged rows of a conversation.
-    pub(crate) fn damaged(&self, id: &ConversationId, fault: Fault) -> ApiError {
+    pub fn damaged(&self, id: &ConversationId, fault: Fault) -> ApiError {
         self.context.groups.of(id).damaged(fault).into()
     }
 

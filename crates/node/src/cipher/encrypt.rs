@@ -71,7 +71,7 @@ impl Cipher {
     }
 
     /// Returns the reference to a key's newest generation.
-    pub(crate) fn newest(&self, kid: Kid) -> ApiResult<KeyRef> {
+    pub fn newest(&self, kid: Kid) -> ApiResult<KeyRef> {
         Ok(self.context.keys.key(kid)?.ok_or_else(ApiError::erased)?.newest())
     }
 
@@ -136,7 +136,7 @@ impl Cipher {
     }
 
     /// Encrypts a participant's reference under the participant's own key.
-    pub(crate) fn encrypt_participant(
+    pub fn encrypt_participant(
         &self,
         tenant: &Tenant,
         conversation: &ConversationId,
@@ -154,7 +154,7 @@ impl Cipher {
     }
 
     /// Encrypts a conversation row.
-    pub(crate) fn encrypt_row(
+    pub fn encrypt_row(
         &self,
         refs: Vec<KeyRef>,
         conversation: &ConversationId,

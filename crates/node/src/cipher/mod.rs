@@ -1,6 +1,6 @@
 //! Encrypts and decrypts the content of conversations.
 
-pub(crate) mod decrypt;
+pub mod decrypt;
 pub(crate) mod encrypt;
 
 use std::cell::RefCell;
@@ -13,7 +13,7 @@ use crate::env::SystemEntropy;
 use crate::gate::PolicyGate;
 
 /// Encrypts and decrypts the parts of conversations.
-pub(crate) struct Cipher {
+pub struct Cipher {
     pub(crate) context: Arc<CallContext>,
     pub(crate) gate: Arc<PolicyGate>,
 }

@@ -80,7 +80,7 @@ impl ClusterClock {
     }
 
     /// Returns the time from which a new waiting period counts: never before the confirmed time.
-    pub(crate) fn start_of_wait(&self) -> TimeMs {
+    pub fn start_of_wait(&self) -> TimeMs {
         self.date_or_own().max(self.confirmed())
     }
 
@@ -90,7 +90,7 @@ impl ClusterClock {
     }
 
     /// Returns `time` if it is confirmed within the tolerance, and otherwise the confirmed time.
-    pub(crate) fn limit(&self, time: TimeMs) -> TimeMs {
+    pub fn limit(&self, time: TimeMs) -> TimeMs {
         let confirmed = self.confirmed();
         match time.0 <= confirmed.0.saturating_add_signed(TOLERANCE_MS) {
             true => time,
@@ -99,7 +99,7 @@ impl ClusterClock {
     }
 
     /// Returns the time by which data may expire.
-    pub(crate) fn expiry_time(&self) -> TimeMs {
+    pub fn expiry_time(&self) -> TimeMs {
         self.limit(self.date_or_own())
     }
 
@@ -110,7 +110,7 @@ impl ClusterClock {
     }
 
     /// Returns what this node reports to its peers.
-    pub(crate) fn report(&self) -> Option<ClockReport> {
+    pub fn report(&self) -> Option<ClockReport> {
         let (track, at_ms) = (self.track()?, env::monotonic_ms());
         Some(ClockReport {
             confirmations: track.confirmations,

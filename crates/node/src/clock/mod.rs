@@ -2,5 +2,5 @@
 //! it with the wall clocks of all nodes (ADR 0017).
 
 pub mod cluster_clock;
-pub(crate) mod readings;
+pub mod readings;
 pub(crate) mod track;

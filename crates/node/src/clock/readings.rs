@@ -38,7 +38,7 @@ pub(super) struct Reading {
 }
 
 /// Clock readings of the admitted nodes.
-pub(crate) struct Clocks {
+pub struct Clocks {
     /// The readings of this node and of the peers that responded.
     pub(super) readings: Vec<Reading>,
     /// Number of admitted nodes.
@@ -49,7 +49,7 @@ pub(crate) struct Clocks {
 
 impl Clocks {
     /// Queries every admitted node.
-    pub(crate) async fn query(peers: &Peers, control: &GroupHandle) -> Result<Self, Fault> {
+    pub async fn query(peers: &Peers, control: &GroupHandle) -> Result<Self, Fault> {
         let own = control.node_id();
         let nodes = control.with_view(control::admitted)??;
         let others = nodes.iter().copied().filter(|node| *node != own);
@@ -70,13 +70,13 @@ impl Clocks {
     }
 
     /// Returns the latest time that the wall clocks of a majority of the nodes have reached.
-    pub(crate) fn majority_time(&self) -> Option<TimeMs> {
+    pub fn majority_time(&self) -> Option<TimeMs> {
         let times = self.readings.iter().map(|one| time_at(one.wall, self.at_ms));
         control::time_passed(times.collect(), self.nodes)
     }
 
     /// Returns the wall-clock readings for a command, each adjusted by `adjust`.
-    pub(crate) fn for_command(&self, adjust: impl Fn(TimeMs) -> TimeMs) -> Vec<(NodeId, TimeMs)> {
+    pub fn for_command(&self, adjust: impl Fn(TimeMs) -> TimeMs) -> Vec<(NodeId, TimeMs)> {
         let adjusted = |one: &Reading| (one.node, adjust(time_at(one.wall, self.at_ms)));
         self.readings.iter().map(adjusted).collect()
     }

@@ -9,7 +9,7 @@ pub(crate) mod fixture;
 mod limits;
 mod machine;
 mod oidc;
-pub(crate) mod permits;
+pub mod permits;
 pub mod placement;
 mod telemetry;
 mod tls;

@@ -1,7 +1,7 @@
 //! The state that a node's background tasks share. No service has access to it.
 
 pub mod backup_inventory;
-pub(crate) mod change_counter;
+pub mod change_counter;
 pub(crate) mod granted_leases;
 pub mod quorums;
 
@@ -42,24 +42,28 @@ const LEVELS: u8 = 3;
 pub struct NodeContext {
     /// The node's configuration.
     pub config: Config,
-    pub(crate) boot: BootId,
+    /// Identifies this run of the process.
+    pub boot: BootId,
     /// The members that this node accepts as peers.
     pub directory: PeerDirectory,
     /// Whether this process has caught up with the control group, so that it no longer needs the keys in its
     /// configuration. It is locked while the directory is updated.
-    pub(crate) knows_member_keys: std::sync::Mutex<bool>,
-    pub(crate) authorities: Authorities,
+    pub knows_member_keys: std::sync::Mutex<bool>,
+    /// The trusted certificate authorities.
+    pub authorities: Authorities,
     /// Calls to other nodes.
     pub peers: Peers,
-    pub(crate) vault: Arc<dyn ErasableVault>,
+    /// Durable storage for this node's shares of the root.
+    pub vault: Arc<dyn ErasableVault>,
     blocking: Blocking,
     /// The keys that this process holds.
     pub keyring: Arc<Keyring>,
     /// Counts changes to the set of usable keys and to rules.
-    pub(crate) key_changes: ChangeCounter,
+    pub key_changes: ChangeCounter,
     /// Counts changes to the control group's state, and to whether keys may be used.
-    pub(crate) control_changes: ChangeCounter,
-    pub(crate) traffic: Traffic,
+    pub control_changes: ChangeCounter,
+    /// The recent writes to conversations.
+    pub traffic: Traffic,
     /// Whether the node serves.
     pub health: Health,
     /// Where calls report a fault that stops the node.
@@ -68,14 +72,16 @@ pub struct NodeContext {
     pub quorums: Quorums,
     groups: RwLock<Option<Arc<Groups>>>,
     draining: AtomicBool,
-    pub(crate) reachability: Reachability,
+    /// What this node's probes of the other voters found.
+    pub reachability: Reachability,
     keeps_share: RwLock<Option<bool>>,
     vault_is_unresponsive: AtomicBool,
     has_last_export: RwLock<Option<bool>>,
     backup_inventory: RwLock<Option<Inventory>>,
     load: RwLock<Option<Load>>,
     pub(crate) granted_leases: GrantedLeases,
-    pub(crate) signer: Signer,
+    /// The node's signing keys.
+    pub signer: Signer,
     /// How long retention expiry is overdue, in milliseconds.
     overdue: AtomicU64,
     /// Incremented whenever another node's snapshot replaces a group's state, and when a replica is created or deleted.
@@ -88,7 +94,8 @@ pub struct NodeContext {
 }
 
 impl NodeContext {
-    pub(crate) fn new(
+    /// Creates the state of a sealed node whose groups do not run yet.
+    pub fn new(
         config: Config,
         vault: Arc<dyn ErasableVault>,
         peers: Peers,
@@ -145,7 +152,7 @@ impl NodeContext {
     }
 
     /// Returns this run of the node's process, as root grants record it.
-    pub(crate) fn process(&self) -> Process {
+    pub fn process(&self) -> Process {
         Process {
             node: self.config.node_id,
             boot: self.boot,
@@ -154,7 +161,7 @@ impl NodeContext {
     }
 
     /// Returns the depth of the key trees for a realm that this node bootstraps.
-    pub(crate) fn key_levels(&self) -> u8 {
+    pub fn key_levels(&self) -> u8 {
         if self.config.development {
             LEVELS_DEVELOPMENT
         } else {
@@ -179,17 +186,18 @@ impl NodeContext {
         leader.filter(|leader| !self.reachability.lacks_quorum(*leader, group.id()))
     }
 
-    pub(crate) fn set_groups(&self, groups: Arc<Groups>) {
+    /// Publishes the groups, which have started.
+    pub fn set_groups(&self, groups: Arc<Groups>) {
         *self.groups.write().unwrap_or_else(PoisonError::into_inner) = Some(groups);
     }
 
     /// Releases the groups, which are about to stop.
-    pub(crate) fn release_groups(&self) {
+    pub fn release_groups(&self) {
         *self.groups.write().unwrap_or_else(PoisonError::into_inner) = None;
     }
 
     /// Returns whether this node knows that the realm is bootstrapped.
-    pub(crate) fn has_genesis(&self) -> bool {
+    pub fn has_genesis(&self) -> bool {
         let genesis = self
             .group(GroupId::CONTROL)
             .map(|control| control.with_view(control::genesis));
@@ -197,14 +205,15 @@ impl NodeContext {
     }
 
     /// Returns whether the control group has suspended this node, according to local state.
-    pub(crate) fn is_suspended(&self) -> bool {
+    pub fn is_suspended(&self) -> bool {
         let control = self.group(GroupId::CONTROL);
         let found =
             control.map(|control| control.with_view(|view| control::suspension(view, self.config.node_id)));
         matches!(found, Some(Ok(Ok(Some(_)))))
     }
 
-    pub(crate) fn set_draining(&self) {
+    /// Records that the node is giving up its leaderships.
+    pub fn set_draining(&self) {
         self.draining.store(true, Ordering::Relaxed);
     }
 
@@ -270,11 +279,13 @@ impl NodeContext {
         *self.load.write().unwrap_or_else(PoisonError::into_inner) = Some(load);
     }
 
-    pub(crate) fn load(&self) -> Option<Load> {
+    /// Returns the node's recent load, once it has been sampled.
+    pub fn load(&self) -> Option<Load> {
         *self.load.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn set_overdue(&self, overdue_ms: u64) {
+    /// Sets [`overdue_ms`](Self::overdue_ms).
+    pub fn set_overdue(&self, overdue_ms: u64) {
         self.overdue.store(overdue_ms, Ordering::Relaxed);
     }
 
@@ -283,16 +294,18 @@ impl NodeContext {
         self.overdue.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn record_snapshot_install(&self) {
+    /// Increments [`installed`](Self::installed).
+    pub fn record_snapshot_install(&self) {
         self.installed.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Returns a counter of the snapshots installed from other nodes.
-    pub(crate) fn installed(&self) -> u64 {
+    pub fn installed(&self) -> u64 {
         self.installed.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn set_too_near(&self, nodes: u64) {
+    /// Sets [`too_near`](Self::too_near).
+    pub fn set_too_near(&self, nodes: u64) {
         self.too_near.store(nodes, Ordering::Relaxed);
     }
 
@@ -302,7 +315,8 @@ impl NodeContext {
         self.too_near.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn set_log_is_damaged(&self, is_damaged: bool) {
+    /// Sets [`log_is_damaged`](Self::log_is_damaged).
+    pub fn set_log_is_damaged(&self, is_damaged: bool) {
         self.log_is_damaged.store(is_damaged, Ordering::Relaxed);
     }
 
@@ -312,7 +326,8 @@ impl NodeContext {
         self.log_is_damaged.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn set_disk_is_full(&self, is_full: bool) {
+    /// Sets [`disk_is_full`](Self::disk_is_full).
+    pub fn set_disk_is_full(&self, is_full: bool) {
         self.disk_is_full.store(is_full, Ordering::Relaxed);
     }
 
@@ -330,7 +345,7 @@ impl NodeContext {
     }
 
     /// Starts blocking work without waiting for it.
-    pub(crate) fn detached(&self, work: impl FnOnce() + Send + 'static) {
+    pub fn detached(&self, work: impl FnOnce() + Send + 'static) {
         self.blocking.spawn_detached(work);
     }
 
@@ -355,13 +370,13 @@ impl NodeContext {
     }
 
     /// Shuts the node down with this error.
-    pub(crate) fn fail(&self, error: NodeError) {
+    pub fn fail(&self, error: NodeError) {
         // Only the first failure is retained.
         let _first_or_not = self.failures.0.try_send(error);
     }
 
     /// Waits for the first failure of a task.
-    pub(crate) async fn failed(&self) -> NodeError {
+    pub async fn failed(&self) -> NodeError {
         let mut failures = self.failures.1.lock().await;
         match failures.recv().await {
             Some(error) => error,

@@ -14,7 +14,7 @@ pub struct Quorums(Mutex<BTreeMap<GroupId, Instant>>);
 impl Quorums {
     /// Records how long ago each group had a quorum, as this node currently knows it. `None` means that it
     /// knows of no quorum.
-    pub(crate) fn observe(&self, now: Instant, groups: impl Iterator<Item = (GroupId, Option<Duration>)>) {
+    pub fn observe(&self, now: Instant, groups: impl Iterator<Item = (GroupId, Option<Duration>)>) {
         let mut last_quorum = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let earlier = std::mem::take(&mut *last_quorum);
         for (group, elapsed) in groups {

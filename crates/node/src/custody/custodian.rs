@@ -56,7 +56,7 @@ fn is_needed(slot: Slot, epoch: &EpochRow, current: Slot) -> bool {
 }
 
 /// Periodically removes what remains of fenced keys from the keyring. Runs until the node shuts down.
-pub(crate) async fn sweep_keyring(shared: Arc<NodeContext>) -> Result<(), NodeError> {
+pub async fn sweep_keyring(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     loop {
         tokio::time::sleep(SWEEP_INTERVAL).await;
         let keyring = Arc::clone(&shared.keyring);
@@ -65,7 +65,7 @@ pub(crate) async fn sweep_keyring(shared: Arc<NodeContext>) -> Result<(), NodeEr
 }
 
 /// Destroys obsolete roots and records an attestation of that. Runs until the node shuts down.
-pub(crate) async fn destroy_old_roots(shared: Arc<NodeContext>) -> Result<(), NodeError> {
+pub async fn destroy_old_roots(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let mut changed = shared.control_changes.watch();
     let (mut done, mut next_scan) = (None, Instant::now());
     let mut share_read = ShareReadState::default();

@@ -21,7 +21,7 @@ const PENDING_TIMEOUT: Duration = Duration::from_secs(3);
 /// Stores what the control group's leader sends of a root: the share in the vault, and the next epoch's root
 /// in memory. The root is retained even if the vault is unavailable; the response then reports that the share
 /// was not stored.
-pub(crate) async fn install(
+pub async fn install(
     shared: &Arc<NodeContext>,
     from: NodeId,
     given: RootMaterial,

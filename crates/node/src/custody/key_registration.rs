@@ -65,7 +65,7 @@ impl TransferSigner for NodeContext {
 }
 
 /// Retries registering this node's keys until some keys are registered for it.
-pub(crate) async fn register(shared: Arc<NodeContext>) -> Result<(), NodeError> {
+pub async fn register(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     loop {
         match ensure_registered(&shared).await? {
             KeyRegistration::Own => return Ok(()),
@@ -84,7 +84,7 @@ pub(crate) async fn register(shared: Arc<NodeContext>) -> Result<(), NodeError> 
 }
 
 /// Returns whether this node's keys are registered, proposing them if none are.
-pub(crate) async fn ensure_registered(shared: &Arc<NodeContext>) -> Result<KeyRegistration, NodeError> {
+pub async fn ensure_registered(shared: &Arc<NodeContext>) -> Result<KeyRegistration, NodeError> {
     let Some(control) = shared.group(GroupId::CONTROL) else {
         return Ok(KeyRegistration::NotYet);
     };

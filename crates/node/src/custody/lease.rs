@@ -33,7 +33,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// Renews the lease for as long as the node runs. The grantor sets the duration, capped at this node's
 /// configured one.
-pub(crate) async fn keep_renewed(shared: Arc<NodeContext>) -> Result<(), NodeError> {
+pub async fn keep_renewed(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let mut ttl = Duration::from_millis(shared.config.erasure.lease_ms());
     loop {
         let renewed = renew(&shared, ttl).await?;
@@ -45,7 +45,7 @@ pub(crate) async fn keep_renewed(shared: Arc<NodeContext>) -> Result<(), NodeErr
 /// Drops all keys as soon as the lease expires, and shuts the node down if work in progress still holds one:
 /// other nodes rely on none remaining (docs/design/erasure.md#leases-and-unsealing). The caller must then
 /// terminate the process immediately.
-pub(crate) async fn enforce_expiry(shared: Arc<NodeContext>) -> Result<(), NodeError> {
+pub async fn enforce_expiry(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let mut changed = shared.control_changes.watch();
     loop {
         changed.mark_unchanged();
@@ -116,7 +116,7 @@ fn effective_ttl_ms(granted: GrantedLease, own: &Erasure) -> u64 {
 /// Grants a lease if this node currently leads the control group. A quorum confirms leadership after the
 /// request arrives, so the lease starts before the end of the round that bounds it. The grant carries that
 /// round's index, which covers every acknowledged fence and switch.
-pub(crate) async fn grant(shared: &Arc<NodeContext>, node: NodeId) -> Result<GrantedLease, RefusedGrant> {
+pub async fn grant(shared: &Arc<NodeContext>, node: NodeId) -> Result<GrantedLease, RefusedGrant> {
     let groups = shared.groups().map_err(|_| RefusedGrant::NotRecorded)?;
     let control = groups.control();
     if !control.leadership().is_leader {

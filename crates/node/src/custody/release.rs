@@ -19,7 +19,7 @@ const BARRIER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Releases this node's part of a root to a process that has a grant in the up-to-date log. A partitioned
 /// holder releases nothing.
-pub(crate) async fn release(
+pub async fn release(
     shared: &Arc<NodeContext>,
     node: NodeId,
     part: RootPart,

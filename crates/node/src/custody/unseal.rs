@@ -26,7 +26,7 @@ const BACKOFF_MIN: Duration = Duration::from_millis(200);
 /// log.
 const BACKOFF_MAX: Duration = Duration::from_secs(2);
 /// Keeps the keyring unsealed with the current root, as long as the lease lasts.
-pub(crate) async fn keep_unsealed(shared: Arc<NodeContext>) -> Result<(), NodeError> {
+pub async fn keep_unsealed(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let control = shared.groups()?.control().clone();
     let (mut changed, mut backoff) = (shared.control_changes.watch(), BACKOFF_MIN);
     loop {
@@ -48,7 +48,7 @@ pub(crate) async fn keep_unsealed(shared: Arc<NodeContext>) -> Result<(), NodeEr
 }
 
 /// Waits until the keyring is first unsealed.
-pub(crate) async fn wait_first_unseal(shared: &NodeContext) {
+pub async fn wait_first_unseal(shared: &NodeContext) {
     let mut keys = shared.key_changes.watch();
     while shared.keyring.unsealed().is_err() && keys.changed().await.is_ok() {}
 }

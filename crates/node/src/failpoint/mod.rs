@@ -110,7 +110,7 @@ impl Failpoint {
 pub(crate) const fn reached(_step: Failpoint) {}
 
 #[cfg(feature = "failpoints")]
-pub(crate) use armed::{clock_error_ms, days_ahead, reached};
+pub use armed::{clock_error_ms, days_ahead, reached};
 
 /// Returns the milliseconds by which a test made the wall clock wrong: always 0 without the feature.
 #[cfg(not(feature = "failpoints"))]
@@ -128,7 +128,7 @@ pub(crate) const fn days_ahead() -> u32 {
 
 /// Marks a step as reached if `condition` holds. The condition is evaluated only with the feature.
 #[inline(always)]
-pub(crate) fn reached_if(step: Failpoint, condition: impl FnOnce() -> bool) {
+pub fn reached_if(step: Failpoint, condition: impl FnOnce() -> bool) {
     if cfg!(feature = "failpoints") && condition() {
         reached(step);
     }

@@ -54,16 +54,19 @@ fn last_end(rules: &Rules, status: &Status, purposes: &[String]) -> Option<LastE
 }
 
 /// How a conversation was created.
-pub(crate) struct Opening<'a> {
-    pub(crate) id: ConversationId,
-    pub(crate) purposes: &'a [String],
-    pub(crate) time: TimeMs,
+pub struct Opening<'a> {
+    /// The conversation.
+    pub id: ConversationId,
+    /// The purposes that it lists.
+    pub purposes: &'a [String],
+    /// When it was opened.
+    pub time: TimeMs,
     /// Whether its first participant is a visitor.
-    pub(crate) is_by_visitor: bool,
+    pub is_by_visitor: bool,
 }
 
 /// Returns whether a conversation has ended for the person whom it is about.
-pub(crate) fn has_ended(
+pub fn has_ended(
     groups: &Groups,
     rules: &Rules,
     status: &Status,

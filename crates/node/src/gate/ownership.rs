@@ -252,7 +252,7 @@ impl PolicyGate {
 
     /// Returns the purpose key under which a person's new data is stored, if there is one. Fails if the
     /// purpose has ended since it was checked, because the data would then be stored without its key.
-    pub(crate) fn purpose_key(&self, rules: &Rules, person: Kid, purpose: &str) -> ApiResult<Option<Kid>> {
+    pub fn purpose_key(&self, rules: &Rules, person: Kid, purpose: &str) -> ApiResult<Option<Kid>> {
         let status = self.status(rules, person)?;
         match permit::entry(status.as_ref().map(|cached| &cached.status), purpose) {
             Some(entry) if permit::ends(permit::state(entry)) => Err(Refusal::PurposeEnded.into()),

@@ -12,7 +12,7 @@ use crate::groups::DataGroup;
 impl PolicyGate {
     /// Returns a reader's place in a conversation of its tenant, or `None` if it may not read it. Pass the
     /// barriers first.
-    pub(crate) async fn viewer(
+    pub async fn viewer(
         &self,
         tenant: &Tenant,
         reader: &Reader,
@@ -34,7 +34,7 @@ impl PolicyGate {
     }
 
     /// Like [`viewer`](Self::viewer), for several conversations of one group.
-    pub(crate) async fn viewers(
+    pub async fn viewers(
         &self,
         tenant: &Tenant,
         reader: &Reader,

@@ -11,20 +11,20 @@ use crate::api_error::{ApiError, ApiResult};
 
 /// A tenant's rules.
 #[derive(Default)]
-pub(crate) struct Rules {
+pub struct Rules {
     /// Its policy and reference rule.
-    pub(crate) settings: Settings,
+    pub settings: Settings,
     /// The control group's index of the last change of the settings.
     pub(crate) settings_index: u64,
     /// Whether it has a policy, or any of its subjects a status. Otherwise everything is permitted.
-    pub(crate) is_active: bool,
+    pub is_active: bool,
     /// Set while a restore is unconfirmed: the time of the last change that it kept.
-    pub(crate) unconfirmed_since: Option<TimeMs>,
+    pub unconfirmed_since: Option<TimeMs>,
 }
 
 /// How content concerns a person.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Involvement {
+pub enum Involvement {
     /// The person is the principal or an author who owns it.
     Owner,
     /// It is only about the person.
@@ -33,7 +33,7 @@ pub(crate) enum Involvement {
 
 /// Why processing is not permitted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Refusal {
+pub enum Refusal {
     /// A restore may have lost withdrawals or restrictions.
     RestoreUnconfirmed,
     /// The person is restricted.
@@ -57,7 +57,7 @@ impl Refusal {
     ];
 
     /// Whether an error is a refusal.
-    pub(crate) fn caused(error: &ApiError) -> bool {
+    pub fn caused(error: &ApiError) -> bool {
         Self::ALL
             .iter()
             .any(|refusal| ApiError::from(*refusal).reason == error.reason)
@@ -65,7 +65,7 @@ impl Refusal {
 }
 
 /// Converts the result of a policy check into whether it passed.
-pub(crate) fn is_permitted(checked: ApiResult<()>) -> ApiResult<bool> {
+pub fn is_permitted(checked: ApiResult<()>) -> ApiResult<bool> {
     match checked {
         Err(error) if Refusal::caused(&error) => Ok(false),
         checked => checked.map(|()| true),
@@ -103,7 +103,7 @@ impl From<Refusal> for ApiError {
 
 impl Rules {
     /// Returns a declared purpose.
-    pub(crate) fn purpose(&self, name: &str) -> Option<&Purpose> {
+    pub fn purpose(&self, name: &str) -> Option<&Purpose> {
         let policy = self.settings.policy.as_ref()?;
         policy.purposes.iter().find(|purpose| purpose.name == name)
     }
@@ -160,18 +160,18 @@ impl Rules {
     }
 
     /// Like [`permit`](Self::permit), for what does not depend on a person.
-    pub(crate) fn permit_tenant(&self, name: &str) -> Result<(), Refusal> {
+    pub fn permit_tenant(&self, name: &str) -> Result<(), Refusal> {
         self.permit(None, name, Involvement::Mentioned)
     }
 }
 
 /// Whether a purpose's legal basis is consent.
-pub(crate) fn is_based_on_consent(purpose: &Purpose) -> bool {
+pub fn is_based_on_consent(purpose: &Purpose) -> bool {
     purpose.basis() == LegalBasis::Consent
 }
 
 /// Whether a decision is a consent to a notice that is older than a change of its purpose.
-pub(crate) fn is_paused(settings: &Settings, decision: &PurposeDecision) -> bool {
+pub fn is_paused(settings: &Settings, decision: &PurposeDecision) -> bool {
     let floors = settings
         .consent_floors
         .iter()
@@ -183,7 +183,7 @@ pub(crate) fn is_paused(settings: &Settings, decision: &PurposeDecision) -> bool
 }
 
 /// Whether a person is restricted, on request or because their erasure is deferred.
-pub(crate) fn is_restricted(status: Option<&Status>) -> bool {
+pub fn is_restricted(status: Option<&Status>) -> bool {
     status.is_some_and(|status| status.restriction.is_some() || status.erasure_deferred)
 }
 
@@ -198,7 +198,7 @@ pub(crate) fn withholds_any(status: &Status) -> bool {
 
 /// Whether the purpose for which data was stored under `refs` has ended for a person. After a new start, only
 /// data under the new purpose key is served.
-pub(crate) fn is_obsolete(status: Option<&Status>, stored_for: &str, refs: &KeyRefs) -> bool {
+pub fn is_obsolete(status: Option<&Status>, stored_for: &str, refs: &KeyRefs) -> bool {
     entry(status, stored_for).is_some_and(|entry| {
         let has_current_key = current_key(entry).is_some_and(|key| refs.contains(key));
         blocks(state(entry)) || (entry.has_ended && !has_current_key)
@@ -206,22 +206,22 @@ pub(crate) fn is_obsolete(status: Option<&Status>, stored_for: &str, refs: &KeyR
 }
 
 /// Returns a person's entry for a purpose.
-pub(crate) fn entry<'a>(status: Option<&'a Status>, purpose: &str) -> Option<&'a PurposeStatus> {
+pub fn entry<'a>(status: Option<&'a Status>, purpose: &str) -> Option<&'a PurposeStatus> {
     status?.purposes.iter().find(|entry| purpose_of(entry) == purpose)
 }
 
 /// Returns the name of an entry's purpose.
-pub(crate) fn purpose_of(entry: &PurposeStatus) -> &str {
+pub fn purpose_of(entry: &PurposeStatus) -> &str {
     entry.decision.as_ref().map_or("", |decision| &decision.purpose)
 }
 
 /// Returns the purpose key under which new data is stored, if there is one.
-pub(crate) fn current_key(entry: &PurposeStatus) -> Option<Kid> {
+pub fn current_key(entry: &PurposeStatus) -> Option<Kid> {
     Kid::try_from(&entry.key[..]).ok()
 }
 
 /// Returns an entry's state.
-pub(crate) fn state(entry: &PurposeStatus) -> PurposeState {
+pub fn state(entry: &PurposeStatus) -> PurposeState {
     entry
         .decision
         .as_ref()
@@ -229,7 +229,7 @@ pub(crate) fn state(entry: &PurposeStatus) -> PurposeState {
 }
 
 /// Whether a state ends the purpose, so that its data is removed.
-pub(crate) fn ends(state: PurposeState) -> bool {
+pub fn ends(state: PurposeState) -> bool {
     matches!(
         state,
         PurposeState::Withdrawn | PurposeState::ObjectionUpheld | PurposeState::Completed
@@ -237,7 +237,7 @@ pub(crate) fn ends(state: PurposeState) -> bool {
 }
 
 /// Whether a state prevents processing.
-pub(crate) fn blocks(state: PurposeState) -> bool {
+pub fn blocks(state: PurposeState) -> bool {
     ends(state) || state == PurposeState::Objected
 }
 

@@ -5,24 +5,24 @@ use std::ops::Deref;
 
 /// Stored content that may be decrypted, apart from what is marked as withheld in it. The constructors here are
 /// the only uses of content that the policy check does not decide.
-pub(crate) struct Permitted<T>(pub(super) T);
+pub struct Permitted<T>(pub(super) T);
 
 impl<T> Permitted<T> {
     /// For a person's own export, which no restriction or objection prevents (GDPR Art. 15 and 20). The export
     /// removes what belongs to others.
-    pub(crate) fn for_subject_export(stored: T) -> Self {
+    pub fn for_subject_export(stored: T) -> Self {
         Self(stored)
     }
 
     /// For finding the person who makes a request, which no restriction or objection may prevent (GDPR Art. 12(2)).
     /// The response must not contain any content.
-    pub(crate) fn for_lookup(stored: T) -> Self {
+    pub fn for_lookup(stored: T) -> Self {
         Self(stored)
     }
 
     /// For a write that rewrites stored content, or compares its request with it. The response must not contain
     /// anything that the request did not.
-    pub(crate) fn for_write(stored: T) -> Self {
+    pub fn for_write(stored: T) -> Self {
         Self(stored)
     }
 

@@ -10,7 +10,7 @@ use crate::storage::cache::CachedConversation;
 
 /// A reader may read a conversation for a purpose. The gate exchanges it for each [`Permitted`](super::permitted::Permitted) piece of that
 /// conversation, according to the rules at that time.
-pub(crate) struct PermittedRead {
+pub struct PermittedRead {
     pub(super) conversation: Arc<CachedConversation>,
     pub(super) viewer: Viewer,
     pub(super) purpose: ReadPurpose,
@@ -52,15 +52,18 @@ impl<'a> ReadFor<'a> {
 }
 
 impl PermittedRead {
-    pub(crate) fn conversation(&self) -> &CachedConversation {
+    /// The conversation that may be read.
+    pub fn conversation(&self) -> &CachedConversation {
         &self.conversation
     }
 
-    pub(crate) fn viewer(&self) -> Viewer {
+    /// Determines which of its messages the reader sees.
+    pub fn viewer(&self) -> Viewer {
         self.viewer
     }
 
-    pub(crate) fn purpose(&self) -> &str {
+    /// The name of the purpose that permits the read.
+    pub fn purpose(&self) -> &str {
         match &self.purpose {
             ReadPurpose::Listed(number) => self.conversation.purpose_name(*number),
             ReadPurpose::Evidence(name) => name,

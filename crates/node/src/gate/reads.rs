@@ -21,12 +21,12 @@ use crate::storage::held::is_held;
 
 impl PolicyGate {
     /// Returns a tenant's rules, according to this node's state.
-    pub(crate) fn rules(&self, tenant: Kid) -> ApiResult<Arc<Rules>> {
+    pub fn rules(&self, tenant: Kid) -> ApiResult<Arc<Rules>> {
         self.cache.rules(self.context.records(), tenant)
     }
 
     /// Returns whether a restore may have lost a tenant's legal holds, so that nothing of it may be removed yet.
-    pub(crate) fn awaits_confirmation(&self, tenant: Kid) -> ApiResult<bool> {
+    pub fn awaits_confirmation(&self, tenant: Kid) -> ApiResult<bool> {
         let control = self.context.groups.control();
         Ok(control
             .with_view(|view| control::unconfirmed_since(view, &tenant))??
@@ -34,7 +34,7 @@ impl PolicyGate {
     }
 
     /// Returns the status of a subject key in use, according to this node's state.
-    pub(crate) fn status(&self, rules: &Rules, kid: Kid) -> ApiResult<Option<Arc<CachedStatus>>> {
+    pub fn status(&self, rules: &Rules, kid: Kid) -> ApiResult<Option<Arc<CachedStatus>>> {
         match rules.is_active {
             true => self.cache.status(self.context.records(), kid),
             false => Ok(None),
@@ -42,7 +42,7 @@ impl PolicyGate {
     }
 
     /// Checks a purpose for a person, who may have no key yet.
-    pub(crate) fn permit(
+    pub fn permit(
         &self,
         rules: &Rules,
         kid: Option<Kid>,
@@ -62,7 +62,7 @@ impl PolicyGate {
     }
 
     /// Checks a purpose for a conversation as a whole.
-    pub(crate) fn check_purpose(&self, cached: &CachedConversation, purpose: &str) -> ApiResult<()> {
+    pub fn check_purpose(&self, cached: &CachedConversation, purpose: &str) -> ApiResult<()> {
         let rules = self.rules(cached.tenant())?;
         if !rules.is_active {
             return Ok(());
@@ -122,7 +122,7 @@ impl PolicyGate {
 
     /// Like [`permit_read`](Self::permit_read), for a call that omits what it may not serve. An empty purpose
     /// stands for the conversation's first permitted one, and for none if its person is restricted.
-    pub(crate) async fn read_if_permitted(
+    pub async fn read_if_permitted(
         &self,
         (tenant, reader): (&Tenant, &Reader),
         conversation: Arc<CachedConversation>,
@@ -135,7 +135,7 @@ impl PolicyGate {
     }
 
     /// Like [`read_if_permitted`](Self::read_if_permitted), for a reader whose place in the conversation is known.
-    pub(crate) async fn read_as(
+    pub async fn read_as(
         &self,
         viewer: Viewer,
         conversation: Arc<CachedConversation>,
@@ -184,7 +184,7 @@ impl PolicyGate {
     }
 
     /// Permits reading a person's records with this name or prefix for a purpose.
-    pub(crate) fn permit_records(
+    pub fn permit_records(
         &self,
         rules: &Rules,
         name: RecordName,

@@ -24,13 +24,7 @@ fn other_spellings(rules: &Rules, given: &str) -> Vec<String> {
 impl PolicyGate {
     /// Replaces a reference with the spelling under which the person is stored, or will be. A person who was
     /// stored before the rule keeps their spelling.
-    pub(crate) fn respell(
-        &self,
-        tenant: &Tenant,
-        rules: &Rules,
-        field: &str,
-        given: &mut String,
-    ) -> ApiResult<()> {
+    pub fn respell(&self, tenant: &Tenant, rules: &Rules, field: &str, given: &mut String) -> ApiResult<()> {
         for spelling in other_spellings(rules, given) {
             if self.context.keys.present_subject(tenant, given)?.is_some() {
                 return Ok(());
@@ -58,7 +52,7 @@ impl PolicyGate {
     }
 
     /// Returns the key under which a person's new data is stored, if they have one.
-    pub(crate) fn find_subject(&self, tenant: &Tenant, given: &str) -> ApiResult<Option<Kid>> {
+    pub fn find_subject(&self, tenant: &Tenant, given: &str) -> ApiResult<Option<Kid>> {
         let keys = &self.context.keys;
         if let Some(kid) = keys.present_subject(tenant, given)? {
             return Ok(Some(kid));
@@ -71,7 +65,7 @@ impl PolicyGate {
     }
 
     /// Returns all keys in use under a reference and its other spellings, the one for new data first.
-    pub(crate) fn all_keys_of(&self, tenant: &Tenant, given: &str) -> ApiResult<Vec<Kid>> {
+    pub fn all_keys_of(&self, tenant: &Tenant, given: &str) -> ApiResult<Vec<Kid>> {
         let mut kids = self.context.keys.subjects_in_use(tenant, given)?;
         for spelling in other_spellings(&*self.rules(tenant.key().kid())?, given) {
             kids.extend(self.context.keys.subjects_in_use(tenant, &spelling)?);

@@ -18,13 +18,14 @@ use crate::records::Records;
 const TENANTS: usize = 1_024;
 
 /// A subject's status, and when it was written.
-pub(crate) struct CachedStatus {
-    pub(crate) status: Status,
+pub struct CachedStatus {
+    /// The decrypted record.
+    pub status: Status,
     pub(crate) written: Written,
 }
 
 /// The rules of tenants and the statuses of subjects. It holds no reference.
-pub(crate) struct RuleCache {
+pub struct RuleCache {
     /// The number of the last change that was applied to the entries. Held while entries are added or
     /// removed.
     last_change: Mutex<u64>,
@@ -49,7 +50,7 @@ impl RuleCache {
     }
 
     /// Evicts what has changed, and returns whether anything has.
-    pub(crate) fn reconcile(&self, view: &dyn StateView) -> Result<bool, Fault> {
+    pub fn reconcile(&self, view: &dyn StateView) -> Result<bool, Fault> {
         let mut known = self.last_change();
         let last = control::last_rule_change(view)?;
         if last == *known {

@@ -31,11 +31,7 @@ impl Permitted<EncryptedView> {
 
 impl PolicyGate {
     /// Permits a page, without the sections and authors that must not be served.
-    pub(crate) fn permit_page(
-        &self,
-        read: &PermittedRead,
-        page: Page,
-    ) -> ApiResult<Permitted<EncryptedPage>> {
+    pub fn permit_page(&self, read: &PermittedRead, page: Page) -> ApiResult<Permitted<EncryptedPage>> {
         self.withhold(read.conversation(), read.read_for(), page.into())
     }
 
@@ -51,7 +47,7 @@ impl PolicyGate {
     }
 
     /// Permits a conversation's title and participants, without those that must not be served.
-    pub(crate) fn permit_view(
+    pub fn permit_view(
         &self,
         read: &PermittedRead,
         mut view: EncryptedView,
@@ -74,7 +70,7 @@ impl PolicyGate {
 
     /// Returns the purposes of a conversation that have ended once for its person. For a read, also those that are
     /// blocked, paused or removed from the policy, and may come back.
-    pub(crate) fn obsolete_purposes(
+    pub fn obsolete_purposes(
         &self,
         rules: &Rules,
         cached: &CachedConversation,

@@ -22,7 +22,7 @@ const QUEUE_OPERATIONS: usize = 8_192;
 /// Maximum bytes of operations queued or in flight in one batcher.
 const QUEUE_BYTES: usize = 16 << 20;
 /// Maximum bytes of operations in one command. No single operation is larger.
-pub(crate) const COMMAND_BYTES: usize = 512 << 10;
+pub const COMMAND_BYTES: usize = 512 << 10;
 
 struct Pending {
     /// An operation that precedes the other in the same command. Its reply counts only if it is a rejection.

@@ -44,12 +44,12 @@ impl<'a> DataGroup<'a> {
     }
 
     /// The shards that this value stands for.
-    pub(crate) fn shards(self) -> ShardRange {
+    pub fn shards(self) -> ShardRange {
         self.shards
     }
 
     /// The group of the first shard, with all the shards that it has now.
-    pub(crate) fn whole(self) -> Self {
+    pub fn whole(self) -> Self {
         let map = self.clients.shards.borrow();
         let shards = map
             .shards(map.group_of(self.shards.first()))
@@ -58,27 +58,27 @@ impl<'a> DataGroup<'a> {
     }
 
     /// The client of its replicas on other nodes.
-    pub(crate) fn remote(self) -> &'a Arc<RemoteGroup> {
+    pub fn remote(self) -> &'a Arc<RemoteGroup> {
         &self.client().routes.remote
     }
 
     /// Whether queries go to other nodes now.
-    pub(crate) fn is_remote(self) -> bool {
+    pub fn is_remote(self) -> bool {
         self.client().routes.local().is_none()
     }
 
     /// Uses this replica from now on, or those of other nodes. `then` runs before [`Self::if_local`] sees the change.
-    pub(crate) fn switch(self, replica: Option<GroupHandle>, then: impl FnOnce()) -> Result<(), Fault> {
+    pub fn switch(self, replica: Option<GroupHandle>, then: impl FnOnce()) -> Result<(), Fault> {
         self.client().routes.switch(replica, then)
     }
 
     /// Runs `run` if this node's own replica is in use.
-    pub(crate) fn if_local<T>(self, run: impl FnOnce(&GroupHandle) -> T) -> Option<T> {
+    pub fn if_local<T>(self, run: impl FnOnce(&GroupHandle) -> T) -> Option<T> {
         self.client().routes.local().as_ref().map(run)
     }
 
     /// Answers a query. It sees at least what every earlier query and barrier on this node saw.
-    pub(crate) async fn ask<Q: Query>(self, query: Q) -> Result<Q::Answer, QueryError> {
+    pub async fn ask<Q: Query>(self, query: Q) -> Result<Q::Answer, QueryError> {
         let (client, shards) = self.clients.resolve(self.shards)?;
         if let Some(answer) = client.routes.read(|replica| run(replica, shards, &query)) {
             return Ok(answer?);
@@ -92,7 +92,7 @@ impl<'a> DataGroup<'a> {
 
     /// Answers the first of these queries, and as many more as fit into about `bytes_max`. `size` returns the bytes
     /// of an answer. A replica gets all in one call.
-    pub(crate) async fn ask_some<Q: Query>(
+    pub async fn ask_some<Q: Query>(
         self,
         queries: &[Q],
         bytes_max: usize,
@@ -139,7 +139,7 @@ impl<'a> DataGroup<'a> {
     }
 
     /// Answers queries with small answers, in as few calls as possible.
-    pub(crate) async fn ask_all<Q: Query>(self, queries: &[Q]) -> Result<Vec<Q::Answer>, QueryError> {
+    pub async fn ask_all<Q: Query>(self, queries: &[Q]) -> Result<Vec<Q::Answer>, QueryError> {
         let mut answers = Vec::with_capacity(queries.len());
         while answers.len() < queries.len() {
             answers.extend(
@@ -152,13 +152,13 @@ impl<'a> DataGroup<'a> {
 
     /// Waits until queries see everything that was committed at the time of the call. That includes the child of a
     /// split of which this node learns later, because its first query of a group passes a barrier.
-    pub(crate) async fn barrier(self, timeout: Duration) -> Result<(), RemoteError> {
+    pub async fn barrier(self, timeout: Duration) -> Result<(), RemoteError> {
         self.client().routes.barrier(timeout).await
     }
 
     /// Proposes encoded operations to the leader, bypassing the batchers. They may be retried, so they must be
     /// idempotent.
-    pub(crate) async fn propose(self, command: Bytes) -> Result<Vec<data::Reply>, SubmitError> {
+    pub async fn propose(self, command: Bytes) -> Result<Vec<data::Reply>, SubmitError> {
         let (routes, peers) = (&self.client().routes, &self.clients.parts.peers);
         let deadline = Instant::now() + COMMAND_TIMEOUT;
         let replies = proposal::propose_data(routes, peers, &mut Turn::default(), command, deadline).await?;
@@ -166,7 +166,7 @@ impl<'a> DataGroup<'a> {
     }
 
     /// Proposes one operation in that way.
-    pub(crate) async fn propose_one(self, operation: &data::Operation<'_>) -> Result<(), SubmitError> {
+    pub async fn propose_one(self, operation: &data::Operation<'_>) -> Result<(), SubmitError> {
         let operation = data::encode_operation(operation);
         self.propose(data::encode_command([&operation[..]].into_iter()).into())
             .await
@@ -174,26 +174,26 @@ impl<'a> DataGroup<'a> {
     }
 
     /// Commits an entry that changes nothing.
-    pub(crate) async fn propose_nothing(self) -> Result<(), SubmitError> {
+    pub async fn propose_nothing(self) -> Result<(), SubmitError> {
         self.propose(data::encode_command(std::iter::empty()).into())
             .await
             .map(drop)
     }
 
     /// Returns the leader if it is known and is another node.
-    pub(crate) fn other_leader(self) -> Option<NodeId> {
+    pub fn other_leader(self) -> Option<NodeId> {
         self.if_local(GroupHandle::remote_leader)
             .unwrap_or_else(|| self.remote().other_leader())
     }
 
     /// Whether queries see every acknowledged write without a barrier, unless the leader has just changed.
-    pub(crate) fn is_led_here(self) -> bool {
+    pub fn is_led_here(self) -> bool {
         self.if_local(|replica| replica.confirmed_leader() == Some(replica.node_id())) == Some(true)
     }
 
     /// Returns the error for rows of this group that contradict each other or do not decrypt. Only damage to its
     /// own state stops a node, so it does not stop if the rows may have come from another.
-    pub(crate) fn damaged(self, fault: Fault) -> QueryError {
+    pub fn damaged(self, fault: Fault) -> QueryError {
         match self.is_remote() || self.remote().has_answered() {
             true => self.remote().damaged(&fault),
             false => fault.into(),

@@ -13,8 +13,8 @@ mod query_error;
 mod ranking;
 mod remote;
 mod route;
-pub(crate) mod serve;
-pub(crate) mod table_change;
+pub mod serve;
+pub mod table_change;
 mod traffic;
 
 use std::collections::BTreeMap;
@@ -33,19 +33,19 @@ use tokio_util::task::TaskTracker;
 
 use crate::clock::cluster_clock::ClusterClock;
 use crate::peer::calls::Peers;
-pub(crate) use batcher::COMMAND_BYTES;
+pub use batcher::COMMAND_BYTES;
 use clients::{ClientParts, Clients};
 pub use data_group::DataGroup;
 pub(crate) use held::while_held;
 pub use membership::{ChangeError, change, change_locally, transfer_leadership};
 use pacer::Pacer;
 
-pub(crate) use proposal::propose_as_leader;
+pub use proposal::propose_as_leader;
 pub use proposer::may_propose;
-pub(crate) use proposer::{may_propose_data, needs_voter};
+pub use proposer::{may_propose_data, needs_voter};
 pub use query_error::{QueryError, RemoteError};
-pub(crate) use ranking::{Ranking, Reachability};
-pub(crate) use remote::Following;
+pub use ranking::{Ranking, Reachability};
+pub use remote::Following;
 pub use remote::RemoteParts;
 use route::Route;
 use serve::ChangeStreams;
@@ -86,7 +86,7 @@ pub enum SubmitError {
 
 /// Waits for `watched` to change, for at most `timeout`. If the sender is dropped, waits for the full
 /// timeout, so that the caller does not retry in a busy loop.
-pub(crate) async fn wait_changed<T>(watched: &mut watch::Receiver<T>, timeout: Duration) {
+pub async fn wait_changed<T>(watched: &mut watch::Receiver<T>, timeout: Duration) {
     let waiting = async {
         if watched.changed().await.is_err() {
             std::future::pending::<()>().await;
@@ -108,9 +108,9 @@ pub struct Groups {
     table: watch::Sender<Table>,
     clients: Clients,
     /// Reports the changes in this node's replicas to other nodes.
-    pub(crate) changes: ChangeStreams,
+    pub changes: ChangeStreams,
     /// Admits the chunks of uploads.
-    pub(crate) pacer: Pacer,
+    pub pacer: Pacer,
     clock: ClusterClock,
 }
 
@@ -155,12 +155,12 @@ impl Groups {
     }
 
     /// Returns a key's state, as far as this node has applied it.
-    pub(crate) fn key_state(&self, kid: &Kid) -> Result<Option<control::KeyStateRow>, Fault> {
+    pub fn key_state(&self, kid: &Kid) -> Result<Option<control::KeyStateRow>, Fault> {
         self.control.with_view(|view| control::key_state(view, kid))?
     }
 
     /// Returns whether a key is in use, as far as this node has applied it.
-    pub(crate) fn is_in_use(&self, kid: Kid) -> Result<bool, Fault> {
+    pub fn is_in_use(&self, kid: Kid) -> Result<bool, Fault> {
         self.control.with_view(|view| control::is_in_use(view, kid))?
     }
 
@@ -180,7 +180,8 @@ impl Groups {
         Arc::clone(&self.clients.shards.borrow())
     }
 
-    pub(crate) fn watch_shards(&self) -> watch::Receiver<Arc<ShardMap>> {
+    /// Subscribes to the assignment of shards to groups, which a split changes.
+    pub fn watch_shards(&self) -> watch::Receiver<Arc<ShardMap>> {
         self.clients.shards.subscribe()
     }
 
@@ -194,18 +195,20 @@ impl Groups {
     }
 
     /// This node's replica of a data group. Its deletion waits until the handle is dropped.
-    pub(crate) fn replica(&self, id: GroupId) -> Option<GroupHandle> {
+    pub fn replica(&self, id: GroupId) -> Option<GroupHandle> {
         self.lock_replicas().get(&id).cloned()
     }
 
-    pub(crate) fn add_replica(&self, replica: GroupHandle) {
+    /// Records that this node has started a replica.
+    pub fn add_replica(&self, replica: GroupHandle) {
         self.replicas
             .write()
             .unwrap_or_else(PoisonError::into_inner)
             .insert(replica.id(), replica);
     }
 
-    pub(crate) fn remove_replica(&self, id: GroupId) {
+    /// Records that this node no longer runs a replica.
+    pub fn remove_replica(&self, id: GroupId) {
         self.replicas
             .write()
             .unwrap_or_else(PoisonError::into_inner)
@@ -241,16 +244,17 @@ impl Groups {
     }
 
     /// The nodes of a data group, if there is a table.
-    pub(crate) fn nodes_of(&self, id: GroupId) -> Option<GroupReplicas> {
+    pub fn nodes_of(&self, id: GroupId) -> Option<GroupReplicas> {
         self.table()?.group(id).cloned()
     }
 
-    pub(crate) fn watch_table(&self) -> watch::Receiver<Table> {
+    /// Subscribes to the replica table.
+    pub fn watch_table(&self) -> watch::Receiver<Table> {
         self.table.subscribe()
     }
 
     /// Reads the table from the control group's state again.
-    pub(crate) fn reload_table(&self) -> Result<(), Fault> {
+    pub fn reload_table(&self) -> Result<(), Fault> {
         let read = self.control.with_view(control::replica_table)??;
         let version = |table: Option<&ReplicaTable>| table.map(|it| it.version);
         if let Some(newer) = read
@@ -272,12 +276,12 @@ impl Groups {
     }
 
     /// Whether a query of a serving node may have gone to another node.
-    pub(crate) fn may_be_remote(&self) -> bool {
+    pub fn may_be_remote(&self) -> bool {
         self.clients.parts.remote.is_only_route || self.table.borrow().is_some()
     }
 
     /// The data group that has, or had, exactly these shards.
-    pub(crate) fn of_shards(&self, shards: ShardRange) -> DataGroup<'_> {
+    pub fn of_shards(&self, shards: ShardRange) -> DataGroup<'_> {
         let clients = &self.clients;
         DataGroup { clients, shards }
     }
@@ -293,14 +297,14 @@ impl Groups {
     }
 
     /// The data group with an id, which must be in the table or that of a local replica.
-    pub(crate) fn with_id(&self, id: GroupId) -> DataGroup<'_> {
+    pub fn with_id(&self, id: GroupId) -> DataGroup<'_> {
         let shards = self.clients.shards.borrow().shards(id);
         self.of_shards(shards.expect("the map has every group of the table"))
     }
 
     /// Asks the whole group that has a shard. Also returns the first shard of the next group, so that a scan in the
     /// order of the shards misses and repeats nothing when a group splits.
-    pub(crate) async fn ask_from<Q: Query>(
+    pub async fn ask_from<Q: Query>(
         &self,
         shard: VirtualShard,
         query: impl Fn() -> Q,
@@ -315,7 +319,7 @@ impl Groups {
     }
 
     /// Sorts items into the groups of their conversations, and keeps their order in each.
-    pub(crate) fn by_group<T>(
+    pub fn by_group<T>(
         &self,
         items: impl IntoIterator<Item = T>,
         conversation: impl Fn(&T) -> ConversationId,
@@ -348,7 +352,7 @@ impl Groups {
 
     /// Submits two operations for one command. Each takes effect by itself. The reply is that of the second, unless
     /// the first is rejected.
-    pub(crate) async fn submit_pair(
+    pub async fn submit_pair(
         &self,
         conversation: &ConversationId,
         first: Vec<u8>,
@@ -392,11 +396,7 @@ impl Groups {
     }
 
     /// Like [`Self::propose_control`], for a routine command. It shares a round, and followers apply it later.
-    pub(crate) async fn propose_control_in(
-        &self,
-        turn: &mut Turn,
-        command: Bytes,
-    ) -> Result<Bytes, SubmitError> {
+    pub async fn propose_control_in(&self, turn: &mut Turn, command: Bytes) -> Result<Bytes, SubmitError> {
         proposal::propose(
             || Route::Local(self.control.clone()),
             &self.clients.parts.peers,

@@ -17,14 +17,14 @@ const PAUSE_FACTOR: u32 = 7;
 const WAIT_MAX: Duration = Duration::from_millis(750);
 
 /// Hands out turns in the order of arrival. An upload asks for one at a time, so uploads alternate.
-pub(crate) struct Pacer {
+pub struct Pacer {
     traffic: Traffic,
     /// The earliest start of the next turn. Locked during a turn and the pause before it.
     next: Mutex<Instant>,
 }
 
 /// The right to store one chunk. Dropping it starts the pause.
-pub(crate) struct Turn<'a> {
+pub struct Turn<'a> {
     next: MutexGuard<'a, Instant>,
     started: Instant,
 }
@@ -39,7 +39,7 @@ impl Pacer {
 
     /// Waits until a chunk may be stored. Hold the result until the chunk is durable. It is `None` if the
     /// cluster is not busy or the chunk has waited for [`WAIT_MAX`].
-    pub(crate) async fn admit(&self) -> Option<Turn<'_>> {
+    pub async fn admit(&self) -> Option<Turn<'_>> {
         if !self.traffic.is_busy() {
             return None;
         }

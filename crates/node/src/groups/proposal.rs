@@ -152,7 +152,7 @@ async fn attempt(
 }
 
 /// Appends a command to the log of a group that this node leads, without the ciphertext of keys that it has purged.
-pub(crate) async fn propose_as_leader(
+pub async fn propose_as_leader(
     group: &GroupHandle,
     turn: &mut Turn,
     mut command: Bytes,

@@ -28,7 +28,7 @@ pub fn may_propose(from: NodeId, is_suspended: bool, command: &[u8]) -> bool {
 
 /// Returns whether a data group's leader accepts this command. A malformed one would shut down every node that applies
 /// it. The steps of a split come only from nodes that the replica table names for the group.
-pub(crate) fn may_propose_data(is_holder: impl FnOnce() -> bool, command: &[u8]) -> bool {
+pub fn may_propose_data(is_holder: impl FnOnce() -> bool, command: &[u8]) -> bool {
     data::decode_command(command).is_ok_and(|all| {
         !all.iter()
             .any(|operation| matches!(operation, Operation::Split(_)))
@@ -38,7 +38,7 @@ pub(crate) fn may_propose_data(is_holder: impl FnOnce() -> bool, command: &[u8])
 
 /// Returns whether only a voter of the control group may propose this command. Otherwise a learner's key would be
 /// enough to assign a data group to its node, and to lead it.
-pub(crate) fn needs_voter(command: &[u8]) -> bool {
+pub fn needs_voter(command: &[u8]) -> bool {
     let is_report = |change: &ReplicaCommand| {
         matches!(
             change,

@@ -36,7 +36,7 @@ pub enum RemoteError {
 
 impl QueryError {
     /// Whether the query succeeds in the groups that the caller finds when it lists them again.
-    pub(crate) fn is_split(&self) -> bool {
+    pub fn is_split(&self) -> bool {
         matches!(self, Self::Remote(RemoteError::Split))
     }
 }

@@ -25,11 +25,11 @@ struct Report {
 
 /// The voters that answered this node's last call to them, and their reports.
 #[derive(Default)]
-pub(crate) struct Reachability(Mutex<BTreeMap<NodeId, Report>>);
+pub struct Reachability(Mutex<BTreeMap<NodeId, Report>>);
 
 impl Reachability {
     /// Records the answer of `node`, or that it gave none.
-    pub(crate) fn record(&self, node: NodeId, answer: Option<PeerState>) {
+    pub fn record(&self, node: NodeId, answer: Option<PeerState>) {
         let report = answer.filter(|state| state.started).map(|state| Report {
             reaches: Capability::Reachability
                 .is_in(Some(state.version))
@@ -46,12 +46,12 @@ impl Reachability {
     }
 
     /// Forgets all nodes but `voters`.
-    pub(crate) fn retain(&self, voters: &BTreeSet<NodeId>) {
+    pub fn retain(&self, voters: &BTreeSet<NodeId>) {
         self.lock().retain(|node, _| voters.contains(node));
     }
 
     /// Returns the voters that this node can call.
-    pub(crate) fn reached(&self) -> Vec<NodeId> {
+    pub fn reached(&self) -> Vec<NodeId> {
         self.lock().keys().copied().collect()
     }
 
@@ -64,13 +64,7 @@ impl Reachability {
     }
 
     /// Ranks `voters` as seen by this node, `own`. Suspended nodes neither lead nor count as connected.
-    pub(crate) fn rank(
-        &self,
-        own: NodeId,
-        unsealed: bool,
-        voters: &[NodeId],
-        suspended: &[NodeId],
-    ) -> Ranking {
+    pub fn rank(&self, own: NodeId, unsealed: bool, voters: &[NodeId], suspended: &[NodeId]) -> Ranking {
         let mut reports = self.lock().clone();
         let own_report = Report {
             reaches: Some(reports.keys().copied().collect()),
@@ -125,31 +119,31 @@ struct Fitness {
 
 /// How this node compares with the other voters that could lead a group.
 #[derive(Default)]
-pub(crate) struct Ranking {
+pub struct Ranking {
     own: Fitness,
     others: BTreeMap<NodeId, Fitness>,
 }
 
 impl Ranking {
     /// Returns the best of the other voters that could lead.
-    pub(crate) fn best(&self) -> Vec<NodeId> {
+    pub fn best(&self) -> Vec<NodeId> {
         let top = self.others.values().max();
         let best = self.others.iter().filter(|(_, fitness)| Some(*fitness) == top);
         best.map(|(id, _)| *id).collect()
     }
 
     /// Whether another voter would lead better than this node.
-    pub(crate) fn is_outranked(&self) -> bool {
+    pub fn is_outranked(&self) -> bool {
         self.others.values().any(|fitness| *fitness > self.own)
     }
 
     /// Whether `node` would lead at least as well as this node and all others.
-    pub(crate) fn is_best(&self, node: NodeId) -> bool {
+    pub fn is_best(&self, node: NodeId) -> bool {
         self.others.get(&node).is_some_and(|fitness| *fitness >= self.own) && self.best().contains(&node)
     }
 
     /// Returns why this node is outranked, for the log.
-    pub(crate) fn reason(&self) -> &'static str {
+    pub fn reason(&self) -> &'static str {
         if self
             .others
             .values()

@@ -23,10 +23,7 @@ const RESPONSE_BYTES_MAX: usize = 1 << 20;
 const FOLLOWED_MAX: usize = 1 << 22;
 
 /// Answers the first queries of a request. `None` if this replica cannot, or a query is malformed.
-pub(crate) async fn answer(
-    replica: &GroupHandle,
-    request: QueryRequest,
-) -> Result<Option<QueryResponse>, Fault> {
+pub async fn answer(replica: &GroupHandle, request: QueryRequest) -> Result<Option<QueryResponse>, Fault> {
     let shards = match request.shards[..] {
         [] => None,
         [first, last] if first <= last => ShardRange::new(first, last),
@@ -79,7 +76,7 @@ async fn catch_up(replica: &GroupHandle, request: &QueryRequest) -> bool {
 
 /// The open streams of changes.
 #[derive(Default)]
-pub(crate) struct ChangeStreams(Mutex<Vec<Weak<Shared>>>);
+pub struct ChangeStreams(Mutex<Vec<Weak<Shared>>>);
 
 /// The part of a stream that `apply` updates.
 struct Shared {
@@ -100,7 +97,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl ChangeStreams {
     /// Opens a stream. It ends with its requests, or when the replica stops or has no quorum.
-    pub(crate) fn open(
+    pub fn open(
         &self,
         replica: &GroupHandle,
         requests: BoxStream<'static, FollowRequest>,
@@ -128,7 +125,7 @@ impl ChangeStreams {
     }
 
     /// Passes on the effects of entries that a replica has applied.
-    pub(crate) fn applied(&self, group: GroupId, effects: &[Effect]) {
+    pub fn applied(&self, group: GroupId, effects: &[Effect]) {
         self.update(group, |Sets { followed, changed }| {
             let ids = effects.iter().filter_map(|effect| match effect {
                 Effect::ConversationChanged(id) | Effect::MessageAppended(id, _) => Some(id),
@@ -139,7 +136,7 @@ impl ChangeStreams {
     }
 
     /// Reports all conversations, because a snapshot has replaced a replica's state.
-    pub(crate) fn replaced(&self, group: GroupId) {
+    pub fn replaced(&self, group: GroupId) {
         self.update(group, |sets| sets.changed = sets.followed.clone());
     }
 

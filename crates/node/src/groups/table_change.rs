@@ -8,10 +8,10 @@ use eunoe_types::GroupId;
 use super::Groups;
 
 /// How long a step waits for a barrier.
-pub(crate) const BARRIER_TIMEOUT: Duration = Duration::from_secs(3);
+pub const BARRIER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Proposes a change of the table, and returns whether it was made and this node has applied it.
-pub(crate) async fn propose(groups: &Groups, change: ReplicaCommand) -> bool {
+pub async fn propose(groups: &Groups, change: ReplicaCommand) -> bool {
     let reply = groups
         .propose_control(Command::Replicas(change).encode().into())
         .await;
@@ -20,7 +20,7 @@ pub(crate) async fn propose(groups: &Groups, change: ReplicaCommand) -> bool {
 }
 
 /// Reports that the phase of this version of a group has ended, and returns whether the table has that now.
-pub(crate) async fn end_phase(groups: &Groups, group: GroupId, nodes: &GroupReplicas) -> bool {
+pub async fn end_phase(groups: &Groups, group: GroupId, nodes: &GroupReplicas) -> bool {
     let (node, version) = (groups.control().node_id(), nodes.version);
     propose(
         groups,

@@ -31,7 +31,7 @@ impl Traffic {
 
     /// Counts an applied batch with this many changes of conversations. Bulk work changes none. A follower applies
     /// in one batch what was written since the last one.
-    pub(crate) fn count(&self, changes: usize) {
+    pub fn count(&self, changes: usize) {
         let mut writes = self.lock();
         let elapsed = writes.back().map(Instant::elapsed);
         let spanned = elapsed

@@ -11,7 +11,8 @@ use eunoe_types::{BootId, ConversationId, Kid, Role, TenantId, TimeMs};
 use quick_cache::sync::Cache;
 use tokio::sync::{Notify, watch};
 
-pub(crate) const HOUR_MS: u64 = 3_600_000;
+/// An hour in milliseconds.
+pub const HOUR_MS: u64 = 3_600_000;
 /// Bytes that distinguish the entries of one access: a part of the boot id, and a counter.
 pub(super) const SUFFIX_BYTES: usize = 12;
 /// Number of unstored entries at which reads wait.
@@ -31,20 +32,24 @@ pub(super) const FLUSH_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// What is read or changed.
 #[derive(Clone, PartialEq, Eq, Hash)]
-pub(crate) enum Object {
+pub enum Object {
+    /// A conversation was read.
     Conversation(ConversationId),
+    /// The person's attributes were read.
     Attributes,
+    /// The person's data was exported.
     Export,
     /// A DPO's search or overview, which returns no content.
     Lookup,
     /// Attributes, for the recipient with this name.
     Disclosure(String),
+    /// The person's data was changed.
     Change(Change),
 }
 
 /// What a call changes.
 #[derive(Clone, PartialEq, Eq, Hash)]
-pub(crate) struct Change {
+pub struct Change {
     pub(super) kind: ChangeKind,
     pub(super) conversation: Option<ConversationId>,
     /// The recipient that writes attributes back. Empty for any other change.
@@ -61,7 +66,7 @@ pub(crate) struct ReaderId {
 
 /// A read or a change, apart from its time and the people whose data it concerns.
 #[derive(PartialEq, Eq, Hash)]
-pub(crate) struct Visit {
+pub struct Visit {
     pub(super) tenant_id: TenantId,
     pub(super) reader: ReaderId,
     pub(super) country: Option<Country>,

@@ -21,7 +21,7 @@ fn unavailable() -> ApiError {
 impl AccessLedger {
     /// Starts a read. `None` for a tenant without a policy, which has no ledger. If the buffer is full, this
     /// waits, so that no read goes unrecorded.
-    pub(crate) async fn visit(
+    pub async fn visit(
         &self,
         tenant_id: &TenantId,
         caller: &Caller,
@@ -52,7 +52,7 @@ impl AccessLedger {
     }
 
     /// Starts a read of a conversation.
-    pub(crate) async fn visit_conversation(
+    pub async fn visit_conversation(
         &self,
         tenant: &TenantId,
         caller: &Caller,
@@ -75,7 +75,7 @@ impl AccessLedger {
     }
 
     /// Notes that a visit returns or changes data of these keys, which is stored for these purposes.
-    pub(crate) fn note_reads(
+    pub fn note_reads(
         &self,
         visit: &Arc<Visit>,
         owners: impl IntoIterator<Item = Kid>,
@@ -90,7 +90,7 @@ impl AccessLedger {
 
     /// Like [`note_reads`](Self::note_reads), but returns only once the ledger has the reads. Each visit is
     /// for data that is stored for its own purpose, or for all if it has none.
-    pub(crate) async fn store_reads(&self, reads: &[(Arc<Visit>, Vec<Kid>)]) -> ApiResult<()> {
+    pub async fn store_reads(&self, reads: &[(Arc<Visit>, Vec<Kid>)]) -> ApiResult<()> {
         let (now, ledger) = (self.context.groups.clock().date_or_own(), &self.buffer);
         let mut keys = Vec::new();
         for (visit, owners) in reads {
@@ -132,7 +132,7 @@ impl AccessLedger {
     }
 
     /// Notes a read of a page.
-    pub(crate) fn note_page(
+    pub fn note_page(
         &self,
         visit: Option<&Arc<Visit>>,
         cached: &CachedConversation,
@@ -159,7 +159,7 @@ impl AccessLedger {
     }
 
     /// Notes a read of a conversation's title and participants.
-    pub(crate) fn note_view(&self, visit: Option<&Arc<Visit>>, view: &EncryptedView) {
+    pub fn note_view(&self, visit: Option<&Arc<Visit>>, view: &EncryptedView) {
         let Some(visit) = visit else { return };
         for (number, person) in (0..).zip(&view.participants) {
             let is_owner = person.kind == ParticipantKind::Visitor || view.row.profile == Profile::Peer;

@@ -48,7 +48,7 @@ impl AccessLedger {
     }
 
     /// Notes a change to a whole conversation, for its participants other than staff.
-    pub(crate) async fn note_conversation_change(
+    pub async fn note_conversation_change(
         &self,
         tenant: &TenantId,
         caller: &Caller,
@@ -66,7 +66,7 @@ impl AccessLedger {
     }
 
     /// Notes a change to the statuses of a person's keys. An empty purpose means all.
-    pub(crate) async fn note_status_change(
+    pub async fn note_status_change(
         &self,
         subject: &Subject,
         caller: &Caller,
@@ -83,7 +83,7 @@ impl AccessLedger {
     }
 
     /// Notes a change to a person's attributes, with the recipient that writes them back.
-    pub(crate) async fn note_attribute_change(
+    pub async fn note_attribute_change(
         &self,
         subject: &Subject,
         caller: &Caller,
@@ -102,7 +102,7 @@ impl AccessLedger {
 
     /// Counts a request to erase a person or the tenant. The tenant owns the entry, which outlasts a person's
     /// erasure and so has nothing of its target.
-    pub(crate) async fn count_erasure(
+    pub async fn count_erasure(
         &self,
         tenant: &TenantId,
         caller: &Caller,

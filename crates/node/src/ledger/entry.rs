@@ -13,7 +13,7 @@ use crate::call::keyed::keyed;
 /// Bytes of an id that the entries of one access share.
 const ACCESS_BYTES: usize = 16;
 /// Bytes of a whole id.
-pub(crate) const ID_BYTES: usize = ACCESS_BYTES + SUFFIX_BYTES;
+pub const ID_BYTES: usize = ACCESS_BYTES + SUFFIX_BYTES;
 
 /// Returns the name and content of an entry's record.
 pub(super) fn record(tenant: &Tenant, key: &Key, tally: &Tally) -> (RecordName, LedgerEntry) {
@@ -67,12 +67,12 @@ pub(super) fn record(tenant: &Tenant, key: &Key, tally: &Tally) -> (RecordName, 
 }
 
 /// Whether an entry counts changes and not reads.
-pub(crate) fn is_change(entry: &LedgerEntry) -> bool {
+pub fn is_change(entry: &LedgerEntry) -> bool {
     entry.change != 0
 }
 
 /// Returns an entry's hour, counted from 1970.
-pub(crate) fn hour(name: &RecordName) -> u64 {
+pub fn hour(name: &RecordName) -> u64 {
     name.id
         .first_chunk()
         .map_or(0, |hour| u32::from_be_bytes(*hour).into())

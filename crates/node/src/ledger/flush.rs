@@ -26,7 +26,7 @@ const PAUSE_MAX: Duration = Duration::from_millis(20);
 /// The pause after a failed flush, during which requests for another one wait.
 const RETRY_DELAY: Duration = Duration::from_millis(250);
 /// The retention class of the ledger, if the tenant has one with this name.
-pub(crate) const RETENTION_CLASS: &str = "access-ledger";
+pub const RETENTION_CLASS: &str = "access-ledger";
 /// Number of entries that are encrypted before other tasks get a turn.
 const SLICE: usize = 32;
 
@@ -70,7 +70,7 @@ type DayKeys = BTreeMap<Kid, Option<Kid>>;
 impl AccessLedger {
     /// Stores this node's buffered reads and all counts. What fails stays in the buffer. Do not cancel it unless the node is
     /// stopping.
-    pub(crate) async fn flush_ledger(&self) -> ApiResult<()> {
+    pub async fn flush_ledger(&self) -> ApiResult<()> {
         loop {
             let (pending, has_more) = (self.buffer.pending(), self.buffer.close_some());
             self.flush_over(Duration::ZERO).await?;
@@ -182,7 +182,7 @@ impl AccessLedger {
     }
 
     /// Makes every node store its reads, and then applies them here. Returns the nodes that did not confirm.
-    pub(crate) async fn flush_all_ledgers(&self) -> ApiResult<Vec<NodeId>> {
+    pub async fn flush_all_ledgers(&self) -> ApiResult<Vec<NodeId>> {
         let control = self.context.groups.control();
         let (mut nodes, recovery_holders) = control.with_view(|view| {
             Ok::<_, Fault>((control::admitted(view)?, control::recovery_holders(view)?))

@@ -16,7 +16,7 @@ use crate::wire::timestamp;
 
 impl AccessLedger {
     /// Returns up to `size` accesses of one key from this node's state, and the entry after which more follow.
-    pub(crate) async fn access_page(
+    pub async fn access_page(
         &self,
         subject: &Subject,
         owner: Kid,

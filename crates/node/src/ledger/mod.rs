@@ -3,11 +3,11 @@
 pub mod buffer;
 mod capture;
 mod changes;
-pub(crate) mod entry;
-pub(crate) mod flush;
+pub mod entry;
+pub mod flush;
 mod list;
-pub(crate) mod names;
-pub(crate) mod profile;
+pub mod names;
+pub mod profile;
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use crate::gate::PolicyGate;
 use buffer::Ledger;
 
 /// Counts the reads and changes of each person's data, and stores the counts.
-pub(crate) struct AccessLedger {
+pub struct AccessLedger {
     pub(crate) context: Arc<CallContext>,
     pub(crate) gate: Arc<PolicyGate>,
     pub(crate) cipher: Arc<Cipher>,

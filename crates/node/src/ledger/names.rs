@@ -20,7 +20,7 @@ const CONVERSATIONS_MAX: usize = 64;
 impl AccessLedger {
     /// Returns the key of a person who reads. Staff get a key and a stored reference on their first read, so
     /// that the ledger can name them even if they take part in no conversation.
-    pub(crate) async fn reader_key(&self, tenant: &Tenant, role: Role, name: &str) -> ApiResult<Option<Kid>> {
+    pub async fn reader_key(&self, tenant: &Tenant, role: Role, name: &str) -> ApiResult<Option<Kid>> {
         let known = self.gate.find_subject(tenant, name)?;
         if role == Role::Subject || known.is_some_and(|kid| self.buffer.named.get(&kid).is_some()) {
             return Ok(known);
@@ -49,7 +49,7 @@ impl AccessLedger {
     }
 
     /// Returns the write that stores a person's reference for as long as their attributes of a purpose.
-    pub(crate) fn reference_write(
+    pub fn reference_write(
         &self,
         subject: &Subject,
         purpose: &str,
@@ -69,7 +69,7 @@ impl AccessLedger {
     }
 
     /// Returns a key's reference , without a barrier. Empty if none is stored, or the person is erased.
-    pub(crate) async fn reference_of(&self, kid: Kid) -> ApiResult<String> {
+    pub async fn reference_of(&self, kid: Kid) -> ApiResult<String> {
         let (prefix, mut after) = (RecordName::new(Collection::Reference, kid, []), None);
         loop {
             let page =
@@ -107,7 +107,7 @@ impl AccessLedger {
 }
 
 /// Describes a reader without their reference.
-pub(crate) fn accessor(tenant: &Tenant, role: &str, person: Option<Kid>) -> Accessor {
+pub fn accessor(tenant: &Tenant, role: &str, person: Option<Kid>) -> Accessor {
     let pseudonym = person.map(|kid| hex::encode(&keyed(tenant, "reader", &[&kid.0])[..6]));
     Accessor {
         role: role.to_owned(),

@@ -21,7 +21,7 @@ const FACTOR: u64 = 5;
 /// Number of days with reads whose peaks are kept.
 const DAYS: usize = 14;
 /// Hours for which a country stays in a profile.
-pub(crate) const COUNTRY_HOURS: u64 = 30 * 24;
+pub const COUNTRY_HOURS: u64 = 30 * 24;
 /// How long an unusual hour is reported.
 const REPORTED_MS: u64 = 7 * 24 * HOUR_MS;
 
@@ -135,7 +135,7 @@ impl AccessLedger {
     }
 
     /// Passes each profile of a tenant to `each`, with the reader's key if it is a person's.
-    pub(crate) async fn for_each_profile(
+    pub async fn for_each_profile(
         &self,
         tenant: Kid,
         mut each: impl FnMut(Option<Kid>, ReaderProfile),
@@ -155,10 +155,7 @@ impl AccessLedger {
     }
 
     /// Returns the recent unusual hours of a tenant's readers, newest first, each with the reader's key and role.
-    pub(crate) async fn unusual_hours(
-        &self,
-        tenant: Kid,
-    ) -> ApiResult<Vec<(Option<Kid>, String, UnusualReader)>> {
+    pub async fn unusual_hours(&self, tenant: Kid) -> ApiResult<Vec<(Option<Kid>, String, UnusualReader)>> {
         let (now, mut found) = (stored_time(self.context.now()), Vec::new());
         self.for_each_profile(tenant, |person, profile| {
             let recent = profile

@@ -36,7 +36,7 @@ const SWEEPS_MAX: u32 = 64;
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Runs due re-key steps whenever this node leads the control group. Runs until the node shuts down.
-pub(crate) async fn drive(shared: Arc<NodeContext>) -> Result<(), NodeError> {
+pub async fn drive(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let control = shared.groups()?.control().clone();
     let mut changed = shared.control_changes.watch();
     let period = Duration::from_secs(shared.config.erasure.epoch_period_s.into());

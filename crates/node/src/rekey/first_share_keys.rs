@@ -24,7 +24,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(5);
 
 /// Records the current root's share keys if this node leads. Returns once a root has them, because all later
 /// ones do.
-pub(crate) async fn record(shared: Arc<NodeContext>) -> Result<(), NodeError> {
+pub async fn record(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let control = shared.groups()?.control().clone();
     let mut changed = shared.control_changes.watch();
     while control.with_view(control::current_share_keys)??.is_none() {

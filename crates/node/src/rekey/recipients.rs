@@ -40,13 +40,13 @@ impl Recipients {
 }
 
 /// The nodes that could take part in a re-key now.
-pub(crate) struct Candidates {
+pub struct Candidates {
     /// The nodes that may receive the root.
     given: Vec<NodeId>,
     /// The other nodes that respond and have started.
-    pub(crate) states: Vec<PeerState>,
+    pub states: Vec<PeerState>,
     /// The holders that can store a share.
-    pub(crate) present: Vec<NodeId>,
+    pub present: Vec<NodeId>,
     /// The holders whose shares would be deferred.
     away: Vec<NodeId>,
     /// The number of voters of which the threshold is a majority.
@@ -58,7 +58,7 @@ impl Candidates {
     /// Finds all admitted nodes that respond, have bound their ids to their disks, and have not permanently
     /// retired their keys. Holders are away if they do not respond, their vaults do not, they have just
     /// `failed` to store a share, or they are suspended.
-    pub(crate) async fn find(shared: &NodeContext, failed: &[NodeId]) -> Result<Self, NodeError> {
+    pub async fn find(shared: &NodeContext, failed: &[NodeId]) -> Result<Self, NodeError> {
         let control = shared.groups()?.control().clone();
         let (own, members) = (shared.config.node_id, control.leadership().members);
         let eligible = control.with_view(|view| eligible_holders(view, &members))??;
@@ -100,7 +100,7 @@ impl Candidates {
     }
 
     /// Whether enough holders are present for a re-key.
-    pub(crate) fn are_enough(&self) -> bool {
+    pub fn are_enough(&self) -> bool {
         self.present.len() > self.voters / 2
     }
 }

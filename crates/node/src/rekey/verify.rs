@@ -29,7 +29,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(300);
 const DEFER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Verifies each attempt for which this node is a holder. Runs until the node shuts down.
-pub(crate) async fn verify_attempts(shared: Arc<NodeContext>) -> Result<(), NodeError> {
+pub async fn verify_attempts(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let control = shared.groups()?.control().clone();
     let mut changed = shared.control_changes.watch();
     let mut turn = Turn::default();

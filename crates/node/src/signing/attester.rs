@@ -40,7 +40,7 @@ pub const UNSIGNED: [u8; 64] = [0; 64];
 
 /// Which signing keys are registered for this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum KeyRegistration {
+pub enum KeyRegistration {
     /// None.
     NotYet,
     /// Its own keys.
@@ -122,7 +122,7 @@ impl Signer {
     }
 
     /// Returns whether this node's keys are registered.
-    pub(crate) fn registration_status(&self, view: &dyn StateView) -> Result<KeyRegistration, Fault> {
+    pub fn registration_status(&self, view: &dyn StateView) -> Result<KeyRegistration, Fault> {
         let own = (self.attester.public_key(), *self.cosigner.verifier().public_key());
         Ok(match control::keys_of(view, self.node)? {
             None => KeyRegistration::NotYet,

@@ -8,8 +8,9 @@ use crate::api_error::ApiResult;
 use crate::groups::Groups;
 
 /// References to the keys that encrypt all chunks of an attachment.
-pub(crate) struct ChunkKeys {
-    pub(crate) refs: KeyRefs,
+pub struct ChunkKeys {
+    /// The keys that the chunks are encrypted under.
+    pub refs: KeyRefs,
     /// The day of the retention bucket.
     pub(crate) day: Day,
     /// The key set's number in the conversation, once one is assigned.
@@ -17,14 +18,16 @@ pub(crate) struct ChunkKeys {
 }
 
 /// A stored attachment.
-pub(crate) struct StoredAttachment {
-    pub(crate) row: AttachmentRow,
-    pub(crate) keys: ChunkKeys,
+pub struct StoredAttachment {
+    /// Its stored row.
+    pub row: AttachmentRow,
+    /// The keys of its chunks.
+    pub keys: ChunkKeys,
 }
 
 impl ChunkKeys {
     /// Returns the subjects whose erasure also erases the attachment, sorted.
-    pub(crate) fn owners(&self) -> Vec<Kid> {
+    pub fn owners(&self) -> Vec<Kid> {
         let subjects = self
             .refs
             .as_slice()
@@ -37,7 +40,7 @@ impl ChunkKeys {
 }
 
 /// Loads an attachment, complete or not.
-pub(crate) async fn stored(
+pub async fn stored(
     groups: &Groups,
     conversation: &ConversationId,
     id: &AttachmentId,

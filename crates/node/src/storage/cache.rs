@@ -23,14 +23,18 @@ use crate::groups::{DataGroup, Groups};
 const KEY_SETS: usize = RecentKeySets::MAX as usize;
 
 /// A cached conversation.
-pub(crate) struct CachedConversation {
-    pub(crate) id: ConversationId,
+pub struct CachedConversation {
+    /// The conversation's id.
+    pub id: ConversationId,
     pub(crate) profile: Profile,
-    pub(crate) principal: Kid,
+    /// The key of its principal.
+    pub principal: Kid,
     /// Whether the first participant is an agent or a bot.
     pub(crate) is_staff_led: bool,
-    pub(crate) purposes: Vec<String>,
-    pub(crate) retention: RetentionClass,
+    /// The purposes that it lists.
+    pub purposes: Vec<String>,
+    /// Determines when its messages expire.
+    pub retention: RetentionClass,
     pub(crate) created: TimeMs,
     tenant: Kid,
     /// The first visitor of a conversation that staff opened, once one has joined.
@@ -72,7 +76,7 @@ impl Numbers {
 
 impl CachedConversation {
     /// Returns the kid of the tenant's key.
-    pub(crate) fn tenant(&self) -> Kid {
+    pub fn tenant(&self) -> Kid {
         self.tenant
     }
 
@@ -83,7 +87,7 @@ impl CachedConversation {
 
     /// Returns the person whom a SUPPORT conversation is about. One that staff opened has none until a visitor joins
     /// and this node has [learnt](Self::learn_visitor) of that.
-    pub(crate) fn served(&self) -> Option<Kid> {
+    pub fn served(&self) -> Option<Kid> {
         let person = self.visitor.get().copied().unwrap_or(self.principal);
         let has_no_visitor = self.is_staff_led && person == self.id.kid();
         (self.profile == Profile::Support && !has_no_visitor).then_some(person)
@@ -111,7 +115,7 @@ impl CachedConversation {
     }
 
     /// Returns the index of a purpose in the conversation's list.
-    pub(crate) fn purpose(&self, name: &str) -> ApiResult<u8> {
+    pub fn purpose(&self, name: &str) -> ApiResult<u8> {
         let index = self.purposes.iter().position(|purpose| purpose == name);
         index.and_then(|index| u8::try_from(index).ok()).ok_or_else(|| {
             let reason = "must be one of the conversation's purposes";
@@ -151,18 +155,18 @@ impl CachedConversation {
 }
 
 /// Returns the lookup name for an external reference. The first byte distinguishes it from request ids.
-pub(crate) fn by_external_ref(reference: &str) -> Vec<u8> {
+pub fn by_external_ref(reference: &str) -> Vec<u8> {
     [&[0], reference.as_bytes()].concat()
 }
 
 /// The error for a conversation that does not exist or that the caller may not access. The two cases must be
 /// indistinguishable.
-pub(crate) fn conversation_not_found(field: &'static str) -> ApiError {
+pub fn conversation_not_found(field: &'static str) -> ApiError {
     ApiError::not_found(field, "no such conversation")
 }
 
 /// Finds conversations, and caches what does not change about them.
-pub(crate) struct ConversationCache {
+pub struct ConversationCache {
     pub(crate) context: Arc<CallContext>,
     pub(crate) entries: quick_cache::sync::Cache<ConversationId, Arc<CachedConversation>>,
 }
@@ -174,7 +178,7 @@ impl ConversationCache {
     }
 
     /// Returns a conversation of `tenant`.
-    pub(crate) async fn conversation(
+    pub async fn conversation(
         &self,
         tenant: &Tenant,
         id: &ConversationId,
@@ -188,7 +192,7 @@ impl ConversationCache {
     }
 
     /// Returns a conversation of any tenant.
-    pub(crate) async fn cached(&self, id: &ConversationId) -> ApiResult<Option<Arc<CachedConversation>>> {
+    pub async fn cached(&self, id: &ConversationId) -> ApiResult<Option<Arc<CachedConversation>>> {
         if let Some(cached) = self.entries.get(id) {
             cached.learn_visitor(&self.context.groups).await?;
             return Ok(Some(cached));
@@ -198,7 +202,7 @@ impl ConversationCache {
     }
 
     /// Caches conversations of one group, with as few calls to a replica as possible.
-    pub(crate) async fn preload(
+    pub async fn preload(
         &self,
         group: DataGroup<'_>,
         ids: impl Iterator<Item = ConversationId>,
@@ -227,11 +231,7 @@ impl ConversationCache {
     }
 
     /// Resolves a conversation's name to its id.
-    pub(crate) async fn resolve(
-        &self,
-        tenant: &Tenant,
-        name: &ConversationName,
-    ) -> ApiResult<ConversationId> {
+    pub async fn resolve(&self, tenant: &Tenant, name: &ConversationName) -> ApiResult<ConversationId> {
         let reference = match name {
             ConversationName::Id(id) => return Ok(*id),
             ConversationName::ExternalRef(reference) => by_external_ref(reference),

@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 const FORMAT: u8 = 1;
 
 /// Type of an encrypted conversation row other than a message. The value is part of the row's AAD.
-pub(crate) const ROW_CONVERSATION: u8 = 1;
+pub const ROW_CONVERSATION: u8 = 1;
 /// See [`ROW_CONVERSATION`].
 pub(crate) const ROW_PARTICIPANT: u8 = 2;
 

@@ -16,7 +16,7 @@ impl SectionKind {
 }
 
 /// A page, and what must not be served of it.
-pub(crate) struct EncryptedPage {
+pub struct EncryptedPage {
     pub(crate) rows: Page,
     /// The sections that must not be decrypted.
     pub(crate) withheld: Vec<SectionKind>,
@@ -43,21 +43,21 @@ impl Deref for EncryptedPage {
 }
 
 /// The rows of a conversation apart from its messages, still encrypted.
-pub(crate) struct EncryptedView {
+pub struct EncryptedView {
     pub(crate) id: ConversationId,
-    pub(crate) row: ConversationRow,
-    pub(crate) head: HeadRow,
-    pub(crate) participants: Vec<ParticipantRow>,
+    pub row: ConversationRow,
+    pub head: HeadRow,
+    pub participants: Vec<ParticipantRow>,
     /// Whether the title, the external reference, labels and fields must not be served.
-    pub(crate) is_withheld: bool,
+    pub is_withheld: bool,
     /// The participants whose references must not be served.
-    pub(crate) concealed: Vec<u32>,
+    pub concealed: Vec<u32>,
     /// The purposes whose labels and fields must not be served.
     pub(crate) obsolete: Vec<ObsoletePurpose>,
 }
 
 /// A purpose of a conversation, for which stored labels and fields must not be served.
-pub(crate) struct ObsoletePurpose {
+pub struct ObsoletePurpose {
     /// Its index among the conversation's.
     pub(crate) number: u8,
     /// The purpose key of a new start, whose records are served.

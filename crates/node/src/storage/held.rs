@@ -13,12 +13,12 @@ use crate::failpoint::{self, Failpoint};
 use crate::groups::Groups;
 
 /// The error for a change that a legal hold prevents.
-pub(crate) fn legal_hold(message: &'static str) -> ApiError {
+pub fn legal_hold(message: &'static str) -> ApiError {
     ApiError::precondition("LEGAL_HOLD", message)
 }
 
 /// Returns whether a hold covers a conversation, including one of a held person that is not pinned yet.
-pub(crate) async fn is_held(groups: &Groups, tenant: Kid, id: &ConversationId) -> ApiResult<bool> {
+pub async fn is_held(groups: &Groups, tenant: Kid, id: &ConversationId) -> ApiResult<bool> {
     let is_pinned = |kid: Kid| {
         groups
             .control()
@@ -44,11 +44,7 @@ pub(crate) async fn is_held(groups: &Groups, tenant: Kid, id: &ConversationId) -
 
 /// Returns the version at which a conversation's content may be removed, or `None` if a hold covers it. A hold is
 /// placed in the control group and then raises the version, so either this check or the data group sees it.
-pub(crate) async fn unless_held(
-    groups: &Groups,
-    tenant: Kid,
-    id: &ConversationId,
-) -> ApiResult<Option<Version>> {
+pub async fn unless_held(groups: &Groups, tenant: Kid, id: &ConversationId) -> ApiResult<Option<Version>> {
     let version = Version::read(groups, id).await?;
     if version.0 > Some(0) {
         groups.control().read_barrier(BARRIER_TIMEOUT).await?;

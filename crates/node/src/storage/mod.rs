@@ -1,13 +1,13 @@
 //! Finds conversations and reads their rows, without decrypting them or checking a policy.
 
-pub(crate) mod attachment;
-pub(crate) mod cache;
-pub(crate) mod content;
+pub mod attachment;
+pub mod cache;
+pub mod content;
 pub(crate) mod encrypted;
-pub(crate) mod held;
-pub(crate) mod naming;
-pub(crate) mod pins;
+pub mod held;
+pub mod naming;
+pub mod pins;
 mod recent_rows;
 pub(crate) mod rejection;
-pub(crate) mod scan;
-pub(crate) mod version;
+pub mod scan;
+pub mod version;

@@ -24,13 +24,13 @@ pub enum ConversationName {
 
 /// Returns the prefix of the names of a conversation's labels and fields. Before release 0.2.0, it named their
 /// only record.
-pub(crate) fn details_name(id: &ConversationId) -> RecordName {
+pub fn details_name(id: &ConversationId) -> RecordName {
     RecordName::new(Collection::Details, id.kid(), [])
 }
 
 /// Returns the name of the labels and fields for a purpose. Each purpose key has its own record, so that a new start
 /// overwrites nothing that a hold keeps.
-pub(crate) fn purpose_details_name(id: &ConversationId, purpose: u8, key: Option<Kid>) -> RecordName {
+pub fn purpose_details_name(id: &ConversationId, purpose: u8, key: Option<Kid>) -> RecordName {
     RecordName::new(
         Collection::Details,
         id.kid(),
@@ -38,6 +38,7 @@ pub(crate) fn purpose_details_name(id: &ConversationId, purpose: u8, key: Option
     )
 }
 
-pub(crate) fn marker_name(id: &ConversationId, participant: u32) -> RecordName {
+/// The name of the record with a participant's read marker.
+pub fn marker_name(id: &ConversationId, participant: u32) -> RecordName {
     RecordName::new(Collection::ReadMarker, id.kid(), participant.to_be_bytes())
 }

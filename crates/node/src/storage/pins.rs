@@ -19,7 +19,7 @@ use crate::records::propose;
 const ERASURES_MAX: usize = 100;
 
 /// Returns a subject's key and the keys of its linked visitors. For any other key, returns nothing.
-pub(crate) fn people(view: &dyn StateView, kid: Kid) -> Result<Vec<Kid>, Fault> {
+pub fn people(view: &dyn StateView, kid: Kid) -> Result<Vec<Kid>, Fault> {
     let (mut people, mut next) = (Vec::new(), vec![kid]);
     while let Some(kid) = next.pop() {
         let is_subject =
@@ -33,7 +33,7 @@ pub(crate) fn people(view: &dyn StateView, kid: Kid) -> Result<Vec<Kid>, Fault> 
 }
 
 /// Pins every key that the tenant's holds cover now. Without a hold this reads one row.
-pub(crate) async fn extend(groups: &Groups, tenant: Kid) -> ApiResult<()> {
+pub async fn extend(groups: &Groups, tenant: Kid) -> ApiResult<()> {
     let holds = groups
         .control()
         .with_view(|view| control::holds(view, Some(&tenant)))??;
@@ -73,7 +73,7 @@ pub(crate) async fn extend(groups: &Groups, tenant: Kid) -> ApiResult<()> {
 
 /// Ends the changes in flight of the conversations that a new hold on `target` covers. Returns the erasures that have
 /// fenced one of their keys, which no pin can stop.
-pub(crate) async fn settle(groups: &Groups, target: Kid) -> ApiResult<BTreeSet<ErasureId>> {
+pub async fn settle(groups: &Groups, target: Kid) -> ApiResult<BTreeSet<ErasureId>> {
     let people = groups.control().with_view(|view| people(view, target))??;
     let (mut erasures, mut batch) = (BTreeSet::new(), Vec::new());
     if people.is_empty() {

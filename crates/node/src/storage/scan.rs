@@ -24,7 +24,7 @@ const MESSAGES: ReadLimit = ReadLimit {
 };
 
 /// The conversations that a subject, purpose or bucket key takes part in.
-pub(crate) struct Conversations<'a> {
+pub struct Conversations<'a> {
     groups: &'a Groups,
     /// The shards that are left.
     shards: Option<ShardRange>,
@@ -35,12 +35,13 @@ pub(crate) struct Conversations<'a> {
 }
 
 impl<'a> Conversations<'a> {
-    pub(crate) fn of(groups: &'a Groups, kid: Kid) -> Self {
+    /// Starts before the first conversation of a key, in all shards.
+    pub fn of(groups: &'a Groups, kid: Kid) -> Self {
         Self::within(groups, ShardRange::ALL, kid)
     }
 
     /// Scans only the shards that one group has, or had.
-    pub(crate) fn within(groups: &'a Groups, shards: ShardRange, kid: Kid) -> Self {
+    pub fn within(groups: &'a Groups, shards: ShardRange, kid: Kid) -> Self {
         Self {
             groups,
             shards: Some(shards),
@@ -51,7 +52,7 @@ impl<'a> Conversations<'a> {
     }
 
     /// Returns the next conversation and its row.
-    pub(crate) async fn next(&mut self) -> ApiResult<Option<(ConversationId, ConversationRow)>> {
+    pub async fn next(&mut self) -> ApiResult<Option<(ConversationId, ConversationRow)>> {
         while self.batch.is_empty()
             && let Some(shards) = self.shards
         {
@@ -76,21 +77,22 @@ impl<'a> Conversations<'a> {
 
 /// Returns the person whom a SUPPORT conversation is about: its first visitor, who is the principal unless
 /// the conversation was created without a visitor or by an earlier release.
-pub(crate) async fn served_person(groups: &Groups, id: &ConversationId, principal: Kid) -> ApiResult<Kid> {
+pub async fn served_person(groups: &Groups, id: &ConversationId, principal: Kid) -> ApiResult<Kid> {
     Ok(groups.of(id).ask(FirstVisitor(*id)).await?.unwrap_or(principal))
 }
 
 /// A conversation in which a person takes part.
-pub(crate) struct Participation {
-    pub(crate) id: ConversationId,
+pub struct Participation {
+    /// The conversation.
+    pub id: ConversationId,
     /// Whether the person owns what they write in it, unlike staff.
-    pub(crate) is_owner: bool,
+    pub is_owner: bool,
     /// Whether it is about the person.
-    pub(crate) is_served: bool,
+    pub is_served: bool,
 }
 
 /// The conversations in use in which some people take part.
-pub(crate) struct Participations<'a> {
+pub struct Participations<'a> {
     groups: &'a Groups,
     /// The people who are left.
     people: &'a [Kid],
@@ -99,7 +101,8 @@ pub(crate) struct Participations<'a> {
 }
 
 impl<'a> Participations<'a> {
-    pub(crate) fn of(groups: &'a Groups, people: &'a [Kid]) -> Self {
+    /// Starts before the first conversation of the first of these people.
+    pub fn of(groups: &'a Groups, people: &'a [Kid]) -> Self {
         Self {
             groups,
             people,
@@ -107,7 +110,8 @@ impl<'a> Participations<'a> {
         }
     }
 
-    pub(crate) async fn next(&mut self) -> ApiResult<Option<Participation>> {
+    /// Returns the next participation, or `None` after the last.
+    pub async fn next(&mut self) -> ApiResult<Option<Participation>> {
         let groups = self.groups;
         while let Some((&person, others)) = self.people.split_first() {
             let conversations = self
@@ -136,7 +140,7 @@ impl<'a> Participations<'a> {
 }
 
 /// Returns the batch of the messages that a reader sees after `after`. It is empty after the last one.
-pub(crate) async fn messages_after(
+pub async fn messages_after(
     groups: &Groups,
     id: &ConversationId,
     viewer: Viewer,
@@ -153,11 +157,13 @@ pub(crate) async fn messages_after(
 }
 
 /// A message that still has content.
-pub(crate) struct SealedMessage<'a> {
-    pub(crate) row: &'a MessageRow,
-    pub(crate) author: &'a ParticipantRow,
+pub struct SealedMessage<'a> {
+    /// Its encrypted row.
+    pub row: &'a MessageRow,
+    /// The row of the participant who wrote it.
+    pub author: &'a ParticipantRow,
     /// The keys of each of its sections and attachments.
-    pub(crate) keys: Vec<KeyRefs>,
+    pub keys: Vec<KeyRefs>,
 }
 
 /// Selects messages.
@@ -198,7 +204,7 @@ async fn select(
 }
 
 /// Counts the selected messages of a conversation.
-pub(crate) async fn count(groups: &Groups, id: &ConversationId, filter: Filter<'_>) -> ApiResult<u64> {
+pub async fn count(groups: &Groups, id: &ConversationId, filter: Filter<'_>) -> ApiResult<u64> {
     let (mut after, mut count) = (Seq(0), 0);
     while let Some((selected, last)) = select(groups, id, after, filter).await? {
         (after, count) = (last, count + selected.len() as u64);
@@ -208,12 +214,7 @@ pub(crate) async fn count(groups: &Groups, id: &ConversationId, filter: Filter<'
 }
 
 /// Redacts the selected messages of a conversation, and returns their number. Fails once a legal hold covers it.
-pub(crate) async fn redact(
-    groups: &Groups,
-    tenant: Kid,
-    id: &ConversationId,
-    filter: Filter<'_>,
-) -> ApiResult<u64> {
+pub async fn redact(groups: &Groups, tenant: Kid, id: &ConversationId, filter: Filter<'_>) -> ApiResult<u64> {
     let (mut after, mut count) = (Seq(0), 0);
     while let Some((selected, last)) = select(groups, id, after, filter).await? {
         (after, count) = (last, count + selected.len() as u64);

@@ -10,11 +10,11 @@ use crate::groups::{COMMAND_TIMEOUT, Groups, SubmitError};
 
 /// A version as this node read it. `None` until every node supports versioned changes.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Version(pub(super) Option<u64>);
+pub struct Version(pub(super) Option<u64>);
 
 impl Version {
     /// Reads a version without a barrier.
-    pub(crate) async fn read(groups: &Groups, id: &ConversationId) -> ApiResult<Self> {
+    pub async fn read(groups: &Groups, id: &ConversationId) -> ApiResult<Self> {
         Ok(Self(match is_supported(groups)? {
             true => Some(groups.of(id).ask(DeskOf(*id)).await?.version),
             false => None,
@@ -22,7 +22,7 @@ impl Version {
     }
 
     /// Encodes a change, which fails with a conflict if the conversation has another version by then.
-    pub(crate) fn encode(self, change: Operation<'_>) -> Vec<u8> {
+    pub fn encode(self, change: Operation<'_>) -> Vec<u8> {
         data::encode_operation(&match self.0 {
             Some(version) => Operation::AtVersion(version, Box::new(change)),
             None => change,

@@ -83,7 +83,7 @@ pub fn peer_header() -> Option<(&'static str, MetadataValue<Ascii>)> {
 }
 
 /// Runs `work` in a child of the current span.
-pub(crate) fn within<T>(
+pub fn within<T>(
     stage: Stage,
     attributes: &[Attribute],
     work: impl Future<Output = T>,

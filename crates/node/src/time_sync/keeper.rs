@@ -22,7 +22,7 @@ const ROUND_INTERVAL: Duration = Duration::from_secs(2);
 const OFFSET_MS_MAX: i64 = 60_000;
 
 /// Reads the clocks for as long as the node runs.
-pub(crate) async fn keep_time(shared: Arc<NodeContext>) -> Result<(), NodeError> {
+pub async fn keep_time(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     let mut was_wrong = false;
     loop {
         tokio::time::sleep(ROUND_INTERVAL).await;
@@ -37,7 +37,7 @@ pub(crate) async fn keep_time(shared: Arc<NodeContext>) -> Result<(), NodeError>
 }
 
 /// Runs a round, unless one has given this node the cluster's time.
-pub(crate) async fn learn_time(shared: &NodeContext) -> Result<(), NodeError> {
+pub async fn learn_time(shared: &NodeContext) -> Result<(), NodeError> {
     let groups = shared.groups()?;
     if groups.clock().track().is_none() {
         read_clocks(&groups, &shared.peers).await?;
@@ -46,7 +46,7 @@ pub(crate) async fn learn_time(shared: &NodeContext) -> Result<(), NodeError> {
 }
 
 /// Runs a round and returns its readings.
-pub(crate) async fn read_clocks(groups: &Groups, peers: &Peers) -> Result<Clocks, Fault> {
+pub async fn read_clocks(groups: &Groups, peers: &Peers) -> Result<Clocks, Fault> {
     let clocks = Clocks::query(peers, groups.control()).await?;
     // Without admitted nodes, the realm was not bootstrapped when the round started.
     if clocks.nodes > 0

@@ -62,7 +62,7 @@ pub fn signers_in(view: &dyn StateView) -> Result<Vec<NodeKeys>, Fault> {
 }
 
 /// Returns this node's own signature, if it agrees to sign.
-pub(crate) async fn own(shared: &Arc<NodeContext>, checkpoint: &Checkpoint) -> Option<SignatureLine> {
+pub async fn own(shared: &Arc<NodeContext>, checkpoint: &Checkpoint) -> Option<SignatureLine> {
     // With damaged entries, the stored subtree hashes could still yield the correct root.
     if shared.log_is_damaged() {
         return None;

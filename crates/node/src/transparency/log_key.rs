@@ -18,7 +18,7 @@ pub fn from_seed(genesis: &GenesisRow, seed: &SecretKey) -> Result<LogKey, Fault
 }
 
 /// Returns the public key, which does not depend on the log's origin.
-pub(crate) fn public(seed: &SecretKey) -> [u8; 32] {
+pub fn public(seed: &SecretKey) -> [u8; 32] {
     Attester::from_seed(seed.expose()).public_key()
 }
 

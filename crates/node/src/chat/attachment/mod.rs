@@ -1,5 +1,5 @@
 //! Attachments: uploads, downloads and the messages that carry them.
 
 pub(crate) mod download;
-pub(crate) mod send;
+pub mod send;
 pub(crate) mod upload;

@@ -15,7 +15,7 @@ use crate::storage::cache::CachedConversation;
 use crate::storage::content::{PartContent, PartInput};
 
 /// Size in bytes of every chunk except the last.
-pub(crate) const CHUNK_BYTES: u64 = limits::CHUNK_BYTES_MAX as u64;
+pub const CHUNK_BYTES: u64 = limits::CHUNK_BYTES_MAX as u64;
 
 impl ChatService {
     /// Returns the attachments that `parts` refer to, without duplicates, and fills in their sizes in the
@@ -82,7 +82,7 @@ impl ChatService {
     }
 
     /// Returns an attachment's size in bytes. All chunks except the last are full.
-    pub(crate) async fn size(
+    pub async fn size(
         &self,
         conversation: &ConversationId,
         id: &AttachmentId,
@@ -94,7 +94,7 @@ impl ChatService {
     }
 
     /// Decrypts a chunk.
-    pub(crate) async fn decrypt_chunk(
+    pub async fn decrypt_chunk(
         &self,
         conversation: &ConversationId,
         id: &AttachmentId,

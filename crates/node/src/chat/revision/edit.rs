@@ -44,14 +44,17 @@ pub struct EditInput {
 
 /// An edit or a rectification.
 #[derive(Clone)]
-pub(crate) struct Revision {
-    pub(crate) request_id: Option<String>,
+pub struct Revision {
+    /// Identifies a retry.
+    pub request_id: Option<String>,
     /// The author of an edit. `None` for a rectification by the controller.
-    pub(crate) author: Option<Person>,
-    pub(crate) parts: Vec<PartInput>,
-    pub(crate) drops_about: bool,
+    pub author: Option<Person>,
+    /// The parts that replace the message's.
+    pub parts: Vec<PartInput>,
+    /// See [`EditInput::drops_about`].
+    pub drops_about: bool,
     /// How many numbers are masked in the parts.
-    pub(crate) masked: u32,
+    pub masked: u32,
 }
 
 /// Acknowledges that an edit is durable and in effect.
@@ -133,7 +136,7 @@ impl ChatService {
     }
 
     /// Applies an edit or a rectification.
-    pub(crate) async fn revise(
+    pub async fn revise(
         &self,
         tenant_id: &TenantId,
         caller: &Caller,

@@ -1,6 +1,6 @@
 //! Changes to stored messages.
 
 mod about;
-pub(crate) mod edit;
+pub mod edit;
 pub(super) mod redact;
 pub(super) mod reference;

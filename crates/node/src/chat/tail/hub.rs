@@ -133,7 +133,8 @@ impl Hub {
         }
     }
 
-    pub(crate) fn has_listeners(&self) -> bool {
+    /// Whether this node has any subscription.
+    pub fn has_listeners(&self) -> bool {
         !self.lock().signals.is_empty()
     }
 
@@ -210,7 +211,7 @@ impl Hub {
     }
 
     /// Passes on the effects of entries that were proposed before `logged`.
-    pub(crate) fn applied(&self, effects: &[Effect], logged: Moment) {
+    pub fn applied(&self, effects: &[Effect], logged: Moment) {
         let listeners = self.lock();
         for effect in effects {
             match effect {
@@ -245,7 +246,7 @@ impl Hub {
     }
 
     /// Makes all subscriptions read, because a snapshot has replaced a group's state.
-    pub(crate) fn replaced(&self) {
+    pub fn replaced(&self) {
         let listeners = self.lock();
         listeners.signals.values().for_each(|(_, it)| it.wake());
     }

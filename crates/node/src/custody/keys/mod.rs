@@ -96,7 +96,7 @@ impl Keys {
 
     /// The barrier for a live message that was submitted before `logged`. It has usually passed with the message's
     /// own round.
-    pub(crate) async fn barrier_after(&self, logged: Moment) -> ApiResult<()> {
+    pub async fn barrier_after(&self, logged: Moment) -> ApiResult<()> {
         let barrier = self.groups.control().read_barrier_after(logged, BARRIER_TIMEOUT);
         self.while_held(barrier).await??;
         // The message may have waited for a slow reader since then.
@@ -221,12 +221,12 @@ impl Keys {
 
     /// Returns the kid of the purpose key that `grant` names, creating the key on first use. It is erased
     /// with the subject's key.
-    pub(crate) async fn purpose_key(&self, tenant: &Tenant, subject: Kid, grant: &[u8]) -> ApiResult<Kid> {
+    pub async fn purpose_key(&self, tenant: &Tenant, subject: Kid, grant: &[u8]) -> ApiResult<Kid> {
         self.ensure(&Name::Purpose(tenant, subject, grant)).await
     }
 
     /// Returns whether a key is fenced. A sealed node knows of no fence, but decrypts nothing either.
-    pub(crate) fn is_fenced(&self, kid: &Kid) -> bool {
+    pub fn is_fenced(&self, kid: &Kid) -> bool {
         self.keyring.unsealed().is_ok_and(|keys| keys.is_fenced(kid))
     }
 
@@ -263,7 +263,7 @@ impl Keys {
 
     /// Creates in one command the keys of a new person, of their purposes and of a conversation about them. Returns
     /// `None` if a name has a key already. The caller then takes the keys one by one.
-    pub(crate) async fn person_with_conversation(
+    pub async fn person_with_conversation(
         &self,
         tenant: &Tenant,
         subject: &str,

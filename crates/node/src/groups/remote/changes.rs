@@ -49,7 +49,7 @@ impl Sets {
 }
 
 /// Keeps a conversation on the stream until it is dropped.
-pub(crate) struct Following(Arc<RemoteGroup>, ConversationId);
+pub struct Following(Arc<RemoteGroup>, ConversationId);
 
 impl Drop for Following {
     fn drop(&mut self) {
@@ -59,7 +59,7 @@ impl Drop for Following {
 
 impl RemoteGroup {
     /// Has the changes of a conversation reported from now on.
-    pub(crate) fn follow(self: &Arc<Self>, id: ConversationId) -> Following {
+    pub fn follow(self: &Arc<Self>, id: ConversationId) -> Following {
         self.followed.add(id);
         Following(Arc::clone(self), id)
     }
@@ -71,7 +71,7 @@ impl RemoteGroup {
 
     /// Passes the changed conversations to `wake` whenever the route is remote, until it is cancelled. Queries then
     /// see those changes.
-    pub(crate) async fn report_changes(&self, wake: impl Fn(&[ConversationId])) {
+    pub async fn report_changes(&self, wake: impl Fn(&[ConversationId])) {
         let mut is_used = self.is_used.subscribe();
         loop {
             self.followed.lock().is_idle = true;

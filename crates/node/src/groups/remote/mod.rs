@@ -23,7 +23,7 @@ use crate::identity::directory::PeerDirectory;
 use crate::peer::calls::Peers;
 use crate::peer::outcome::ProposeOutcome;
 use changes::Followed;
-pub(crate) use changes::Following;
+pub use changes::Following;
 use reader::Reader;
 use replicas::Replicas;
 
@@ -41,7 +41,7 @@ pub struct RemoteParts {
 }
 
 /// A data group that this node reaches through its peers.
-pub(crate) struct RemoteGroup {
+pub struct RemoteGroup {
     reader: Reader,
     followed: Arc<Followed>,
     /// Whether the route to the group is remote.
@@ -108,7 +108,7 @@ impl RemoteGroup {
     }
 
     /// Makes later queries see at least what this replica has applied.
-    pub(crate) fn observe(&self, replica: &GroupHandle) -> Result<(), Fault> {
+    pub fn observe(&self, replica: &GroupHandle) -> Result<(), Fault> {
         self.reader.observe(replica.visible_index()?);
         Ok(())
     }
