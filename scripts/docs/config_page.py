@@ -12,7 +12,7 @@ import markup
 import rust
 from repository import Files
 
-SOURCE = "crates/node/src/config/"
+SOURCE = "crates/cluster/src/config/"
 INTRODUCTION = """\
 # Configuration reference
 

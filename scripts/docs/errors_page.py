@@ -12,7 +12,7 @@ import markup
 import rust
 from repository import Files
 
-SOURCES = ("crates/node/src/", "crates/server/src/")
+SOURCES = tuple(f"crates/{name}/src/" for name in ("cluster", "chat", "rights", "node", "server"))
 INTRODUCTION = """\
 # Error reference
 

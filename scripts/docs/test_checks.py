@@ -138,7 +138,7 @@ fn call() -> Error {
         self.assertEqual(headings, ["### eunoe audit", "### eunoe doctor"])
 
     def test_configuration_has_types_defaults_and_comments(self) -> None:
-        page = ConfigPage({"crates/node/src/config/file.rs": self.CONFIG})
+        page = ConfigPage({"crates/cluster/src/config/file.rs": self.CONFIG})
         text = page.render()
         self.assertIn("| `id` | integer | required | The id. |\n\n## `[[caches]]`", text)
         self.assertIn("| `bytes` | integer | `2048` | The size. |", text)
@@ -146,7 +146,7 @@ fn call() -> Error {
 
     def test_an_unexplained_key_is_refused(self) -> None:
         for old, new, problem in [("    /// The id.\n", "", "no doc comment"), ("2 << 10", "f()", "cannot evaluate")]:
-            page = ConfigPage({"crates/node/src/config/file.rs": self.CONFIG.replace(old, new)})
+            page = ConfigPage({"crates/cluster/src/config/file.rs": self.CONFIG.replace(old, new)})
             page.render()
             self.assertIn(problem, "".join(page.problems))
 

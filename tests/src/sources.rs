@@ -118,8 +118,8 @@ pub fn violations(source: &Source) -> Vec<String> {
 const MARKS: &[&str] = &[concat!("TO", "DO"), concat!("FIX", "ME"), concat!("XX", "X")];
 
 /// The module that produces all of a node's telemetry, and the only file in it that may create attributes.
-const TELEMETRY: [&str; 2] = ["crates/node/src/telemetry/", "crates/server/src/telemetry/"];
-const ATTRIBUTES: &str = "crates/node/src/telemetry/attribute.rs";
+const TELEMETRY: [&str; 2] = ["crates/cluster/src/telemetry/", "crates/server/src/telemetry/"];
+const ATTRIBUTES: &str = "crates/cluster/src/telemetry/attribute.rs";
 /// Code patterns that create span and metric attributes. Only the allow-list may use them.
 const ATTRIBUTE_CONSTRUCTORS: &[&str] = &[
     "KeyValue::",
@@ -153,7 +153,7 @@ fn is_telemetry(path: &str, line: &str) -> bool {
 
 fn may_read_test_switch(path: &str) -> bool {
     let is_library = path.starts_with("crates/") && path.contains("/src/");
-    !is_library || path.starts_with("crates/harness/") || path == "crates/node/src/env.rs"
+    !is_library || path.starts_with("crates/harness/") || path == "crates/cluster/src/env.rs"
 }
 
 fn installs_test_hook(line: &str) -> bool {

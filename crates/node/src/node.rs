@@ -4,6 +4,24 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_chat::call::CallContext;
+use eunoe_chat::services::ServiceState;
+use eunoe_cluster::backup::setup::{self, BackupHandle};
+use eunoe_cluster::backup::{Backups, report};
+use eunoe_cluster::config::Config;
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::custody::keys::Keys;
+use eunoe_cluster::custody::{custodian, key_registration, lease, unseal};
+use eunoe_cluster::groups::{Groups, RemoteParts};
+use eunoe_cluster::health::HealthState;
+use eunoe_cluster::identity::candidate::Authorities;
+use eunoe_cluster::identity::directory::PeerDirectory;
+use eunoe_cluster::node_error::NodeError;
+use eunoe_cluster::peer::calls::Peers;
+use eunoe_cluster::peer::handler::PeerHandler;
+use eunoe_cluster::rekey::{driver, first_share_keys, verify};
+use eunoe_cluster::signing::attester::SigningParts;
+use eunoe_cluster::time_sync::keeper;
 use eunoe_core::Machine;
 use eunoe_raft::{Blocking, NodeParts, PeerTransport, RaftConfig, RaftNode};
 use eunoe_store::{LogEngine, StateFactory};
@@ -12,25 +30,9 @@ use eunoe_vault::ErasableVault;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::backup::setup::{self, BackupHandle};
-use crate::backup::{Backups, report};
-use crate::call::CallContext;
-use crate::chat_services::ServiceState;
-use crate::config::Config;
-use crate::context::NodeContext;
-use crate::custody::keys::Keys;
-use crate::custody::{custodian, key_registration, lease, unseal};
-use crate::groups::{Groups, RemoteParts};
-use crate::health::HealthState;
-use crate::identity::candidate::Authorities;
-use crate::identity::directory::PeerDirectory;
 use crate::membership::{addresses, bootstrap, drain, peer_entries, resume, step_down, version};
-use crate::node_error::NodeError;
 use crate::observer::Observer;
-use crate::peer::calls::Peers;
-use crate::peer::handler::PeerHandler;
 use crate::peer_handler::Handler;
-use crate::rekey::{driver, first_share_keys, verify};
 use crate::replicas::local::{self, LocalReplicas};
 use crate::replicas::{balancer, disk, split};
 use crate::residency::transfers::TransferPolicy;
@@ -38,8 +40,6 @@ use crate::residency::{latency, placement};
 use crate::retention::{compaction, expiry, purge, upload_gc};
 use crate::scrub;
 use crate::services::Services;
-use crate::signing::attester::SigningParts;
-use crate::time_sync::keeper;
 
 /// A Raft log write that takes longer means that the disk is hung. The node then shuts down so that other
 /// nodes can lead.

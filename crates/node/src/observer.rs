@@ -2,14 +2,14 @@
 
 use std::sync::{Arc, Weak};
 
+use eunoe_chat::chat::Hub;
+use eunoe_chat::gate::rule_cache::RuleCache;
+use eunoe_cluster::context::NodeContext;
 use eunoe_core::{Effect, control};
 use eunoe_custody::Reconciled;
 use eunoe_raft::StateObserver;
 use eunoe_types::{GroupId, NodeId};
 
-use crate::chat::Hub;
-use crate::context::NodeContext;
-use crate::gate::rule_cache::RuleCache;
 use crate::residency::transfers::TransferPolicy;
 
 /// Observes the entries applied on this node.

@@ -4,6 +4,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use eunoe_chat::chat::{Hub, TypingNotice};
+use eunoe_chat::ledger::buffer::Ledger;
+use eunoe_cluster::backup::parts;
+use eunoe_cluster::backup::setup::BackupHandle;
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::custody::{install, lease, release};
+use eunoe_cluster::env;
+use eunoe_cluster::groups::{
+    Groups, change_locally, may_propose, may_propose_data, needs_voter, propose_as_leader, serve,
+};
+use eunoe_cluster::peer::handler::{PeerHandler, TransferSigner};
+use eunoe_cluster::peer::outcome::{
+    ApprovalRefusal, ChangeOutcome, ChangeRefusal, GrantedLease, GroupChange, PeerState, ProposeOutcome,
+    RefusedGrant, RootMaterial, RootPart,
+};
+use eunoe_cluster::peer::replica::ReplicaHandler;
+use eunoe_cluster::transparency::cosign;
 use eunoe_core::{CLUSTER_VERSION, control};
 use eunoe_crypto::SecretBytes;
 use eunoe_evidence::SignedCheckpoint;
@@ -16,25 +33,8 @@ use eunoe_types::{BootId, ConversationId, Fault, GroupId, NodeId};
 use eunoe_vault::Slot;
 use futures::stream::{self, BoxStream, StreamExt as _};
 
-use crate::backup::parts;
-use crate::backup::setup::BackupHandle;
-use crate::chat::{Hub, TypingNotice};
-use crate::context::NodeContext;
-use crate::custody::{install, lease, release};
-use crate::env;
-use crate::groups::{
-    Groups, change_locally, may_propose, may_propose_data, needs_voter, propose_as_leader, serve,
-};
-use crate::ledger::buffer::Ledger;
 use crate::membership::{admission, bootstrap, drain, peer_entries, retire};
-use crate::peer::handler::{PeerHandler, TransferSigner};
-use crate::peer::outcome::{
-    ApprovalRefusal, ChangeOutcome, ChangeRefusal, GrantedLease, GroupChange, PeerState, ProposeOutcome,
-    RefusedGrant, RootMaterial, RootPart,
-};
-use crate::peer::replica::ReplicaHandler;
 use crate::replicas::status;
-use crate::transparency::cosign;
 
 /// How long a peer may wait for an entry to be applied here.
 const AWAIT_TIMEOUT: Duration = Duration::from_secs(2);

@@ -4,14 +4,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::health::{HealthState, Impairment};
+use eunoe_cluster::node_error::NodeError;
 use eunoe_core::control;
 use eunoe_raft::RaftConfig;
 use eunoe_types::{Fault, NodeId};
 use tokio::time::Instant;
-
-use crate::context::NodeContext;
-use crate::health::{HealthState, Impairment};
-use crate::node_error::NodeError;
 
 /// How often readiness is checked.
 const INTERVAL: Duration = Duration::from_millis(500);

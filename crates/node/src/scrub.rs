@@ -6,15 +6,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::node_error::NodeError;
+use eunoe_cluster::telemetry::attribute::Attribute;
+use eunoe_cluster::telemetry::metrics::{self, count};
 use eunoe_core::invariant::{Invariant, Pass, Progress};
 use eunoe_raft::GroupHandle;
 use eunoe_types::{Fault, GroupId};
 use tokio::time::Instant;
-
-use crate::context::NodeContext;
-use crate::node_error::NodeError;
-use crate::telemetry::attribute::Attribute;
-use crate::telemetry::metrics::{self, count};
 
 /// Interval between steps. Each step covers one group, in rotation.
 const STEP_INTERVAL: Duration = Duration::from_millis(100);

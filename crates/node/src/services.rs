@@ -5,19 +5,19 @@
 
 use std::sync::Arc;
 
-use crate::accountability::AccountabilityService;
-use crate::api_error::ApiResult;
-use crate::call::CallContext;
-use crate::chat::ChatService;
-use crate::chat_services::{ChatServices, ServiceState};
-use crate::context::NodeContext;
-use crate::desk::DeskService;
-use crate::dsar::RequestService;
-use crate::erasure::ErasureService;
-use crate::ledger::AccessLedger;
-use crate::retention_rules::RetentionService;
-use crate::rights::RightsService;
-use crate::rights_services::RightsServices;
+use eunoe_chat::call::CallContext;
+use eunoe_chat::chat::ChatService;
+use eunoe_chat::ledger::AccessLedger;
+use eunoe_chat::retention_rules::RetentionService;
+use eunoe_chat::services::{ChatServices, ServiceState};
+use eunoe_cluster::api_error::ApiResult;
+use eunoe_cluster::context::NodeContext;
+use eunoe_rights::accountability::AccountabilityService;
+use eunoe_rights::desk::DeskService;
+use eunoe_rights::dsar::RequestService;
+use eunoe_rights::erasure::ErasureService;
+use eunoe_rights::rights::RightsService;
+use eunoe_rights::services::RightsServices;
 
 /// The services of one node. Clones share them.
 #[derive(Clone)]

@@ -6,12 +6,12 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
+use eunoe_cluster::config::Config;
+use eunoe_cluster::env::SystemEntropy;
+use eunoe_cluster::node_error::NodeError;
+use eunoe_cluster::signing::attester::SigningParts;
+use eunoe_cluster::signing::cosigned::{LastCosigned, NEVER_COSIGNED};
 use eunoe_crypto::{SecretBytes, SecretKey};
-use eunoe_node::config::Config;
-use eunoe_node::env::SystemEntropy;
-use eunoe_node::node_error::NodeError;
-use eunoe_node::signing::attester::SigningParts;
-use eunoe_node::signing::cosigned::{LastCosigned, NEVER_COSIGNED};
 use eunoe_types::Fault;
 
 /// The file with the seed of the node's signing keys.

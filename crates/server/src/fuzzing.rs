@@ -1,13 +1,13 @@
 //! Entry points for the fuzzers. Built only with the `fuzzing` feature.
 
-use eunoe_node::config::Config;
+use eunoe_cluster::config::Config;
 use eunoe_types::fuzzing::{Form, Reader, text};
 
 /// Tokens that callers hold.
-pub const TOKENS: &[Form] = eunoe_node::chat::fuzzing::TOKENS;
+pub const TOKENS: &[Form] = eunoe_chat::chat::fuzzing::TOKENS;
 
 /// Plaintext encodings inside envelopes.
-pub const CONTENTS: &[Form] = eunoe_node::chat::fuzzing::CONTENTS;
+pub const CONTENTS: &[Form] = eunoe_chat::chat::fuzzing::CONTENTS;
 
 /// Client requests, from raw bytes to the node's input.
 pub const REQUESTS: &[Reader] = crate::grpc::fuzzing::REQUESTS;
@@ -30,7 +30,7 @@ pub const TEXTS: &[Reader] = &[
         })
     }),
     ("traceparent", |bytes| {
-        text(bytes).is_ok_and(eunoe_node::telemetry::trace::is_traceparent)
+        text(bytes).is_ok_and(eunoe_cluster::telemetry::trace::is_traceparent)
     }),
     ("json", crate::json::fuzzing::is_append),
     ("timeout", crate::grpc::fuzzing::is_timeout),
@@ -38,6 +38,6 @@ pub const TEXTS: &[Reader] = &[
         crate::revocation::file::parse(bytes).is_ok()
     }),
     ("hex", |bytes| {
-        text(bytes).is_ok_and(|text| eunoe_node::hex_bytes::parse_hex::<16>(text).is_some())
+        text(bytes).is_ok_and(|text| eunoe_cluster::hex_bytes::parse_hex::<16>(text).is_some())
     }),
 ];

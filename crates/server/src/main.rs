@@ -4,10 +4,10 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Parser, Subcommand};
-use eunoe_node::backup::space;
-use eunoe_node::config::{Config, placement};
-use eunoe_node::identity::revocations::Revocations;
-use eunoe_node::node_error::NodeError;
+use eunoe_cluster::backup::space;
+use eunoe_cluster::config::{Config, placement};
+use eunoe_cluster::identity::revocations::Revocations;
+use eunoe_cluster::node_error::NodeError;
 use eunoe_server::json::openapi;
 use eunoe_server::oidc::Issuer;
 use eunoe_server::restore::{self, hand_over};

@@ -7,8 +7,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_node::telemetry::attribute::Attribute;
-use eunoe_node::telemetry::metrics::{self, count};
+use eunoe_cluster::telemetry::attribute::Attribute;
+use eunoe_cluster::telemetry::metrics::{self, count};
 
 /// Interval between checks of the files.
 const INTERVAL: Duration = Duration::from_secs(5);

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use eunoe_node::config::WebConfig;
+use eunoe_cluster::config::WebConfig;
 use tonic::body::Body;
 use tonic::codegen::http::{HeaderName, HeaderValue, Method, Response, header};
 use tonic::transport::Server;

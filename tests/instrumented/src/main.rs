@@ -7,7 +7,7 @@ mod export;
 use std::error::Error;
 use std::path::Path;
 
-use eunoe_node::config::Config;
+use eunoe_cluster::config::Config;
 use eunoe_server::{runtime, telemetry};
 
 fn main() -> Result<(), Box<dyn Error>> {
@@ -18,7 +18,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     }
     eunoe_crypto::observe_keys(export::key);
     if let Some(dir) = std::env::var_os("EUNOE_FAILPOINTS") {
-        eunoe_node::failpoint::arm_from(dir.into());
+        eunoe_cluster::failpoint::arm_from(dir.into());
     }
     telemetry::init(&config.log)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;

@@ -72,7 +72,7 @@ fn test_only_features_are_enabled_only_on_request() {
 fn a_workspace_build_has_only_the_hooks_of_the_instrumented_node() {
     let lines = with_test_features(&["--workspace", "--edges", "all"]);
     let packages = BTreeSet::from_iter(lines.iter().filter_map(|line| line.split(' ').next()));
-    assert_eq!(packages, BTreeSet::from(["eunoe-crypto", "eunoe-node"]));
+    assert_eq!(packages, BTreeSet::from(["eunoe-crypto", "eunoe-cluster"]));
     assert!(!lines.concat().contains("sabotage"), "{lines:?}");
 }
 

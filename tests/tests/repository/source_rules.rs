@@ -18,13 +18,8 @@ fn repository_follows_the_source_rules() {
 /// A node may not store a group, so a service that used a replica would miss that group's data.
 #[test]
 fn no_service_uses_a_replica_of_a_data_group() {
-    let services =
-        "call storage gate cipher ledger notifier cascade chat rights desk erasure rekey dsar accountability";
-    let is_service = |path: &str| {
-        services
-            .split(' ')
-            .any(|name| path.starts_with(&format!("crates/node/src/{name}/")))
-    };
+    let services = ["crates/chat/", "crates/rights/", "crates/cluster/src/rekey/"];
+    let is_service = |path: &str| services.iter().any(|directory| path.starts_with(directory));
     let uses_replica = |text: &str| {
         [
             ".replica(",
@@ -41,7 +36,7 @@ fn no_service_uses_a_replica_of_a_data_group() {
     // That task reads nothing. It keeps the replicas current that have subscriptions.
     assert_eq!(
         Vec::from_iter(found.map(|source| source.path)),
-        ["crates/node/src/chat/tail/presence.rs"]
+        ["crates/chat/src/chat/tail/presence.rs"]
     );
 }
 
@@ -93,7 +88,7 @@ fn attribute_outside_the_allow_list_is_detected() {
         (grpc, &add, 1),
         (telemetry, &add, 1),
         (telemetry, &make, 1),
-        ("crates/node/src/telemetry/attribute.rs", &make, 0),
+        ("crates/cluster/src/telemetry/attribute.rs", &make, 0),
         (grpc, &format!("// {name}"), 0),
     ] {
         assert_eq!(violation_count(path, line), expected, "{path}: {line}");
@@ -113,7 +108,7 @@ fn test_ignored_without_a_reason_is_detected() {
 fn test_switch_outside_its_type_is_detected() {
     let read = r#"std::env::var("EUNOE_TEST_FAST")"#;
     assert_eq!(violation_count("crates/server/src/a.rs", read), 1);
-    assert_eq!(violation_count("crates/node/src/env.rs", read), 0);
+    assert_eq!(violation_count("crates/cluster/src/env.rs", read), 0);
 }
 
 #[test]

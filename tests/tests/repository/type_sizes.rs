@@ -30,7 +30,7 @@ fn count_files(sources: &[Source]) -> BTreeMap<(String, String), usize> {
 #[test]
 fn no_type_has_methods_in_too_many_files() {
     let counts = count_files(&of_this_workspace());
-    assert!(counts[&("crates/node".to_owned(), "ChatService".to_owned())] > 1);
+    assert!(counts[&("crates/chat".to_owned(), "ChatService".to_owned())] > 1);
     let found = Vec::from_iter(counts.iter().filter(|(_, files)| **files > FILES_MAX));
     assert!(found.is_empty(), "the limit is {FILES_MAX} files: {found:?}");
 }

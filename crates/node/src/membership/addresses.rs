@@ -7,16 +7,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use eunoe_cluster::config::{Config, Member};
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::groups::wait_changed;
+use eunoe_cluster::node_error::NodeError;
+use eunoe_cluster::peer::outcome::ProposeOutcome;
 use eunoe_core::control::{self, AddressCommand, Addresses, Command, NodeRow, Reply, ReportAddresses};
 use eunoe_core::{Capability, StateView};
 use eunoe_raft::GroupHandle;
 use eunoe_types::{Fault, GroupId, NodeId};
-
-use crate::config::{Config, Member};
-use crate::context::NodeContext;
-use crate::groups::wait_changed;
-use crate::node_error::NodeError;
-use crate::peer::outcome::ProposeOutcome;
 
 /// Interval between attempts to report.
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);

@@ -3,15 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::custody::key_registration;
+use eunoe_cluster::env;
+use eunoe_cluster::identity::candidate::Candidate;
+use eunoe_cluster::node_error::NodeError;
+use eunoe_cluster::peer::outcome::ApprovalRefusal;
+use eunoe_cluster::signing::attester::{KeyRegistration, UNSIGNED};
 use eunoe_core::control::{self, Command, NodeApproval, Reply};
-
-use crate::context::NodeContext;
-use crate::custody::key_registration;
-use crate::env;
-use crate::identity::candidate::Candidate;
-use crate::node_error::NodeError;
-use crate::peer::outcome::ApprovalRefusal;
-use crate::signing::attester::{KeyRegistration, UNSIGNED};
 
 /// How long this node may take to catch up with the requesting node.
 const BARRIER_MAX: Duration = Duration::from_secs(5);

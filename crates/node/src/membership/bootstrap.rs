@@ -8,6 +8,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_cluster::config::{Config, Member};
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::env::{self, SystemEntropy};
+use eunoe_cluster::groups::wait_changed;
+use eunoe_cluster::node_error::NodeError;
+use eunoe_cluster::peer::calls::Peers;
+use eunoe_cluster::peer::outcome::{PeerState, RootMaterial};
+use eunoe_cluster::transparency::log_key;
 use eunoe_core::control::{self, NodeRow, NodeState, Rejection, Reply};
 use eunoe_crypto::{DealtRoot, Entropy, Levels, MetaPage};
 use eunoe_custody::{GenesisParams, PreparedGenesis, prepare_genesis};
@@ -15,15 +23,6 @@ use eunoe_raft::{GroupHandle, MembershipError, Node};
 use eunoe_types::{GroupId, NodeId, TimeMs};
 use eunoe_vault::Slot;
 use futures::future::join_all;
-
-use crate::config::{Config, Member};
-use crate::context::NodeContext;
-use crate::env::{self, SystemEntropy};
-use crate::groups::wait_changed;
-use crate::node_error::NodeError;
-use crate::peer::calls::Peers;
-use crate::peer::outcome::{PeerState, RootMaterial};
-use crate::transparency::log_key;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const VAULT_RETRY_DELAY: Duration = Duration::from_secs(2);

@@ -3,15 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::groups::{self, ChangeError, Groups, SubmitError};
+use eunoe_cluster::peer::outcome::{ChangeOutcome, ChangeRefusal, GroupChange};
 use eunoe_core::control::{self, NodeRow};
 use eunoe_raft::{GroupHandle, Node, Removal};
 use eunoe_types::{ErrorCode, GroupId, NodeId, Outcome, Retry};
 use futures::future::join_all;
-
-use crate::api_error::{ApiError, ApiResult};
-use crate::context::NodeContext;
-use crate::groups::{self, ChangeError, Groups, SubmitError};
-use crate::peer::outcome::{ChangeOutcome, ChangeRefusal, GroupChange};
 
 /// How long a change or a read barrier may take to find a leader.
 pub const CHANGE_TIMEOUT: Duration = Duration::from_secs(15);

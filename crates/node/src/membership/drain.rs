@@ -3,14 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::groups::{Groups, transfer_leadership};
+use eunoe_cluster::node_error::NodeError;
 use eunoe_raft::GroupHandle;
 use eunoe_types::{GroupId, NodeId};
 use tokio::time::Instant;
 
 use super::step_down::{rank, suspended, transfer_to_best};
-use crate::context::NodeContext;
-use crate::groups::{Groups, transfer_leadership};
-use crate::node_error::NodeError;
 
 /// How often leader balance is checked.
 const INTERVAL: Duration = Duration::from_secs(2);

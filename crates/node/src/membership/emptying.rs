@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::context::NodeContext;
 use eunoe_core::control::{self, GroupPhase, RemovalRequest};
 use eunoe_types::{ErrorCode, NodeId, Retry};
 use futures::future::join_all;
 
 use super::changes::running;
-use crate::api_error::{ApiError, ApiResult};
-use crate::context::NodeContext;
 
 /// How long a group may take to confirm its quorum. It allows for one election.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(8);

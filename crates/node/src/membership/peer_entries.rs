@@ -3,15 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::PoisonError;
 
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::identity::peer::{PeerEntry, SpkiHash};
+use eunoe_cluster::node_error::NodeError;
 use eunoe_core::StateView;
 use eunoe_core::control::{self, NodeRow};
 use eunoe_core::placement::Site;
 use eunoe_raft::GroupHandle;
 use eunoe_types::{Fault, NodeId};
-
-use crate::context::NodeContext;
-use crate::identity::peer::{PeerEntry, SpkiHash};
-use crate::node_error::NodeError;
 
 /// Makes the directory match what this node has applied. Before genesis, the configured members stay.
 ///

@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
+use eunoe_cluster::api_error::ApiResult;
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::peer::outcome::GroupChange;
+use eunoe_cluster::rekey::recipients::Candidates;
 use eunoe_core::control;
 use eunoe_types::NodeId;
 use tokio::time::{sleep, timeout};
 
 use super::changes::{CHANGE_TIMEOUT, change_all};
-use crate::api_error::ApiResult;
-use crate::context::NodeContext;
-use crate::peer::outcome::GroupChange;
-use crate::rekey::recipients::Candidates;
 
 /// How long the leader may take to reshare the root.
 const SHARE_TIMEOUT: Duration = Duration::from_secs(20);

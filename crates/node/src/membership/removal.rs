@@ -5,6 +5,9 @@
 
 use std::time::Duration;
 
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::peer::outcome::GroupChange;
 use eunoe_core::Capability;
 use eunoe_core::control::{self, Command, Rejection, RemovalCommand, RemovalRequest, Reply};
 use eunoe_raft::{GroupHandle, Removal};
@@ -14,9 +17,6 @@ use tokio::time::Instant;
 
 use super::changes::{CHANGE_TIMEOUT, change_all, check_quorum, may_remove, running};
 use super::emptying;
-use crate::api_error::{ApiError, ApiResult};
-use crate::context::NodeContext;
-use crate::peer::outcome::GroupChange;
 
 /// How long the other nodes may take to reshare the root without the leaving node.
 const RESHARE_TIMEOUT: Duration = Duration::from_secs(30);

@@ -5,6 +5,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::groups::Groups;
+use eunoe_cluster::node_error::NodeError;
+use eunoe_cluster::peer::outcome::GroupChange;
 use eunoe_core::control::{self, NodeRow, RemovalRequest};
 use eunoe_raft::{Members, Removal};
 use eunoe_types::{Fault, NodeId};
@@ -12,11 +17,6 @@ use tokio::time::{Instant, sleep};
 
 use super::changes::{add_to_groups, change_all};
 use super::removal;
-use crate::api_error::{ApiError, ApiResult};
-use crate::context::NodeContext;
-use crate::groups::Groups;
-use crate::node_error::NodeError;
-use crate::peer::outcome::GroupChange;
 
 /// How often the members are checked.
 const INTERVAL: Duration = Duration::from_secs(2);

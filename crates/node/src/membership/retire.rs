@@ -5,14 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::node_error::NodeError;
+use eunoe_cluster::peer::outcome::ProposeOutcome;
 use eunoe_core::control::{self, Command, HOLDS_NONE, NodeState, Reply};
 use eunoe_types::{GroupId, NodeId};
 use eunoe_vault::VaultError;
 use tokio::time::{Instant, sleep, timeout};
-
-use crate::context::NodeContext;
-use crate::node_error::NodeError;
-use crate::peer::outcome::ProposeOutcome;
 
 /// How long work in progress has to finish. Longer than a peer may take to respond to a request for a root.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(12);

@@ -4,15 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::groups::{Groups, Ranking, transfer_leadership};
+use eunoe_cluster::node_error::NodeError;
 use eunoe_core::control;
 use eunoe_raft::GroupHandle;
 use eunoe_types::{GroupId, NodeId};
 use futures::future::join_all;
 use tokio::time::{Instant, sleep};
-
-use crate::context::NodeContext;
-use crate::groups::{Groups, Ranking, transfer_leadership};
-use crate::node_error::NodeError;
 
 /// Delay between two rounds of calls to the voters.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);

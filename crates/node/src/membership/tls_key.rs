@@ -4,15 +4,15 @@
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::env;
+use eunoe_cluster::identity::peer::PeerIdentity;
+use eunoe_cluster::node_error::NodeError;
 use eunoe_core::control::{self, Command, KeyChange, KeyCommand, Reply};
 use eunoe_raft::GroupHandle;
 use eunoe_types::GroupId;
 
 use super::peer_entries::update_directory;
-use crate::context::NodeContext;
-use crate::env;
-use crate::identity::peer::PeerIdentity;
-use crate::node_error::NodeError;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const BARRIER_MAX: Duration = Duration::from_secs(5);

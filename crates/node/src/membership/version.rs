@@ -5,15 +5,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::groups::wait_changed;
+use eunoe_cluster::node_error::NodeError;
 use eunoe_core::control::{self, Command};
 use eunoe_core::{CLUSTER_VERSION, Capability};
 use eunoe_raft::RaftNode;
 use eunoe_types::{Fault, NodeId};
 use futures::future::join_all;
-
-use crate::context::NodeContext;
-use crate::groups::wait_changed;
-use crate::node_error::NodeError;
 
 /// Polling interval while the cluster version is below this release's version.
 const INTERVAL: Duration = Duration::from_secs(5);

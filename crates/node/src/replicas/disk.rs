@@ -4,9 +4,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::context::NodeContext;
-use crate::data_dir::{LOG_DIR, STATE_DIR};
-use crate::node_error::NodeError;
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::data_dir::{LOG_DIR, STATE_DIR};
+use eunoe_cluster::node_error::NodeError;
 
 /// A node whose disk is at least this full gets no replica. A purge rewrites the state, and needs the rest.
 pub const DISK_PERCENT_MAX: u64 = 80;

@@ -3,18 +3,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_chat::chat::Hub;
+use eunoe_cluster::backup::setup::BackupHandle;
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::failpoint::{self, Failpoint};
+use eunoe_cluster::groups::{Groups, wait_changed};
+use eunoe_cluster::node_error::NodeError;
 use eunoe_core::Machine;
 use eunoe_core::control::{self, GroupPhase, GroupReplicas, ReplicaCommand, ReplicaReport};
 use eunoe_raft::{GroupHandle, RaftNode, ReadError};
 use eunoe_types::{Fault, GroupId};
 
 use super::{BARRIER_TIMEOUT, RETRY, confirmed, end_phase, members, propose, split};
-use crate::backup::setup::BackupHandle;
-use crate::chat::Hub;
-use crate::context::NodeContext;
-use crate::failpoint::{self, Failpoint};
-use crate::groups::{Groups, wait_changed};
-use crate::node_error::NodeError;
 
 /// Interval between warnings while recovery to the committed index is in progress.
 const RECOVERY_REPORT: Duration = Duration::from_secs(30);

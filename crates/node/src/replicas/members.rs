@@ -4,15 +4,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::failpoint::{self, Failpoint};
+use eunoe_cluster::groups::{Groups, transfer_leadership, wait_changed};
+use eunoe_cluster::node_error::NodeError;
 use eunoe_core::control::{self, GroupReplicas, NodeSet, ReplicaCommand, ReplicaReport};
 use eunoe_raft::{GroupHandle, Members, MembershipError, Node, Removal};
 use eunoe_types::{Fault, GroupId, NodeId};
 
 use super::{BARRIER_TIMEOUT, RETRY, confirmed, propose};
-use crate::context::NodeContext;
-use crate::failpoint::{self, Failpoint};
-use crate::groups::{Groups, transfer_leadership, wait_changed};
-use crate::node_error::NodeError;
 
 /// How often the members of a group that is not moving are checked.
 const INTERVAL: Duration = Duration::from_secs(2);

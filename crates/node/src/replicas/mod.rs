@@ -13,11 +13,10 @@ pub mod status;
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_cluster::groups::Groups;
+use eunoe_cluster::groups::table_change::{BARRIER_TIMEOUT, end_phase, propose};
 use eunoe_core::control::GroupReplicas;
 use eunoe_types::GroupId;
-
-use crate::groups::Groups;
-use crate::groups::table_change::{BARRIER_TIMEOUT, end_phase, propose};
 
 /// The delay before a step is repeated.
 const RETRY: Duration = Duration::from_millis(200);

@@ -11,12 +11,13 @@ use eunoe_types::limits::DATA_GROUPS_MAX;
 use eunoe_types::{ErrorCode, Fault, GroupId, NodeId, Retry};
 
 pub use super::balancer::nodes::domain;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::failpoint::{self, Failpoint};
+use eunoe_cluster::groups::{Groups, RemoteError};
+
 use super::balancer::nodes::{Absences, Candidates, Status};
 use super::balancer::{plan, splits};
-use crate::api_error::{ApiError, ApiResult};
-use crate::context::NodeContext;
-use crate::failpoint::{self, Failpoint};
-use crate::groups::{Groups, RemoteError};
 use crate::membership::changes::{CHANGE_TIMEOUT, check_may_change, check_quorum, running};
 
 /// Changes the number of replicas and the other choices. The first call creates the table.

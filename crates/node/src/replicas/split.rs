@@ -4,6 +4,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::failpoint::{self, Failpoint};
+use eunoe_cluster::groups::{Groups, wait_changed};
+use eunoe_cluster::node_error::NodeError;
 use eunoe_core::ShardRange;
 use eunoe_core::control::{GroupReplicas, ReplicaTable};
 use eunoe_core::data::{Operation, SplitRow, SplitStep};
@@ -13,10 +17,6 @@ use futures::future::join_all;
 use tokio::time::{sleep, timeout};
 
 use super::{BARRIER_TIMEOUT, RETRY, end_phase};
-use crate::context::NodeContext;
-use crate::failpoint::{self, Failpoint};
-use crate::groups::{Groups, wait_changed};
-use crate::node_error::NodeError;
 
 /// How long the parent stays frozen for a replica beyond the majority. One that is too late receives the whole child.
 const GRACE: Duration = Duration::from_secs(1);

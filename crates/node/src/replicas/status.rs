@@ -1,13 +1,12 @@
 //! Raft groups as they are reported to operators.
 
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::groups::Groups;
 use eunoe_core::control::{GroupPhase, GroupReplicas, NodeSet};
 use eunoe_proto::cluster as proto;
 use eunoe_raft::GroupHandle;
 use eunoe_types::{Fault, GroupId, LogPosition, NodeId};
 use futures::future::join_all;
-
-use crate::context::NodeContext;
-use crate::groups::Groups;
 
 fn ids<'a>(nodes: impl IntoIterator<Item = &'a NodeId>) -> Vec<u64> {
     nodes.into_iter().map(|node| node.0).collect()

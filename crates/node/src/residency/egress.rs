@@ -4,14 +4,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::env;
+use eunoe_cluster::node_error::NodeError;
 use eunoe_core::control::{self, Command, CountReads, EgressCommand, RecordSink, Reply, SinkKind};
 use eunoe_core::placement::Site;
 use tokio::time::sleep;
 
 use super::transfers::TransferPolicy;
-use crate::context::NodeContext;
-use crate::env;
-use crate::node_error::NodeError;
 
 /// Delay before retrying a proposal.
 const RETRY_DELAY: Duration = Duration::from_secs(5);

@@ -13,17 +13,16 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::env::{self, SystemEntropy};
+use eunoe_cluster::node_error::NodeError;
+use eunoe_cluster::signing::attester::{KeyRegistration, UNSIGNED};
 use eunoe_core::StateView;
 use eunoe_core::control::{self, Command, PeerLatency, Reply, RoundTrips};
 use eunoe_crypto::Entropy as _;
 use eunoe_evidence::{Coordinates, reach_km};
 use eunoe_types::{Fault, GroupId, NodeId};
 use tokio::time::{Instant, sleep};
-
-use crate::context::NodeContext;
-use crate::env::{self, SystemEntropy};
-use crate::node_error::NodeError;
-use crate::signing::attester::{KeyRegistration, UNSIGNED};
 
 /// How often a node checks for something new to measure.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);

@@ -3,16 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_cluster::config::placement::{check_node, expired_sinks};
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::env;
+use eunoe_cluster::node_error::NodeError;
 use eunoe_core::control::{self, NodeRow};
 use eunoe_core::placement::Policy;
 use eunoe_types::{Fault, NodeId};
 
 use super::transfers::TransferPolicy;
-use crate::config::placement::{check_node, expired_sinks};
-use crate::context::NodeContext;
-use crate::env;
 use crate::membership::peer_entries::update_directory;
-use crate::node_error::NodeError;
 
 /// Keeps the peer directory and the placement policy in sync with the control group.
 pub(crate) async fn follow_members(

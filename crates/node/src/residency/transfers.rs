@@ -4,14 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::Duration;
 
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::env;
 use eunoe_core::placement::{Country, is_covered};
 use eunoe_core::{StateView, control};
 use eunoe_types::{Day, ErrorCode, Fault, Role};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-
-use crate::api_error::{ApiError, ApiResult};
-use crate::env;
 
 /// How often the policy is rechecked for a caller whose stream is idle.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(5);

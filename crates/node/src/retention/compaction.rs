@@ -9,6 +9,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_cluster::backup::key_export;
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::custody::keys::BARRIER_TIMEOUT;
+use eunoe_cluster::env;
+use eunoe_cluster::groups::{Groups, wait_changed};
+use eunoe_cluster::node_error::NodeError;
+use eunoe_cluster::signing::attester;
 use eunoe_core::control::{self, AttestPurged, Command, GroupPhase, PurgeStatusRow, ReplicaTable, Reply};
 use eunoe_core::{Capability, ShardRange, data};
 use eunoe_raft::{CompactionError, GroupHandle, RaftNode};
@@ -17,13 +24,6 @@ use eunoe_types::sabotage::{self, Sabotage};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::trimmed::Trimmed;
-use crate::backup::key_export;
-use crate::context::NodeContext;
-use crate::custody::keys::BARRIER_TIMEOUT;
-use crate::env;
-use crate::groups::{Groups, wait_changed};
-use crate::node_error::NodeError;
-use crate::signing::attester;
 
 /// How often a node checks for a compaction or attestation that is due.
 const INTERVAL: Duration = Duration::from_secs(1);

@@ -8,6 +8,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_chat::storage::pins;
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::custody::keys::BARRIER_TIMEOUT;
+use eunoe_cluster::env::SystemEntropy;
+use eunoe_cluster::groups::{DataGroup, QueryError};
+use eunoe_cluster::node_error::NodeError;
+use eunoe_cluster::time_sync::keeper;
 use eunoe_core::StateView;
 use eunoe_core::control::{self, BucketKey, Command, Expire, KeyState, KeyToExpire};
 use eunoe_core::data::{self, ClosedConversation};
@@ -15,14 +22,6 @@ use eunoe_crypto::Entropy as _;
 use eunoe_raft::GroupHandle;
 use eunoe_types::{ConversationId, ErasureId, Fault, Kid, NodeId, RetentionClass, TimeMs, limits};
 use tokio::time::sleep;
-
-use crate::context::NodeContext;
-use crate::custody::keys::BARRIER_TIMEOUT;
-use crate::env::SystemEntropy;
-use crate::groups::{DataGroup, QueryError};
-use crate::node_error::NodeError;
-use crate::storage::pins;
-use crate::time_sync::keeper;
 
 /// Interval between rounds. Expiry has a granularity of one day.
 const ROUND_INTERVAL: Duration = Duration::from_secs(10);

@@ -6,17 +6,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::failpoint::{self, Failpoint};
+use eunoe_cluster::groups::wait_changed;
+use eunoe_cluster::node_error::NodeError;
 use eunoe_core::control::{self, GroupPhase};
 use eunoe_core::data::{self, Operation, Purge, SplitRow, SplitStage, SplitStep};
 use eunoe_raft::GroupHandle;
+use eunoe_rights::cascade;
 use eunoe_types::KeyKind;
 use tokio::time::{Instant, sleep};
-
-use crate::cascade;
-use crate::context::NodeContext;
-use crate::failpoint::{self, Failpoint};
-use crate::groups::wait_changed;
-use crate::node_error::NodeError;
 
 /// How often a leader polls without a change notification.
 const INTERVAL: Duration = Duration::from_secs(1);

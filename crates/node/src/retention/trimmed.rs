@@ -4,15 +4,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::groups::table_change::end_phase;
+use eunoe_cluster::node_error::NodeError;
 use eunoe_core::ShardRange;
 use eunoe_core::control::GroupPhase;
 use eunoe_core::data::{SplitRow, SplitStage};
 use eunoe_types::GroupId;
 
 use super::compaction::{StepError, compact_group};
-use crate::context::NodeContext;
-use crate::groups::table_change::end_phase;
-use crate::node_error::NodeError;
 
 /// The shards that each replica had when this process rewrote it.
 #[derive(Default)]

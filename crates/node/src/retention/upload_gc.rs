@@ -3,13 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::groups::Groups;
+use eunoe_cluster::node_error::NodeError;
 use eunoe_core::data::{self, DropUpload, Operation};
 use eunoe_types::{ConversationId, TimeMs};
 use tokio::time::Instant;
-
-use crate::context::NodeContext;
-use crate::groups::Groups;
-use crate::node_error::NodeError;
 
 /// Interval between scans. The upload retention period is used instead if it is shorter.
 const SCAN_INTERVAL_MAX: Duration = Duration::from_secs(60);

@@ -3,15 +3,15 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use eunoe_node::accountability::AccountabilityService;
-use eunoe_node::api_error::ApiResult;
-use eunoe_node::health::Faults;
+use eunoe_cluster::api_error::ApiResult;
+use eunoe_cluster::health::Faults;
 use eunoe_proto::accountability as proto;
 use eunoe_proto::accountability::breach_service_server::BreachService;
 use eunoe_proto::accountability::document_service_server::DocumentService;
 use eunoe_proto::accountability::ledger_service_server::LedgerService;
 use eunoe_proto::accountability::recipient_service_server::RecipientService;
 use eunoe_proto::accountability::report_service_server::ReportService;
+use eunoe_rights::accountability::AccountabilityService;
 use futures::FutureExt as _;
 
 use super::audit::{api_error, prove_all};

@@ -4,9 +4,9 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::chat::{Ack, ChatService, Sequencer};
-use eunoe_node::health::Faults;
+use eunoe_chat::chat::{Ack, ChatService, Sequencer};
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::health::Faults;
 use eunoe_proto::chat::{
     AppendAtomicallyRequest, AppendAtomicallyResponse, AppendResult, MessageInput, StreamAppendRequest,
     StreamAppendResponse, append_result,

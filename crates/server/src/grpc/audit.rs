@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::health::Faults;
 use eunoe_evidence::{Logged, LoggedStatement};
-use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::health::Faults;
 use eunoe_proto::audit as proto;
 use eunoe_proto::audit::audit_service_server::AuditService;
 use eunoe_types::ErrorCode;
@@ -106,7 +106,7 @@ service! {
 
 #[cfg(test)]
 mod tests {
-    use eunoe_node::groups::SubmitError;
+    use eunoe_cluster::groups::SubmitError;
     use eunoe_types::Outcome;
 
     use super::*;

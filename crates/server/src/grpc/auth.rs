@@ -2,8 +2,8 @@
 
 use std::time::SystemTime;
 
-use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::chat::{Caller, Reader};
+use eunoe_chat::chat::{Caller, Reader};
+use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_types::{ErrorCode, TenantId};
 use futures::stream::{self, Stream, StreamExt as _};
 use tonic::Request;

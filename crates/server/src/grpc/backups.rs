@@ -5,11 +5,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use eunoe_backup::{Header, ListedBackupSet};
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::backup::{Backups, CreatedBackup, DrillReport};
+use eunoe_cluster::health::Faults;
 use eunoe_core::StateView;
 use eunoe_core::control::{self, BackupSetKind};
-use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::backup::{Backups, CreatedBackup, DrillReport};
-use eunoe_node::health::Faults;
 use eunoe_proto::cluster as proto;
 use eunoe_types::Fault;
 use futures::future::BoxFuture;

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::chat::{
+use eunoe_chat::chat::{
     ChatService, ConversationName, MessageName, NewConversation, PageRequest, PageStart, Reader, TailRequest,
 };
-use eunoe_node::health::Faults;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::health::Faults;
 use eunoe_proto::chat as proto;
 use eunoe_proto::chat::chat_service_server;
 use eunoe_proto::chat::{

@@ -1,12 +1,12 @@
 //! Conversions from the node's results to protocol messages.
 
-use eunoe_core::data::{ConversationState, ParticipantKind, Profile, RedactionReason, RevisionState};
-use eunoe_node::chat::{
+use eunoe_chat::chat::{
     Ack, ConversationView, EditAck, MaybeErased, MessageView, PartContent, PartView, ParticipantView, Piece,
     RedactionAck,
 };
+use eunoe_core::data::{ConversationState, ParticipantKind, Profile, RedactionReason, RevisionState};
 
-pub(super) use eunoe_node::wire::timestamp;
+pub(super) use eunoe_chat::wire::timestamp;
 use eunoe_proto::chat as proto;
 use eunoe_types::TimeMs;
 

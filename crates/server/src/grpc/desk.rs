@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use eunoe_node::api_error::ApiResult;
-use eunoe_node::chat::{Caller, ChatService, ConversationName, Reader};
-use eunoe_node::desk::DeskService;
-use eunoe_node::desk::entry::InboxEntry;
-use eunoe_node::desk::search::Hit;
-use eunoe_node::desk::watch::InboxChanges;
-use eunoe_node::health::Faults;
+use eunoe_chat::chat::{Caller, ChatService, ConversationName, Reader};
+use eunoe_cluster::api_error::ApiResult;
+use eunoe_cluster::health::Faults;
 use eunoe_proto::desk as proto;
 use eunoe_proto::desk::desk_service_server;
+use eunoe_rights::desk::DeskService;
+use eunoe_rights::desk::entry::InboxEntry;
+use eunoe_rights::desk::search::Hit;
+use eunoe_rights::desk::watch::InboxChanges;
 use eunoe_types::{Seq, TenantId};
 use futures::StreamExt as _;
 

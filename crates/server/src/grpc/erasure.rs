@@ -2,20 +2,20 @@
 
 use std::sync::Arc;
 
+use eunoe_chat::chat::ConversationName;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::health::Faults;
 use eunoe_core::control::ErasureState;
 use eunoe_crypto::KeyKind;
 use eunoe_evidence::{Grade, Ticket};
-use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::chat::ConversationName;
-use eunoe_node::dsar::RequestService;
-use eunoe_node::erasure::ErasureService;
-use eunoe_node::erasure::cancel::ErasureCanceller;
-use eunoe_node::erasure::request::{ErasureRequest, ErasureTarget, ErasureView, ErasureViewer};
-use eunoe_node::health::Faults;
 use eunoe_node::services::Services;
 use eunoe_proto::erasure as proto;
 use eunoe_proto::erasure::erasure_service_server;
 use eunoe_proto::erasure::request_erasure_request::Target;
+use eunoe_rights::dsar::RequestService;
+use eunoe_rights::erasure::ErasureService;
+use eunoe_rights::erasure::cancel::ErasureCanceller;
+use eunoe_rights::erasure::request::{ErasureRequest, ErasureTarget, ErasureView, ErasureViewer};
 use eunoe_types::{ErasureId, ErrorCode, Role, TenantId, TimeMs, limits};
 use futures::StreamExt as _;
 

@@ -1,7 +1,7 @@
 //! Fuzz targets for requests: protobuf bytes, validated as a service validates them.
 
 use super as grpc;
-use eunoe_node::api_error::ApiResult;
+use eunoe_cluster::api_error::ApiResult;
 use eunoe_proto::{chat, cluster, erasure as erasures};
 use eunoe_types::Role;
 use eunoe_types::fuzzing::{Bytes, Reader, text};

@@ -8,12 +8,12 @@
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::dsar::{RequestService, link};
-use eunoe_node::health::{Faults, Health, HealthState, Impairment};
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::health::{Faults, Health, HealthState, Impairment};
+use eunoe_cluster::telemetry::attribute::Attribute;
+use eunoe_cluster::telemetry::trace;
 use eunoe_node::residency::transfers::{Recipient, TransferPolicy};
-use eunoe_node::telemetry::attribute::Attribute;
-use eunoe_node::telemetry::trace;
+use eunoe_rights::dsar::{RequestService, link};
 use eunoe_types::{ErrorCode, Retry, Role};
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, select};

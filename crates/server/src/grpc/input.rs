@@ -1,14 +1,14 @@
 //! Request validation. Every API limit is checked here, and every error names the field.
 
-use eunoe_core::control;
-use eunoe_core::data::{ParticipantKind, Profile, RedactionReason};
-use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::chat::{
+use eunoe_chat::chat::{
     ConversationName, EditInput, MessageInput, MessageName, MessageRef, NewConversation, PartContent,
     PartInput, Person, UploadInput,
 };
-pub(super) use eunoe_node::wire::optional_time;
-pub(super) use eunoe_node::wire::{bounded, id16, page_size, time};
+pub(super) use eunoe_chat::wire::optional_time;
+pub(super) use eunoe_chat::wire::{bounded, id16, page_size, time};
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::control;
+use eunoe_core::data::{ParticipantKind, Profile, RedactionReason};
 use eunoe_proto::chat as proto;
 use eunoe_proto::chat::{conversation_name, part};
 use eunoe_types::{AttachmentId, ConversationId, MessageId, Seq, limits};

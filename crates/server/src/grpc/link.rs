@@ -2,8 +2,8 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 
-use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::dsar::link::LinkHolder;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_rights::dsar::link::LinkHolder;
 use eunoe_types::{ErrorCode, Role};
 
 use crate::tls::{ClientIdentity, TenantScope};

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::health::Faults;
-use eunoe_node::retention_rules::{NewRetention, RetentionService};
-use eunoe_node::rights::RightsService;
+use eunoe_chat::retention_rules::{NewRetention, RetentionService};
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::health::Faults;
 use eunoe_proto::policy as proto;
 use eunoe_proto::policy::policy_service_server::PolicyService;
+use eunoe_rights::rights::RightsService;
 use eunoe_types::{RetentionPeriods, limits};
 
 use super::service::service;

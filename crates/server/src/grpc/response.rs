@@ -6,8 +6,8 @@ use std::pin::pin;
 use std::task::Poll;
 use std::time::Duration;
 
-use eunoe_node::api_error::ApiError;
-use eunoe_node::health::Faults;
+use eunoe_cluster::api_error::ApiError;
+use eunoe_cluster::health::Faults;
 use eunoe_types::{ErrorCode, Outcome, Retry};
 use tokio::time::{Instant, sleep_until};
 use tonic::body::Body;

@@ -3,13 +3,9 @@
 
 use std::sync::Arc;
 
-use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::chat::ChatService;
-use eunoe_node::dsar::RequestService;
-use eunoe_node::health::Faults;
-use eunoe_node::rights::RightsService;
-use eunoe_node::rights::export::stream::ExportItem;
-use eunoe_node::rights::rectify::Rectification;
+use eunoe_chat::chat::ChatService;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::health::Faults;
 use eunoe_node::services::Services;
 use eunoe_proto::rights as proto;
 use eunoe_proto::rights::CaseStepKind;
@@ -19,6 +15,10 @@ use eunoe_proto::rights::export_subject_response::Item;
 use eunoe_proto::rights::hold_service_server::HoldService;
 use eunoe_proto::rights::rectify_message_request::Message;
 use eunoe_proto::rights::subject_service_server::SubjectService;
+use eunoe_rights::dsar::RequestService;
+use eunoe_rights::rights::RightsService;
+use eunoe_rights::rights::export::stream::ExportItem;
+use eunoe_rights::rights::rectify::Rectification;
 use futures::StreamExt as _;
 
 use super::service::{ResponseStream, service, tenant_for};

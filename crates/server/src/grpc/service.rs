@@ -1,6 +1,6 @@
 //! The macro that implements every public gRPC service (docs/contributing/extending.md#adding-an-rpc).
 
-use eunoe_node::api_error::ApiResult;
+use eunoe_cluster::api_error::ApiResult;
 use eunoe_types::{Role, TenantId};
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;

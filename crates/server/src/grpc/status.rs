@@ -3,9 +3,9 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::health::Faults;
-use eunoe_node::telemetry::metrics;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::health::Faults;
+use eunoe_cluster::telemetry::metrics;
 use eunoe_types::{ErrorCode, Outcome, Retry};
 use tonic::{Code, Response, Status};
 use tonic_types::ErrorDetails;

@@ -1,9 +1,9 @@
 //! What the cluster can still lose, from the shares and backup sets that exist. Status, the doctor, the backup
 //! calls and the removal of a node all use this.
 
+use eunoe_cluster::api_error::ApiResult;
+use eunoe_cluster::context::backup_inventory::Inventory;
 use eunoe_core::control;
-use eunoe_node::api_error::ApiResult;
-use eunoe_node::context::backup_inventory::Inventory;
 use eunoe_proto::cluster as proto;
 use eunoe_raft::GroupHandle;
 use eunoe_types::Fault;

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::chat::{
+use eunoe_chat::chat::{
     Caller, ChatService, FeedEvent, FeedHandle, Position, TailEvent, TailRequest, TailStart,
 };
-use eunoe_node::health::Faults;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::health::Faults;
 use eunoe_proto::chat::{self as proto, subscription_event::Outcome, tail_conversation_request::Start};
 use eunoe_types::limits::FEED_CHANGES_MAX;
 use eunoe_types::{Seq, TenantId};

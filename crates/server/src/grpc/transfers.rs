@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::chat::ChatService;
+use eunoe_chat::chat::ChatService;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_proto::chat::{PutAttachmentRequest, PutAttachmentResponse, put_attachment_request};
 use eunoe_types::{ErrorCode, Outcome, Retry, limits};
 use tonic::Streaming;

@@ -2,8 +2,8 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
-use eunoe_node::api_error::ApiError;
-use eunoe_node::health::Faults;
+use eunoe_cluster::api_error::ApiError;
+use eunoe_cluster::health::Faults;
 use eunoe_types::ErrorCode;
 use http_body_util::Full;
 use prost::Message as _;

@@ -3,7 +3,7 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use eunoe_node::api_error::ApiError;
+use eunoe_cluster::api_error::ApiError;
 use eunoe_types::ErrorCode;
 use prost_reflect::MethodDescriptor;
 use tokio::time::Instant;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
-use eunoe_node::api_error::{ApiError, ApiResult};
+use eunoe_cluster::api_error::{ApiError, ApiResult};
 use flate2::read::MultiGzDecoder;
 use http_body::{Body as _, Frame};
 use http_body_util::{BodyExt as _, StreamBody};

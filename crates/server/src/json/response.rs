@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{BufMut as _, Bytes, BytesMut};
-use eunoe_node::api_error::ApiError;
+use eunoe_cluster::api_error::ApiError;
 use futures::StreamExt as _;
 use http_body::Frame;
 use http_body_util::{BodyExt as _, Full, StreamBody};

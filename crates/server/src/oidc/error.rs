@@ -1,6 +1,6 @@
 //! Why a token is rejected, and what its sender is to change.
 
-use eunoe_node::api_error::ApiError;
+use eunoe_cluster::api_error::ApiError;
 use eunoe_types::ErrorCode;
 use jsonwebtoken::errors::{Error, ErrorKind};
 

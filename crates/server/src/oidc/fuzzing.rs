@@ -4,7 +4,7 @@
 use std::path::PathBuf;
 use std::time::Instant;
 
-use eunoe_node::config::Oidc;
+use eunoe_cluster::config::Oidc;
 use eunoe_types::fuzzing::{Reader, text};
 
 use super::{Issuer, keys};

@@ -13,8 +13,8 @@ mod source;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use eunoe_cluster::config::Oidc;
 use eunoe_core::placement::Country;
-use eunoe_node::config::Oidc;
 use eunoe_types::{Role, TenantId};
 use jsonwebtoken::{Validation, decode, decode_header};
 use serde_json::{Map, Value};

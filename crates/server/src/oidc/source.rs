@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use eunoe_node::config::Oidc;
+use eunoe_cluster::config::Oidc;
 use eunoe_types::text_file;
 
 use super::KeySetError;

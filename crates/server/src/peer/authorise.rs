@@ -1,7 +1,7 @@
 //! Decides which peer may call, and for which group.
 
-use eunoe_node::identity::directory::PeerDirectory;
-use eunoe_node::identity::peer::PeerIdentity;
+use eunoe_cluster::identity::directory::PeerDirectory;
+use eunoe_cluster::identity::peer::PeerIdentity;
 use eunoe_types::GroupId;
 use tonic::service::Interceptor;
 use tonic::{Request, Status};

@@ -1,7 +1,7 @@
 //! Converts group membership changes and their outcomes to and from peer protocol messages.
 
 use bytes::Bytes;
-use eunoe_node::peer::outcome::{ChangeOutcome, GroupChange};
+use eunoe_cluster::peer::outcome::{ChangeOutcome, GroupChange};
 use eunoe_proto::peer::change_group_request::Change;
 use eunoe_proto::peer::{ChangeGroupResponse, GroupMember};
 use eunoe_raft::{Node, Removal};

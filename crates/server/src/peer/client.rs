@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use eunoe_core::Row;
-use eunoe_crypto::{Entropy as _, HandOver, SecretBytes, possession};
-use eunoe_node::env::SystemEntropy;
-use eunoe_node::peer::calls::PeerCalls;
-use eunoe_node::peer::handler::TransferSigner;
-use eunoe_node::peer::outcome::{
+use eunoe_cluster::env::SystemEntropy;
+use eunoe_cluster::peer::calls::PeerCalls;
+use eunoe_cluster::peer::handler::TransferSigner;
+use eunoe_cluster::peer::outcome::{
     ApprovalRefusal, ChangeOutcome, GrantError, GrantedLease, GroupChange, PeerState, ProposeOutcome,
     RootMaterial, RootPart,
 };
-use eunoe_node::telemetry::trace;
+use eunoe_cluster::telemetry::trace;
+use eunoe_core::Row;
+use eunoe_crypto::{Entropy as _, HandOver, SecretBytes, possession};
 use eunoe_proto::peer::propose_response::Outcome;
 use eunoe_proto::peer::{
     AwaitAppliedRequest, ChangeGroupRequest, CosignRequest, DrainRequest, EchoRequest, FlushLedgerRequest,

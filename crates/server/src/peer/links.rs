@@ -6,8 +6,8 @@ use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use eunoe_node::identity::directory::PeerDirectory;
-use eunoe_node::identity::peer::{PeerEntry, SpkiHash};
+use eunoe_cluster::identity::directory::PeerDirectory;
+use eunoe_cluster::identity::peer::{PeerEntry, SpkiHash};
 use eunoe_proto::peer::peer_service_client::PeerServiceClient;
 use eunoe_raft::{Channel, TransportError};
 use eunoe_types::NodeId;

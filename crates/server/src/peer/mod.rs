@@ -1,4 +1,4 @@
-//! The gRPC implementation of [`eunoe_node::peer`]: the Raft transport, calls to other nodes, and the service
+//! The gRPC implementation of [`eunoe_cluster::peer`]: the Raft transport, calls to other nodes, and the service
 //! that handles them.
 //!
 //! Commands and Raft messages are opaque to this module. Chat message bodies never cross the link in

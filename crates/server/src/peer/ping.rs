@@ -1,8 +1,8 @@
 //! A node's state in the response to a ping.
 
 use bytes::Bytes;
-use eunoe_node::identity::trust::{TRUSTED_MAX, Trust};
-use eunoe_node::peer::outcome::{ClockReport, Load, PeerState};
+use eunoe_cluster::identity::trust::{TRUSTED_MAX, Trust};
+use eunoe_cluster::peer::outcome::{ClockReport, Load, PeerState};
 use eunoe_proto::peer::PingResponse;
 use eunoe_raft::TransportError;
 use eunoe_types::{BootId, GroupId, NodeId, TimeMs};

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_node::identity::directory::PeerDirectory;
-use eunoe_node::identity::peer::PeerIdentity;
-use eunoe_node::peer::replica::{Changes, ReplicaCalls, ReplicaHandler};
+use eunoe_cluster::identity::directory::PeerDirectory;
+use eunoe_cluster::identity::peer::PeerIdentity;
+use eunoe_cluster::peer::replica::{Changes, ReplicaCalls, ReplicaHandler};
 use eunoe_proto::peer::{
     DescribeReplicasRequest, DescribeReplicasResponse, FollowRequest, FollowResponse, QueryRequest,
     QueryResponse, UploadPartRequest, UploadPartResponse,

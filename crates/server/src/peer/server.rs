@@ -4,14 +4,14 @@ use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use eunoe_cluster::identity::directory::PeerDirectory;
+use eunoe_cluster::identity::peer::PeerIdentity;
+use eunoe_cluster::peer::handler::PeerHandler;
+use eunoe_cluster::peer::inbound::RaftInbound;
+use eunoe_cluster::peer::outcome::{ChangeOutcome, ProposeOutcome, RefusedGrant, RootMaterial, RootPart};
+use eunoe_cluster::telemetry::attribute::Attribute;
+use eunoe_cluster::telemetry::trace::{self, Stage};
 use eunoe_crypto::{DeferredShare, HandOver, SecretBytes, possession};
-use eunoe_node::identity::directory::PeerDirectory;
-use eunoe_node::identity::peer::PeerIdentity;
-use eunoe_node::peer::handler::PeerHandler;
-use eunoe_node::peer::inbound::RaftInbound;
-use eunoe_node::peer::outcome::{ChangeOutcome, ProposeOutcome, RefusedGrant, RootMaterial, RootPart};
-use eunoe_node::telemetry::attribute::Attribute;
-use eunoe_node::telemetry::trace::{self, Stage};
 use eunoe_proto::peer::peer_service_server::{PeerService, PeerServiceServer};
 use eunoe_proto::peer::propose_response::Outcome;
 use eunoe_proto::peer::{

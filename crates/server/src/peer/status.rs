@@ -5,7 +5,7 @@
 
 use std::error::Error;
 
-use eunoe_node::peer::outcome::{ApprovalRefusal, ChangeRefusal, RefusedGrant};
+use eunoe_cluster::peer::outcome::{ApprovalRefusal, ChangeRefusal, RefusedGrant};
 use eunoe_proto::peer::{ChangeRefusal as WireRefusal, VerdictRefusal as WireVerdict};
 use eunoe_raft::{ReadError, ServeError, TransportError};
 use tonic::{Code, Status};

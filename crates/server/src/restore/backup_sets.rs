@@ -3,9 +3,9 @@
 use std::cmp::Reverse;
 
 use eunoe_backup::{Destination, Header, ListedBackupSet, SetManifest, newest_if_damaged};
+use eunoe_cluster::backup::can_decrypt;
+use eunoe_cluster::config::Config;
 use eunoe_core::control::{BackupSetKind, GenesisRow};
-use eunoe_node::backup::can_decrypt;
-use eunoe_node::config::Config;
 
 use super::{RestoreError, RestoreOptions, kind_label};
 

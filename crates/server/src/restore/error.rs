@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use eunoe_backup::BackupError;
+use eunoe_cluster::config::ConfigError;
+use eunoe_cluster::node_error::NodeError;
 use eunoe_core::control::Rejection;
-use eunoe_node::config::ConfigError;
-use eunoe_node::node_error::NodeError;
 use eunoe_types::{Fault, NodeId};
 
 /// Why a restore failed or is incomplete. It is always safe to repeat.

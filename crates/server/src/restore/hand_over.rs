@@ -11,14 +11,14 @@ use std::sync::Arc;
 use std::{fs, io};
 
 use bytes::Bytes;
+use eunoe_cluster::config::{Config, Member};
+use eunoe_cluster::env::SystemEntropy;
+use eunoe_cluster::identity::directory::PeerDirectory;
+use eunoe_cluster::node_error::NodeError;
+use eunoe_cluster::signing::attester::Signer;
+use eunoe_cluster::vaults;
 use eunoe_core::control::{Command, HOLDS_NONE};
 use eunoe_crypto::{Entropy as _, HandOver};
-use eunoe_node::config::{Config, Member};
-use eunoe_node::env::SystemEntropy;
-use eunoe_node::identity::directory::PeerDirectory;
-use eunoe_node::node_error::NodeError;
-use eunoe_node::signing::attester::Signer;
-use eunoe_node::vaults;
 use eunoe_proto::peer::holder_service_server::{HolderService, HolderServiceServer};
 use eunoe_proto::peer::{
     ForgetSharesRequest, ForgetSharesResponse, GiveShareRequest, GiveShareResponse, ListSharesRequest,

@@ -31,13 +31,13 @@ use std::sync::Arc;
 
 use self::trees::OfferedShare;
 use eunoe_backup::{Destination, SetManifest};
+use eunoe_cluster::config::Config;
+use eunoe_cluster::node_error::NodeError;
+use eunoe_cluster::signing::attester::Signer;
+use eunoe_cluster::vaults;
 use eunoe_core::control::{self, BackupSetKind, RestoreSource, RootRow};
 use eunoe_crypto::{KeyArena, Locking, RootKey};
 use eunoe_custody::{ShareCombiner, open_deferred};
-use eunoe_node::config::Config;
-use eunoe_node::node_error::NodeError;
-use eunoe_node::signing::attester::Signer;
-use eunoe_node::vaults;
 use eunoe_raft::Node;
 use eunoe_store::{RocksStates, Snapshot, StateEngine as _, StateFactory as _};
 use eunoe_types::{BootId, Fault, GroupId, NodeId};
@@ -359,7 +359,7 @@ fn arena(config: &Config) -> Result<KeyArena, RestoreError> {
 fn boot() -> Result<BootId, RestoreError> {
     use eunoe_crypto::Entropy as _;
     let mut boot = BootId::default();
-    let filled = eunoe_node::env::SystemEntropy.fill(&mut boot.0);
+    let filled = eunoe_cluster::env::SystemEntropy.fill(&mut boot.0);
     filled.map_err(|_| NodeError::Entropy)?;
     Ok(boot)
 }

@@ -3,6 +3,12 @@
 
 use std::sync::Arc;
 
+use eunoe_cluster::config::Config;
+use eunoe_cluster::custody::custodian;
+use eunoe_cluster::env::{self, BootClock, SystemEntropy};
+use eunoe_cluster::node_error::NodeError;
+use eunoe_cluster::signing::attester::{Signer, UNSIGNED};
+use eunoe_cluster::transparency::log_key;
 use eunoe_core::control::{
     self, Command, ControlMachine, NodeRow, NodeState, Process, Rejection, ReplicaCommand, Reply,
     RestoreSource, RootRow, ShareEpoch, Sharing, StartEpoch, StartIncarnation, SwitchEpoch, VerifyEpoch,
@@ -12,12 +18,6 @@ use eunoe_crypto::{KeyArena, RootKey};
 use eunoe_custody::{
     Keyring, KeyringLimits, ShareCombiner, VerifyError, root_commitments, share_among, sharing_params,
 };
-use eunoe_node::config::Config;
-use eunoe_node::custody::custodian;
-use eunoe_node::env::{self, BootClock, SystemEntropy};
-use eunoe_node::node_error::NodeError;
-use eunoe_node::signing::attester::{Signer, UNSIGNED};
-use eunoe_node::transparency::log_key;
 use eunoe_raft::Node;
 use eunoe_store::{RocksState, StateEngine as _};
 use eunoe_types::{BootId, Fault, GroupId, LogPosition, NodeId, limits};

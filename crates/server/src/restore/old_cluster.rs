@@ -1,12 +1,12 @@
 //! Probes the old-cluster nodes during a restore. Each is unreachable, running, or ready to hand over its
 //! shares.
 
+use eunoe_cluster::config::Config;
+use eunoe_cluster::identity::directory::PeerDirectory;
+use eunoe_cluster::node_error::NodeError;
 use eunoe_core::{StateView, control};
 use eunoe_crypto::{HandOver, SecretBytes};
-use eunoe_node::config::Config;
-use eunoe_node::identity::directory::PeerDirectory;
 use eunoe_node::membership::peer_entries::peer_entry;
-use eunoe_node::node_error::NodeError;
 use eunoe_proto::peer::holder_service_client::HolderServiceClient;
 use eunoe_proto::peer::{ForgetSharesRequest, GiveShareRequest, ListSharesRequest, ShareName};
 use eunoe_types::NodeId;

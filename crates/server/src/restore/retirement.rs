@@ -1,9 +1,9 @@
 //! Retires the old cluster. The new node verifies that it has everything that it needs, then each old-cluster
 //! node destroys its share, and its attestation is recorded in the new log.
 
+use eunoe_cluster::config::Config;
+use eunoe_cluster::vaults;
 use eunoe_core::control;
-use eunoe_node::config::Config;
-use eunoe_node::vaults;
 use eunoe_store::{StateEngine as _, StateFactory as _};
 use eunoe_types::{Fault, GroupId, NodeId};
 

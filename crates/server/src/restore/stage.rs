@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::{fs, io};
 
-use eunoe_node::node_error::NodeError;
+use eunoe_cluster::node_error::NodeError;
 use eunoe_types::Fault;
 use serde::{Deserialize, Serialize};
 

@@ -6,9 +6,9 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use eunoe_node::config::Config;
-use eunoe_node::custody::share_cleanup;
-use eunoe_node::data_dir::{LOG_DIR, STATE_DIR};
+use eunoe_cluster::config::Config;
+use eunoe_cluster::custody::share_cleanup;
+use eunoe_cluster::data_dir::{LOG_DIR, STATE_DIR};
 use eunoe_store::{RocksOptions, RocksStates, SegmentLog, SegmentLogOptions};
 use eunoe_types::Fault;
 use rustix::fs::FlockOperation;

@@ -1,13 +1,13 @@
 //! Tests of what an interrupted restore leaves behind and how the next one handles it.
 
-#[path = "../../../node/src/config/fixture.rs"]
+#[path = "../../../cluster/src/config/fixture.rs"]
 mod fixture;
 
 use std::fs::File;
 
+use eunoe_cluster::node_error::NodeError;
+use eunoe_cluster::vaults;
 use eunoe_crypto::SecretBytes;
-use eunoe_node::node_error::NodeError;
-use eunoe_node::vaults;
 use eunoe_vault::Slot;
 
 use super::*;

@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use eunoe_cluster::custody::custodian;
 use eunoe_core::control::{self, RootRow, ShareKeys, Sharing};
-use eunoe_node::custody::custodian;
 use eunoe_raft::Node;
 use eunoe_store::{RocksStates, StateFactory as _};
 use eunoe_types::{GroupId, NodeId};

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::identity::revocations::{Revocations, Revoked};
 use eunoe_custody::Keyring;
-use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::identity::revocations::{Revocations, Revoked};
 use eunoe_types::{ErrorCode, Outcome, Retry};
 use futures::future::BoxFuture;
 

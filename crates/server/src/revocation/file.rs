@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use eunoe_node::config::TlsConfig;
-use eunoe_node::hex_bytes::parse_hex;
-use eunoe_node::identity::peer::SpkiHash;
-use eunoe_node::identity::revocations::Revocations;
+use eunoe_cluster::config::TlsConfig;
+use eunoe_cluster::hex_bytes::parse_hex;
+use eunoe_cluster::identity::peer::SpkiHash;
+use eunoe_cluster::identity::revocations::Revocations;
 use eunoe_types::text_file;
 
 use crate::reload::{self, ReloadOutcome, Unreadable};

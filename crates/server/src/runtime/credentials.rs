@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use eunoe_node::config::Config;
+use eunoe_cluster::config::Config;
 use tokio::time::{Instant, sleep};
 
 use crate::tls;

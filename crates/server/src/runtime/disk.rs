@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use eunoe_node::config::Config;
-use eunoe_node::data_dir::{LOG_DIR, STATE_DIR};
-use eunoe_node::node_error::NodeError;
-use eunoe_node::signing::attester::SigningParts;
-use eunoe_node::vaults;
+use eunoe_cluster::config::Config;
+use eunoe_cluster::data_dir::{LOG_DIR, STATE_DIR};
+use eunoe_cluster::node_error::NodeError;
+use eunoe_cluster::signing::attester::SigningParts;
+use eunoe_cluster::vaults;
 use eunoe_raft::with_low_priority;
 use eunoe_store::{RocksOptions, RocksStates, SegmentLog, SegmentLogOptions, has_log};
 use eunoe_types::Fault;

@@ -1,6 +1,6 @@
 //! Converts the errors of the I/O layer into [`NodeError`].
 
-use eunoe_node::node_error::NodeError;
+use eunoe_cluster::node_error::NodeError;
 
 use crate::revocation::RevokedFileError;
 use crate::serve::ServerFailed;

@@ -4,10 +4,10 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use eunoe_cluster::config::{Config, VaultConfig};
+use eunoe_cluster::data_dir::{LOG_DIR, STATE_DIR};
+use eunoe_cluster::vaults;
 use eunoe_crypto::SecretKey;
-use eunoe_node::config::{Config, VaultConfig};
-use eunoe_node::data_dir::{LOG_DIR, STATE_DIR};
-use eunoe_node::vaults;
 use eunoe_store::fsck::{self, Condition, Finding};
 use eunoe_types::Fault;
 use eunoe_vault::{FileVault, VaultCheck, check_catalog};

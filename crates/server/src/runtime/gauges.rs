@@ -2,20 +2,20 @@
 
 use std::sync::{Arc, Weak};
 
+use eunoe_chat::ledger::buffer::Ledger;
+use eunoe_cluster::backup::key_export;
+use eunoe_cluster::clock::cluster_clock::ClockStatus;
+use eunoe_cluster::config::placement::seconds_left;
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::env;
+use eunoe_cluster::health::HealthState;
+use eunoe_cluster::telemetry::attribute::Attribute;
+use eunoe_cluster::telemetry::metrics::{self, Definition, Observed, observe};
 use eunoe_core::{StateView, control};
-use eunoe_node::accountability::breach::deadline::earliest_deadline;
-use eunoe_node::backup::key_export;
-use eunoe_node::clock::cluster_clock::ClockStatus;
-use eunoe_node::config::placement::seconds_left;
-use eunoe_node::context::NodeContext;
-use eunoe_node::env;
-use eunoe_node::health::HealthState;
-use eunoe_node::ledger::buffer::Ledger;
 use eunoe_node::node::Node;
-use eunoe_node::rights::cases::deadline::overdue_cases;
-use eunoe_node::telemetry::attribute::Attribute;
-use eunoe_node::telemetry::metrics::{self, Definition, Observed, observe};
 use eunoe_raft::{GroupStatus, RaftNode};
+use eunoe_rights::accountability::breach::deadline::earliest_deadline;
+use eunoe_rights::rights::cases::deadline::overdue_cases;
 use eunoe_store::{LogStats, RocksStates, SegmentLog};
 use eunoe_types::{Fault, GroupId, NodeId};
 use tokio::time::Instant;

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use eunoe_node::config::Config;
-use eunoe_node::identity::directory::PeerDirectory;
-use eunoe_node::node_error::NodeError;
+use eunoe_cluster::config::Config;
+use eunoe_cluster::identity::directory::PeerDirectory;
+use eunoe_cluster::node_error::NodeError;
 
 use crate::oidc::Issuer;
 use crate::peer::PeerLinks;

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_node::context::NodeContext;
-use eunoe_node::node_error::NodeError;
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::node_error::NodeError;
 use eunoe_raft::TransportError;
 use eunoe_types::NodeId;
 use futures::future::join_all;

@@ -6,9 +6,9 @@ use std::task::{Context as TaskContext, Poll, ready};
 use std::time::Instant;
 
 use bytes::Bytes;
-use eunoe_node::telemetry::attribute::{Attribute, Method};
-use eunoe_node::telemetry::metrics::{self, record_duration};
-use eunoe_node::telemetry::trace;
+use eunoe_cluster::telemetry::attribute::{Attribute, Method};
+use eunoe_cluster::telemetry::metrics::{self, record_duration};
+use eunoe_cluster::telemetry::trace;
 use futures::future::BoxFuture;
 use opentelemetry::Context;
 use opentelemetry::trace::{FutureExt as _, TraceContextExt as _};

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use eunoe_node::context::NodeContext;
-use eunoe_node::node_error::NodeError;
-use eunoe_node::peer::outcome::Load;
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::node_error::NodeError;
+use eunoe_cluster::peer::outcome::Load;
 use eunoe_proto::cluster::NodeLoad;
 use eunoe_store::SegmentLog;
 

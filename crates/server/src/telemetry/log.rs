@@ -2,7 +2,7 @@
 
 use std::panic::PanicHookInfo;
 
-use eunoe_node::config::LogConfig;
+use eunoe_cluster::config::LogConfig;
 use tracing::Subscriber;
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::Layer;
@@ -106,10 +106,10 @@ mod tests {
         assert_eq!(
             Vec::from_iter(lines.iter().map(|line| &line["target"])),
             [
-                "eunoe_node::ledger::flush",
-                "eunoe_node::rights::jobs",
-                "eunoe_node::rekey::driver",
-                "eunoe_node::rekey::verify",
+                "eunoe_chat::ledger::flush",
+                "eunoe_rights::rights::jobs",
+                "eunoe_cluster::rekey::driver",
+                "eunoe_cluster::rekey::verify",
                 "eunoe_node::rekeying",
                 "eunoe_node::observer",
                 "eunoe_custody::rekey"

@@ -2,7 +2,7 @@
 //! tenant or a key.
 //!
 //! Metrics are always recorded and served on the admin listener. Spans and metrics are exported only if a
-//! collector is configured. [`eunoe_node::telemetry`] records both, and their attributes pass through the
+//! collector is configured. [`eunoe_cluster::telemetry`] records both, and their attributes pass through the
 //! allow-list in [`attribute`].
 
 mod calls;
@@ -18,9 +18,9 @@ mod refusals;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use eunoe_node::config::{Config, TelemetryConfig};
-use eunoe_node::identity::directory::PeerDirectory;
-use eunoe_node::telemetry::{attribute, metrics, trace};
+use eunoe_cluster::config::{Config, TelemetryConfig};
+use eunoe_cluster::identity::directory::PeerDirectory;
+use eunoe_cluster::telemetry::{attribute, metrics, trace};
 use opentelemetry::metrics::MeterProvider as _;
 use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::metrics::{PeriodicReader, SdkMeterProvider};

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use eunoe_cluster::config::Collector;
+use eunoe_cluster::identity::directory::PeerDirectory;
 use eunoe_core::placement::Site;
-use eunoe_node::config::Collector;
-use eunoe_node::identity::directory::PeerDirectory;
 use opentelemetry_otlp::{MetricExporter, SpanExporter, WithExportConfig as _, WithTonicConfig as _};
 use tonic::service::Interceptor;
 use tonic::transport::{Channel, Endpoint};

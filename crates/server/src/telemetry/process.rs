@@ -1,6 +1,6 @@
 //! Metrics for the process's resource usage.
 
-use eunoe_node::telemetry::metrics::{PROCESS_CPU, PROCESS_FDS, PROCESS_MEMORY, observe};
+use eunoe_cluster::telemetry::metrics::{PROCESS_CPU, PROCESS_FDS, PROCESS_MEMORY, observe};
 use rustix::time::{ClockId, clock_gettime};
 
 pub(super) fn observe_all() {

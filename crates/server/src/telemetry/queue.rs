@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use eunoe_node::telemetry::metrics::{self, count};
+use eunoe_cluster::telemetry::metrics::{self, count};
 use opentelemetry::Context;
 use opentelemetry_otlp::SpanExporter;
 use opentelemetry_sdk::Resource;

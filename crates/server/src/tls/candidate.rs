@@ -1,8 +1,8 @@
 //! Checks the certificate of a joining node: which node it identifies, and whether a handshake with it would
 //! succeed here.
 
-use eunoe_node::identity::candidate::{Candidate, CertificateRejection};
-use eunoe_node::identity::peer::{IdentityError, PeerIdentity};
+use eunoe_cluster::identity::candidate::{Candidate, CertificateRejection};
+use eunoe_cluster::identity::peer::{IdentityError, PeerIdentity};
 use eunoe_types::Realm;
 use rustls::CertificateError;
 use rustls::pki_types::CertificateDer;

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use eunoe_node::config::Collector;
+use eunoe_cluster::config::Collector;
 use futures::future::{BoxFuture, FutureExt as _};
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;

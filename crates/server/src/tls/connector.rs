@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use eunoe_node::identity::directory::PeerDirectory;
-use eunoe_node::identity::peer::{PeerEntry, PeerIdentity};
-use eunoe_node::identity::revocations::Revocations;
+use eunoe_cluster::identity::directory::PeerDirectory;
+use eunoe_cluster::identity::peer::{PeerEntry, PeerIdentity};
+use eunoe_cluster::identity::revocations::Revocations;
 use eunoe_types::NodeId;
 use futures::future::{BoxFuture, Either, FutureExt as _, select, select_ok};
 use hyper_util::rt::TokioIo;

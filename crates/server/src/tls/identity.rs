@@ -7,9 +7,9 @@
 use std::fmt;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use eunoe_chat::call::requester::RequesterIdentity;
+use eunoe_cluster::identity::peer::{IdentityError, PeerIdentity, SpkiHash};
 use eunoe_core::placement::{Country, Site};
-use eunoe_node::call::requester::RequesterIdentity;
-use eunoe_node::identity::peer::{IdentityError, PeerIdentity, SpkiHash};
 use eunoe_types::{NodeId, Realm, Role, TenantId, TimeMs};
 use sha2::{Digest as _, Sha256};
 use tokio_util::sync::CancellationToken;

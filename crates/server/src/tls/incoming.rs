@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use eunoe_node::identity::directory::PeerDirectory;
-use eunoe_node::identity::peer::PeerIdentity;
-use eunoe_node::identity::revocations::Revocations;
-use eunoe_node::telemetry::metrics::{self, count};
+use eunoe_cluster::identity::directory::PeerDirectory;
+use eunoe_cluster::identity::peer::PeerIdentity;
+use eunoe_cluster::identity::revocations::Revocations;
+use eunoe_cluster::telemetry::metrics::{self, count};
 use eunoe_types::GroupId;
 use futures::Stream;
 use futures::future::{BoxFuture, FutureExt as _, select};

@@ -4,10 +4,10 @@ use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
 
+use eunoe_cluster::config::{Config, TlsConfig};
+use eunoe_cluster::identity::peer::{IdentityError, PeerIdentity};
+use eunoe_cluster::identity::trust::Trust;
 use eunoe_core::placement::Site;
-use eunoe_node::config::{Config, TlsConfig};
-use eunoe_node::identity::peer::{IdentityError, PeerIdentity};
-use eunoe_node::identity::trust::Trust;
 use eunoe_types::{NodeId, Realm};
 use rustls::RootCertStore;
 use rustls::crypto::{CryptoProvider, aws_lc_rs};

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use eunoe_node::config::{Config, TlsConfig, VaultConfig};
+use eunoe_cluster::config::{Config, TlsConfig, VaultConfig};
 use eunoe_types::pem::{self, Contents, PemError};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};

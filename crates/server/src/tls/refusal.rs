@@ -3,8 +3,8 @@
 use std::io;
 use std::time::Duration;
 
-use eunoe_node::telemetry::attribute::Attribute;
-use eunoe_node::telemetry::metrics::{self, count};
+use eunoe_cluster::telemetry::attribute::Attribute;
+use eunoe_cluster::telemetry::metrics::{self, count};
 use rustls::{AlertDescription, Error};
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::UNIX_EPOCH;
 
-use eunoe_node::identity::trust::{TRUSTED_MAX, Trust};
+use eunoe_cluster::identity::trust::{TRUSTED_MAX, Trust};
 use eunoe_types::TimeMs;
 use rustls::RootCertStore;
 use rustls::client::verify_server_cert_signed_by_trust_anchor;

@@ -4,8 +4,8 @@
 use std::fmt;
 use std::sync::Arc;
 
-use eunoe_node::identity::peer::PeerIdentity;
-use eunoe_node::identity::revocations::Revocations;
+use eunoe_cluster::identity::peer::PeerIdentity;
+use eunoe_cluster::identity::revocations::Revocations;
 use eunoe_types::NodeId;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{ResolvesClientCert, verify_server_cert_signed_by_trust_anchor};

@@ -1,7 +1,7 @@
 //! The interface that a node offers to auditors.
 
+use eunoe_cluster::groups::SubmitError;
 use eunoe_evidence::Proof;
-use eunoe_node::groups::SubmitError;
 use eunoe_types::{ErasureId, Fault};
 
 /// The transparency log of one node.

@@ -9,19 +9,19 @@ use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::custody::keys::BARRIER_TIMEOUT;
+use eunoe_cluster::env;
+use eunoe_cluster::groups::SubmitError;
+use eunoe_cluster::node_error::NodeError;
+use eunoe_cluster::telemetry::metrics;
+use eunoe_cluster::transparency::{cosign, log_key};
 use eunoe_core::StateView;
 use eunoe_core::control::{self, Command, LogTree, Reply};
 use eunoe_evidence::{
     Checkpoint, Failed, Policy, Proof, RequesterProof, ResidencyError, SignedCheckpoint, TileId, TileKind,
     encode_entries, encode_hashes, tile_hashes,
 };
-use eunoe_node::context::NodeContext;
-use eunoe_node::custody::keys::BARRIER_TIMEOUT;
-use eunoe_node::env;
-use eunoe_node::groups::SubmitError;
-use eunoe_node::node_error::NodeError;
-use eunoe_node::telemetry::metrics;
-use eunoe_node::transparency::{cosign, log_key};
 use eunoe_types::{ErasureId, Fault, GroupId};
 
 use super::audit::{Audit, AuditError};

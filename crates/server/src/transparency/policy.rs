@@ -1,9 +1,9 @@
 //! The verification policy that this cluster publishes (C2SP tlog-policy).
 
+use eunoe_cluster::config::AuditConfig;
+use eunoe_cluster::signing::attester::{cosigner, origin};
 use eunoe_core::control::{GenesisRow, NodeKeys};
 use eunoe_evidence::{ATTESTATIONS_ONLY_LINE, SignatureType, VerifierKey};
-use eunoe_node::config::AuditConfig;
-use eunoe_node::signing::attester::{cosigner, origin};
 use eunoe_types::Fault;
 
 /// Builds the policy: the log's key and the required cosigners of a checkpoint, namely a majority of the

@@ -4,9 +4,9 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use eunoe_cluster::node_error::NodeError;
+use eunoe_cluster::telemetry::metrics::{self, observe};
 use eunoe_core::control;
-use eunoe_node::node_error::NodeError;
-use eunoe_node::telemetry::metrics::{self, observe};
 use tokio::time::Instant;
 
 use super::audit::AuditError;

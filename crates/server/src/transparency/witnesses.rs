@@ -3,11 +3,11 @@
 
 use std::sync::Arc;
 
+use eunoe_cluster::config::WitnessConfig;
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::node_error::NodeError;
 use eunoe_core::control::LogTree;
 use eunoe_evidence::{SignatureLine, SignedCheckpoint, prove_consistency};
-use eunoe_node::config::WitnessConfig;
-use eunoe_node::context::NodeContext;
-use eunoe_node::node_error::NodeError;
 use eunoe_types::{Fault, GroupId};
 use eunoe_witness::WitnessClient;
 use futures::future::join_all;

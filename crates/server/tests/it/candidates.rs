@@ -1,8 +1,8 @@
 //! A joining node's certificate is validated in the same way as in a handshake.
 
-use eunoe_node::identity::candidate::CertificateRejection;
-use eunoe_node::identity::peer::IdentityError;
-use eunoe_node::peer::outcome::ApprovalRefusal;
+use eunoe_cluster::identity::candidate::CertificateRejection;
+use eunoe_cluster::identity::peer::IdentityError;
+use eunoe_cluster::peer::outcome::ApprovalRefusal;
 use eunoe_server::tls::CERTIFICATE_BYTES_MAX;
 
 use crate::support::{Authority, Node, REALM};

@@ -6,8 +6,8 @@ use std::time::{Duration, SystemTime};
 
 use axum::Extension;
 use axum::routing::get;
-use eunoe_node::health::{Health, HealthState};
-use eunoe_node::identity::revocations::Revocations;
+use eunoe_cluster::health::{Health, HealthState};
+use eunoe_cluster::identity::revocations::Revocations;
 use eunoe_node::residency::transfers::TransferPolicy;
 use eunoe_server::grpc::Gate;
 use eunoe_server::reload::ReloadOutcome;

@@ -2,9 +2,9 @@
 
 use std::io::ErrorKind;
 
-use eunoe_node::config::Config;
-use eunoe_node::identity::peer::IdentityError;
-use eunoe_node::peer::calls::PeerCalls as _;
+use eunoe_cluster::config::Config;
+use eunoe_cluster::identity::peer::IdentityError;
+use eunoe_cluster::peer::calls::PeerCalls as _;
 use eunoe_raft::TransportError;
 use eunoe_server::peer::{PeerClient, PeerLinks};
 use eunoe_server::tls::{TlsError, TlsMaterial};

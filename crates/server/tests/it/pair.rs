@@ -5,19 +5,19 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use eunoe_core::placement::Policy;
-use eunoe_crypto::SecretBytes;
-use eunoe_evidence::{Attester, Statement};
-use eunoe_node::identity::directory::PeerDirectory;
-use eunoe_node::identity::trust::Trust;
-use eunoe_node::peer::calls::PeerCalls as _;
-use eunoe_node::peer::handler::{PeerHandler, TransferSigner};
-use eunoe_node::peer::inbound::RaftInbound;
-use eunoe_node::peer::outcome::{
+use eunoe_cluster::identity::directory::PeerDirectory;
+use eunoe_cluster::identity::trust::Trust;
+use eunoe_cluster::peer::calls::PeerCalls as _;
+use eunoe_cluster::peer::handler::{PeerHandler, TransferSigner};
+use eunoe_cluster::peer::inbound::RaftInbound;
+use eunoe_cluster::peer::outcome::{
     ApprovalRefusal, ChangeOutcome, ChangeRefusal, ClockReport, GrantedLease, GroupChange, PeerState,
     ProposeOutcome, RefusedGrant, RootMaterial, RootPart,
 };
-use eunoe_node::peer::replica::ReplicaHandler;
+use eunoe_cluster::peer::replica::ReplicaHandler;
+use eunoe_core::placement::Policy;
+use eunoe_crypto::SecretBytes;
+use eunoe_evidence::{Attester, Statement};
 use eunoe_proto::peer::{
     DescribeReplicasResponse, FollowRequest, FollowResponse, QueryRequest, QueryResponse, UploadPartRequest,
     UploadPartResponse,
@@ -339,10 +339,12 @@ pub(crate) fn state() -> PeerState {
         lease_ms: 5_000,
         version: 2,
         disk_is_full: true,
-        load: Some(eunoe_node::peer::outcome::Load(eunoe_proto::cluster::NodeLoad {
-            calls: 7,
-            ..Default::default()
-        })),
+        load: Some(eunoe_cluster::peer::outcome::Load(
+            eunoe_proto::cluster::NodeLoad {
+                calls: 7,
+                ..Default::default()
+            },
+        )),
     }
 }
 

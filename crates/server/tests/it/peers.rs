@@ -4,13 +4,13 @@ use std::io;
 use std::time::Duration;
 
 use bytes::Bytes;
-use eunoe_crypto::{DeferredShare, SecretBytes};
-use eunoe_node::identity::peer::PeerEntry;
-use eunoe_node::peer::calls::PeerCalls as _;
-use eunoe_node::peer::outcome::{
+use eunoe_cluster::identity::peer::PeerEntry;
+use eunoe_cluster::peer::calls::PeerCalls as _;
+use eunoe_cluster::peer::outcome::{
     ApprovalRefusal, ChangeOutcome, ChangeRefusal, GrantError, GroupChange, ProposeOutcome, RefusedGrant,
     RootMaterial, RootPart,
 };
+use eunoe_crypto::{DeferredShare, SecretBytes};
 use eunoe_proto::peer::PossessRequest;
 use eunoe_proto::peer::peer_service_client::PeerServiceClient;
 use eunoe_raft::{CallKind, Channel, PeerTransport as _, Removal, TransportError};

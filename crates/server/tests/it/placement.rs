@@ -4,12 +4,12 @@ use std::io::ErrorKind;
 use std::time::Duration;
 
 use bytes::Bytes;
+use eunoe_cluster::identity::directory::PeerDirectory;
+use eunoe_cluster::identity::peer::PeerEntry;
+use eunoe_cluster::peer::calls::PeerCalls as _;
+use eunoe_cluster::peer::outcome::{ApprovalRefusal, ChangeOutcome, GroupChange};
+use eunoe_cluster::peer::replica::ReplicaCalls as _;
 use eunoe_core::placement::{Policy, Site};
-use eunoe_node::identity::directory::PeerDirectory;
-use eunoe_node::identity::peer::PeerEntry;
-use eunoe_node::peer::calls::PeerCalls as _;
-use eunoe_node::peer::outcome::{ApprovalRefusal, ChangeOutcome, GroupChange};
-use eunoe_node::peer::replica::ReplicaCalls as _;
 use eunoe_proto::peer::{FollowRequest, QueryRequest};
 use eunoe_raft::TransportError;
 use eunoe_server::tls::{Acceptor, HandshakeLimits, TlsError, TlsMaterial};

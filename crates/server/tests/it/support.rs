@@ -5,9 +5,9 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
+use eunoe_cluster::config::Config;
+use eunoe_cluster::identity::peer::PeerEntry;
 use eunoe_core::placement::Site;
-use eunoe_node::config::Config;
-use eunoe_node::identity::peer::PeerEntry;
 use eunoe_server::tls::{TlsMaterial, spki_sha256};
 use eunoe_types::NodeId;
 use hyper_util::rt::TokioIo;

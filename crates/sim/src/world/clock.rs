@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use eunoe_node::env::{Environment, simulate};
+use eunoe_cluster::env::{Environment, simulate};
 use eunoe_types::TimeMs;
 use rand::rngs::SmallRng;
 use rand::{Rng as _, SeedableRng as _};

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use eunoe_node::signing::cosigned::{LastCosigned, NEVER_COSIGNED};
+use eunoe_cluster::signing::cosigned::{LastCosigned, NEVER_COSIGNED};
 use eunoe_store::{MemLog, MemStates};
 use eunoe_types::Fault;
 use rand::RngExt as _;

@@ -4,16 +4,16 @@ use std::io;
 use std::time::Duration;
 
 use bytes::Bytes;
-use eunoe_core::Row;
-use eunoe_crypto::SecretBytes;
-use eunoe_node::node::Node;
-use eunoe_node::peer::calls::PeerCalls;
-use eunoe_node::peer::handler::{PeerHandler as _, TransferSigner};
-use eunoe_node::peer::outcome::{
+use eunoe_cluster::peer::calls::PeerCalls;
+use eunoe_cluster::peer::handler::{PeerHandler as _, TransferSigner};
+use eunoe_cluster::peer::outcome::{
     ApprovalRefusal, ChangeOutcome, GrantError, GrantedLease, GroupChange, PeerState, ProposeOutcome,
     RefusedGrant, RootMaterial, RootPart,
 };
-use eunoe_node::peer::replica::{Changes, ReplicaCalls, ReplicaHandler as _};
+use eunoe_cluster::peer::replica::{Changes, ReplicaCalls, ReplicaHandler as _};
+use eunoe_core::Row;
+use eunoe_crypto::SecretBytes;
+use eunoe_node::node::Node;
 use eunoe_proto::peer::{
     DescribeReplicasResponse, FollowRequest, QueryRequest, QueryResponse, UploadPartRequest,
     UploadPartResponse,

@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::env;
+use eunoe_cluster::groups::{Groups, change};
+use eunoe_cluster::peer::calls::Peers;
+use eunoe_cluster::peer::outcome::GroupChange;
 use eunoe_core::control::{self, Command, NodeRow, NodeState, RemovalRequest, Reply};
-use eunoe_node::context::NodeContext;
-use eunoe_node::env;
-use eunoe_node::groups::{Groups, change};
 use eunoe_node::membership::removal;
-use eunoe_node::peer::calls::Peers;
-use eunoe_node::peer::outcome::GroupChange;
 use eunoe_raft::{Node as Peer, Removal};
 use eunoe_types::NodeId;
 use rand::RngExt as _;

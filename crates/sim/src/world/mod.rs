@@ -28,7 +28,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 
-use eunoe_node::peer::handler::PeerHandler as _;
+use eunoe_cluster::peer::handler::PeerHandler as _;
 use eunoe_types::NodeId;
 use rand::rngs::SmallRng;
 use tempfile::TempDir;

@@ -75,7 +75,7 @@ impl Default for Options {
             safety_ms: 12_000,
             keeps_trace: false,
             bug: None,
-            remote: eunoe_node::env::TestSwitches::read(true).remote_groups,
+            remote: eunoe_cluster::env::TestSwitches::read(true).remote_groups,
             wide: true,
             moves: false,
             splits: false,

@@ -4,13 +4,13 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use eunoe_core::placement::{Policy, Site};
-use eunoe_node::config::{
+use eunoe_cluster::config::{
     AuditConfig, Config, Erasure, Limits, Listen, LogConfig, Member, TelemetryConfig, TlsConfig, VaultConfig,
     WebConfig,
 };
-use eunoe_node::identity::candidate::{Candidate, CertificateRejection};
-use eunoe_node::identity::peer::{IdentityError, PeerIdentity};
+use eunoe_cluster::identity::candidate::{Candidate, CertificateRejection};
+use eunoe_cluster::identity::peer::{IdentityError, PeerIdentity};
+use eunoe_core::placement::{Policy, Site};
 use eunoe_raft::RaftConfig;
 use eunoe_types::{NodeId, Realm};
 use tokio::runtime::Runtime;

@@ -12,7 +12,7 @@ use petgraph::algo::tarjan_scc;
 use petgraph::graphmap::DiGraphMap;
 
 const FILES_MAX: usize = 25;
-const NODE_CRATES: [&str; 1] = ["node"];
+const NODE_CRATES: [&str; 4] = ["cluster", "chat", "rights", "node"];
 
 fn entries(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     let entries = fs::read_dir(directory).unwrap_or_else(|error| panic!("{}: {error}", directory.display()));

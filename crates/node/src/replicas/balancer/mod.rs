@@ -11,16 +11,16 @@ mod tests;
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::env;
+use eunoe_cluster::failpoint::{self, Failpoint};
+use eunoe_cluster::groups::{Groups, wait_changed};
+use eunoe_cluster::node_error::NodeError;
 use eunoe_core::control::{self, ReplicaCommand, ReplicaTable};
 use eunoe_types::Fault;
 use tokio::time::Instant;
 
 use super::{BARRIER_TIMEOUT, propose, status};
-use crate::context::NodeContext;
-use crate::env;
-use crate::failpoint::{self, Failpoint};
-use crate::groups::{Groups, wait_changed};
-use crate::node_error::NodeError;
 use nodes::{Absences, Candidates};
 use plan::Change;
 

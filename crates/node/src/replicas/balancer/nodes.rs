@@ -3,14 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::groups::Groups;
 use eunoe_core::StateView;
 use eunoe_core::control::{self, NodeRow, NodeSet, ReplicaSettings};
 use eunoe_types::{Fault, NodeId};
 use futures::future::join_all;
 use tokio::time::Instant;
-
-use crate::context::NodeContext;
-use crate::groups::Groups;
 
 /// A node that may store data groups.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,8 +1,8 @@
 //! Changing a member's addresses.
 
+use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
 use eunoe_core::control::{self, AddressCommand, Addresses, Command, Rejection, SetAddresses};
-use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_node::membership::addresses::is_member_address;
 use eunoe_proto::cluster as proto;
 use eunoe_types::{ErrorCode, NodeId};

@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::peer::outcome::ApprovalRefusal;
 use eunoe_core::control::{self, Command};
-use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::peer::outcome::ApprovalRefusal;
 use eunoe_types::{ErrorCode, NodeId};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;

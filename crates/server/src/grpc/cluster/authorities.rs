@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use eunoe_node::accountability::reports::finding::Check;
 use eunoe_proto::accountability::{Finding, Severity};
 use eunoe_proto::cluster::Node;
+use eunoe_rights::accountability::reports::finding::Check;
 
 /// An authority with fewer days left gets a warning, as in the alert EunoeAuthorityEnds.
 const DAYS_LEFT_MIN: i64 = 28;

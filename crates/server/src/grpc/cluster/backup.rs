@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
 use eunoe_core::control::{self, Command, Rejection};
-use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_proto::cluster as proto;
 use eunoe_types::ErrorCode;
 use futures::future::FutureExt as _;

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use eunoe_cluster::api_error::ApiResult;
+use eunoe_cluster::env;
 use eunoe_core::control;
-use eunoe_node::accountability::reports::finding::Check;
-use eunoe_node::api_error::ApiResult;
-use eunoe_node::env;
 use eunoe_proto::accountability::Finding;
 use eunoe_proto::cluster::{
     CheckClusterResponse, GetStatusResponse as Status, Node, NodeState, Root, Survival,
 };
+use eunoe_rights::accountability::reports::finding::Check;
 use eunoe_types::GroupId;
 
 use super::{Cluster, authorities, replicas};

@@ -1,7 +1,7 @@
 //! The cluster's time: its status, and an operator's confirmation.
 
-use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::time_sync::confirm::{Direction, confirm_time};
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::time_sync::confirm::{Direction, confirm_time};
 use eunoe_proto::cluster as proto;
 use eunoe_types::{NodeId, TimeMs};
 

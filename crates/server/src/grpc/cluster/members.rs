@@ -1,12 +1,12 @@
 //! Adding and removing nodes. A change that could leave a group without a responsive quorum is refused before
 //! anything is changed. An interrupted change resumes by itself, or when the call is repeated.
 
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::env;
+use eunoe_cluster::identity::peer::PeerIdentity;
+use eunoe_cluster::identity::site::allowed;
 use eunoe_core::control::{self, Command, Decommission, EvidenceKind, NodeRow, NodeState, RemovalRequest};
 use eunoe_core::placement::Site;
-use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::env;
-use eunoe_node::identity::peer::PeerIdentity;
-use eunoe_node::identity::site::allowed;
 use eunoe_node::membership::{changes, promotion, removal};
 use eunoe_proto::cluster as proto;
 use eunoe_types::{ErrorCode, NodeId, Realm, Retry};

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control::{ReplicaSettings, ReplicaTable};
-use eunoe_node::accountability::reports::finding::Check;
-use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_node::replicas::disk::DISK_PERCENT_MAX;
 use eunoe_node::replicas::operator;
 use eunoe_proto::accountability::Finding;
 use eunoe_proto::cluster::{self as proto, FailureDomain, GetStatusResponse, Node, NodeState};
+use eunoe_rights::accountability::reports::finding::Check;
 use eunoe_types::{GroupId, NodeId};
 
 use super::Cluster;

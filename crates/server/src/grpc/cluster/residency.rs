@@ -1,14 +1,14 @@
 //! Residency RPCs: operators record the location and jurisdiction of nodes, suspend and readmit them, and
 //! allow reads from third countries.
 
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::env;
 use eunoe_core::control::{
     self, Command, Declare, DocumentKind, EgressCommand, Instrument, LimitDistance, Readmit, RecordDocument,
     RecordSite, RecordTransfer, Suspend, SuspensionReason, SuspensionRow,
 };
 use eunoe_core::placement::{Country, Site};
 use eunoe_evidence::Coordinates;
-use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::env;
 use eunoe_proto::cluster as proto;
 use eunoe_types::NodeId;
 

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use eunoe_chat::wire;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::env;
+use eunoe_cluster::identity::peer::SpkiHash;
 use eunoe_core::control::{self, Command, NodeRow, Rejection, RevocationCommand, RevokedKey, RevokedTokens};
 use eunoe_core::{Capability, StateView};
-use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::identity::peer::SpkiHash;
 use eunoe_node::replicas::status;
-use eunoe_node::{env, wire};
 use eunoe_proto::cluster as proto;
 use eunoe_types::{ErrorCode, Fault, NodeId, Retry, TimeMs};
 use futures::future::join_all;

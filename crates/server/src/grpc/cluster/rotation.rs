@@ -1,7 +1,7 @@
 //! Rotating the root on request.
 
+use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control::{self, Command};
-use eunoe_node::api_error::{ApiError, ApiResult};
 use eunoe_proto::cluster as proto;
 
 use super::Cluster;

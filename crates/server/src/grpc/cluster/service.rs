@@ -1,7 +1,7 @@
 //! The tonic service implementation, which forwards authenticated calls to [`Cluster`].
 
+use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::control::Command;
-use eunoe_node::api_error::ApiResult;
 use eunoe_proto::cluster as proto;
 use eunoe_proto::cluster::cluster_service_server::ClusterService;
 

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::env;
+use eunoe_cluster::identity::peer::PeerIdentity;
 use eunoe_core::control::{self, Command, KeyChange, KeyCommand, Rejection, TlsKeyStatus};
-use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::env;
-use eunoe_node::identity::peer::PeerIdentity;
 use eunoe_proto::cluster as proto;
 use eunoe_types::{ErrorCode, NodeId};
 use futures::future::join_all;

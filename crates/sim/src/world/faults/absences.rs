@@ -4,9 +4,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use eunoe_cluster::env;
 use eunoe_core::Capability;
 use eunoe_core::control::{self, Command, Readmit, Suspend, SuspensionReason};
-use eunoe_node::env;
 use eunoe_raft::GroupHandle;
 use eunoe_types::GroupId;
 use rand::RngExt as _;

@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use eunoe_chat::chat::PageStart;
+use eunoe_cluster::time_sync::confirm::{Direction, confirm_time};
 use eunoe_core::control;
-use eunoe_node::chat::PageStart;
-use eunoe_node::time_sync::confirm::{Direction, confirm_time};
 use eunoe_types::{Fault, Kid};
 use rand::RngExt as _;
 use rand::rngs::SmallRng;

@@ -5,7 +5,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use eunoe_node::failpoint::Failpoint;
+use eunoe_cluster::failpoint::Failpoint;
 use eunoe_types::GroupId;
 use rand::RngExt as _;
 
@@ -65,7 +65,7 @@ pub(crate) fn install(first: usize) -> SharedFailpoints {
         armed.was_hit |= is_hit;
         is_hit
     };
-    eunoe_node::failpoint::simulate(Some(Rc::new(hook)));
+    eunoe_cluster::failpoint::simulate(Some(Rc::new(hook)));
     armed
 }
 

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::groups::change;
+use eunoe_cluster::peer::outcome::GroupChange;
 use eunoe_core::CLUSTER_VERSION;
 use eunoe_core::control::{self, Command, NodeState, RemovalCommand, RemovalRequest};
-use eunoe_node::context::NodeContext;
-use eunoe_node::groups::change;
-use eunoe_node::peer::outcome::GroupChange;
 use eunoe_raft::{GroupHandle, Members, Removal};
 use eunoe_types::{GroupId, NodeId};
 

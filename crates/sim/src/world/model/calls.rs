@@ -1,20 +1,20 @@
 //! Performs the operations of a sequence on a node's services.
 
-use eunoe_core::control::DEFAULT_CLASS;
-use eunoe_core::data::{ParticipantKind, Profile};
-use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::call::requester::RequesterIdentity;
-use eunoe_node::chat::{
+use eunoe_chat::call::requester::RequesterIdentity;
+use eunoe_chat::chat::{
     Caller, ConversationName, MaybeErased, MessageInput, NewConversation, PageRequest, PageStart,
     PartContent, PartInput, Person,
 };
-use eunoe_node::erasure::cancel::ErasureCanceller;
-use eunoe_node::erasure::request::{ErasureRequest, ErasureTarget, ErasureViewer};
+use eunoe_chat::wire::timestamp;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::control::DEFAULT_CLASS;
+use eunoe_core::data::{ParticipantKind, Profile};
 use eunoe_node::services::Services;
-use eunoe_node::wire::timestamp;
 use eunoe_proto::desk;
 use eunoe_proto::policy::{self, LegalBasis};
 use eunoe_proto::rights::{self, CaseOutcome, DeferredErasure, place_hold_request};
+use eunoe_rights::erasure::cancel::ErasureCanceller;
+use eunoe_rights::erasure::request::{ErasureRequest, ErasureTarget, ErasureViewer};
 use eunoe_types::{ConversationId, ErasureId, Role, TenantId, TimeMs};
 
 use super::expected::Served;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use eunoe_node::api_error::{ApiError, ApiResult};
+use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_types::{ErrorCode, TenantId, TimeMs};
 use futures::future::join_all;
 

@@ -7,9 +7,9 @@ pub mod scenarios;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use eunoe_cluster::context::NodeContext;
 use eunoe_core::CLUSTER_VERSION;
 use eunoe_core::control::{self, ReplicaSettings, ReplicaTable};
-use eunoe_node::context::NodeContext;
 use eunoe_node::replicas::operator;
 use eunoe_types::{GroupId, NodeId};
 use rand::RngExt as _;

@@ -4,9 +4,9 @@
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
-use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::call::caller;
-use eunoe_node::chat::{ConversationName, UploadInput};
+use eunoe_chat::call::caller;
+use eunoe_chat::chat::{ConversationName, UploadInput};
+use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_node::services::Services;
 use eunoe_raft::TransportError;
 use eunoe_types::{AttachmentId, TenantId};

@@ -1,8 +1,8 @@
 //! Calls that edit or redact a message.
 
+use eunoe_chat::call::caller;
+use eunoe_chat::chat::{ConversationName, EditInput, MessageRef};
 use eunoe_core::data::RedactionReason;
-use eunoe_node::call::caller;
-use eunoe_node::chat::{ConversationName, EditInput, MessageRef};
 
 use super::ledger::KnownChat;
 use super::names;

@@ -1,9 +1,9 @@
 //! Calls that request, cancel or fetch an erasure.
 
-use eunoe_node::call::caller;
-use eunoe_node::chat::ConversationName;
-use eunoe_node::erasure::cancel::ErasureCanceller;
-use eunoe_node::erasure::request::{ErasureRequest, ErasureTarget, ErasureView, ErasureViewer};
+use eunoe_chat::call::caller;
+use eunoe_chat::chat::ConversationName;
+use eunoe_rights::erasure::cancel::ErasureCanceller;
+use eunoe_rights::erasure::request::{ErasureRequest, ErasureTarget, ErasureView, ErasureViewer};
 use eunoe_types::{ConversationId, ErasureId};
 
 use super::names;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use eunoe_core::control::ErasureState;
-use eunoe_node::erasure::request::ErasureView;
+use eunoe_rights::erasure::request::ErasureView;
 use eunoe_types::{AttachmentId, ConversationId, ErasureId};
 
 use super::names;

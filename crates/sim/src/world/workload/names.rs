@@ -1,11 +1,11 @@
 //! Converts between the numbers in a history and the names that the servers use.
 
-use eunoe_core::control::DEFAULT_CLASS;
-use eunoe_core::data::{ParticipantKind, Profile as Owner, RevisionState};
-use eunoe_node::call::requester::RequesterIdentity;
-use eunoe_node::chat::{
+use eunoe_chat::call::requester::RequesterIdentity;
+use eunoe_chat::chat::{
     MaybeErased, MessageView, NewConversation, PartContent, PartInput, ParticipantView, Person as Named,
 };
+use eunoe_core::control::DEFAULT_CLASS;
+use eunoe_core::data::{ParticipantKind, Profile as Owner, RevisionState};
 use eunoe_types::{AttachmentId, TenantId, limits};
 use rand::rngs::SmallRng;
 use rand::{Rng as _, SeedableRng as _};

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::call::caller;
-use eunoe_node::chat::{
+use eunoe_chat::call::caller;
+use eunoe_chat::chat::{
     Ack, ConversationName, MessageInput, MessagePage, PageRequest, PageStart, TailStart as Start,
 };
+use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_node::services::Services;
 use eunoe_raft::TransportError;
 use eunoe_types::AttachmentId;
@@ -353,10 +353,10 @@ impl Caller {
         &self,
         call: CallId,
         chat: Chat,
-        event: eunoe_node::chat::TailEvent,
-        position: eunoe_node::chat::Position,
+        event: eunoe_chat::chat::TailEvent,
+        position: eunoe_chat::chat::Position,
     ) -> bool {
-        use eunoe_node::chat::TailEvent as NodeTailEvent;
+        use eunoe_chat::chat::TailEvent as NodeTailEvent;
         let event = match event {
             NodeTailEvent::Message(message) => TailEvent::Message(names::row(&message)),
             // Nothing is withheld in these tenants, so the oracle rejects this unless an erasure explains it.

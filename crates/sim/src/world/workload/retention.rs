@@ -4,8 +4,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use eunoe_node::chat::PageStart;
-use eunoe_node::retention_rules::NewRetention;
+use eunoe_chat::chat::PageStart;
+use eunoe_chat::retention_rules::NewRetention;
 use eunoe_types::RetentionPeriods;
 
 use super::clients::{ATTEMPTS_MAX, Workload};

@@ -1,11 +1,11 @@
 //! Performs the calls of the desk workload on a node's services.
 
+use eunoe_chat::chat::{Caller, ConversationName, MessageInput, PageRequest, PageStart, Person as Named};
+use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::data::ParticipantKind;
-use eunoe_node::api_error::ApiResult;
-use eunoe_node::chat::{Caller, ConversationName, MessageInput, PageRequest, PageStart, Person as Named};
-use eunoe_node::erasure::request::{ErasureRequest, ErasureTarget};
 use eunoe_node::services::Services;
 use eunoe_proto::desk::{InboxFilter, ListInboxRequest, SearchMessagesRequest, UpdateConversationRequest};
+use eunoe_rights::erasure::request::{ErasureRequest, ErasureTarget};
 use eunoe_types::{ConversationId, Role, TenantId, TimeMs};
 
 use crate::history::rights::Scope;

@@ -4,7 +4,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use eunoe_node::api_error::ApiResult;
+use eunoe_cluster::api_error::ApiResult;
 use eunoe_raft::TransportError;
 use eunoe_types::{ConversationId, Outcome, TimeMs};
 use rand::RngExt as _;

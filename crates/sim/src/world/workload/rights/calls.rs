@@ -1,13 +1,12 @@
 //! Performs the calls of the rights workload on a node's services.
 
+use eunoe_chat::call::caller;
+use eunoe_chat::chat::{ConversationName, MessageInput, NewConversation, PageRequest, PageStart};
+use eunoe_chat::wire::timestamp;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control::DEFAULT_CLASS;
 use eunoe_core::data::Profile;
-use eunoe_node::api_error::{ApiError, ApiResult};
-use eunoe_node::call::caller;
-use eunoe_node::chat::{ConversationName, MessageInput, NewConversation, PageRequest, PageStart};
-use eunoe_node::erasure::request::{ErasureRequest, ErasureTarget};
 use eunoe_node::services::Services;
-use eunoe_node::wire::timestamp;
 use eunoe_proto::chat::conversation_name::Name;
 use eunoe_proto::policy::{
     self, Controller, LegalBasis, Notice, ProcessingPolicy, PutProcessingPolicyRequest,
@@ -17,6 +16,7 @@ use eunoe_proto::rights::{
     ConsentMethod, HoldGround, LiftRestrictionRequest, PlaceHoldRequest, RecordConsentRequest,
     RecordNoticeShownRequest, ReleaseHoldRequest, RestrictSubjectRequest, WithdrawConsentRequest,
 };
+use eunoe_rights::erasure::request::{ErasureRequest, ErasureTarget};
 use eunoe_types::{ConversationId, Outcome, TenantId, TimeMs};
 
 use crate::history::rights::{Act, Answer, Purpose, Scope};
@@ -185,7 +185,7 @@ impl Case {
         self.chat = Some(
             services
                 .chat
-                .create_conversation(tenant, &eunoe_node::chat::Caller::PLATFORM, new)
+                .create_conversation(tenant, &eunoe_chat::chat::Caller::PLATFORM, new)
                 .await?
                 .0
                 .id,

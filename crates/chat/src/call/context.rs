@@ -1,0 +1,190 @@
+//! The state that the calls of all capabilities share, and the barriers that they pass.
+
+use std::num::NonZeroU32;
+use std::sync::{Arc, OnceLock};
+
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::config::Limits;
+use eunoe_cluster::custody::keys::{BARRIER_TIMEOUT, FENCE_SPREAD, Keys};
+use eunoe_cluster::groups::{DataGroup, Groups};
+use eunoe_cluster::peer::calls::Peers;
+use eunoe_cluster::telemetry::metrics;
+use eunoe_cluster::telemetry::trace::{self, Stage};
+use eunoe_core::control::{self, ErasureRow};
+use eunoe_custody::Tenant;
+use eunoe_types::{ConversationId, ErasureId, Fault, Incarnation, Kid, LogPosition, TenantId};
+use futures::future::{join_all, try_join_all};
+use prost_types::Timestamp;
+use quick_cache::sync::Cache;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use super::quota::Quota;
+use crate::records::Records;
+use crate::wire::timestamp;
+
+/// Number of tenants of which a node remembers that their names are stored.
+const NAMED_MAX: usize = 4_096;
+
+/// What every client call of one node uses.
+pub struct CallContext {
+    /// Routes proposals and queries to the groups.
+    pub groups: Arc<Groups>,
+    /// Finds and creates keys.
+    pub keys: Keys,
+    pub(crate) peers: Peers,
+    /// Limits each tenant's rate of calls.
+    pub quota: Quota,
+    /// Cancelled when the node starts to shut down.
+    pub stopping: CancellationToken,
+    incarnation: OnceLock<Incarnation>,
+    /// The tenants whose names are stored, or are being stored.
+    pub(super) named: Cache<Kid, ()>,
+}
+
+impl CallContext {
+    /// Long-running calls end when `stopping` is cancelled.
+    pub fn new(
+        groups: Arc<Groups>,
+        keys: Keys,
+        peers: Peers,
+        limits: &Limits,
+        stopping: CancellationToken,
+    ) -> Self {
+        Self {
+            groups,
+            keys,
+            peers,
+            quota: Quota::new(NonZeroU32::new(limits.tenant_messages_per_second)),
+            stopping,
+            incarnation: OnceLock::new(),
+            named: Cache::new(NAMED_MAX),
+        }
+    }
+
+    /// The records of all groups.
+    pub fn records(&self) -> Records<'_> {
+        Records {
+            keys: &self.keys,
+            groups: &self.groups,
+        }
+    }
+
+    /// Returns a tenant that has keys. A tenant without keys has no conversation to read or append to.
+    pub async fn known_tenant(&self, id: &TenantId) -> ApiResult<Arc<Tenant>> {
+        if let Some(tenant) = self.keys.known_tenant(id)? {
+            return Ok(tenant);
+        }
+        // Another node may have just created its keys.
+        self.keys.barrier().await?;
+        let tenant = self.keys.known_tenant(id)?;
+        tenant.ok_or_else(|| ApiError::not_found("tenant", "no such tenant"))
+    }
+
+    /// Passes the barriers of a conversation's group and of the control group in parallel. Nothing is
+    /// decrypted until both have passed (docs/design/erasure.md, rule R2).
+    pub(crate) async fn barriers(&self, conversation: &ConversationId) -> ApiResult<()> {
+        let data = self.barrier_of(self.groups.of(conversation));
+        let started = Instant::now();
+        let both = async { tokio::join!(self.keys.barrier(), data) };
+        let (control, data) = trace::within(Stage::Barrier, &[], both).await;
+        metrics::record_duration(&metrics::BARRIER, started.elapsed(), &[]);
+        control?;
+        data?;
+        Ok(())
+    }
+
+    /// Passes the barrier of one group.
+    pub async fn barrier_of(&self, group: DataGroup<'_>) -> ApiResult<()> {
+        let barrier = group.barrier(BARRIER_TIMEOUT);
+        // Boxed, like the control group's barrier.
+        Box::pin(self.keys.while_held(barrier)).await??;
+        Ok(())
+    }
+
+    /// Passes the barriers of all groups.
+    pub async fn barrier_of_all(&self) -> ApiResult<()> {
+        let data = try_join_all(self.groups.data().into_iter().map(|group| self.barrier_of(group)));
+        tokio::try_join!(biased; self.keys.barrier(), data)?;
+        Ok(())
+    }
+
+    /// Returns the realm's incarnation. Fails before the bootstrap.
+    pub fn incarnation(&self) -> ApiResult<Incarnation> {
+        if let Some(cached) = self.incarnation.get() {
+            return Ok(*cached);
+        }
+        let genesis = self.groups.control().with_view(control::genesis)??;
+        let genesis = genesis
+            .ok_or_else(|| ApiError::unavailable("NODE_SEALED", "the realm is not bootstrapped yet"))?;
+        Ok(*self.incarnation.get_or_init(|| genesis.incarnation))
+    }
+
+    /// Rejects a token from another incarnation, where sequence numbers may refer to different messages.
+    pub fn check_incarnation(&self, given: Incarnation) -> ApiResult<()> {
+        if given == self.incarnation()? {
+            return Ok(());
+        }
+        let message = "the data was restored after this position was issued; read again";
+        Err(ApiError::precondition("OTHER_INCARNATION", message))
+    }
+
+    /// Returns the control group's applied index on this node.
+    pub(crate) fn control_index(&self) -> u64 {
+        let applied: Option<LogPosition> = self.groups.control().applied();
+        applied.map_or(0, |at| at.index)
+    }
+
+    /// Starts a call on behalf of a tenant: passes the control barrier and returns the tenant's key.
+    pub async fn start_call(&self, tenant: &TenantId) -> ApiResult<Kid> {
+        self.quota.take(tenant, 1)?;
+        self.keys.barrier().await?;
+        self.records().require_support().await?;
+        let kid = self.known_tenant(tenant).await?.key().kid();
+        match self.keys.is_fenced(&kid) {
+            true => Err(ApiError::erased()),
+            false => Ok(kid),
+        }
+    }
+
+    /// The time for a record. A person's request is never refused because of the clocks.
+    pub fn now(&self) -> Option<Timestamp> {
+        Some(timestamp(self.groups.clock().date_or_own()))
+    }
+
+    /// Applies the committed control state on this node and waits for the other nodes to apply it, so that
+    /// they reject appends and end streams before the response is sent. A node that does not confirm is
+    /// waited for only until the deadline: it applies the fence before it decrypts anything again, and before
+    /// it reports a message as readable.
+    pub async fn propagate_fences(&self) -> ApiResult<()> {
+        let control_index = self.keys.barrier().await?;
+        let control = self.groups.control();
+        control.send_commit(control_index);
+        // Recovery holders accept no messages.
+        let (nodes, recovery_holders) = control.with_view(|view| {
+            Ok::<_, Fault>((control::admitted(view)?, control::recovery_holders(view)?))
+        })??;
+        let here = control.node_id();
+        let others = nodes
+            .into_iter()
+            .filter(|node| *node != here && !recovery_holders.contains(node));
+        let deadline = Instant::now() + FENCE_SPREAD;
+        let confirmed = others.map(async |node| {
+            let confirmed = self.peers.await_applied(node, control_index, FENCE_SPREAD).await;
+            if let Err(error) = confirmed {
+                tracing::debug!(%node, %error, "a node did not confirm that it applied a fence");
+                tokio::time::sleep_until(deadline).await;
+            }
+        });
+        join_all(confirmed).await;
+        Ok(())
+    }
+
+    /// Reads an erasure from this node's state, without a barrier.
+    pub fn erasure_row(&self, id: &ErasureId) -> ApiResult<Option<ErasureRow>> {
+        Ok(self
+            .groups
+            .control()
+            .with_view(|view| control::erasure(view, id))??)
+    }
+}

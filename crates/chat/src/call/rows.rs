@@ -1,0 +1,52 @@
+//! Scans a tenant's records of one collection in all data groups.
+
+use eunoe_cluster::api_error::ApiResult;
+use eunoe_cluster::groups::Groups;
+use eunoe_core::data::RecordsIn;
+use eunoe_core::record::{Collection, RecordName, StoredRecord};
+use eunoe_types::{Kid, VirtualShard, limits};
+
+/// A position in such a scan. The records of one owner are adjacent.
+pub struct Rows {
+    /// The tenant's key.
+    pub tenant: Kid,
+    pub(crate) collection: Collection,
+    /// The first shard of the group to read while `after` is `None`. `None` after the last group.
+    shard: Option<VirtualShard>,
+    /// The record after which the scan continues.
+    pub after: Option<RecordName>,
+    /// The number of rows read so far, including those of other tenants.
+    pub scanned: u64,
+}
+
+impl Rows {
+    /// Starts before the tenant's first record of a collection.
+    pub fn new(tenant: Kid, collection: Collection) -> Self {
+        Self {
+            tenant,
+            collection,
+            shard: Some(VirtualShard(0)),
+            after: None,
+            scanned: 0,
+        }
+    }
+
+    /// Returns the next batch , which may be empty, or `None` after the last.
+    pub async fn next(&mut self, groups: &Groups) -> ApiResult<Option<Vec<(RecordName, StoredRecord)>>> {
+        let Some(shard) = self.after.as_ref().map(RecordName::shard).or(self.shard) else {
+            return Ok(None);
+        };
+        tokio::task::yield_now().await;
+        let query = || RecordsIn {
+            collection: self.collection,
+            after: self.after.clone(),
+            rows: limits::PAGE_MAX,
+        };
+        let (mut rows, next) = groups.ask_from(shard, query).await?;
+        self.scanned += rows.len() as u64;
+        self.after = rows.last().map(|(name, _)| name.clone());
+        self.shard = next;
+        rows.retain(|(_, row)| row.sealed.refs.contains(self.tenant));
+        Ok(Some(rows))
+    }
+}

@@ -1,0 +1,85 @@
+//! Creates tenants and lists them. A name is stored under its tenant's key, so it ends with the tenant's erasure.
+
+use std::sync::Arc;
+
+use eunoe_cluster::api_error::ApiResult;
+use eunoe_core::Capability;
+use eunoe_core::record::{self, Collection, Expected, RecordName};
+use eunoe_custody::Tenant;
+use eunoe_proto::policy::ListTenantsResponse;
+use eunoe_proto::record::TenantName;
+use eunoe_types::{Kid, TenantId, limits};
+
+use super::CallContext;
+use crate::page_token::{decode_cursor, encode_cursor};
+
+fn record_name(tenant: Kid) -> RecordName {
+    RecordName::new(Collection::TenantName, tenant, [])
+}
+
+impl CallContext {
+    /// Returns a tenant, which is created on first use.
+    pub async fn tenant(&self, id: &TenantId) -> ApiResult<Arc<Tenant>> {
+        let tenant = self.keys.tenant(id).await?;
+        let kid = tenant.key().kid();
+        if self.named.get(&kid).is_none()
+            && self
+                .groups
+                .control()
+                .with_view(|view| Capability::TenantNames.is_enabled(view))??
+        {
+            self.named.insert(kid, ());
+            if let Err(error) = Box::pin(self.store_name(kid, id)).await {
+                // No data depends on the name, and the next call tries again.
+                self.named.remove(&kid);
+                if error.fault.is_some() {
+                    return Err(error);
+                }
+            }
+        }
+        Ok(tenant)
+    }
+
+    async fn store_name(&self, kid: Kid, id: &TenantId) -> ApiResult<()> {
+        let records = self.records();
+        if records.get::<TenantName>(&record_name(kid))?.is_some() {
+            return Ok(());
+        }
+        let write = records.put(
+            record_name(kid),
+            &[kid],
+            Expected::Any,
+            &TenantName { name: id.to_string() },
+        )?;
+        self.keys
+            .while_held(records.write_control(kid, vec![write]))
+            .await?
+    }
+
+    /// Returns a page of the names of the tenants that are not erased.
+    pub async fn tenants(&self, page_token: &str) -> ApiResult<ListTenantsResponse> {
+        let (_, after) = decode_cursor(page_token, |list, kid| list == 0 && kid.len() == size_of::<Kid>())?;
+        let after = Kid::try_from(&after[..]).ok().map(record_name);
+        self.keys.barrier().await?;
+        self.records().require(Capability::TenantNames).await?;
+        let scan = |view: &dyn eunoe_core::StateView| {
+            record::scan_all(view, Collection::TenantName, after.as_ref(), limits::PAGE_MAX)
+        };
+        let rows = self.groups.control().with_view(scan)??;
+        let last = rows.last().filter(|_| rows.len() == limits::PAGE_MAX);
+        let mut response = ListTenantsResponse {
+            tenants: Vec::new(),
+            next_page_token: last
+                .map(|(name, _)| encode_cursor(0, &name.owner.0))
+                .unwrap_or_default(),
+        };
+        for (name, row) in rows {
+            response.tenants.extend(
+                self.records()
+                    .open::<TenantName>(name, row)?
+                    .map(|it| it.value.name),
+            );
+        }
+        Ok(response)
+    }
+}

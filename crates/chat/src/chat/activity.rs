@@ -1,0 +1,100 @@
+//! Lists a person's conversations by their last activity. A person has few, so each call sorts them, and no write
+//! maintains an index.
+
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::groups::DataGroup;
+use eunoe_core::Capability;
+use eunoe_core::data::ActivityOf;
+use eunoe_types::{ConversationId, ErrorCode, Kid, TenantId, TimeMs, limits};
+use futures::future::try_join_all;
+
+use super::{ChatService, ConversationView, page_size};
+use crate::call::caller::{Caller, Reader};
+use crate::page_token::{decode_cursor, encode_cursor, invalid_token};
+
+/// The most conversations that one call sorts.
+const CONVERSATIONS_MAX: usize = 10_000;
+
+type Activity = (TimeMs, ConversationId);
+
+fn encode((time, id): Activity) -> String {
+    encode_cursor(0, &[&time.0.to_be_bytes()[..], &id.0].concat())
+}
+
+fn decode(token: &str) -> ApiResult<Activity> {
+    let bytes = decode_cursor(token, |list, _| list == 0)?.1;
+    let activity = bytes.split_first_chunk().and_then(|(time, id)| {
+        Some((
+            TimeMs(u64::from_be_bytes(*time)),
+            ConversationId(id.try_into().ok()?),
+        ))
+    });
+    activity.ok_or_else(invalid_token)
+}
+
+/// Stops once there are too many.
+async fn activities_in(group: DataGroup<'_>, kid: Kid, hides_notes: bool) -> ApiResult<Vec<Activity>> {
+    let mut found: Vec<Activity> = Vec::new();
+    loop {
+        let (after, rows) = (found.last().map(|(_, id)| *id), limits::PAGE_MAX);
+        let page = group
+            .ask(ActivityOf {
+                kid,
+                after,
+                rows,
+                hides_notes,
+            })
+            .await?;
+        found.extend(&page);
+        if page.len() < rows || found.len() > CONVERSATIONS_MAX {
+            return Ok(found);
+        }
+    }
+}
+
+impl ChatService {
+    /// Like [`Self::list_conversations`], newest activity first. It fails if the person's data may not be processed.
+    pub async fn list_conversations_by_activity(
+        &self,
+        tenant: &TenantId,
+        caller: &Caller,
+        (subject, purpose): (&str, &str),
+        size: usize,
+        token: Option<&str>,
+    ) -> ApiResult<(Vec<ConversationView>, Option<String>)> {
+        let (reader, before) = (caller.reader()?, token.map(decode).transpose()?);
+        self.context.records().require(Capability::ActivityOrder).await?;
+        let tenant = self.context.known_tenant(tenant).await?;
+        let (kid, permitted) = self.listed_subject(&tenant, subject, purpose).await?;
+        permitted?;
+        let (groups, hides_notes) = (&self.context.groups, matches!(reader, Reader::Visitor(_)));
+        let found = groups
+            .data()
+            .into_iter()
+            .map(|group| activities_in(group, kid, hides_notes));
+        let mut activities = try_join_all(found).await?.concat();
+        if activities.len() > CONVERSATIONS_MAX {
+            let message = "the person has more than 10,000 conversations; list them by id, or use the inbox";
+            return Err(ApiError::new(
+                ErrorCode::ResourceExhausted,
+                "TOO_MANY_CONVERSATIONS",
+                message,
+            ));
+        }
+        activities.retain(|activity| before.is_none_or(|before| *activity < before));
+        activities.sort_unstable();
+        let (mut page, mut bytes) = (Vec::new(), 0);
+        while let Some(activity @ (_, id)) = activities.pop() {
+            if groups.is_in_use(id.kid())?
+                && let Some(view) = self.listed_view(&tenant, caller, &id, purpose).await?
+            {
+                bytes += view.response_bytes();
+                page.push(view);
+            }
+            if page.len() == size || bytes > page_size::RESPONSE_BYTES_MAX / 2 {
+                return Ok((page, activities.last().map(|_| encode(activity))));
+            }
+        }
+        Ok((page, None))
+    }
+}

@@ -1,0 +1,557 @@
+//! Creates a conversation, once per name. A creation that is refused leaves no key of a person behind.
+
+use std::sync::Arc;
+
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::groups::SubmitError;
+use eunoe_core::Capability;
+use eunoe_core::data::{
+    self, ConversationState, CreateConversation, NewParticipant, Operation, ParticipantKind, Profile, Reply,
+};
+use eunoe_core::record::{RecordName, RecordWrite};
+use eunoe_custody::Tenant;
+use eunoe_proto::record::Status;
+use eunoe_types::{ConversationId, Kid, RetentionClass, Seq, TenantId, TimeMs};
+use tokio::time::Instant;
+
+use super::ChatService;
+use super::conversations::{ConversationView, reply_error};
+use super::service::CAPACITY_TIMEOUT;
+use crate::call::caller::Caller;
+use crate::cipher::decrypt::ParticipantView;
+use crate::gate::permit::{Involvement, Refusal};
+use crate::records::conflict;
+use crate::storage::cache::by_external_ref;
+use crate::storage::content::{Naming, ROW_CONVERSATION};
+use crate::storage::naming::Person;
+use crate::storage::rejection::rejection_error;
+
+/// A conversation to create, already validated against the limits.
+#[derive(Clone)]
+pub struct NewConversation {
+    /// Determines whose keys encrypt its parts.
+    pub profile: Profile,
+    /// May be empty.
+    pub external_ref: String,
+    /// Identifies the conversation if there is no external reference.
+    pub request_id: String,
+    /// May be empty.
+    pub title: String,
+    /// The participants, without duplicates. The first visitor is the principal of a SUPPORT conversation.
+    pub participants: Vec<Person>,
+    /// The purposes for which messages may be stored and read.
+    pub purposes: Vec<String>,
+    /// The name of its retention class.
+    pub retention_class: String,
+    /// Identifies the record of an import file that it comes from. May be empty.
+    pub origin: Vec<u8>,
+    /// When it started, if it is imported.
+    pub time: Option<TimeMs>,
+}
+
+pub(super) fn by_request_id(request_id: &str) -> Vec<u8> {
+    [&[1], request_id.as_bytes()].concat()
+}
+
+/// The creation time and encrypted fields of a new conversation, as stored in the state.
+struct EncryptedConversation {
+    time: TimeMs,
+    /// Title and external reference.
+    naming: Vec<u8>,
+    /// The participants' references, in order.
+    references: Vec<Vec<u8>>,
+}
+
+/// What this node's state has of a conversation to create.
+struct Found {
+    /// The conversation, if its key exists.
+    id: Option<ConversationId>,
+    /// The index of the participant who is stored first: the principal of a SUPPORT conversation.
+    first: usize,
+    /// The participants' keys, as far as they exist.
+    kids: Vec<Option<Kid>>,
+    /// Whether the conversation's key is below the tenant's, and not below a participant's.
+    is_own_principal: bool,
+}
+
+/// A creation that has passed its checks. It holds no key, so a call may keep it while it waits for a quorum.
+pub struct Creation {
+    tenant: Kid,
+    new: NewConversation,
+    name: Vec<u8>,
+    retention: RetentionClass,
+    origin: Option<RecordName>,
+    found: Found,
+    /// Records of the principal, to store in the same command.
+    pub records: Vec<RecordWrite>,
+}
+
+impl Creation {
+    /// Whether neither its principal nor its name has a key.
+    pub fn is_about_new_person(&self) -> bool {
+        let found = &self.found;
+        found.id.is_none() && !found.is_own_principal && found.kids.get(found.first) == Some(&None)
+    }
+}
+
+/// The keys of a conversation to create.
+pub struct CreationKeys {
+    id: ConversationId,
+    /// The principal's key, unless the conversation is its own principal.
+    pub principal: Option<Kid>,
+    kids: Vec<Kid>,
+}
+
+fn differs() -> ApiError {
+    rejection_error(&data::Rejection::ConversationDiffers)
+}
+
+impl NewConversation {
+    /// The position of the first visitor among the participants.
+    pub fn first_visitor(&self) -> Option<usize> {
+        self.participants
+            .iter()
+            .position(|person| person.kind == ParticipantKind::Visitor)
+    }
+}
+
+impl ChatService {
+    /// Creates a conversation or finds the existing one. Also returns whether it was created.
+    pub async fn create_conversation(
+        &self,
+        tenant_id: &TenantId,
+        caller: &Caller,
+        new: NewConversation,
+    ) -> ApiResult<(ConversationView, bool)> {
+        self.context.quota.take(tenant_id, 1)?;
+        let mut creation = Box::pin(self.check_creation(tenant_id, new, None)).await?;
+        if let Some(id) = self.existing(&creation.new, &creation.found).await? {
+            self.store_origin(creation.tenant, creation.origin, &id).await?;
+            return Ok((self.view_of_existing(tenant_id, caller, &id).await?, false));
+        }
+        let keys = Box::pin(self.create_keys(tenant_id, &mut creation, &[])).await?;
+        Box::pin(self.store_creation(tenant_id, caller, creation, keys)).await
+    }
+
+    /// Checks a creation against the policy and the stored names, and changes nothing. `granted` is the status that
+    /// its person is about to get, if they are new. The caller has then passed the control barrier.
+    pub async fn check_creation(
+        &self,
+        tenant_id: &TenantId,
+        mut new: NewConversation,
+        granted: Option<&Status>,
+    ) -> ApiResult<Creation> {
+        let date = |time| self.date("create_time", Some(time));
+        new.time = new.time.map(date).transpose()?;
+        let tenant = self.context.tenant(tenant_id).await?;
+        let retention = self
+            .retention
+            .retention_class(&tenant, &new.retention_class)
+            .await?;
+        let origin = Box::pin(self.new_origin(&tenant, &new.origin)).await?;
+        let name = match new.external_ref.as_str() {
+            "" => by_request_id(&new.request_id),
+            reference => by_external_ref(reference),
+        };
+        // The search for an origin has passed the barrier too.
+        let is_current = granted.is_some() || origin.is_some();
+        let found = self
+            .find_current(&tenant, &mut new, &name, granted, is_current)
+            .await?;
+        Ok(Creation {
+            tenant: tenant.key().kid(),
+            new,
+            name,
+            retention,
+            origin,
+            found,
+            records: Vec::new(),
+        })
+    }
+
+    /// Creates the keys that a creation lacks. A new principal also gets the purpose keys that `grants` name.
+    pub async fn create_keys(
+        &self,
+        tenant_id: &TenantId,
+        Creation {
+            tenant,
+            new,
+            name,
+            found,
+            ..
+        }: &mut Creation,
+        grants: &[Vec<u8>],
+    ) -> ApiResult<CreationKeys> {
+        let (keys, tenant) = (&self.context.keys, self.same_tenant(tenant_id, *tenant)?);
+        // During an upgrade, a retry may reach a node that expects the first participant to be the principal.
+        if found.first > 0 && (found.id.is_some() || self.context.records().are_supported().await?) {
+            new.participants[..=found.first].rotate_right(1);
+            found.kids[..=found.first].rotate_right(1);
+        }
+        let (principal, id) = match found.is_own_principal {
+            true => (None, keys.conversation(&tenant, None, name).await?),
+            false => {
+                let (subject, is_new) = (&new.participants[0].subject, found.kids[0].is_none());
+                let (kid, id) = self
+                    .principal_keys(&tenant, (subject, is_new), grants, name)
+                    .await?;
+                (Some(kid), id)
+            }
+        };
+        // A concurrent creation may have taken the name, so the other participants' keys come last.
+        let parent = self
+            .context
+            .groups
+            .key_state(&id.kid())?
+            .and_then(|key| key.parent);
+        if parent.ok_or_else(ApiError::erased)? != principal.unwrap_or(tenant.key().kid()) {
+            return Err(differs());
+        }
+        let others = new.participants.iter().skip(usize::from(principal.is_some()));
+        let others =
+            futures::future::try_join_all(others.map(|person| keys.subject(&tenant, &person.subject)));
+        let kids = principal.into_iter().chain(others.await?).collect();
+        Ok(CreationKeys { id, principal, kids })
+    }
+
+    /// Returns the keys of a principal and of the conversation with a name, and creates those that are missing.
+    async fn principal_keys(
+        &self,
+        tenant: &Tenant,
+        (subject, is_new): (&str, bool),
+        grants: &[Vec<u8>],
+        name: &[u8],
+    ) -> ApiResult<(Kid, ConversationId)> {
+        let keys = &self.context.keys;
+        if is_new {
+            if let Some(both) = keys
+                .person_with_conversation(tenant, subject, grants, name)
+                .await?
+            {
+                return Ok(both);
+            }
+            let is_taken = keys
+                .known_conversation(tenant, name)?
+                .is_some_and(|id| !keys.is_fenced(&id.kid()));
+            if is_taken && keys.present_subject(tenant, subject)?.is_none() {
+                return Err(differs());
+            }
+        }
+        let kid = keys.subject(tenant, subject).await?;
+        Ok((kid, keys.conversation(tenant, Some(kid), name).await?))
+    }
+
+    /// Stores a conversation. Also returns whether it is new.
+    pub async fn store_creation(
+        &self,
+        tenant_id: &TenantId,
+        caller: &Caller,
+        creation: Creation,
+        CreationKeys { id, principal, kids }: CreationKeys,
+    ) -> ApiResult<(ConversationView, bool)> {
+        let Creation {
+            new,
+            retention,
+            origin,
+            records,
+            tenant: tenant_kid,
+            ..
+        } = creation;
+        let tenant = self.same_tenant(tenant_id, tenant_kid)?;
+        let (operation, encrypted) = self
+            .encode_creation(&tenant, &id, (&new, retention), (principal, &kids))
+            .await?;
+        // Release the keys first: waiting for a quorum may take a long time.
+        drop(tenant);
+        // Run the fence barrier in parallel, as for a message's ack.
+        let execution = self
+            .context
+            .keys
+            .with_fence_barrier(self.execute_after(&id, records, operation));
+        let (reply, origin_stored) =
+            tokio::join!(execution, Box::pin(self.store_origin(tenant_kid, origin, &id)));
+        let reply = reply?;
+        let Reply::Created { new: is_new } = reply else {
+            return Err(reply_error(&reply));
+        };
+        origin_stored.map_err(ApiError::after_the_effect)?;
+        let view = match is_new {
+            true => self.view_of_new(id, new, &encrypted).await,
+            false => self.view_of_existing(tenant_id, caller, &id).await,
+        };
+        Ok((view.map_err(ApiError::after_the_effect)?, is_new))
+    }
+
+    /// Returns the tenant whose rules a creation was checked against. Its name may have a new key by now.
+    fn same_tenant(&self, id: &TenantId, kid: Kid) -> ApiResult<Arc<Tenant>> {
+        let tenant = self.context.keys.known_tenant(id)?;
+        tenant
+            .filter(|tenant| tenant.key().kid() == kid)
+            .ok_or_else(ApiError::erased)
+    }
+
+    /// Executes an operation in one command with a write of records, whose rejection replaces its reply.
+    async fn execute_after(
+        &self,
+        id: &ConversationId,
+        records: Vec<RecordWrite>,
+        operation: Vec<u8>,
+    ) -> ApiResult<Reply> {
+        if records.is_empty() {
+            return self.execute(id, operation).await;
+        }
+        let (write, deadline) = (
+            data::encode_operation(&Operation::WriteRecords(records)),
+            Instant::now() + CAPACITY_TIMEOUT,
+        );
+        let submitted = self
+            .context
+            .groups
+            .submit_pair(id, write, operation, deadline)
+            .await?;
+        let reply = submitted.await.unwrap_or(Err(SubmitError::Unknown))?;
+        match reply == Reply::Rejected(data::Rejection::RecordConflict) {
+            true => Err(conflict()),
+            false => Ok(reply),
+        }
+    }
+
+    /// Returns the response to a repeated creation, which names no purpose to read for.
+    async fn view_of_existing(
+        &self,
+        tenant: &TenantId,
+        caller: &Caller,
+        id: &ConversationId,
+    ) -> ApiResult<ConversationView> {
+        let view = async {
+            let cached = self
+                .conversations
+                .cached(id)
+                .await?
+                .ok_or_else(ApiError::erased)?;
+            self.changed_view(tenant, caller, &cached, "").await
+        };
+        view.await.map_err(ApiError::after_the_effect)
+    }
+
+    /// Returns whether a creation may make a conversation its own principal. Erasing the staff who open a SUPPORT
+    /// conversation must not destroy what a visitor writes in it later.
+    async fn may_be_own_principal(&self, new: &NewConversation) -> ApiResult<bool> {
+        Ok(new.profile == Profile::Peer
+            || (new.first_visitor().is_none()
+                && Box::pin(self.context.records().supports(Capability::OwnPrincipal)).await?))
+    }
+
+    /// Like [`Self::find`], with a barrier if this node's state may be too old.
+    async fn find_current(
+        &self,
+        tenant: &Tenant,
+        new: &mut NewConversation,
+        name: &[u8],
+        granted: Option<&Status>,
+        is_current: bool,
+    ) -> ApiResult<Found> {
+        let (keys, may_be_own) = (&self.context.keys, self.may_be_own_principal(new).await?);
+        if !is_current {
+            // A person who is not in memory is probably new, so a search before the barrier would be wasted.
+            let is_held = |person: &Person| {
+                keys.unsealed()
+                    .is_ok_and(|it| it.held_subject(tenant, &person.subject).is_some())
+            };
+            if new.participants.iter().all(is_held) {
+                match self.find(tenant, new, name, may_be_own, granted) {
+                    // Another node may have just recorded a consent.
+                    Err(error) if Refusal::caused(&error) => {}
+                    found => return found,
+                }
+            }
+            keys.barrier().await?;
+        }
+        self.find(tenant, new, name, may_be_own, granted)
+    }
+
+    /// Returns the conversation that a creation repeats, if it is stored. Fails if it is another one with the same
+    /// name, which the parent of its key does not state for a conversation that is its own principal.
+    async fn existing(&self, new: &NewConversation, found: &Found) -> ApiResult<Option<ConversationId>> {
+        let Some(id) = found.id else { return Ok(None) };
+        let Some(cached) = self.conversations.cached(&id).await? else {
+            let is_same = !found.is_own_principal || self.may_be_own_principal(new).await?;
+            return is_same.then_some(None).ok_or_else(differs);
+        };
+        if cached.profile != new.profile {
+            return Err(differs());
+        }
+        if !cached.is_own_principal() {
+            return Ok(Some(id));
+        }
+        let is_same = match (new.first_visitor(), cached.served()) {
+            (Some(visitor), served @ Some(_)) => found.kids[visitor] == served,
+            (visitor, _) => {
+                let opener = self
+                    .rows(&id)
+                    .await?
+                    .participants
+                    .first()
+                    .map(|row| row.kid)
+                    .ok_or_else(differs)?;
+                found.kids[0] == Some(opener)
+                    || (visitor.is_none() && !self.context.groups.is_in_use(opener)?)
+            }
+        };
+        is_same.then_some(Some(id)).ok_or_else(differs)
+    }
+
+    /// Checks a creation against the policy and against the key of a conversation with the same name.
+    fn find(
+        &self,
+        tenant: &Tenant,
+        new: &mut NewConversation,
+        name: &[u8],
+        may_be_own: bool,
+        granted: Option<&Status>,
+    ) -> ApiResult<Found> {
+        let (keys, rules) = (&self.context.keys, self.gate.rules(tenant.key().kid())?);
+        let mut kids = Vec::with_capacity(new.participants.len());
+        for at in 0..new.participants.len() {
+            let (earlier, rest) = new.participants.split_at_mut(at);
+            let subject = &mut rest[0].subject;
+            self.gate
+                .respell(tenant, &rules, "participants.subject", subject)?;
+            if earlier.iter().any(|other| other.subject == *subject) {
+                return Err(ApiError::invalid(
+                    format!("participants[{at}].subject"),
+                    "must not be named twice",
+                ));
+            }
+            kids.push(keys.present_subject(tenant, subject)?);
+        }
+        let is_support = new.profile == Profile::Support;
+        let visitor = new.first_visitor();
+        let mut first = visitor.filter(|_| is_support).unwrap_or(0);
+        let id = keys
+            .known_conversation(tenant, name)?
+            .filter(|id| !keys.is_fenced(&id.kid()));
+        let key = id.map_or(Ok(None), |id| self.context.groups.key_state(&id.kid()))?;
+        let parent = key.and_then(|key| key.parent);
+        let is_own_principal = parent.map_or(may_be_own, |parent| parent == tenant.key().kid());
+        match parent {
+            _ if is_own_principal => {}
+            None => {}
+            Some(_) if is_support && parent == kids[first] => {}
+            // An earlier release made the first participant the principal, whatever their role.
+            Some(_) if is_support && parent == kids[0] => first = 0,
+            Some(_) => return Err(differs()),
+        }
+        let mut permitted = Vec::with_capacity(new.purposes.len());
+        for (at, purpose) in new.purposes.iter().enumerate().filter(|_| rules.is_active) {
+            let field = |error: ApiError| ApiError {
+                field: error.field.as_ref().map(|_| format!("purposes[{at}]")),
+                ..error
+            };
+            rules
+                .permit_tenant(purpose)
+                .map_err(|refusal| field(refusal.into()))?;
+            if is_support && (visitor.is_some() || !is_own_principal) {
+                permitted.push(match kids[first] {
+                    None => rules
+                        .permit(granted, purpose, Involvement::Owner)
+                        .map_err(ApiError::from),
+                    known => self.gate.permit(&rules, known, purpose, Involvement::Owner),
+                });
+            }
+        }
+        // One permitted purpose is enough: the person may consent to another during the chat.
+        permitted
+            .into_iter()
+            .reduce(|first, next| first.or_else(|error| next.map_err(|_| error)))
+            .transpose()?;
+        Ok(Found {
+            id,
+            first,
+            kids,
+            is_own_principal,
+        })
+    }
+
+    async fn encode_creation(
+        &self,
+        tenant: &Tenant,
+        id: &ConversationId,
+        (new, retention): (&NewConversation, RetentionClass),
+        (principal, kids): (Option<Kid>, &[Kid]),
+    ) -> ApiResult<(Vec<u8>, EncryptedConversation)> {
+        let key = self.cipher.keys_of_conversation(id).await?.key.newest();
+        let mut refs = vec![key, tenant.key().newest()];
+        refs.extend(principal.map(|kid| self.cipher.newest(kid)).transpose()?);
+        let naming = Naming {
+            title: new.title.clone(),
+            external_ref: new.external_ref.clone(),
+        };
+        let people = new.participants.iter().zip(kids);
+        let references =
+            people.map(|(person, kid)| self.cipher.encrypt_participant(tenant, id, key, *kid, person));
+        let encrypted = EncryptedConversation {
+            time: self.date("create_time", new.time)?,
+            naming: self
+                .cipher
+                .encrypt_row(refs, id, ROW_CONVERSATION, &naming.encode())?,
+            references: references.collect::<ApiResult<_>>()?,
+        };
+        let people = new.participants.iter().zip(kids).zip(&encrypted.references);
+        let participants = people
+            .map(|((person, kid), encrypted)| NewParticipant {
+                kid: *kid,
+                kind: person.kind,
+                sealed: encrypted,
+            })
+            .collect();
+        let operation = data::encode_operation(&Operation::Create(CreateConversation {
+            id: *id,
+            profile: new.profile,
+            principal: principal.unwrap_or(id.kid()),
+            tenant: tenant.key().kid(),
+            time: encrypted.time,
+            retention,
+            purposes: new.purposes.iter().map(String::as_str).collect(),
+            sealed: &encrypted.naming,
+            participants,
+        }));
+        Ok((operation, encrypted))
+    }
+
+    /// Builds the view of a newly created conversation from the request, as a read would return it.
+    /// Fields encrypted under a key that has since been fenced are reported as erased.
+    async fn view_of_new(
+        &self,
+        id: ConversationId,
+        new: NewConversation,
+        encrypted: &EncryptedConversation,
+    ) -> ApiResult<ConversationView> {
+        self.context.keys.sync_acknowledged_fences().await?;
+        let naming = Naming {
+            title: new.title,
+            external_ref: new.external_ref,
+        };
+        let people = new.participants.into_iter().zip(&encrypted.references);
+        let participants = people.map(|(person, reference)| {
+            Ok(ParticipantView {
+                subject: self.cipher.unless_erased(reference, person.subject)?,
+                kind: person.kind,
+                withheld: false,
+            })
+        });
+        Ok(ConversationView {
+            id,
+            profile: new.profile,
+            naming: self.cipher.unless_erased(&encrypted.naming, naming)?,
+            participants: participants.collect::<ApiResult<_>>()?,
+            state: ConversationState::Open,
+            purposes: new.purposes,
+            retention_class: new.retention_class,
+            created: encrypted.time,
+            head: Seq(0),
+            withheld: false,
+            desk: Default::default(),
+        })
+    }
+}

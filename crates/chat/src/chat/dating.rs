@@ -1,0 +1,48 @@
+//! The time of new content: now, or an original time that an importer states.
+
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::control;
+use eunoe_types::TimeMs;
+
+use super::ChatService;
+use crate::storage::cache::CachedConversation;
+
+/// How far a caller's clock may be ahead. Such a time becomes the present.
+const SKEW_MS: u64 = 5 * 60_000;
+
+/// The error for data whose retention period has already ended.
+pub fn already_expired(message: &'static str) -> ApiError {
+    ApiError::precondition("ALREADY_EXPIRED", message)
+}
+
+impl ChatService {
+    /// Returns a stated time, which must not be in the future, or else the present.
+    pub(crate) fn date(&self, field: &str, stated: Option<TimeMs>) -> ApiResult<TimeMs> {
+        let now = self.context.groups.clock().date()?;
+        match stated {
+            Some(time) if time.0 > now.0 + SKEW_MS => {
+                Err(ApiError::invalid(field, "must not be in the future"))
+            }
+            stated => Ok(stated.map_or(now, |time| time.min(now))),
+        }
+    }
+
+    /// Like [`date`](Self::date), for content whose day must not have expired.
+    pub(crate) fn content_date(
+        &self,
+        cached: &CachedConversation,
+        stated: Option<TimeMs>,
+    ) -> ApiResult<TimeMs> {
+        let time = self.date("time", stated)?;
+        if stated.is_some() {
+            let (now, control) = (self.context.groups.clock().date()?, self.context.groups.control());
+            let periods = control.with_view(|view| {
+                control::retention_periods(view, &cached.tenant(), cached.retention, now)
+            })??;
+            if periods.end_of_day(time.day()) <= now {
+                return Err(already_expired("the retention period of that day has ended"));
+            }
+        }
+        Ok(time)
+    }
+}

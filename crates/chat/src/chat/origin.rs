@@ -1,0 +1,71 @@
+//! Remembers which conversation each record of an import file became, so that importing the file again does
+//! not bring back what was erased. Only a keyed hash of the origin is stored.
+
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::record::{Collection, Expected, RecordName};
+use eunoe_custody::Tenant;
+use eunoe_proto::record::ImportedLine;
+use eunoe_types::{ConversationId, Fault, Kid};
+
+use super::ChatService;
+
+impl ChatService {
+    /// Returns whether the cluster stores the origins of conversations. It does not during an upgrade.
+    pub async fn stores_origins(&self) -> ApiResult<bool> {
+        self.context.records().are_supported().await
+    }
+
+    /// Returns the name of the record for an origin that must be stored. Fails if the origin's conversation
+    /// is erased.
+    pub(super) async fn new_origin(&self, tenant: &Tenant, origin: &[u8]) -> ApiResult<Option<RecordName>> {
+        let records = self.context.records();
+        if origin.is_empty() || !records.are_supported().await? {
+            return Ok(None);
+        }
+        // Request ids use the same key, and are text, which never starts with this byte.
+        let id = tenant.lookup().message_id(&[b"\xfforigin", origin].concat());
+        let name = RecordName::new(Collection::ImportedLine, tenant.key().kid(), id.0);
+        records.barriers(&name).await?;
+        let Some(line) = records.fetch::<ImportedLine>(&name).await? else {
+            return Ok(Some(name));
+        };
+        let kid = Kid::try_from(&line.value.conversation[..]);
+        let kid = kid.map_err(|_| {
+            self.context
+                .groups
+                .of_shard(name.shard())
+                .damaged(Fault::broken("an imported line names no conversation"))
+        })?;
+        if self.context.groups.is_in_use(kid)? {
+            return Ok(None);
+        }
+        // The two barriers ran in parallel, so the record may be newer than this node's keys.
+        self.context.keys.barrier().await?;
+        if self.context.groups.is_in_use(kid)? {
+            return Ok(None);
+        }
+        let message = "a conversation was imported from this origin and has since been erased";
+        Err(ApiError {
+            field: Some("origin".into()),
+            ..ApiError::precondition("ORIGIN_ERASED", message)
+        })
+    }
+
+    /// Stores the record that [`new_origin`](Self::new_origin) named.
+    pub(super) async fn store_origin(
+        &self,
+        tenant: Kid,
+        name: Option<RecordName>,
+        id: &ConversationId,
+    ) -> ApiResult<()> {
+        let Some(name) = name else { return Ok(()) };
+        let line = ImportedLine {
+            conversation: id.0.to_vec().into(),
+        };
+        let write = self
+            .context
+            .records()
+            .put(name, &[tenant], Expected::Any, &line)?;
+        self.context.records().write_data(vec![write]).await
+    }
+}

@@ -1,0 +1,79 @@
+//! The chat service's state, and the steps that its calls share.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use eunoe_cluster::api_error::ApiResult;
+use eunoe_cluster::groups::Submitted;
+use eunoe_types::{ConversationId, Seq};
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
+
+use super::own_writes::allowance::Allowances;
+use super::tail::hub::Hub;
+use super::tokens::Position;
+use crate::call::CallContext;
+use crate::call::permits::CallLimiter;
+use crate::cipher::Cipher;
+use crate::gate::PolicyGate;
+use crate::ledger::AccessLedger;
+use crate::retention_rules::RetentionService;
+use crate::storage::cache::ConversationCache;
+
+/// How long an operation waits for queue capacity before its call is rejected.
+pub(super) const CAPACITY_TIMEOUT: Duration = Duration::from_secs(5);
+/// Maximum typing notices in flight to other nodes.
+pub(crate) const RELAYS_MAX: usize = 256;
+
+/// The calls on conversations, messages, attachments and tails.
+pub struct ChatService {
+    pub(crate) context: Arc<CallContext>,
+    pub(crate) gate: Arc<PolicyGate>,
+    pub(crate) cipher: Arc<Cipher>,
+    pub(crate) conversations: Arc<ConversationCache>,
+    pub(crate) ledger: Arc<AccessLedger>,
+    pub(crate) tails: Arc<CallLimiter>,
+    pub(crate) transfers: Arc<CallLimiter>,
+    pub(crate) subscriptions: Arc<CallLimiter>,
+    pub(crate) retention: Arc<RetentionService>,
+    pub(crate) hub: Arc<Hub>,
+    /// Whether every node can decode page tokens that include the control index.
+    pub(crate) tokens_have_control_index: AtomicBool,
+    /// Whether every node understands the mark in a visitor's position.
+    pub(crate) marks_positions: AtomicBool,
+    /// What people with tokens may still write.
+    pub(crate) allowances: Allowances,
+    /// Permits for typing notices in flight to other nodes.
+    pub(crate) relays: Arc<Semaphore>,
+}
+
+impl ChatService {
+    /// Resolves when the node starts to shut down.
+    pub async fn stopping(&self) {
+        self.context.stopping.cancelled().await;
+    }
+
+    /// Submits an operation, waiting for queue capacity.
+    pub(super) async fn submit_operation(
+        &self,
+        conversation: &ConversationId,
+        operation: Vec<u8>,
+    ) -> ApiResult<Submitted> {
+        let deadline = Instant::now() + CAPACITY_TIMEOUT;
+        Ok(self
+            .context
+            .groups
+            .submit(conversation, operation, deadline)
+            .await?)
+    }
+
+    pub(super) fn position(&self, seq: Seq, revision: u64) -> ApiResult<Position> {
+        Ok(Position {
+            incarnation: self.context.incarnation()?,
+            control_index: self.context.control_index(),
+            seq,
+            revision,
+        })
+    }
+}

@@ -1,0 +1,128 @@
+//! Resolves the person that a call names.
+
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::record::{Collection, RecordName};
+use eunoe_proto::policy::{ProcessingPolicy, Purpose};
+use eunoe_types::{Kid, TenantId, limits};
+
+use super::PolicyGate;
+use super::permit::Refusal;
+use crate::call::random_id;
+use crate::wire::bounded;
+
+/// Maximum bytes of a note, reason or other free text.
+pub const TEXT_BYTES_MAX: usize = 4 * 1024;
+/// Bytes of the id of a case, a breach or another record that a call creates.
+pub const ID_BYTES: usize = 16;
+
+/// A person. It holds no key, so a call may keep it while it waits for a quorum.
+pub struct Subject {
+    /// The tenant's name.
+    pub tenant_id: TenantId,
+    /// The tenant's key.
+    pub tenant: Kid,
+    /// The reference, spelled as it is stored.
+    pub reference: String,
+    /// The keys in use under the reference, the one for new data first. Empty if nothing is stored.
+    pub kids: Vec<Kid>,
+}
+
+impl Subject {
+    /// A person who is known only by a key in use.
+    pub fn of_key(tenant_id: &TenantId, tenant: Kid, kid: Kid) -> Self {
+        Self {
+            tenant_id: tenant_id.clone(),
+            tenant,
+            reference: String::new(),
+            kids: vec![kid],
+        }
+    }
+
+    /// The key for new data. Fails if nothing is stored about the person.
+    pub fn kid(&self) -> ApiResult<Kid> {
+        let first = self.kids.first().copied();
+        first.ok_or_else(|| ApiError::not_found("subject", "no such subject"))
+    }
+
+    /// The name of one of the person's records.
+    pub fn record(&self, collection: Collection, id: impl Into<Vec<u8>>) -> ApiResult<RecordName> {
+        Ok(RecordName::new(collection, self.kid()?, id))
+    }
+}
+
+impl PolicyGate {
+    /// Starts a call about a person, who may have no key yet.
+    pub async fn subject(&self, tenant_id: &TenantId, field: &str, reference: &str) -> ApiResult<Subject> {
+        bounded(field, reference, 1, limits::REFERENCE_BYTES_MAX)?;
+        let kid = self.context.start_call(tenant_id).await?;
+        let tenant = self.context.known_tenant(tenant_id).await?;
+        let (kids, mut reference) = (self.all_keys_of(&tenant, reference)?, reference.to_owned());
+        self.respell(&tenant, &*self.rules(kid)?, field, &mut reference)?;
+        Ok(Subject {
+            tenant_id: tenant_id.clone(),
+            tenant: kid,
+            reference,
+            kids,
+        })
+    }
+
+    /// Like [`subject`](Self::subject), for a person about whom something must be stored.
+    pub async fn known_subject(&self, tenant: &TenantId, reference: &str) -> ApiResult<Subject> {
+        let subject = self.subject(tenant, "subject", reference).await?;
+        subject.kid()?;
+        Ok(subject)
+    }
+
+    /// Creates a person's key if they have none.
+    pub async fn ensure_key(&self, subject: &mut Subject) -> ApiResult<()> {
+        if subject.kids.is_empty() {
+            let tenant = self.context.known_tenant(&subject.tenant_id).await?;
+            subject
+                .kids
+                .push(self.context.keys.subject(&tenant, &subject.reference).await?);
+        }
+        Ok(())
+    }
+
+    /// Returns a tenant's policy, which it must have.
+    pub fn policy_of(&self, tenant: Kid) -> ApiResult<ProcessingPolicy> {
+        let policy = self.rules(tenant)?.settings.policy.clone();
+        policy.ok_or_else(|| ApiError::precondition("NO_POLICY", "the tenant has no processing policy"))
+    }
+
+    /// Returns a purpose of the tenant's policy.
+    pub fn declared(&self, tenant: Kid, name: &str) -> ApiResult<Purpose> {
+        bounded("purpose", name, 1, limits::PURPOSE_BYTES_MAX)?;
+        let declared = self.rules(tenant)?.purpose(name).cloned();
+        Ok(declared.ok_or(Refusal::PurposeUndeclared)?)
+    }
+
+    /// Like [`declared`](Self::declared), for a call that ends a purpose. Its data may still be stored after the
+    /// policy has dropped it.
+    pub fn declared_or_removed(&self, tenant: Kid, name: &str) -> ApiResult<Purpose> {
+        let removed = self.rules(tenant)?.removed_purpose(name).cloned();
+        removed.map_or_else(|| self.declared(tenant, name), Ok)
+    }
+
+    /// Returns the id of what a request creates. The same request id yields the same id.
+    pub async fn id_for(
+        &self,
+        tenant: &TenantId,
+        kind: Collection,
+        request_id: &str,
+    ) -> ApiResult<[u8; ID_BYTES]> {
+        bounded("request_id", request_id, 0, limits::REFERENCE_BYTES_MAX)?;
+        if request_id.is_empty() {
+            return random_id();
+        }
+        // The request ids of erasures use the same key, and are text, which never starts with this byte.
+        let name = [&[0xff, kind as u8], request_id.as_bytes()].concat();
+        Ok(self
+            .context
+            .known_tenant(tenant)
+            .await?
+            .lookup()
+            .message_id(&name)
+            .0)
+    }
+}

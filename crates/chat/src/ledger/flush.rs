@@ -1,0 +1,202 @@
+//! Stores the buffered reads, each under the keys of its owner and of the day.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::node_error::NodeError;
+use eunoe_core::control::{self, KeyState};
+use eunoe_core::record::{Expected, RecordWrite};
+use eunoe_types::{Bucket, Fault, GroupId, Kid, NodeId, TenantId};
+use futures::future::{FutureExt as _, join_all};
+use futures::stream::{FuturesUnordered, StreamExt as _};
+use tokio::time::Instant;
+
+use super::buffer::{FLUSH_TIMEOUT, HOUR_MS, Key, Tally};
+use super::{AccessLedger, entry};
+
+/// Interval between flushes. Together with [`SPREAD`], it bounds the accesses that a crash can lose.
+const INTERVAL: Duration = Duration::from_secs(4);
+/// A flush that no caller waits for takes up to this long. In one piece, thousands of entries would occupy
+/// every node for longer than a message may take.
+const SPREAD: Duration = Duration::from_secs(1);
+/// Longest pause between slices, and so the longest that a spread flush ignores a caller who starts to wait.
+const PAUSE_MAX: Duration = Duration::from_millis(20);
+/// The pause after a failed flush, during which requests for another one wait.
+const RETRY_DELAY: Duration = Duration::from_millis(250);
+/// The retention class of the ledger, if the tenant has one with this name.
+pub const RETENTION_CLASS: &str = "access-ledger";
+/// Number of entries that are encrypted before other tasks get a turn.
+const SLICE: usize = 32;
+
+/// Returns the task that flushes until the node stops. Between flushes it does not keep the services alive.
+pub(crate) fn run(ledger: &Arc<AccessLedger>) -> impl Future<Output = Result<(), NodeError>> + Send + use<> {
+    let (weak, buffer) = (Arc::downgrade(ledger), Arc::clone(&ledger.buffer));
+    let stopping = ledger.context.stopping.clone();
+    async move {
+        loop {
+            let due = stopping.run_until_cancelled(tokio::time::timeout(INTERVAL, buffer.wake.notified()));
+            let Some(ledger) = due.await.and_then(|_| weak.upgrade()) else {
+                return Ok(());
+            };
+            buffer.close_ended(ledger.hour());
+            let flushed = ledger.flush_over(SPREAD).await;
+            drop(ledger);
+            if let Err(error) = flushed {
+                tracing::warn!(
+                    reason = error.reason,
+                    "failed to store the access ledger; retrying"
+                );
+                error.fault.map_or(Ok(()), Err)?;
+                tokio::time::sleep(RETRY_DELAY).await;
+            }
+        }
+    }
+}
+
+/// What becomes of an entry.
+enum Plan {
+    Write(RecordWrite),
+    /// Its owner is erased, or is a purpose key and not a person.
+    Discard,
+    /// Its owner is fenced, and the erasure may be cancelled.
+    Postpone,
+}
+
+/// The day key of each tenant, for one flush.
+type DayKeys = BTreeMap<Kid, Option<Kid>>;
+
+impl AccessLedger {
+    /// Stores this node's buffered reads and all counts. What fails stays in the buffer. Do not cancel it unless the node is
+    /// stopping.
+    pub async fn flush_ledger(&self) -> ApiResult<()> {
+        loop {
+            let (pending, has_more) = (self.buffer.pending(), self.buffer.close_some());
+            self.flush_over(Duration::ZERO).await?;
+            // Entries of fenced owners may leave no space for counts.
+            if !has_more || (pending > 0 && self.buffer.pending() >= pending) {
+                return Ok(());
+            }
+        }
+    }
+
+    fn hour(&self) -> u64 {
+        self.context.groups.clock().date_or_own().0 / HOUR_MS
+    }
+
+    /// Flushes in slices that are spread over a time, until someone waits.
+    async fn flush_over(&self, spread: Duration) -> ApiResult<()> {
+        let ledger = &self.buffer;
+        let _turn = ledger.turn.lock().await;
+        let (taken, started) = (ledger.take(), Instant::now());
+        let (mut is_done, mut failure, mut days) = (vec![false; taken.len()], None, DayKeys::new());
+        let (mut writing, mut written) = (FuturesUnordered::new(), Vec::new());
+        for (number, slice) in taken.chunks(SLICE).enumerate() {
+            let mut batches: BTreeMap<GroupId, (Vec<usize>, Vec<RecordWrite>)> = BTreeMap::new();
+            for (at, (key, tally)) in (number * SLICE..).zip(slice) {
+                match self.plan(key, tally, &mut days).await {
+                    Ok(Plan::Write(write)) => {
+                        let batch = batches
+                            .entry(self.context.records().group_id(&write.name))
+                            .or_default();
+                        batch.0.push(at);
+                        batch.1.push(write);
+                    }
+                    Ok(Plan::Discard) => is_done[at] = true,
+                    Ok(Plan::Postpone) => {}
+                    Err(error) => failure = Some(error),
+                }
+            }
+            let write = async |(entries, writes)| (entries, self.context.records().write_data(writes).await);
+            writing.extend(batches.into_values().map(write));
+            // Polling submits the new writes.
+            while let Some(Some(result)) = writing.next().now_or_never() {
+                written.push(result);
+            }
+            let next = (number + 1) * SLICE;
+            let due = started + spread.mul_f64(next as f64 / taken.len() as f64);
+            match next >= taken.len() || ledger.is_urgent() || self.context.stopping.is_cancelled() {
+                true => tokio::task::yield_now().await,
+                false => tokio::time::sleep_until(due.min(Instant::now() + PAUSE_MAX)).await,
+            }
+        }
+        written.extend(writing.collect::<Vec<_>>().await);
+        let mut new = Vec::new();
+        for (entries, result) in written {
+            match result {
+                Ok(()) => entries.into_iter().for_each(|at: usize| {
+                    is_done[at] = true;
+                    let (key, tally) = &taken[at];
+                    new.extend((tally.stored == 0).then(|| key.clone()));
+                }),
+                Err(error) => failure = Some(error),
+            }
+        }
+        // The profiles are estimates, so they are not tried again.
+        let profiled = self.update_profiles(&new).await;
+        ledger.finish(
+            taken.into_iter().zip(is_done).collect(),
+            failure.is_none(),
+            self.hour(),
+        );
+        failure.map_or(profiled, Err)
+    }
+
+    async fn plan(&self, key: &Key, tally: &Tally, days: &mut DayKeys) -> ApiResult<Plan> {
+        let (tenant_id, kid) = (&key.visit.tenant_id, key.visit.reader.tenant);
+        let owner = self.context.groups.key_state(&key.owner)?;
+        let owner = owner.filter(|row| row.parent == Some(kid) || key.owner == kid);
+        match owner.map(|row| row.state) {
+            Some(KeyState::Active) if !self.context.keys.is_fenced(&kid) => {}
+            Some(KeyState::Active | KeyState::Fenced { .. }) => return Ok(Plan::Postpone),
+            Some(KeyState::Erased { .. }) | None => return Ok(Plan::Discard),
+        }
+        if !days.contains_key(&kid) {
+            // If this fails, the tenant's other entries wait for the next flush.
+            days.insert(kid, None);
+            days.insert(kid, Some(Box::pin(self.day_key(tenant_id)).await?));
+        }
+        let Some(day) = days.get(&kid).copied().flatten() else {
+            return Ok(Plan::Postpone);
+        };
+        let (name, entry) = entry::record(&*self.context.known_tenant(tenant_id).await?, key, tally);
+        Ok(Plan::Write(self.context.records().put(
+            name,
+            &[kid, day],
+            Expected::Any,
+            &entry,
+        )?))
+    }
+
+    /// Returns the key with which today's entries of a tenant expire.
+    async fn day_key(&self, tenant_id: &TenantId) -> ApiResult<Kid> {
+        let tenant = self.context.known_tenant(tenant_id).await?;
+        let (class, newest) = self.context.groups.control().with_view(|view| {
+            let class = control::retention_class(view, &tenant.key().kid(), RETENTION_CLASS)?;
+            Ok::<_, Fault>((class.unwrap_or_default(), control::newest_time(view)?))
+        })??;
+        // Reads continue while no clock is plausible.
+        let day = self.context.groups.clock().date().unwrap_or(newest).day();
+        self.context.keys.bucket(&tenant, Bucket { class, day }).await
+    }
+
+    /// Makes every node store its reads, and then applies them here. Returns the nodes that did not confirm.
+    pub async fn flush_all_ledgers(&self) -> ApiResult<Vec<NodeId>> {
+        let control = self.context.groups.control();
+        let (mut nodes, recovery_holders) = control.with_view(|view| {
+            Ok::<_, Fault>((control::admitted(view)?, control::recovery_holders(view)?))
+        })??;
+        nodes.retain(|node| !recovery_holders.contains(node));
+        let flushes = nodes.into_iter().map(async |node| {
+            let is_flushed = match node == control.node_id() {
+                true => self.buffer.flushed_with_counts().await,
+                false => self.context.peers.flush_ledger(node, FLUSH_TIMEOUT).await.is_ok(),
+            };
+            (!is_flushed).then_some(node)
+        });
+        let unconfirmed = join_all(flushes).await.into_iter().flatten().collect();
+        self.context.barrier_of_all().await?;
+        Ok::<_, ApiError>(unconfirmed)
+    }
+}

@@ -1,0 +1,16 @@
+//! Conversations and messages, behind the policy gate.
+//!
+//! A call of [`chat`] finds its encrypted rows in [`storage`], passes the [`gate`], decrypts with the [`cipher`], and
+//! is counted in the access [`ledger`]. The services of `eunoe-rights` use the same parts.
+
+pub mod call;
+pub mod chat;
+pub mod cipher;
+pub mod gate;
+pub mod ledger;
+pub mod page_token;
+pub mod records;
+pub mod retention_rules;
+pub mod services;
+pub mod storage;
+pub mod wire;

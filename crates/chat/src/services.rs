@@ -1,0 +1,126 @@
+//! Connects the chat service and the parts that all services use. Each depends only on those that are created
+//! before it.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+use eunoe_cluster::config::Limits;
+use eunoe_cluster::config::permits::CallLimits;
+use eunoe_cluster::context::NodeContext;
+use tokio::sync::Semaphore;
+
+use crate::call::CallContext;
+use crate::call::permits::{CallLimiter, Kind};
+use crate::chat::service::RELAYS_MAX;
+use crate::chat::{ChatService, Hub, presence, screen};
+use crate::cipher::Cipher;
+use crate::gate::PolicyGate;
+use crate::gate::rule_cache::RuleCache;
+use crate::ledger::buffer::Ledger;
+use crate::ledger::{AccessLedger, flush};
+use crate::retention_rules::RetentionService;
+use crate::storage::cache::ConversationCache;
+
+/// Limits on concurrent attachment uploads and downloads. Each uses about 1 MiB of memory: a chunk as
+/// received, its ciphertext, and the connection's buffer.
+const TRANSFERS: CallLimits = CallLimits {
+    all: 128,
+    per_tenant: 64,
+    per_person: 4,
+};
+
+/// Creates a shared value from what it depends on, and from the fields of its own state.
+#[macro_export]
+macro_rules! connect {
+    ($type:ident[$($dependency:ident),*] $({ $($state:tt)* })?) => {
+        std::sync::Arc::new($type { $($dependency: std::sync::Arc::clone(&$dependency),)* $($($state)*)? })
+    };
+}
+
+/// The services' state that must exist before the groups run, because applied entries and peers update it. Clones
+/// share it.
+#[derive(Clone)]
+pub struct ServiceState {
+    /// The chat service's subscriptions.
+    pub hub: Arc<Hub>,
+    /// The policy gate's decrypted rules.
+    pub rules: Arc<RuleCache>,
+    /// The reads that the access ledger has not stored yet.
+    pub ledger: Arc<Ledger>,
+}
+
+impl ServiceState {
+    /// Creates the state of a process that has served no call.
+    pub fn new(shared: &NodeContext) -> Self {
+        let cached = shared.config.limits.cached_conversations;
+        Self {
+            hub: Arc::new(Hub::new(shared.key_changes.clone())),
+            rules: Arc::new(RuleCache::new(cached)),
+            ledger: Arc::new(Ledger::new(shared.boot, cached)),
+        }
+    }
+}
+
+/// The handles from which each further service takes those that it uses.
+pub struct ChatServices {
+    /// Groups, keys and barriers.
+    pub context: Arc<CallContext>,
+    /// The policy gate.
+    pub gate: Arc<PolicyGate>,
+    /// Encryption and decryption of content.
+    pub cipher: Arc<Cipher>,
+    /// Finds conversations.
+    pub conversations: Arc<ConversationCache>,
+    /// The access ledger.
+    pub ledger: Arc<AccessLedger>,
+    /// Limits the open tails and inbox watches together.
+    pub tails: Arc<CallLimiter>,
+    /// Limits uploads, downloads and exports together.
+    pub transfers: Arc<CallLimiter>,
+    /// Retention rules.
+    pub retention: Arc<RetentionService>,
+    /// Conversations, messages, attachments and tails.
+    pub chat: Arc<ChatService>,
+}
+
+impl ChatServices {
+    /// Creates the services, without starting their tasks.
+    pub fn new(context: CallContext, state: ServiceState, limits: &Limits) -> Self {
+        let context = Arc::new(context);
+        let gate = connect!(PolicyGate[context] { cache: state.rules });
+        let cipher = connect!(Cipher[context, gate]);
+        let conversations = connect!(ConversationCache[context] {
+            entries: quick_cache::sync::Cache::new(limits.cached_conversations),
+        });
+        let ledger = connect!(AccessLedger[context, gate, cipher] { buffer: state.ledger });
+        let tails = Arc::new(CallLimiter::new(Kind::Tails, limits.tails));
+        let transfers = Arc::new(CallLimiter::new(Kind::Transfers, TRANSFERS));
+        let retention = connect!(RetentionService[context]);
+        let chat = connect!(ChatService[context, gate, cipher, conversations, ledger, tails, transfers, retention] {
+            hub: state.hub,
+            subscriptions: Arc::new(CallLimiter::new(Kind::Tails, limits.subscriptions)),
+            tokens_have_control_index: AtomicBool::new(false),
+            marks_positions: AtomicBool::new(false),
+            allowances: Default::default(),
+            relays: Arc::new(Semaphore::new(RELAYS_MAX)),
+        });
+        Self {
+            context,
+            gate,
+            cipher,
+            conversations,
+            ledger,
+            tails,
+            transfers,
+            retention,
+            chat,
+        }
+    }
+
+    /// Starts the background tasks. They do not keep the services alive.
+    pub fn start_tasks(&self, shared: &NodeContext) {
+        shared.spawn(flush::run(&self.ledger));
+        shared.spawn(screen::run(&self.chat));
+        shared.spawn(presence::run(&self.chat));
+    }
+}

@@ -1,0 +1,185 @@
+//! Pins the keys that held content needs. Held conversations keep growing, so this runs again before anything
+//! of the tenant is fenced.
+
+use std::collections::BTreeSet;
+
+use eunoe_cluster::api_error::ApiResult;
+use eunoe_cluster::custody::keys::BARRIER_TIMEOUT;
+use eunoe_cluster::groups::Groups;
+use eunoe_core::StateView;
+use eunoe_core::control::{self, KeyState, RightsAction};
+use eunoe_types::{ConversationId, ErasureId, ErrorCode, Fault, HoldId, KeyKind, Kid, limits};
+
+use super::held::keys_of;
+use super::scan::Conversations;
+use super::version;
+use crate::records::propose;
+
+/// Maximum erasures that the response to a new hold names.
+const ERASURES_MAX: usize = 100;
+
+/// Returns a subject's key and the keys of its linked visitors. For any other key, returns nothing.
+pub fn people(view: &dyn StateView, kid: Kid) -> Result<Vec<Kid>, Fault> {
+    let (mut people, mut next) = (Vec::new(), vec![kid]);
+    while let Some(kid) = next.pop() {
+        let is_subject =
+            control::key_state(view, &kid)?.is_some_and(|key| key.kind == KeyKind::Subject.tag());
+        if is_subject && !people.contains(&kid) {
+            people.push(kid);
+            next.extend(control::dependents(view, &kid)?);
+        }
+    }
+    Ok(people)
+}
+
+/// Pins every key that the tenant's holds cover now. Without a hold this reads one row.
+pub async fn extend(groups: &Groups, tenant: Kid) -> ApiResult<()> {
+    let holds = groups
+        .control()
+        .with_view(|view| control::holds(view, Some(&tenant)))??;
+    if holds.is_empty() {
+        return Ok(());
+    }
+    // A key exists before its data, so the control group's barrier comes second.
+    futures::future::try_join_all(
+        groups
+            .data()
+            .into_iter()
+            .map(|group| group.barrier(BARRIER_TIMEOUT)),
+    )
+    .await?;
+    groups.control().read_barrier(BARRIER_TIMEOUT).await?;
+    let mut has_pinned = false;
+    for (_, id, hold) in holds.into_iter().filter(|(_, _, hold)| !hold.is_released) {
+        let mut pins = Pins {
+            groups,
+            tenant,
+            id,
+            missing: BTreeSet::new(),
+            has_pinned: false,
+        };
+        match pins.cover(hold.target).await {
+            // The hold was released meanwhile.
+            Err(error) if error.code == ErrorCode::NotFound => {}
+            covered => covered?,
+        }
+        has_pinned |= pins.has_pinned;
+    }
+    if has_pinned {
+        groups.control().read_barrier(BARRIER_TIMEOUT).await?;
+    }
+    Ok(())
+}
+
+/// Ends the changes in flight of the conversations that a new hold on `target` covers. Returns the erasures that have
+/// fenced one of their keys, which no pin can stop.
+pub async fn settle(groups: &Groups, target: Kid) -> ApiResult<BTreeSet<ErasureId>> {
+    let people = groups.control().with_view(|view| people(view, target))??;
+    let (mut erasures, mut batch) = (BTreeSet::new(), Vec::new());
+    if people.is_empty() {
+        batch.push(ConversationId(target.0));
+        add_erasures(groups, &batch[0], &mut erasures).await?;
+    }
+    for person in people {
+        let mut conversations = Conversations::of(groups, person);
+        while let Some((id, _)) = conversations.next().await? {
+            add_erasures(groups, &id, &mut erasures).await?;
+            batch.push(id);
+            if batch.len() == limits::COMMAND_OPERATIONS_MAX {
+                version::raise(groups, &std::mem::take(&mut batch)).await?;
+            }
+        }
+    }
+    version::raise(groups, &batch).await?;
+    Ok(erasures)
+}
+
+async fn add_erasures(
+    groups: &Groups,
+    id: &ConversationId,
+    erasures: &mut BTreeSet<ErasureId>,
+) -> ApiResult<()> {
+    for kid in keys_of(groups, id).await? {
+        if let Some(KeyState::Fenced { erasure, .. }) = groups.key_state(&kid)?.map(|key| key.state)
+            && erasures.len() < ERASURES_MAX
+        {
+            erasures.insert(erasure);
+        }
+    }
+    Ok(())
+}
+
+/// Collects the keys that one hold has yet to pin.
+struct Pins<'a> {
+    groups: &'a Groups,
+    tenant: Kid,
+    id: HoldId,
+    missing: BTreeSet<Kid>,
+    has_pinned: bool,
+}
+
+impl Pins<'_> {
+    async fn cover(&mut self, target: Kid) -> ApiResult<()> {
+        let (groups, id) = (self.groups, self.id);
+        let people = groups.control().with_view(|view| people(view, target))??;
+        if people.is_empty() {
+            self.add(&ConversationId(target.0)).await?;
+        }
+        for person in people {
+            let is_missing = |view: &dyn StateView| {
+                Ok::<_, Fault>(
+                    control::is_in_use(view, person)?
+                        && !control::holds_of_person(view, &person)?.contains(&id),
+                )
+            };
+            if groups.control().with_view(is_missing)?? {
+                self.pin(vec![person], true).await?;
+            }
+            let mut conversations = Conversations::of(groups, person);
+            while let Some((conversation, _)) = conversations.next().await? {
+                self.add(&conversation).await?;
+            }
+        }
+        self.flush().await
+    }
+
+    async fn add(&mut self, conversation: &ConversationId) -> ApiResult<()> {
+        let control = self.groups.control();
+        // Nothing of an erased conversation can be kept.
+        if !self.groups.is_in_use(conversation.kid())? {
+            return Ok(());
+        }
+        let keys = keys_of(self.groups, conversation).await?;
+        control.with_view(|view| {
+            for kid in keys {
+                if !control::is_pinned_by(view, &kid, &self.id)? && control::is_in_use(view, kid)? {
+                    self.missing.insert(kid);
+                }
+            }
+            Ok::<_, Fault>(())
+        })??;
+        if self.missing.len() >= limits::PIN_KEYS_MAX {
+            self.flush().await?;
+        }
+        Ok(())
+    }
+
+    async fn flush(&mut self) -> ApiResult<()> {
+        let missing: Vec<Kid> = std::mem::take(&mut self.missing).into_iter().collect();
+        for keys in missing.chunks(limits::PIN_KEYS_MAX) {
+            self.pin(keys.to_vec(), false).await?;
+        }
+        Ok(())
+    }
+
+    async fn pin(&mut self, keys: Vec<Kid>, are_people: bool) -> ApiResult<()> {
+        self.has_pinned = true;
+        let id = self.id;
+        propose(
+            self.groups,
+            self.tenant,
+            RightsAction::Pin { id, are_people, keys },
+        )
+        .await
+    }
+}

@@ -1,0 +1,171 @@
+//! Builds the report of a breach, with what its figures cannot show.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::AtomicU64;
+
+use eunoe_chat::ledger::flush::RETENTION_CLASS;
+use eunoe_chat::wire::{stored_time, timestamp};
+use eunoe_cluster::api_error::ApiResult;
+use eunoe_core::control;
+use eunoe_proto::accountability::{Breach, BreachReport, BreachScope};
+use eunoe_proto::policy::{ProcessingPolicy, Purpose};
+use eunoe_types::{Kid, NodeId, TenantId, TimeMs};
+
+use super::drafts;
+use super::register::with_deadline;
+use super::tally::Extent;
+use crate::accountability::AccountabilityService;
+use crate::accountability::wording::date;
+
+fn sorted(purposes: &[&Purpose], field: fn(&Purpose) -> &Vec<String>) -> Vec<String> {
+    let values: BTreeSet<&String> = purposes.iter().flat_map(|purpose| field(purpose)).collect();
+    values.into_iter().cloned().collect()
+}
+
+/// Returns the report's figures and categories.
+fn figures(mut extent: Extent, policy: ProcessingPolicy) -> BreachReport {
+    if extent.has_all_purposes {
+        extent
+            .purposes
+            .extend(policy.purposes.iter().map(|it| it.name.clone()));
+    }
+    let purposes: Vec<&Purpose> = policy
+        .purposes
+        .iter()
+        .filter(|it| extent.purposes.contains(&it.name))
+        .collect();
+    let mut limitations = Vec::new();
+    if extent.changes.is_some_and(|changes| !changes.covers_period) {
+        limitations.push(OF_UNPROVEN_CHANGES.to_owned());
+    }
+    if purposes.len() < extent.purposes.len() {
+        limitations.push(
+            "The policy no longer has some of the purposes, so their categories are not listed.".to_owned(),
+        );
+    }
+    BreachReport {
+        subjects: extent.subjects,
+        records: extent.records,
+        subject_categories: sorted(&purposes, |it| &it.subject_categories),
+        data_categories: sorted(&purposes, |it| &it.categories),
+        special_categories: purposes.iter().any(|it| !it.special_category_ground.is_empty()),
+        purposes: extent.purposes.into_iter().collect(),
+        countries: extent.countries.into_iter().collect(),
+        first_time: extent.reads.map(|(first, _)| timestamp(TimeMs(first))),
+        last_time: extent.reads.map(|(_, last)| timestamp(TimeMs(last))),
+        controller: policy.controller,
+        changes: extent.changes,
+        limitations,
+        ..BreachReport::default()
+    }
+}
+
+const OF_NODE: [&str; 3] = [
+    "A running node has the keys, and the access ledger cannot show what an intruder read or changed there. The figures \
+     count every person, including staff, and every conversation whose key exists now.",
+    "People who were erased since the breach started are not counted, although their data may have been read.",
+    "The node also had the data of the cluster's other tenants.",
+];
+const OF_STORAGE: [&str; 2] = [
+    "The figures assume that no running node, no node's private keys, and too few key shares to reconstruct \
+     the root key were compromised. Otherwise record a breach of a node.",
+    "Metadata is not encrypted: times, sizes, the names of purposes and attributes, and random identifiers.",
+];
+const OF_UNSPLIT_ROOT: &str = "The root key of this cluster is not split, so a disk that has a node's key store \
+     can decrypt everything. The figures count every person and conversation. A backup alone decrypts nothing.";
+const OF_LEDGER: [&str; 4] = [
+    "People who have since been erased are not counted, because their entries in the access ledger were erased \
+     with them. Only the number of requests to erase a person remains.",
+    "A node that crashes loses the reads and changes of its last five seconds.",
+    "A change that failed after its checks, or an erasure that was cancelled or deferred, may be counted.",
+    "The figures do not show what the credentials added, changes to the tenant's rules, or what other systems \
+     passed on.",
+];
+const OF_UNPROVEN_CHANGES: &str = "Changes and erasures may be missing. They are recorded only from cluster \
+     version 8 on, and the access ledger does not show that this was before the period started.";
+
+impl AccountabilityService {
+    /// Computes the report of a breach. `progress` receives the number of rows scanned.
+    pub async fn breach_report(
+        &self,
+        tenant_id: &TenantId,
+        id: &str,
+        progress: &AtomicU64,
+    ) -> ApiResult<BreachReport> {
+        let read = self.named_breach(tenant_id, id).await?;
+        let (tenant, breach) = (read.name.owner, read.value.breach.clone().unwrap_or_default());
+        let lines = |lines: &[&str]| lines.iter().map(|line| (*line).to_owned()).collect::<Vec<_>>();
+        let (extent, limitations) = match breach.scope() {
+            BreachScope::Node => (self.extent_of_tenant(tenant, progress).await?, lines(&OF_NODE)),
+            BreachScope::Storage | BreachScope::Unspecified => {
+                let root = self.context.groups.control().with_view(control::root)??;
+                match root.is_some_and(|root| root.sharing.threshold > 1) {
+                    true => (Extent::default(), lines(&OF_STORAGE)),
+                    false => (
+                        self.extent_of_tenant(tenant, progress).await?,
+                        lines(&[OF_UNSPLIT_ROOT]),
+                    ),
+                }
+            }
+            BreachScope::Reader | BreachScope::Role | BreachScope::Recipient => {
+                let unconfirmed = self.ledger.flush_all_ledgers().await?;
+                let limitations = [self.gaps(tenant, &breach, &unconfirmed)?, lines(&OF_LEDGER)].concat();
+                (
+                    self.extent_in_ledger(tenant, &read.value, progress).await?,
+                    limitations,
+                )
+            }
+        };
+        let mut report = figures(
+            extent,
+            self.gate
+                .rules(tenant)?
+                .settings
+                .policy
+                .clone()
+                .unwrap_or_default(),
+        );
+        report.limitations.extend(limitations);
+        report.time = self.context.now();
+        report.summary = drafts::summary(&breach);
+        report.authority_draft = drafts::for_authority(&report, &breach);
+        report.people_draft = drafts::for_people(&report, &breach);
+        report.breach = Some(with_deadline(breach, stored_time(report.time)));
+        Ok(report)
+    }
+
+    /// Describes the reads and changes in a breach's period that the ledger does not have.
+    fn gaps(&self, tenant: Kid, breach: &Breach, unconfirmed: &[NodeId]) -> ApiResult<Vec<String>> {
+        if self.gate.rules(tenant)?.settings.policy.is_none() {
+            let gap = "No access ledger is kept without a processing policy, so the extent is unknown.";
+            return Ok(vec![gap.to_owned()]);
+        }
+        // Whatever the rules were, no entry is older than the oldest day key that has not expired.
+        let oldest = self.context.groups.control().with_view(|view| {
+            let class = control::retention_class(view, &tenant, RETENTION_CLASS)?;
+            control::buckets(view, (tenant, class.unwrap_or_default()), None, 1)
+        })??;
+        let oldest = oldest
+            .first()
+            .map_or(TimeMs(0), |key| TimeMs(0).after_days(key.bucket.day.0));
+        let start = stored_time(self.rights.policy_version(tenant, 1)?.put_time).max(oldest);
+        let mut gaps = Vec::new();
+        if breach.scope() == BreachScope::Recipient {
+            gaps.push(format!(
+                "The figures count all attributes that the recipient pulled from {} to the end of the period, \
+                 because it may still hold them.",
+                date(start)
+            ));
+        } else if stored_time(breach.since_time) < start {
+            gaps.push(format!(
+                "The access ledger is complete only from {}. Earlier reads and changes may be missing.",
+                date(start)
+            ));
+        }
+        let node = |node: &NodeId| {
+            format!("Node {node} did not respond, so its latest reads and changes may be missing.")
+        };
+        gaps.extend(unconfirmed.iter().map(node));
+        Ok(gaps)
+    }
+}

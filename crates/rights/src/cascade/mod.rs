@@ -1,0 +1,349 @@
+//! What a person's erasure covers in addition to their key and its descendants.
+//!
+//! * Their linked visitors, and their keys under other spellings.
+//! * SUPPORT conversations that staff opened and in which they are the first visitor.
+//! * Their messages as a second visitor that an earlier release stored without their key. Reads return none
+//!   of these once the key is fenced, and the purge redacts them.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use eunoe_chat::call::{CallContext, random_id};
+use eunoe_chat::records::{self, retry_conflicts};
+use eunoe_chat::storage::scan::{self, Conversations, SealedMessage};
+use eunoe_chat::storage::{held, pins};
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::groups::{DataGroup, Groups};
+use eunoe_core::control::{self, Command, Rejection, Reply, RequestErasure, RightsAction, WriteRecords};
+use eunoe_core::data::{
+    ConversationRow, FirstVisitor, ParticipantByKey, ParticipantKind, ParticipantsOf, Profile,
+};
+use eunoe_core::record::{Collection, Expected, RecordName};
+use eunoe_proto::erasure::ErasureReason;
+use eunoe_proto::record::ErasureNote;
+use eunoe_types::{ConversationId, ErasureId, ErrorCode, Fault, Kid, RequesterMac, limits};
+use futures::future::try_join_all;
+
+use crate::notifier::Notifier;
+
+/// How long an erasure waits for the data groups. A fence needs only the control group, so it then continues
+/// with the state of any replica, or without the group. The purge catches up with what it missed.
+const DATA_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Maximum conversations that an error names.
+const NAMED_MAX: usize = 20;
+
+/// A visitor's place in a SUPPORT conversation of which they are not the principal.
+#[derive(PartialEq, Eq)]
+enum Place {
+    /// Staff opened it, so the conversation is about this visitor.
+    First,
+    /// It is about another visitor.
+    Second,
+}
+
+/// Returns a person's place in a conversation that is in use, if they are such a visitor.
+async fn place(
+    groups: &Groups,
+    person: Kid,
+    id: &ConversationId,
+    row: &ConversationRow,
+) -> ApiResult<Option<Place>> {
+    if row.profile != Profile::Support || row.principal == person {
+        return Ok(None);
+    }
+    let (own, visitor) = groups
+        .of(id)
+        .ask((ParticipantByKey(*id, person), FirstVisitor(*id)))
+        .await?;
+    if own.is_none_or(|(_, own)| own.kind != ParticipantKind::Visitor) || !groups.is_in_use(id.kid())? {
+        return Ok(None);
+    }
+    let is_served = visitor == Some(person);
+    Ok(Some(if is_served { Place::First } else { Place::Second }))
+}
+
+/// Whether a person wrote a message and their key does not encrypt all of it.
+fn lacks_key(person: Kid, message: &SealedMessage<'_>) -> Result<bool, Fault> {
+    Ok(message.author.kid == person && message.keys.iter().any(|refs| !refs.contains(person)))
+}
+
+/// Fences a key on the cluster's own initiative, and returns the erasure. `None` if a legal hold pins the
+/// key.
+pub(crate) async fn erase_unasked(
+    groups: &Groups,
+    tenant: Kid,
+    target: Kid,
+    reason: ErasureReason,
+    urgent: bool,
+) -> ApiResult<Option<ErasureId>> {
+    let command = Command::RequestErasure(RequestErasure {
+        id: ErasureId(random_id()?),
+        target,
+        tenant,
+        requester: RequesterMac::default(),
+        two_people: false,
+        reason: reason as u8,
+        urgent,
+        hold_s: 0,
+        same_name_keys: Vec::new(),
+        nonce: None,
+        time: groups.clock().start_of_wait(),
+    });
+    let reply = groups.propose_control(command.encode().into()).await?;
+    match Reply::decode(&reply).map_err(Fault::from)? {
+        Reply::Erasure { id, .. } => Ok(Some(id)),
+        Reply::Rejected(Rejection::Held) => Ok(None),
+        // The key was erased meanwhile, which the caller's next attempt sees.
+        Reply::Rejected(_) | Reply::Done | Reply::Keys(_) => Err(ApiError::erased()),
+    }
+}
+
+/// Removes what an erased visitor's key did not encrypt in one group, unless a legal hold keeps it.
+pub async fn remove_unkeyed(groups: &Groups, group: DataGroup<'_>, person: Kid) -> ApiResult<()> {
+    let mut conversations = Conversations::within(groups, group.shards(), person);
+    while let Some((id, row)) = conversations.next().await? {
+        match place(groups, person, &id, &row).await? {
+            None => {}
+            Some(_) if held::is_held(groups, row.tenant, &id).await? => {}
+            // The erasure missed it, during an upgrade or without a majority of this group.
+            Some(Place::First) => {
+                erase_unasked(groups, row.tenant, id.kid(), ErasureReason::SubjectRequest, false).await?;
+            }
+            Some(Place::Second) => {
+                scan::redact(groups, row.tenant, &id, &|message| lacks_key(person, message)).await?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Returns the keys in use of the person whom an erasure targets, and whether any of them has dependents.
+fn people_of(groups: &Groups, request: &RequestErasure, others: &[Kid]) -> Result<(Vec<Kid>, bool), Fault> {
+    groups.control().with_view(|view| {
+        let (mut people, mut has_dependents) = (Vec::new(), false);
+        for kid in [request.target]
+            .iter()
+            .chain(&request.same_name_keys)
+            .chain(others)
+        {
+            for person in pins::people(view, *kid)? {
+                has_dependents |= !control::dependents(view, &person)?.is_empty();
+                if control::is_in_use(view, person)? && !people.contains(&person) {
+                    people.push(person);
+                }
+            }
+        }
+        Ok((people, has_dependents))
+    })?
+}
+
+/// The conversations that were found of a person.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Coverage {
+    /// Those in which the person takes part or is named.
+    pub conversations: u64,
+    /// Those that are about the person and have another visitor, whose messages are erased with them.
+    pub shared: u64,
+}
+
+/// What a scan of a person's conversations found.
+#[derive(Default)]
+pub(crate) struct Survey {
+    /// `None` if a data group did not respond, so that some may be missing.
+    pub(crate) coverage: Option<Coverage>,
+    /// The conversations that the person must adopt, each after the key that adopts it.
+    adoptions: Vec<(Kid, Kid)>,
+    /// The number of the person's messages that lack their key.
+    unkeyed_messages: u64,
+    /// The conversations that the person opened as staff, that need their key, and that a visitor has joined.
+    pub(crate) of_others: Vec<ConversationId>,
+}
+
+/// Scans the conversations in use of a person's keys.
+pub(crate) async fn survey(groups: &Groups, people: &[Kid]) -> Result<Survey, Fault> {
+    let scan = async |group: DataGroup<'_>| {
+        let (mut part, is_current) = (Survey::default(), group.barrier(DATA_TIMEOUT).await.is_ok());
+        match survey_group(groups, group, people, &mut part).await {
+            Ok(coverage) => part.coverage = is_current.then_some(coverage),
+            Err(error) => error.fault.map_or(Ok(()), Err)?,
+        }
+        Ok::<_, Fault>(part)
+    };
+    let mut survey = Survey {
+        coverage: Some(Coverage::default()),
+        ..Survey::default()
+    };
+    for part in try_join_all(groups.data().into_iter().map(scan)).await? {
+        survey.coverage = survey.coverage.zip(part.coverage).map(|(sum, part)| Coverage {
+            conversations: sum.conversations + part.conversations,
+            shared: sum.shared + part.shared,
+        });
+        survey.adoptions.extend(part.adoptions);
+        survey.unkeyed_messages += part.unkeyed_messages;
+        survey.of_others.extend(part.of_others);
+    }
+    Ok(survey)
+}
+
+async fn survey_group(
+    groups: &Groups,
+    group: DataGroup<'_>,
+    people: &[Kid],
+    survey: &mut Survey,
+) -> ApiResult<Coverage> {
+    let (mut coverage, mut seen) = (Coverage::default(), HashSet::new());
+    for person in people.iter().copied() {
+        let mut conversations = Conversations::within(groups, group.shards(), person);
+        while let Some((id, row)) = conversations.next().await? {
+            if !groups.is_in_use(id.kid())? {
+                continue;
+            }
+            coverage.conversations += u64::from(seen.insert(id));
+            let place = place(groups, person, &id, &row).await?;
+            if row.principal == person || place == Some(Place::First) {
+                let is_shared = has_other_visitor(groups, &id, people).await?;
+                coverage.shared += u64::from(is_shared);
+                if is_shared && !people.contains(&scan::served_person(groups, &id, row.principal).await?) {
+                    survey.of_others.push(id);
+                }
+            }
+            match place {
+                Some(Place::First) => survey.adoptions.push((person, id.kid())),
+                Some(Place::Second) => {
+                    survey.unkeyed_messages +=
+                        scan::count(groups, &id, &|message| lacks_key(person, message)).await?;
+                }
+                None => {}
+            }
+        }
+    }
+    Ok(coverage)
+}
+
+/// The error for an erasure of staff that would destroy their visitors' conversations.
+fn conversations_of_others(ids: &[ConversationId]) -> ApiError {
+    let named: Vec<String> = ids.iter().take(NAMED_MAX).map(ToString::to_string).collect();
+    let message = format!(
+        "the person opened conversations of other people that need their key, and only a dpo may erase those \
+         with them (include_conversations_of_others); there are {}, such as {}",
+        ids.len(),
+        named.join(", ")
+    );
+    ApiError::new(ErrorCode::FailedPrecondition, "CONVERSATIONS_OF_OTHERS", message)
+}
+
+/// Whether a conversation has a visitor who is not erased, and is none of these people.
+async fn has_other_visitor(groups: &Groups, id: &ConversationId, people: &[Kid]) -> ApiResult<bool> {
+    for row in groups.of(id).ask(ParticipantsOf(*id)).await? {
+        if row.kind == ParticipantKind::Visitor && !people.contains(&row.kid) && groups.is_in_use(row.kid)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Starts an erasure with everything that it covers.
+pub(crate) struct ErasureCascade {
+    pub(crate) context: Arc<CallContext>,
+    pub(crate) notifier: Arc<Notifier>,
+}
+
+impl ErasureCascade {
+    /// Proposes an erasure with its whole scope. `others` are keys of the same person under other spellings.
+    /// If the reply names an erasure, everything that it covers is unreadable once the fences have
+    /// propagated. It fails if that includes conversations about other people, unless `includes_others` is set.
+    pub(crate) async fn start_erasure(
+        &self,
+        request: RequestErasure,
+        others: &[Kid],
+        includes_others: bool,
+    ) -> ApiResult<(Reply, Option<Coverage>)> {
+        let groups = &self.context.groups;
+        pins::extend(groups, request.tenant).await?;
+        let (people, had_dependents) = people_of(groups, &request, others)?;
+        let (mut coverage, mut has_dependents) = (None, had_dependents);
+        if people.contains(&request.target) {
+            let survey = survey(groups, &people).await?;
+            if !includes_others && !survey.of_others.is_empty() {
+                return Err(conversations_of_others(&survey.of_others));
+            }
+            coverage = survey.coverage;
+            has_dependents |= self.widen(&request, survey, others).await?;
+        }
+        Box::pin(retry_conflicts(|| {
+            self.notifier.prepare_erasure_notifications(&request, &people)
+        }))
+        .await?;
+        let reply = groups
+            .propose_control(Command::RequestErasure(request).encode().into())
+            .await?;
+        let reply = Reply::decode(&reply).map_err(Fault::from)?;
+        if let (true, Reply::Erasure { id, .. }) = (has_dependents, &reply) {
+            self.fence_all(id).await.map_err(ApiError::after_the_effect)?;
+        }
+        let is_new = matches!(reply, Reply::Erasure { created: true, .. });
+        Ok((reply, coverage.filter(|_| is_new)))
+    }
+
+    /// Makes the target adopt what its erasure must cover, and records the messages that it will redact.
+    /// Returns whether the target has adopted anything.
+    async fn widen(&self, request: &RequestErasure, survey: Survey, others: &[Kid]) -> ApiResult<bool> {
+        let (groups, target) = (&*self.context.groups, request.target);
+        let is_other_name = |kid: &&Kid| **kid != target && !request.same_name_keys.contains(kid);
+        let mut adoptions: Vec<(Kid, Kid)> = others
+            .iter()
+            .filter(is_other_name)
+            .map(|kid| (target, *kid))
+            .collect();
+        adoptions.extend(survey.adoptions);
+        let note = ErasureNote {
+            redacted_messages: survey.unkeyed_messages,
+        };
+        // During an upgrade, the visitor's own messages still become unreadable on upgraded nodes.
+        if (adoptions.is_empty() && note.redacted_messages == 0)
+            || !self.context.records().are_supported().await?
+        {
+            return Ok(false);
+        }
+        for adoptions in adoptions.chunks(limits::PIN_KEYS_MAX) {
+            let batch = WriteRecords {
+                adoptions: adoptions.to_vec(),
+                ..WriteRecords::default()
+            };
+            records::propose(groups, request.tenant, RightsAction::Write(batch)).await?;
+        }
+        if note.redacted_messages > 0 {
+            let name = RecordName::new(Collection::ErasureNote, request.tenant, request.id.0);
+            let write = self
+                .context
+                .records()
+                .put(name, &[request.tenant], Expected::Any, &note)?;
+            self.context
+                .records()
+                .write_control(request.tenant, vec![write])
+                .await?;
+        }
+        Ok(!adoptions.is_empty())
+    }
+
+    /// Fences all keys of an erasure now. The leader would do so shortly, but a dependent is readable until
+    /// then.
+    async fn fence_all(&self, id: &ErasureId) -> ApiResult<()> {
+        loop {
+            self.context.keys.barrier().await?;
+            if self
+                .context
+                .erasure_row(id)?
+                .is_none_or(|row| row.expanding == 0 || row.state.cancelled().is_some())
+            {
+                return Ok(());
+            }
+            self.context
+                .groups
+                .propose_control(Command::ExpandErasure(*id).encode().into())
+                .await?;
+        }
+    }
+}

@@ -1,0 +1,289 @@
+//! Reopens a conversation, and changes its participants and assignee.
+
+use std::sync::Arc;
+
+use eunoe_chat::call::caller::{Caller, Reader};
+use eunoe_chat::chat::ConversationView;
+use eunoe_chat::chat::conversations::reply_error;
+use eunoe_chat::chat::dating::already_expired;
+use eunoe_chat::gate::permit::Involvement;
+use eunoe_chat::records::retry_conflicts;
+use eunoe_chat::storage::cache::CachedConversation;
+use eunoe_chat::storage::held::{legal_hold, unless_held};
+use eunoe_chat::storage::naming::{ConversationName, Person};
+use eunoe_chat::storage::version::Version;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::control;
+use eunoe_core::data::{
+    self, ConversationState, DeskAction, NewParticipant, Operation, ParticipantKind, Reply,
+};
+use eunoe_proto::record::ChangeKind;
+use eunoe_types::{ConversationId, Kid, TenantId, TimeMs, limits};
+
+use super::DeskService;
+
+/// How long before its expiry a conversation can no longer be reopened, so that the two never race.
+const REOPEN_MARGIN_MS: u64 = 60_000;
+
+/// A tenant's conversation, and the purpose for which it is changed.
+pub type Target<'a> = (&'a TenantId, &'a ConversationName, &'a str);
+
+impl DeskService {
+    /// Starts a change of a conversation that is not erased, and whose purpose is permitted unless the change
+    /// only limits access.
+    pub(super) async fn changeable(
+        &self,
+        (tenant, name, purpose): Target<'_>,
+        reader: &Reader,
+        only_limits: bool,
+    ) -> ApiResult<Arc<CachedConversation>> {
+        self.context.quota.take(tenant, 1)?;
+        let cached = self.chat.accessible(tenant, reader, name, purpose).await?;
+        self.context.records().require_support().await?;
+        self.cipher.newest(cached.id.kid())?;
+        if !only_limits {
+            self.gate.check_purpose(&cached, purpose)?;
+        }
+        Ok(cached)
+    }
+
+    pub(super) async fn apply_action(
+        &self,
+        id: &ConversationId,
+        version: Version,
+        action: DeskAction<'_>,
+    ) -> ApiResult<()> {
+        let reply = self
+            .chat
+            .execute(id, version.encode(Operation::Desk(*id, action)))
+            .await?;
+        (reply == Reply::Done)
+            .then_some(())
+            .ok_or_else(|| reply_error(&reply))
+    }
+
+    async fn changed(
+        &self,
+        target: Target<'_>,
+        caller: &Caller,
+        cached: &Arc<CachedConversation>,
+        action: DeskAction<'_>,
+    ) -> ApiResult<ConversationView> {
+        self.changed_unless_held(target, caller, cached, action, None)
+            .await
+    }
+
+    /// Applies an action. `if_held` is the message of the refusal, if a legal hold prevents the action.
+    pub(super) async fn changed_unless_held(
+        &self,
+        (tenant, _, purpose): Target<'_>,
+        caller: &Caller,
+        cached: &Arc<CachedConversation>,
+        action: DeskAction<'_>,
+        if_held: Option<&'static str>,
+    ) -> ApiResult<ConversationView> {
+        self.ledger
+            .note_conversation_change(tenant, caller, ChangeKind::Conversation, cached)
+            .await?;
+        let id = &cached.id;
+        let attempt = || async {
+            let group = self.context.groups.of(id);
+            self.context.barrier_of(group).await?;
+            let version = group.ask(data::DeskOf(*id)).await?.version;
+            if let Some(refusal) = if_held {
+                let unheld = unless_held(&self.context.groups, cached.tenant(), id).await?;
+                unheld.ok_or_else(|| legal_hold(refusal))?;
+            }
+            self.apply_action(
+                id,
+                Version::default(),
+                DeskAction::AtVersion(version, Box::new(action.clone())),
+            )
+            .await
+        };
+        retry_conflicts(attempt).await?;
+        let joined = match &action {
+            DeskAction::Add(person) => Some(person.kid),
+            DeskAction::Assign { agent, .. } => agent.as_ref().map(|agent| agent.kid),
+            DeskAction::Remove(_)
+            | DeskAction::Reopen(_)
+            | DeskAction::Write(_)
+            | DeskAction::Rename(_)
+            | DeskAction::AtVersion(..) => None,
+        };
+        Box::pin(self.chat.journal_removals(cached, joined))
+            .await
+            .map_err(ApiError::after_the_effect)?;
+        self.chat.changed_view(tenant, caller, cached, purpose).await
+    }
+
+    /// Makes a closed conversation accept messages again.
+    pub async fn reopen(&self, target: Target<'_>, caller: &Caller) -> ApiResult<ConversationView> {
+        retry_conflicts(|| self.try_reopen(target, caller)).await
+    }
+
+    async fn try_reopen(&self, target: Target<'_>, caller: &Caller) -> ApiResult<ConversationView> {
+        let cached = self.changeable(target, &Reader::Tenant, false).await?;
+        let ConversationState::Closed(closed) = self.chat.rows(&cached.id).await?.head.state else {
+            return self.chat.changed_view(target.0, caller, &cached, target.2).await;
+        };
+        let (now, control) = (self.context.groups.clock().date()?, self.context.groups.control());
+        // A shorter rule may take effect within the margin.
+        let soon = TimeMs(now.0 + REOPEN_MARGIN_MS);
+        let periods = control
+            .with_view(|view| control::retention_periods(view, &cached.tenant(), cached.retention, soon))??;
+        if periods.end_of_closed(closed).is_some_and(|end| end <= soon) {
+            return Err(already_expired(
+                "the conversation's retention period after closing has ended",
+            ));
+        }
+        self.changed(target, caller, &cached, DeskAction::Reopen(closed))
+            .await
+    }
+
+    /// Adds a participant, or restores one who was removed.
+    pub async fn add_participant(
+        &self,
+        target: Target<'_>,
+        caller: &Caller,
+        person: Person,
+    ) -> ApiResult<ConversationView> {
+        let cached = self.changeable(target, &Reader::Tenant, false).await?;
+        let kind = person.kind;
+        let (kid, sealed) = self.joiner(target, &cached, ("participant", person)).await?;
+        self.changed(
+            target,
+            caller,
+            &cached,
+            DeskAction::Add(NewParticipant {
+                kid,
+                kind,
+                sealed: &sealed,
+            }),
+        )
+        .await
+    }
+
+    /// Replaces a conversation's assignee, or with `None` ends the assignment.
+    pub async fn assign(
+        &self,
+        target: Target<'_>,
+        caller: &Caller,
+        agent: Option<String>,
+        remove_previous: bool,
+    ) -> ApiResult<ConversationView> {
+        let (cached, kind) = (
+            self.changeable(target, &Reader::Tenant, agent.is_none()).await?,
+            ParticipantKind::Agent,
+        );
+        let joiner = match agent {
+            Some(subject) => Some(
+                self.joiner(target, &cached, ("assignee", Person { subject, kind }))
+                    .await?,
+            ),
+            None => None,
+        };
+        let agent = joiner.as_ref().map(|(kid, sealed)| NewParticipant {
+            kid: *kid,
+            kind,
+            sealed,
+        });
+        self.changed(
+            target,
+            caller,
+            &cached,
+            DeskAction::Assign {
+                agent,
+                remove_previous,
+            },
+        )
+        .await
+    }
+
+    /// Returns the key and encrypted reference of a person who joins. No key is created if they are refused.
+    async fn joiner(
+        &self,
+        (tenant, _, purpose): Target<'_>,
+        cached: &CachedConversation,
+        (field, mut person): (&str, Person),
+    ) -> ApiResult<(Kid, Vec<u8>)> {
+        let (tenant, rules) = (
+            self.context.known_tenant(tenant).await?,
+            self.gate.rules(cached.tenant())?,
+        );
+        self.gate.respell(&tenant, &rules, field, &mut person.subject)?;
+        let known = self.context.keys.present_subject(&tenant, &person.subject)?;
+        let participants = self.chat.rows(&cached.id).await?.participants;
+        match participants.iter().find(|row| Some(row.kid) == known) {
+            Some(row) if row.kind != person.kind => {
+                return Err(ApiError::invalid(
+                    field,
+                    "must not take part in the conversation in another role",
+                ));
+            }
+            None if participants.len() >= limits::PARTICIPANTS_MAX => {
+                return Err(reply_error(&Reply::Rejected(
+                    data::Rejection::TooManyParticipants,
+                )));
+            }
+            Some(_) | None => {}
+        }
+        if person.kind == ParticipantKind::Visitor {
+            self.gate.permit(&rules, known, purpose, Involvement::Owner)?;
+        }
+        let kid = self.context.keys.subject(&tenant, &person.subject).await?;
+        Ok((
+            kid,
+            self.cipher.encrypt_participant(
+                &tenant,
+                &cached.id,
+                self.cipher.newest(cached.id.kid())?,
+                kid,
+                &person,
+            )?,
+        ))
+    }
+
+    /// Ends a participant's access.
+    pub async fn remove_participant(
+        &self,
+        target: Target<'_>,
+        caller: &Caller,
+        subject: &str,
+    ) -> ApiResult<ConversationView> {
+        let cached = self.changeable(target, &Reader::Tenant, true).await?;
+        let (_, kid) = self.participant_named(target.0, &cached.id, subject).await?;
+        let is_visitor = self
+            .chat
+            .rows(&cached.id)
+            .await?
+            .participants
+            .iter()
+            .any(|row| row.kid == kid && row.kind == ParticipantKind::Visitor);
+        if is_visitor && cached.served() == Some(kid) {
+            return Err(ApiError::invalid(
+                "subject",
+                "must not be the person whom the conversation is about",
+            ));
+        }
+        self.changed(target, caller, &cached, DeskAction::Remove(kid))
+            .await
+    }
+
+    /// Returns the number and key of a current or former participant.
+    pub(super) async fn participant_named(
+        &self,
+        tenant: &TenantId,
+        id: &ConversationId,
+        subject: &str,
+    ) -> ApiResult<(u32, Kid)> {
+        let kid = self
+            .gate
+            .find_subject(&*self.context.known_tenant(tenant).await?, subject)?;
+        let mut participants = (0..)
+            .zip(self.chat.rows(id).await?.participants)
+            .map(|(number, row)| (number, row.kid));
+        let found = participants.find(|(_, own)| Some(*own) == kid);
+        found.ok_or_else(|| ApiError::not_found("subject", "no such participant"))
+    }
+}

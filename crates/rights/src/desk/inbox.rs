@@ -1,0 +1,126 @@
+//! Lists a page of an inbox.
+
+use eunoe_chat::call::caller::{Caller, Reader};
+use eunoe_chat::chat::page_size::RESPONSE_BYTES_MAX;
+use eunoe_chat::page_token::{decode_cursor, encode_cursor, invalid_token};
+use eunoe_chat::wire::page_size;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_proto::desk::ListInboxRequest;
+use eunoe_types::{ConversationId, Kid, TenantId, TimeMs};
+
+use super::DeskService;
+use super::entry::{Inbox, InboxEntry};
+use super::index::Activities;
+
+/// Maximum entries or hits per page.
+pub(super) const PAGE_MAX: usize = 200;
+/// Maximum conversations that one call examines.
+const SCAN_MAX: usize = 4_000;
+
+/// A page of an inbox.
+#[derive(Default)]
+pub struct InboxPage {
+    /// Newest activity first.
+    pub entries: Vec<InboxEntry>,
+    /// Empty on the last page.
+    pub next_token: String,
+    /// Where a watch continues.
+    pub position: String,
+}
+
+/// A place in the order of activity, and a sequence number if it is that of a message.
+pub(super) type Place = (TimeMs, ConversationId, u64);
+
+pub(super) fn encode_place((time, id, seq): Place) -> String {
+    encode_cursor(
+        0,
+        &[&time.0.to_be_bytes()[..], &id.0, &seq.to_be_bytes()].concat(),
+    )
+}
+
+pub(super) fn decode_place(token: &str) -> ApiResult<Option<Place>> {
+    let bytes = decode_cursor(token, |list, _| list == 0)?.1;
+    let place = bytes.split_first_chunk().and_then(|(time, rest)| {
+        let (id, seq) = rest.split_first_chunk()?;
+        Some((
+            TimeMs(u64::from_be_bytes(*time)),
+            ConversationId(*id),
+            u64::from_be_bytes(seq.try_into().ok()?),
+        ))
+    });
+    match place.is_some() || token.is_empty() {
+        true => Ok(place),
+        false => Err(invalid_token()),
+    }
+}
+
+impl DeskService {
+    /// Returns the tenant's key, if the tenant is not erased and may process data for a purpose. An empty purpose
+    /// stands for any.
+    pub(super) async fn desk_tenant(&self, tenant: &TenantId, purpose: &str) -> ApiResult<Kid> {
+        let kid = self.context.known_tenant(tenant).await?.key().kid();
+        let rules = self.gate.rules(kid)?;
+        if self.context.keys.is_fenced(&kid) {
+            return Err(ApiError::erased());
+        }
+        if !purpose.is_empty() || rules.unconfirmed_since.is_some() {
+            rules.permit_tenant(purpose)?;
+        }
+        Ok(kid)
+    }
+
+    /// Returns a page of an inbox.
+    pub async fn list_inbox(
+        &self,
+        tenant_id: &TenantId,
+        caller: &Caller,
+        request: ListInboxRequest,
+    ) -> ApiResult<InboxPage> {
+        let (size, before) = (
+            page_size(request.page_size)?.min(PAGE_MAX),
+            decode_place(&request.page_token)?,
+        );
+        let inbox = Inbox::new(tenant_id, caller, request.filter)?;
+        self.context.quota.take(tenant_id, 1)?;
+        self.context.known_tenant(tenant_id).await?;
+        let changes = self.indexed().await?;
+        let tenant = self.desk_tenant(tenant_id, &inbox.filter.purpose).await?;
+        let mut page = InboxPage {
+            position: self.watch_position(tenant, changes)?.encode(),
+            ..InboxPage::default()
+        };
+        let owner = match (&inbox.reader, inbox.filter.assignee.as_str()) {
+            (Reader::Tenant, "") => Some(tenant),
+            (Reader::Participant(name) | Reader::Visitor(name), _) => self
+                .gate
+                .find_subject(&*self.context.known_tenant(tenant_id).await?, name)?,
+            (Reader::Tenant, name) => self
+                .gate
+                .find_subject(&*self.context.known_tenant(tenant_id).await?, name)?,
+        };
+        let (Some(owner), groups) = (owner, &*self.context.groups) else {
+            return Ok(page);
+        };
+        let (mut activities, mut bytes) = (
+            Activities::new(groups, owner, before.map(|(time, id, _)| (time, id))),
+            0,
+        );
+        for scanned in 1.. {
+            let Some(activity) = activities.next(groups).await? else {
+                break;
+            };
+            if let Some(entry) = self.inbox_entry(&inbox, &activity.id).await? {
+                bytes += entry.conversation.response_bytes();
+                page.entries.push(entry);
+            }
+            if page.entries.len() == size || scanned == SCAN_MAX || bytes > RESPONSE_BYTES_MAX / 2 {
+                if activities.peek(groups).await?.is_some() {
+                    page.next_token = encode_place((activity.time, activity.id, 0));
+                }
+                break;
+            }
+            tokio::task::coop::consume_budget().await;
+        }
+        Ok(page)
+    }
+}

@@ -1,0 +1,36 @@
+//! What a support desk needs: an inbox, assignment, labels, read markers and search (docs/design/desk.md).
+
+pub mod changes;
+mod details;
+pub mod entry;
+pub mod inbox;
+pub(crate) mod index;
+mod polls;
+pub mod search;
+mod title;
+pub mod watch;
+
+use std::sync::Arc;
+
+use eunoe_chat::call::CallContext;
+use eunoe_chat::call::permits::CallLimiter;
+use eunoe_chat::chat::ChatService;
+use eunoe_chat::cipher::Cipher;
+use eunoe_chat::gate::PolicyGate;
+use eunoe_chat::ledger::AccessLedger;
+use eunoe_chat::storage::cache::ConversationCache;
+
+use crate::rights::RightsService;
+
+/// The calls of a support desk: inbox, assignment, labels, read markers and search.
+pub struct DeskService {
+    pub(crate) context: Arc<CallContext>,
+    pub(crate) gate: Arc<PolicyGate>,
+    pub(crate) cipher: Arc<Cipher>,
+    pub(crate) conversations: Arc<ConversationCache>,
+    pub(crate) ledger: Arc<AccessLedger>,
+    pub(crate) tails: Arc<CallLimiter>,
+    pub(crate) chat: Arc<ChatService>,
+    pub(crate) rights: Arc<RightsService>,
+    pub(crate) polls: polls::Polls,
+}

@@ -1,0 +1,29 @@
+//! The calls that request, follow and cancel erasures.
+
+pub mod cancel;
+mod progress;
+pub mod request;
+mod requesters;
+mod tickets;
+
+use std::sync::Arc;
+
+use eunoe_chat::call::CallContext;
+use eunoe_chat::gate::PolicyGate;
+use eunoe_chat::ledger::AccessLedger;
+use eunoe_chat::storage::cache::ConversationCache;
+
+use crate::cascade::ErasureCascade;
+use crate::notifier::Notifier;
+use crate::rights::RightsService;
+
+/// The calls that request, follow and cancel erasures.
+pub struct ErasureService {
+    pub(crate) context: Arc<CallContext>,
+    pub(crate) gate: Arc<PolicyGate>,
+    pub(crate) conversations: Arc<ConversationCache>,
+    pub(crate) ledger: Arc<AccessLedger>,
+    pub(crate) notifier: Arc<Notifier>,
+    pub(crate) cascade: Arc<ErasureCascade>,
+    pub(crate) rights: Arc<RightsService>,
+}

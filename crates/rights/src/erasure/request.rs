@@ -1,0 +1,395 @@
+//! Erasure requests. A request commits a fence, which every later read on every node
+//! enforces.
+
+use eunoe_chat::call::caller::Caller;
+use eunoe_chat::call::requester::RequesterIdentity;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::control::{Command, ErasureRow, ErasureState, Rejection, Reply, RequestErasure};
+use eunoe_custody::Tenant;
+use eunoe_evidence::{Ticket, nonce_commitment};
+use eunoe_proto::record::ChangeKind;
+use eunoe_types::{ConversationId, ErasureId, ErrorCode, Kid, NodeId, Outcome, TenantId};
+use tokio::time::Instant;
+
+use super::ErasureService;
+pub use crate::cascade::Coverage;
+use eunoe_chat::gate::permit::Refusal;
+use eunoe_chat::records::conflict;
+use eunoe_chat::storage::held::legal_hold;
+use eunoe_chat::storage::naming::ConversationName;
+use eunoe_cluster::telemetry::metrics;
+
+/// Maximum attempts of a request that races with cancellations of other erasures of its target.
+const JOIN_ATTEMPTS: usize = 4;
+
+/// What to erase.
+pub enum ErasureTarget {
+    /// A person.
+    Subject(String),
+    /// A conversation.
+    Conversation(ConversationName),
+    /// The tenant. Requires two people.
+    Tenant,
+}
+
+/// An erasure request, already validated against the limits.
+pub struct ErasureRequest {
+    /// What to erase.
+    pub target: ErasureTarget,
+    /// May be empty, except for a tenant.
+    pub request_id: String,
+    /// The reason, as numbered in the API.
+    pub reason: u8,
+    /// Re-key without waiting for the next period.
+    pub urgent: bool,
+    /// Seconds after the fence during which nothing is destroyed.
+    pub hold_s: u32,
+    /// A secret that only the requester has. The transparency log commits to it.
+    pub nonce: Option<[u8; 32]>,
+    /// Whether a DPO accepts that erasing staff destroys the conversations of others that need their key.
+    pub includes_others: bool,
+    /// Whether the caller may start the erasure. For a tenant, this requires a DPO.
+    pub may_start: bool,
+    /// Whether the request id is scoped to this person instead of the tenant. A person who requests their own
+    /// erasure must neither use up an id that another caller needs nor learn that an id is in use.
+    pub own_ids: bool,
+    /// The requester's identity, which distinguishes the two people.
+    pub person: RequesterIdentity,
+}
+
+/// Which erasures a caller may see.
+#[derive(Clone)]
+pub enum ErasureViewer {
+    /// Those of any tenant: the caller acts for all tenants.
+    AnyTenant,
+    /// All of the tenant's.
+    Any,
+    /// Those that this person requested. The ticket proves this once the cluster can no longer identify the
+    /// requester.
+    Requester(RequesterIdentity, Option<Ticket>),
+}
+
+/// An erasure and its progress.
+pub struct ErasureView {
+    /// Its id.
+    pub id: ErasureId,
+    /// The control group's record.
+    pub row: ErasureRow,
+    /// Nodes that may still hold a root that can unwrap the erased keys.
+    pub missing: Vec<NodeId>,
+    /// Whether the cluster uses backups, and the current epoch's key trees have not been exported yet.
+    pub unexported: bool,
+    /// Nodes whose files may still contain unpurged ciphertext.
+    pub unpurged: Vec<NodeId>,
+    /// The number of the person's messages that are not encrypted under the erased key and are redacted
+    /// instead.
+    pub redacted_messages: u64,
+}
+
+/// The result of an erasure request.
+pub struct ErasureResponse {
+    /// The erasure.
+    pub view: ErasureView,
+    /// Whether this request started it.
+    pub created: bool,
+    /// The ticket with which the requester opens the receipt's commitment (docs/design/erasure.md#receipts).
+    /// `None` if the request did not give the target's name or the key is erased.
+    pub ticket: Option<Ticket>,
+    /// For a person whose erasure this request started: the conversations that it found, if that is known.
+    pub coverage: Option<Coverage>,
+}
+
+impl ErasureService {
+    /// Requests an erasure and reports whether this call started it. `FENCED` is in effect on every node when
+    /// this returns.
+    pub async fn erase(
+        &self,
+        tenant_id: &TenantId,
+        caller: &Caller,
+        mut request: ErasureRequest,
+    ) -> ApiResult<ErasureResponse> {
+        let started = Instant::now();
+        self.context.quota.take(tenant_id, 1)?;
+        let tenant = self.context.known_tenant(tenant_id).await?;
+        // Resolve the name against current state: another node may have assigned it a new key.
+        self.context.keys.barrier().await?;
+        let other_spellings = self.respell_target(&tenant, &mut request.target)?;
+        let id = self.erasure_id(&tenant, &request)?;
+        let target = match self.context.erasure_row(&id)? {
+            Some(existing) if !self.has_target(&tenant, &existing, &request.target)? => {
+                return Err(erasure_rejection(Rejection::RequestIdReused));
+            }
+            Some(existing) => existing.target,
+            None if !request.may_start => return Err(may_not_start()),
+            None => self.target(&tenant, &request.target).await?,
+        };
+        // Once the key is erased, there is nothing left for a second person to confirm.
+        let requester = self.requester(target, &id, &request.person)?.unwrap_or_default();
+        let mut same_name_keys = self.keys_of_name(&tenant, &request.target)?;
+        same_name_keys.retain(|kid| *kid != target);
+        let command = RequestErasure {
+            id,
+            target,
+            tenant: tenant.key().kid(),
+            requester,
+            two_people: matches!(request.target, ErasureTarget::Tenant),
+            reason: request.reason,
+            urgent: request.urgent,
+            hold_s: request.hold_s,
+            same_name_keys,
+            nonce: request.nonce.map(|nonce| nonce_commitment(&id.0, &nonce)),
+            time: self.context.groups.clock().start_of_wait(),
+        };
+        let opening = self.commitment_opening(&tenant, &request.target, target)?;
+        // Release the keys first: waiting for a quorum may take a long time.
+        drop(tenant);
+        Box::pin(self.note_request(tenant_id, caller, &request.target, target)).await?;
+        Box::pin(self.defer_if_unconfirmed(&command, request.own_ids)).await?;
+        let (reply, coverage) = Box::pin(self.start_or_join(&command, &other_spellings, &request)).await?;
+        match reply {
+            Reply::Rejected(Rejection::Held) if !command.two_people => {
+                Err(Box::pin(self.defer(&command, request.own_ids)).await)
+            }
+            Reply::Erasure { id, created } => {
+                let view = self.confirm_fence(&id, started).await?;
+                let ticket = opening.and_then(|opening| opening.ticket(&id));
+                Ok(ErasureResponse {
+                    view,
+                    created,
+                    ticket,
+                    // The count includes conversations in which only a private note names the person.
+                    coverage: coverage.filter(|_| !request.own_ids),
+                })
+            }
+            Reply::Rejected(rejection) => Err(erasure_rejection(rejection)),
+            Reply::Done | Reply::Keys(_) => Err(ApiError::internal("unexpected reply to an erasure command")),
+        }
+    }
+
+    /// Waits until every node enforces an erasure's fence, and returns the erasure unless it was cancelled.
+    async fn confirm_fence(&self, id: &ErasureId, started: Instant) -> ApiResult<ErasureView> {
+        self.context
+            .propagate_fences()
+            .await
+            .map_err(ApiError::after_the_effect)?;
+        metrics::record_duration(&metrics::FENCE, started.elapsed(), &[]);
+        let view = self.erasure_view(id)?;
+        let view = view.ok_or_else(|| ApiError::internal("an erasure is missing from the state"))?;
+        if view.row.state.cancelled().is_some() {
+            let message = "the erasure with this request id was cancelled; a new one needs a new request id";
+            return Err(ApiError::precondition("CANCELLED", message));
+        }
+        Ok(view)
+    }
+
+    /// Starts an erasure. If another requester has already started one of the same person, this joins it, so that
+    /// their request can neither delay nor cancel this one.
+    async fn start_or_join(
+        &self,
+        command: &RequestErasure,
+        other_spellings: &[Kid],
+        request: &ErasureRequest,
+    ) -> ApiResult<(Reply, Option<Coverage>)> {
+        for _ in 0..JOIN_ATTEMPTS {
+            let result = self
+                .cascade
+                .start_erasure(command.clone(), other_spellings, request.includes_others)
+                .await?;
+            let Reply::Erasure { id, created: false } = result.0 else {
+                return Ok(result);
+            };
+            if id == command.id {
+                return Ok(result);
+            }
+            // This node may not have applied the other request yet.
+            if self.context.erasure_row(&id)?.is_none() {
+                self.context.keys.barrier().await?;
+            }
+            let requester = self
+                .requester(command.target, &id, &request.person)?
+                .unwrap_or_default();
+            let joining = RequestErasure {
+                id,
+                requester,
+                ..command.clone()
+            };
+            let row = self.context.erasure_row(&id)?;
+            if row.as_ref().is_some_and(|row| row.is_joined_by(&joining)) {
+                let proposal = Command::RequestErasure(joining).encode();
+                self.context.groups.propose_control(proposal.into()).await?;
+                self.context.keys.barrier().await?;
+            }
+            // Otherwise the other requester cancelled first, and this request starts its own erasure.
+            if self
+                .context
+                .erasure_row(&id)?
+                .is_none_or(|row| row.state.cancelled().is_none())
+            {
+                return Ok(result);
+            }
+        }
+        Err(conflict())
+    }
+
+    /// Notes a request in the ledger, unless its target is already fenced.
+    async fn note_request(
+        &self,
+        tenant: &TenantId,
+        caller: &Caller,
+        target: &ErasureTarget,
+        key: Kid,
+    ) -> ApiResult<()> {
+        if !self.context.groups.is_in_use(key)? {
+            return Ok(());
+        }
+        let ledger = &self.ledger;
+        match target {
+            ErasureTarget::Subject(_) => {
+                ledger
+                    .count_erasure(tenant, caller, ChangeKind::SubjectErasure, key)
+                    .await
+            }
+            ErasureTarget::Tenant => {
+                ledger
+                    .count_erasure(tenant, caller, ChangeKind::TenantErasure, key)
+                    .await
+            }
+            ErasureTarget::Conversation(_) => {
+                let Some(cached) = self.conversations.cached(&ConversationId(key.0)).await? else {
+                    return Ok(());
+                };
+                ledger
+                    .note_conversation_change(tenant, caller, ChangeKind::ConversationErasure, &cached)
+                    .await
+            }
+        }
+    }
+
+    /// Defers an erasure that a legal hold prevents, and returns the error for the caller: OK would mean
+    /// FENCED.
+    async fn defer(&self, request: &RequestErasure, is_own: bool) -> ApiError {
+        let message =
+            "a legal hold keeps this data; the erasure is recorded and starts when the last hold is released";
+        let deferred = ApiError {
+            outcome: Outcome::Partial,
+            ..legal_hold(message)
+        };
+        self.rights
+            .defer_erasure(request, is_own)
+            .await
+            .err()
+            .unwrap_or(deferred)
+    }
+
+    /// Fails while a restore is unconfirmed, because it may have lost a hold. The erasure is deferred as under a
+    /// hold, unless it is the tenant's.
+    async fn defer_if_unconfirmed(&self, request: &RequestErasure, is_own: bool) -> ApiResult<()> {
+        let is_new = self
+            .context
+            .erasure_row(&request.id)?
+            .is_none_or(|row| row.state == ErasureState::Requested);
+        if !(is_new
+            && self.gate.awaits_confirmation(request.tenant)?
+            && self.context.groups.is_in_use(request.target)?)
+        {
+            return Ok(());
+        }
+        if request.two_people {
+            return Err(Refusal::RestoreUnconfirmed.into());
+        }
+        self.rights.defer_erasure(request, is_own).await?;
+        let message = "a restore is not confirmed; the erasure is recorded and starts when the tenant's DPO confirms it";
+        Err(ApiError {
+            outcome: Outcome::Partial,
+            ..ApiError::precondition("RESTORE_UNCONFIRMED", message)
+        })
+    }
+
+    /// Returns all keys with the name of an erasure's target.
+    fn keys_of_name(&self, tenant: &Tenant, target: &ErasureTarget) -> ApiResult<Vec<Kid>> {
+        match target {
+            // Include fenced keys, so that the erasure that fenced one cannot be cancelled while this one is
+            // in effect.
+            ErasureTarget::Subject(subject) => self.context.keys.subjects(tenant, subject),
+            ErasureTarget::Tenant => self.context.keys.tenants_in_use(tenant.id()),
+            ErasureTarget::Conversation(_) => Ok(Vec::new()),
+        }
+    }
+
+    /// Replaces a person's reference with its stored spelling, and returns their keys under all spellings.
+    fn respell_target(&self, tenant: &Tenant, target: &mut ErasureTarget) -> ApiResult<Vec<Kid>> {
+        let ErasureTarget::Subject(subject) = target else {
+            return Ok(Vec::new());
+        };
+        let in_use = self.gate.all_keys_of(tenant, subject)?;
+        // A repeated request must find the fenced key of a spelling from before the reference rule.
+        if !in_use.is_empty() || self.context.keys.known_subject(tenant, subject)?.is_none() {
+            self.gate
+                .respell(tenant, &*self.gate.rules(tenant.key().kid())?, "subject", subject)?;
+        }
+        Ok(in_use)
+    }
+
+    /// Returns the key of the erasure's target.
+    async fn target(&self, tenant: &Tenant, target: &ErasureTarget) -> ApiResult<Kid> {
+        match target {
+            ErasureTarget::Subject(subject) => {
+                let kid = self.context.keys.known_subject(tenant, subject)?;
+                kid.ok_or_else(|| ApiError::not_found("subject", "no such subject"))
+            }
+            ErasureTarget::Conversation(name) => {
+                let field = match name {
+                    ConversationName::Id(_) => "conversation_id",
+                    ConversationName::ExternalRef(_) => "conversation_external_ref",
+                };
+                let found = async {
+                    let id = self.conversations.resolve(tenant, name).await?;
+                    self.conversations.conversation(tenant, &id, field).await
+                };
+                // An erasure request uses other field names for the conversation than a read does.
+                let cached = found.await.map_err(|error| ApiError {
+                    field: error.field.as_ref().map(|_| field.to_owned()),
+                    ..error
+                })?;
+                Ok(cached.id.kid())
+            }
+            ErasureTarget::Tenant => Ok(tenant.key().kid()),
+        }
+    }
+}
+
+fn may_not_start() -> ApiError {
+    let message = "a tenant's erasure must be started by the role dpo and confirmed by a second person";
+    ApiError::new(ErrorCode::PermissionDenied, "ROLE", message)
+}
+
+/// The error for an erasure that does not exist or that the caller may not see.
+pub(super) fn erasure_not_found() -> ApiError {
+    ApiError::not_found("erasure_id", "no such erasure")
+}
+
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "the other rejections belong to other commands"
+)]
+pub(super) fn erasure_rejection(rejection: Rejection) -> ApiError {
+    match rejection {
+        Rejection::RequestIdReused => ApiError::request_id_reused(),
+        Rejection::Held => legal_hold("a legal hold keeps data of the tenant; release all holds first"),
+        // The name's last erasure is complete, and the name has not been reused.
+        Rejection::NoSuchKey | Rejection::KeyErased => {
+            ApiError::not_found("target", "nothing with this name exists")
+        }
+        Rejection::NoSuchErasure => ApiError::not_found("erasure_id", "no such erasure"),
+        Rejection::TooLate => ApiError::precondition(
+            "TOO_LATE",
+            "keys of the erasure are already destroyed, or the target's owner is being erased",
+        ),
+        Rejection::Superseded => ApiError::precondition(
+            "ASKED_AGAIN",
+            "the same person's erasure was requested again, and that requester was notified that the data is \
+             unreadable",
+        ),
+        _ => ApiError::internal("the control group rejected an erasure command"),
+    }
+}

@@ -1,0 +1,100 @@
+//! Identifies the requester of an erasure. The cluster can do so only while the target's key exists, so that
+//! afterwards no name can be guessed from what remains. From then on, the requester proves ownership of the
+//! erasure with the ticket.
+
+use eunoe_chat::call::random_id;
+use eunoe_chat::call::requester::RequesterIdentity;
+use eunoe_chat::storage::naming::ConversationName;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::control::{self, ErasureRow};
+use eunoe_crypto::{KeyKind, RequesterKey};
+use eunoe_custody::Tenant;
+use eunoe_evidence::Ticket;
+use eunoe_types::{ErasureId, Kid, RequesterMac, TenantId};
+
+use super::ErasureService;
+use super::request::{ErasureRequest, ErasureTarget};
+
+impl ErasureService {
+    /// Returns the id of the requested erasure. The same request id yields the same erasure id.
+    pub(crate) fn erasure_id(&self, tenant: &Tenant, request: &ErasureRequest) -> ApiResult<ErasureId> {
+        match (request.request_id.as_str(), &request.target) {
+            ("", _) => Ok(ErasureId(random_id()?)),
+            (request_id, ErasureTarget::Subject(subject)) if request.own_ids => {
+                self.own_erasure(tenant, subject, request_id)
+            }
+            (request_id, _) => Ok(ErasureId(tenant.lookup().message_id(request_id.as_bytes()).0)),
+        }
+    }
+
+    /// Returns the id for a person who requests their own erasure, derived from the key to be erased. An
+    /// erasure that has started is found while its key exists, even if the name has since been reused.
+    fn own_erasure(&self, tenant: &Tenant, subject: &str, request_id: &str) -> ApiResult<ErasureId> {
+        let id_for = |kid| {
+            let key = self.requester_key(kid)?;
+            Ok::<_, ApiError>(key.map(|key| key.own_erasure(request_id.as_bytes())))
+        };
+        for kid in self.context.keys.subjects(tenant, subject)? {
+            if let Some(id) = id_for(kid)?
+                && self.context.erasure_row(&id)?.is_some()
+            {
+                return Ok(id);
+            }
+        }
+        let kid = self.context.keys.known_subject(tenant, subject)?;
+        let id = kid.map(id_for).transpose()?.flatten();
+        id.ok_or_else(|| ApiError::not_found("subject", "no such subject"))
+    }
+
+    fn requester_key(&self, target: Kid) -> ApiResult<Option<RequesterKey>> {
+        let blind = self.context.keys.blind(target)?;
+        Ok(blind.map(|blind| RequesterKey::derive(&blind)))
+    }
+
+    /// Returns the MAC that identifies the requester of a key's erasure. `None` once the key is erased.
+    pub(crate) fn requester(
+        &self,
+        target: Kid,
+        id: &ErasureId,
+        person: &RequesterIdentity,
+    ) -> ApiResult<Option<RequesterMac>> {
+        let key = self.requester_key(target)?;
+        let mac = key.map(|key| key.requester(id, person.name.as_bytes()));
+        Ok(mac.map(|mac| control::requester(mac, person.by_token)))
+    }
+
+    /// Returns whether an erasure is for the named target, as far as can be determined. Once its key is
+    /// erased, nothing records its target.
+    pub(crate) fn has_target(
+        &self,
+        tenant: &Tenant,
+        erasure: &ErasureRow,
+        target: &ErasureTarget,
+    ) -> ApiResult<bool> {
+        let kind = match target {
+            ErasureTarget::Tenant => return Ok(erasure.target == tenant.key().kid()),
+            ErasureTarget::Conversation(ConversationName::Id(id)) => return Ok(erasure.target == id.kid()),
+            ErasureTarget::Conversation(ConversationName::ExternalRef(_)) => KeyKind::Conv,
+            ErasureTarget::Subject(_) => KeyKind::Subject,
+        };
+        let opening = self.commitment_opening(tenant, target, erasure.target)?;
+        Ok(erasure.kind == kind.tag() && opening.is_none_or(|opening| opening.opens()))
+    }
+
+    /// Returns whether a ticket proves that its bearer requested the erasure.
+    pub(crate) fn is_proven_by(
+        &self,
+        ticket: Option<&Ticket>,
+        tenant: Option<&TenantId>,
+        id: &ErasureId,
+        row: &ErasureRow,
+    ) -> ApiResult<bool> {
+        let Some(ticket) = ticket else {
+            return Ok(false);
+        };
+        let realm = self.context.keys.unsealed()?.realm();
+        Ok(*ticket.request() == id.0
+            && tenant.is_some_and(|tenant| tenant.as_str() == ticket.tenant())
+            && ticket.opens(&realm.0) == row.commit)
+    }
+}

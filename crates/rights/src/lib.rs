@@ -1,0 +1,12 @@
+//! The [`rights`] of data subjects, [`erasure`] requests, and the controller's [`accountability`].
+//!
+//! The support [`desk`] is here too, because its search follows the links between a person and their visitors.
+
+pub mod accountability;
+pub mod cascade;
+pub mod desk;
+pub mod dsar;
+pub mod erasure;
+mod notifier;
+pub mod rights;
+pub mod services;

@@ -1,0 +1,214 @@
+//! Stores and returns a visitor's attributes. Each is a record under the person's key, the purpose key if
+//! there is one, and the day key of the purpose's retention class.
+
+use eunoe_chat::call::caller::Caller;
+use eunoe_chat::gate::permit::{self, Involvement};
+use eunoe_chat::gate::subject::{Subject, TEXT_BYTES_MAX};
+use eunoe_chat::ledger::buffer::Object;
+use eunoe_chat::wire::bounded;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::control;
+use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
+use eunoe_proto::policy::Purpose;
+use eunoe_proto::rights::{
+    Attribute, GetAttributesRequest, GetAttributesResponse, SetAttributesRequest, SetAttributesResponse,
+};
+use eunoe_types::{Bucket, Kid, TenantId, limits};
+
+use super::RightsService;
+use super::minimise::{is_form_text, minimise};
+
+/// Maximum attributes per call.
+const ATTRIBUTES_MAX: usize = 32;
+
+/// Returns the id of an attribute's record. With an empty name, it is the prefix of all ids of the purpose.
+pub(crate) fn attribute_id(purpose: &str, name: &str) -> Vec<u8> {
+    [purpose.as_bytes(), &[0], name.as_bytes()].concat()
+}
+
+/// Checks the number of attributes in a call.
+pub(crate) fn check_count(count: usize) -> ApiResult<()> {
+    match (1..=ATTRIBUTES_MAX).contains(&count) {
+        true => Ok(()),
+        false => Err(ApiError::invalid(
+            "attributes",
+            format!("must be 1 to {ATTRIBUTES_MAX}"),
+        )),
+    }
+}
+
+/// Checks an attribute, and returns what is stored of it. An empty value deletes it.
+fn minimised(purpose: &Purpose, given: &Attribute) -> ApiResult<Attribute> {
+    if !purpose.attributes.contains(&given.name) {
+        return Err(ApiError {
+            reason: "ATTRIBUTE_UNDECLARED",
+            ..ApiError::invalid("name", "must be an attribute that the purpose declares")
+        });
+    }
+    bounded("value", &given.value, 0, TEXT_BYTES_MAX)?;
+    let mut attribute = Attribute {
+        name: given.name.clone(),
+        purpose: purpose.name.clone(),
+        ..Attribute::default()
+    };
+    if given.value.is_empty() {
+        return Ok(attribute);
+    }
+    if (given.form_text || is_form_text(&given.name)) && !given.submitted {
+        return Err(ApiError {
+            reason: "FORM_NOT_SUBMITTED",
+            ..ApiError::invalid(
+                "submitted",
+                "text from a form is stored only after the person has submitted it",
+            )
+        });
+    }
+    attribute.value = minimise(&given.name, &given.value).map_err(|rule| ApiError::invalid("value", rule))?;
+    Ok(attribute)
+}
+
+impl RightsService {
+    /// Stores attributes, all or none.
+    pub async fn set_attributes(
+        &self,
+        tenant: &TenantId,
+        request: SetAttributesRequest,
+        caller: &Caller,
+    ) -> ApiResult<SetAttributesResponse> {
+        check_count(request.attributes.len())?;
+        let subject = self.gate.subject(tenant, "subject", &request.subject).await?;
+        let purpose = self.gate.declared(subject.tenant, &request.purpose)?;
+        let attributes = self
+            .store_attributes(subject, &purpose, &request.attributes, caller, None)
+            .await?;
+        Ok(SetAttributesResponse { attributes })
+    }
+
+    /// Stores attributes with an update for each recipient of the purpose, except the one that is their
+    /// `source`. Returns what was stored.
+    pub(crate) async fn store_attributes(
+        &self,
+        mut subject: Subject,
+        purpose: &Purpose,
+        given: &[Attribute],
+        caller: &Caller,
+        source: Option<&str>,
+    ) -> ApiResult<Vec<Attribute>> {
+        let rules = self.gate.rules(subject.tenant)?;
+        self.gate.permit(
+            &rules,
+            subject.kids.first().copied(),
+            &purpose.name,
+            Involvement::Owner,
+        )?;
+        let mut attributes: Vec<Attribute> = Vec::new();
+        for (at, given) in given.iter().enumerate() {
+            let attribute = match attributes.iter().any(|earlier| earlier.name == given.name) {
+                true => Err(ApiError::invalid("name", "must not be named twice")),
+                false => minimised(purpose, given),
+            };
+            attributes.push(attribute.map_err(|error| error.within(&format!("attributes[{at}]")))?);
+        }
+        if attributes.iter().any(|attribute| !attribute.value.is_empty()) {
+            self.gate.ensure_key(&mut subject).await?;
+        }
+        let keys = self.attribute_keys(&subject, purpose).await?;
+        self.ledger
+            .note_attribute_change(&subject, caller, &purpose.name, source)
+            .await?;
+        let mut writes = Vec::new();
+        for attribute in &mut attributes {
+            attribute.time = self.context.now();
+            let name = subject.record(
+                Collection::Attribute,
+                attribute_id(&purpose.name, &attribute.name),
+            )?;
+            writes.push(match attribute.value.is_empty() {
+                true => RecordWrite::delete(name, Expected::Any),
+                false => self
+                    .context
+                    .records()
+                    .put(name, &keys, Expected::Any, attribute)?,
+            });
+        }
+        writes.extend(self.ledger.reference_write(&subject, &purpose.name, &keys)?);
+        writes.extend(
+            self.notifier
+                .update_notifications(&subject, purpose, &keys, source)
+                .await?,
+        );
+        self.context.records().write_data(writes).await?;
+        attributes.retain(|attribute| !attribute.value.is_empty());
+        Ok(attributes)
+    }
+
+    /// Returns the keys of a new attribute, other than the person's own.
+    async fn attribute_keys(&self, subject: &Subject, purpose: &Purpose) -> ApiResult<Vec<Kid>> {
+        let tenant = self.context.known_tenant(&subject.tenant_id).await?;
+        let class = Some(purpose.retention_class.as_str()).filter(|name| !name.is_empty());
+        let bucket = Bucket {
+            class: self
+                .retention
+                .retention_class(&tenant, class.unwrap_or(control::DEFAULT_CLASS))
+                .await?,
+            day: self.context.groups.clock().date()?.day(),
+        };
+        let mut keys = vec![subject.tenant, self.context.keys.bucket(&tenant, bucket).await?];
+        keys.extend(self.gate.purpose_key(
+            &*self.gate.rules(subject.tenant)?,
+            subject.kid()?,
+            &purpose.name,
+        )?);
+        Ok(keys)
+    }
+
+    /// Returns the attributes that are stored for a purpose and that it still declares.
+    pub async fn get_attributes(
+        &self,
+        tenant: &TenantId,
+        request: GetAttributesRequest,
+        caller: &Caller,
+    ) -> ApiResult<GetAttributesResponse> {
+        let subject = self.gate.known_subject(tenant, &request.subject).await?;
+        let purpose = self.gate.declared(subject.tenant, &request.purpose)?;
+        let visit = self
+            .ledger
+            .visit(tenant, caller, Object::Attributes, &purpose.name)
+            .await?;
+        self.context
+            .records()
+            .barriers(&subject.record(Collection::Attribute, [])?)
+            .await?;
+        let attributes = self
+            .permitted_attributes(subject.tenant, subject.kid()?, &purpose)
+            .await?;
+        if let Some(visit) = visit.filter(|_| !attributes.is_empty()) {
+            self.ledger.note_reads(&visit, [subject.kid()?], &[purpose.name]);
+        }
+        Ok(GetAttributesResponse { attributes })
+    }
+
+    /// Returns a person's attributes for a purpose , if the policy check passes.
+    pub(crate) async fn permitted_attributes(
+        &self,
+        tenant: Kid,
+        kid: Kid,
+        purpose: &Purpose,
+    ) -> ApiResult<Vec<Attribute>> {
+        let rules = self.gate.rules(tenant)?;
+        let prefix = RecordName::new(Collection::Attribute, kid, attribute_id(&purpose.name, ""));
+        let prefix = self.gate.permit_records(&rules, prefix, &purpose.name)?;
+        let cached = self.gate.status(&rules, kid)?;
+        let status = cached.as_ref().map(|cached| &cached.status);
+        let (mut page, _) = self
+            .context
+            .records()
+            .fetch_page_permitted::<Attribute>(&prefix, None, limits::PAGE_MAX)
+            .await?;
+        page.retain(|it| {
+            purpose.attributes.contains(&it.value.name)
+                && !permit::is_obsolete(status, &purpose.name, &it.refs)
+        });
+        Ok(page.into_iter().map(|attribute| attribute.value).collect())
+    }
+}

@@ -1,0 +1,65 @@
+//! Deletes cases that were closed a period ago.
+
+use eunoe_chat::wire::stored_time;
+use eunoe_cluster::api_error::ApiResult;
+use eunoe_core::control::{self, KeyState};
+use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
+use eunoe_proto::rights::CaseKind;
+use eunoe_types::{Kid, TimeMs};
+
+use super::store::reviewer_name;
+use crate::rights::RightsService;
+use crate::rights::expiry::has_passed;
+use crate::rights::family::stored_kid;
+
+/// Number of cases per command. Each has up to three records.
+const PAGE: usize = eunoe_types::limits::RECORD_WRITES_MAX / 3;
+
+impl RightsService {
+    /// Deletes a tenant's expired cases, unless their person is held or a status still waits for their outcome.
+    pub(in crate::rights) async fn expire_cases(&self, tenant: Kid, now: TimeMs) -> ApiResult<()> {
+        let (groups, records) = (&self.context.groups, self.context.records());
+        let (prefix, mut after, mut awaited) = (RecordName::new(Collection::Case, tenant, []), None, None);
+        loop {
+            self.context.keys.barrier().await?;
+            let (page, days) = (
+                records.rows(&prefix, after.as_ref(), PAGE)?,
+                self.expiry_at(tenant, now)?.case_days,
+            );
+            let Some((last, _)) = page.last() else {
+                return Ok(());
+            };
+            after = Some(last.clone());
+            let mut writes = Vec::new();
+            for (name, _) in page {
+                let id = stored_kid(&name.id)?.0;
+                let Some(stored) = self.read_case(tenant, id)? else {
+                    continue;
+                };
+                let (case, person) = (&stored.case, stored.subject);
+                if case.close_time.is_none()
+                    || !has_passed(stored_time(case.close_time), days, now)
+                    || groups.control().with_view(|view| control::is_pinned(view, &person))??
+                    // If the person's erasure is cancelled, they get the outcome.
+                    || groups.key_state(&person)?.is_some_and(|key| matches!(key.state, KeyState::Fenced { .. }))
+                {
+                    continue;
+                }
+                if awaited.is_none() && matches!(case.kind(), CaseKind::Objection | CaseKind::Review) {
+                    awaited = Some(self.awaited_cases(tenant).await?);
+                }
+                if awaited.as_ref().is_none_or(|ids| !ids.contains(&case.id)) {
+                    let names = [
+                        name,
+                        RecordName::new(Collection::CaseText, person, id),
+                        reviewer_name(person, id),
+                    ];
+                    writes.extend(names.map(|name| RecordWrite::delete(name, Expected::Any)));
+                }
+            }
+            if !writes.is_empty() {
+                records.write_control(tenant, writes).await?;
+            }
+        }
+    }
+}

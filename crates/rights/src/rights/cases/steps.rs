@@ -1,0 +1,221 @@
+//! Who did what for a case. A step stores its actor's key id, so the name ends with the actor's erasure.
+
+use eunoe_chat::call::caller::Caller;
+use eunoe_chat::gate::subject::Subject;
+use eunoe_chat::records::retry_conflicts;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::Capability;
+use eunoe_proto::record::{CaseSteps, StoredStep};
+use eunoe_proto::rights::{
+    CaseStep, CaseStepKind, ConfirmIdentityRequest, ConfirmIdentityResponse, GetCaseRequest, GetCaseResponse,
+    IdentityMethod,
+};
+use eunoe_types::{Fault, Kid, Role, TenantId};
+use prost::Message as _;
+
+use super::store::{StoredCase, case_closed};
+use crate::rights::RightsService;
+
+/// The number of steps after which a new one replaces the last of its kind.
+const STEPS_MAX: usize = 64;
+
+fn steps_of(stored: &StoredCase) -> Result<Vec<StoredStep>, Fault> {
+    let decoded = CaseSteps::decode(&stored.steps[..])
+        .map_err(|_| Fault::broken("the steps of a case do not decode"))?;
+    Ok(decoded.steps)
+}
+
+fn kind(stored: &StoredStep) -> CaseStepKind {
+    stored
+        .step
+        .as_ref()
+        .map_or(CaseStepKind::Unspecified, CaseStep::kind)
+}
+
+/// Adds a step, unless it is the retry of an action that happens once. Returns whether it did.
+fn add(steps: &mut Vec<StoredStep>, new: StoredStep) -> bool {
+    use CaseStepKind as K;
+    let erasure = |it: &StoredStep| it.step.as_ref().map(|step| step.erasure_id.clone());
+    let is_once = !matches!(
+        kind(&new),
+        K::Exported | K::Restricted | K::Rectified | K::LinkCreated
+    );
+    if is_once
+        && steps
+            .iter()
+            .any(|old| kind(old) == kind(&new) && erasure(old) == erasure(&new))
+    {
+        return false;
+    }
+    if steps.len() >= STEPS_MAX
+        && let Some(last) = steps.iter().rposition(|old| kind(old) == kind(&new))
+    {
+        steps.remove(last);
+    }
+    steps.push(new);
+    true
+}
+
+impl RightsService {
+    /// Returns a case with its steps.
+    pub async fn get_case(&self, tenant: &TenantId, request: GetCaseRequest) -> ApiResult<GetCaseResponse> {
+        let tenant = self.context.start_call(tenant).await?;
+        let (stored, mut steps) = (self.named_case(tenant, &request.case_id)?, Vec::new());
+        for StoredStep { step, actor } in steps_of(&stored)? {
+            let actor = match Kid::try_from(&actor[..]) {
+                Ok(kid) => {
+                    self.context
+                        .barrier_of(self.context.groups.of_shard(kid.shard()))
+                        .await?;
+                    self.ledger.reference_of(kid).await?
+                }
+                Err(_) => String::new(),
+            };
+            steps.push(CaseStep {
+                actor,
+                ..step.unwrap_or_default()
+            });
+        }
+        Ok(GetCaseResponse {
+            case: Some(stored.case),
+            steps,
+        })
+    }
+
+    /// Records that the requester of a case is its person.
+    pub async fn confirm_identity(
+        &self,
+        tenant_id: &TenantId,
+        request: ConfirmIdentityRequest,
+        caller: &Caller,
+    ) -> ApiResult<ConfirmIdentityResponse> {
+        if request.method() == IdentityMethod::Unspecified {
+            return Err(ApiError::invalid("method", "must be a known method"));
+        }
+        let tenant = self.context.start_call(tenant_id).await?;
+        self.context.records().require(Capability::CaseDetails).await?;
+        if self
+            .named_case(tenant, &request.case_id)?
+            .case
+            .close_time
+            .is_some()
+        {
+            return Err(case_closed());
+        }
+        let step = CaseStep {
+            kind: CaseStepKind::IdentityConfirmed.into(),
+            identity_method: request.method,
+            ..CaseStep::default()
+        };
+        Box::pin(self.store_step(tenant_id, &request.case_id, caller, step)).await?;
+        Ok(ConfirmIdentityResponse {})
+    }
+
+    /// Fails unless this is an open case of the person, and its requester's identity is confirmed.
+    pub(crate) fn require_identity(&self, subject: &Subject, case_id: &str) -> ApiResult<()> {
+        let stored = self.named_case(subject.tenant, case_id)?;
+        if !subject.kids.contains(&stored.subject) {
+            return Err(ApiError::not_found("case_id", "no such case"));
+        }
+        if stored.case.close_time.is_some() {
+            return Err(case_closed());
+        }
+        match steps_of(&stored)?
+            .iter()
+            .any(|it| kind(it) == CaseStepKind::IdentityConfirmed)
+        {
+            true => Ok(()),
+            false => Err(ApiError {
+                field: Some("case_id".into()),
+                ..ApiError::precondition(
+                    "IDENTITY_UNCONFIRMED",
+                    "confirm the identity of the case's requester first",
+                )
+            }),
+        }
+    }
+
+    /// Records that a call which names a case has taken effect. It does nothing if `case_id` is empty.
+    pub async fn note_step(
+        &self,
+        tenant: &TenantId,
+        case_id: &str,
+        caller: &Caller,
+        kind: CaseStepKind,
+    ) -> ApiResult<()> {
+        if case_id.is_empty() {
+            return Ok(());
+        }
+        let step = CaseStep {
+            kind: kind.into(),
+            ..CaseStep::default()
+        };
+        Box::pin(self.store_step(tenant, case_id, caller, step))
+            .await
+            .map_err(ApiError::after_the_effect)
+    }
+
+    /// Stores a step with its time and actor.
+    pub(crate) async fn store_step(
+        &self,
+        tenant_id: &TenantId,
+        case_id: &str,
+        caller: &Caller,
+        step: CaseStep,
+    ) -> ApiResult<()> {
+        let records = self.context.records();
+        if !records.supports(Capability::CaseDetails).await? {
+            return Ok(());
+        }
+        let tenant = self.context.known_tenant(tenant_id).await?;
+        let actor = match caller.name.as_deref().filter(|_| caller.role != Role::Subject) {
+            Some(name) => self.ledger.reader_key(&tenant, caller.role, name).await?,
+            None => None,
+        };
+        let new = StoredStep {
+            step: Some(CaseStep {
+                time: self.context.now(),
+                role: caller.role.name().to_owned(),
+                ..step
+            }),
+            actor: actor.map(|kid| kid.0.to_vec()).unwrap_or_default().into(),
+        };
+        let kid = tenant.key().kid();
+        // Release the keys first: waiting for a quorum may take a long time.
+        drop(tenant);
+        retry_conflicts(|| async {
+            self.context.keys.barrier().await?;
+            let mut stored = self.named_case(kid, case_id)?;
+            let mut steps = steps_of(&stored)?;
+            if !add(&mut steps, new.clone()) {
+                return Ok(());
+            }
+            stored.steps = CaseSteps { steps }.encode_to_vec().into();
+            records.write_control(kid, vec![self.facts_write(&stored)?]).await
+        })
+        .await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_retry_adds_no_step_and_many_exports_displace_no_other() {
+        let step = |kind: CaseStepKind| StoredStep {
+            step: Some(CaseStep {
+                kind: kind.into(),
+                ..CaseStep::default()
+            }),
+            ..StoredStep::default()
+        };
+        let mut steps = Vec::new();
+        assert!(add(&mut steps, step(CaseStepKind::IdentityConfirmed)));
+        assert!(!add(&mut steps, step(CaseStepKind::IdentityConfirmed)));
+        assert!((0..100).all(|_| add(&mut steps, step(CaseStepKind::Exported))));
+        assert!(add(&mut steps, step(CaseStepKind::Closed)));
+        assert_eq!(steps.len(), STEPS_MAX + 1);
+        assert!(kind(&steps[0]) == CaseStepKind::IdentityConfirmed);
+    }
+}

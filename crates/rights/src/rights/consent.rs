@@ -1,0 +1,271 @@
+//! Gives and withdraws consent.
+//!
+//! A status is in the control group and its evidence in a data group. The evidence of a consent is written
+//! first and that of a withdrawal last, so a crash never leaves processing permitted without evidence.
+
+use eunoe_chat::call::caller::Caller;
+use eunoe_chat::gate::permit::{self, is_based_on_consent};
+use eunoe_chat::gate::subject::Subject;
+use eunoe_chat::page_token::{decode_token, encode_token};
+use eunoe_chat::records::retry_conflicts;
+use eunoe_chat::wire::{bounded, page_size};
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::record::Collection;
+use eunoe_proto::record::ChangeKind;
+use eunoe_proto::rights::{
+    Cleanup, ConsentMethod, ListConsentsRequest, ListConsentsResponse, PurposeDecision, PurposeState,
+    RecordConsentRequest, RecordConsentResponse, WithdrawConsentRequest, WithdrawConsentResponse,
+};
+use eunoe_types::{ErrorCode, TenantId, limits};
+
+use super::RightsService;
+use super::evidence::DECISION_ID_BYTES;
+use super::family::Family;
+
+/// Maximum bytes of a front end's own evidence.
+const EVIDENCE_BYTES_MAX: usize = 1_024;
+/// Maximum purpose keys of one purpose that a legal hold keeps from being erased.
+const RETIRED_KEYS_MAX: usize = 32;
+
+pub(super) fn not_based_on_consent() -> ApiError {
+    let rule = "must be based on consent; a person objects to any other purpose";
+    ApiError {
+        reason: "BASIS_NOT_CONSENT",
+        ..ApiError::invalid("purpose", rule)
+    }
+}
+
+pub(super) fn not_shown() -> ApiError {
+    ApiError {
+        field: Some("notice".into()),
+        ..ApiError::precondition(
+            "NOTICE_NOT_SHOWN",
+            "the person was not shown a notice that covers the purpose as it is now",
+        )
+    }
+}
+
+/// Fails unless a choice is an affirmative act.
+pub(super) fn check_choice(method: ConsentMethod, preselected: bool, evidence: &str) -> ApiResult<()> {
+    if method == ConsentMethod::Unspecified {
+        return Err(ApiError::invalid("method", "must be a known method"));
+    }
+    if preselected {
+        return Err(ApiError {
+            reason: "CONSENT_NOT_AFFIRMATIVE",
+            ..ApiError::invalid(
+                "preselected",
+                "a pre-ticked box or a default setting is not consent",
+            )
+        });
+    }
+    bounded("evidence", evidence, 0, EVIDENCE_BYTES_MAX)
+}
+
+/// Fails if a purpose may not start again, because too many of its earlier keys are held.
+pub(super) fn check_retired_keys(family: &Family, purpose: &str) -> ApiResult<()> {
+    let mut entries = family.members.iter().filter_map(|member| member.entry(purpose));
+    if entries.all(|entry| entry.retired_keys.len() < RETIRED_KEYS_MAX) {
+        return Ok(());
+    }
+    let message = "the purpose was ended too often while a legal hold keeps its keys";
+    Err(ApiError::new(
+        ErrorCode::ResourceExhausted,
+        "TOO_MANY_PURPOSE_KEYS",
+        message,
+    ))
+}
+
+impl RightsService {
+    /// Records a consent.
+    pub async fn record_consent(
+        &self,
+        tenant: &TenantId,
+        request: RecordConsentRequest,
+        caller: &Caller,
+    ) -> ApiResult<RecordConsentResponse> {
+        check_choice(request.method(), request.preselected, &request.evidence)?;
+        bounded("notice", &request.notice, 1, limits::PURPOSE_BYTES_MAX)?;
+        let decision = retry_conflicts(|| self.try_record_consent(tenant, &request, caller)).await?;
+        Ok(RecordConsentResponse {
+            decision: Some(decision),
+        })
+    }
+
+    async fn try_record_consent(
+        &self,
+        tenant: &TenantId,
+        request: &RecordConsentRequest,
+        caller: &Caller,
+    ) -> ApiResult<PurposeDecision> {
+        let subject = self.gate.subject(tenant, "subject", &request.subject).await?;
+        if !is_based_on_consent(&self.gate.declared(subject.tenant, &request.purpose)?) {
+            return Err(not_based_on_consent());
+        }
+        subject.kid().map_err(|_| not_shown())?;
+        let mut family = self.family(subject.tenant, &subject.kids)?;
+        let shown = self
+            .shown(&family.kids(), &request.notice, request.notice_version)
+            .await?;
+        let shown = shown
+            .filter(|shown| shown.purposes.contains(&request.purpose))
+            .ok_or_else(not_shown)?;
+        let decision = PurposeDecision {
+            purpose: request.purpose.clone(),
+            state: PurposeState::Consented.into(),
+            time: self.context.now(),
+            notice: shown.notice.clone(),
+            notice_version: shown.version,
+            method: request.method,
+            evidence: request.evidence.clone(),
+            ..PurposeDecision::default()
+        };
+        let rules = self.gate.rules(subject.tenant)?;
+        let is_paused = |decision: &PurposeDecision| permit::is_paused(&rules.settings, decision);
+        if is_paused(&decision) {
+            return Err(not_shown());
+        }
+        let is_retry = |known: &PurposeDecision| {
+            !family.decisions(&request.purpose).any(is_paused)
+                && (known.state, &known.notice, known.notice_version, known.method)
+                    == (
+                        decision.state,
+                        &decision.notice,
+                        decision.notice_version,
+                        decision.method,
+                    )
+        };
+        if let Some(known) = family.decision(&request.purpose).filter(is_retry) {
+            return Ok(known);
+        }
+        let own = family.first();
+        if !own.status.person.is_empty()
+            && own
+                .entry(&request.purpose)
+                .is_some_and(|it| permit::blocks(permit::state(it)))
+        {
+            // An anonymous browser may be shared, and must not reverse what the person has decided.
+            let message =
+                "the purpose has ended for the linked person, who must consent under their own reference";
+            return Err(ApiError::precondition("ALREADY_LINKED", message));
+        }
+        check_retired_keys(&family, &request.purpose)?;
+        self.note_decision(&subject, caller, &family, &decision).await?;
+        family.decide(&decision);
+        let person = family.person();
+        // None of these permits anything before the status is stored.
+        tokio::try_join!(
+            self.store_evidence(&subject, &decision),
+            self.keep_notice(subject.tenant, person, &shown),
+            self.create_purpose_keys(tenant, &mut family)
+        )?;
+        // A node that has not applied a consent passes a barrier before it refuses, and a restore may lose
+        // one.
+        family.batch.is_binding = false;
+        self.commit(&family, false).await?;
+        Ok(decision)
+    }
+
+    /// Withdraws a consent, and removes what was stored under it.
+    pub async fn withdraw_consent(
+        &self,
+        tenant: &TenantId,
+        request: WithdrawConsentRequest,
+        caller: &Caller,
+    ) -> ApiResult<WithdrawConsentResponse> {
+        let (decision, cleanup) = retry_conflicts(|| self.try_withdraw(tenant, &request, caller)).await?;
+        Ok(WithdrawConsentResponse {
+            decision: Some(decision),
+            cleanup: Some(cleanup),
+        })
+    }
+
+    async fn try_withdraw(
+        &self,
+        tenant: &TenantId,
+        request: &WithdrawConsentRequest,
+        caller: &Caller,
+    ) -> ApiResult<(PurposeDecision, Cleanup)> {
+        let subject = self.gate.known_subject(tenant, &request.subject).await?;
+        let family = self.family(subject.tenant, &subject.kids)?;
+        let purpose = self.gate.declared_or_removed(subject.tenant, &request.purpose)?;
+        if !is_based_on_consent(&purpose) {
+            return Err(not_based_on_consent());
+        }
+        let known = family
+            .decision(&purpose.name)
+            .filter(|known| permit::ends(known.state()) && known.state() != PurposeState::Completed);
+        let decision = known.unwrap_or_else(|| self.decision(&purpose.name, PurposeState::Withdrawn));
+        self.note_decision(&subject, caller, &family, &decision).await?;
+        let cleanup = self
+            .decide_and_clean(&subject, family, &decision, request.urgent)
+            .await?;
+        Ok((decision, cleanup))
+    }
+
+    /// Returns a decision that is made now.
+    pub(super) fn decision(&self, purpose: &str, state: PurposeState) -> PurposeDecision {
+        PurposeDecision {
+            purpose: purpose.to_owned(),
+            state: state.into(),
+            time: self.context.now(),
+            ..PurposeDecision::default()
+        }
+    }
+
+    /// Notes a decision in the ledger, for the person and their linked visitors.
+    pub(super) async fn note_decision(
+        &self,
+        subject: &Subject,
+        caller: &Caller,
+        family: &Family,
+        decision: &PurposeDecision,
+    ) -> ApiResult<()> {
+        let kind = match permit::ends(decision.state()) {
+            true => ChangeKind::PurposeEnd,
+            false => ChangeKind::Status,
+        };
+        self.ledger
+            .note_status_change(subject, caller, kind, &decision.purpose, family.kids())
+            .await
+    }
+
+    /// Stores a decision, then its evidence, and then removes the data of purposes that have ended.
+    pub(super) async fn decide_and_clean(
+        &self,
+        subject: &Subject,
+        mut family: Family,
+        decision: &PurposeDecision,
+        urgent: bool,
+    ) -> ApiResult<Cleanup> {
+        family.decide(decision);
+        self.commit(&family, urgent).await?;
+        self.store_evidence(subject, decision)
+            .await
+            .map_err(ApiError::after_the_effect)?;
+        self.clean_now(&family).await
+    }
+
+    /// Returns a person's decisions and a page of their history.
+    pub async fn list_consents(
+        &self,
+        tenant: &TenantId,
+        request: ListConsentsRequest,
+    ) -> ApiResult<ListConsentsResponse> {
+        let size = page_size(request.page_size)?;
+        let subject = self.gate.known_subject(tenant, &request.subject).await?;
+        let prefix = subject.record(Collection::Decision, [])?;
+        let after = decode_token(&prefix, DECISION_ID_BYTES, &request.page_token)?;
+        self.context.records().barriers(&prefix).await?;
+        let (page, last) = self
+            .context
+            .records()
+            .fetch_page::<PurposeDecision>(&prefix, after.as_ref(), size)
+            .await?;
+        Ok(ListConsentsResponse {
+            decisions: self.subject_status(subject.tenant, subject.kid()?)?.decisions,
+            next_page_token: encode_token(last.as_ref().filter(|_| page.len() == size)),
+            history: page.into_iter().map(|decision| decision.value).collect(),
+        })
+    }
+}

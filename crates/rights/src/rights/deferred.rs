@@ -1,0 +1,388 @@
+//! Erasures that a legal hold prevents. Each is stored in the job of its target until it starts or is cancelled.
+
+use eunoe_chat::call::random_id;
+use eunoe_chat::page_token::{decode_token, encode_token};
+use eunoe_chat::records::retry_conflicts;
+use eunoe_chat::storage::held::is_held;
+use eunoe_chat::storage::pins;
+use eunoe_chat::storage::scan::Participations;
+use eunoe_chat::wire::timestamp;
+use eunoe_cluster::api_error::ApiResult;
+use eunoe_core::Capability;
+use eunoe_core::control::{self, Command, Rejection, Reply, RequestErasure};
+use eunoe_core::data::HeadOf;
+use eunoe_core::record::{Collection, RecordName};
+use eunoe_proto::record::Job;
+use eunoe_proto::rights::{DeferredErasure, ListDeferredErasuresRequest, ListDeferredErasuresResponse};
+use eunoe_types::{ErasureId, Fault, Kid, TenantId};
+
+use super::RightsService;
+use super::family::{Family, job_name};
+use crate::cascade::survey;
+
+/// Number of jobs per page. With 1,000 holds for each erasure, a page stays below 4 MiB.
+const PAGE: usize = 100;
+
+/// A page of deferred erasures, and the job after which the next one starts.
+type Page = (Vec<(Job, RequestErasure)>, Option<RecordName>);
+
+pub(super) fn deferred_request(job: &Job) -> Result<Option<RequestErasure>, Fault> {
+    match Command::decode(&job.erasure) {
+        _ if job.erasure.is_empty() => Ok(None),
+        Ok(Command::RequestErasure(request)) => Ok(Some(request)),
+        Ok(_) | Err(_) => Err(Fault::broken("a deferred erasure does not decode")),
+    }
+}
+
+/// Combines a request with the one that a job already has. The erasure is no later than either asked for, and
+/// no other caller becomes the requester of a person's own, because a requester can cancel.
+fn merge(job: &Job, new: &RequestErasure, is_own: bool) -> Result<RequestErasure, Fault> {
+    let Some(old) = deferred_request(job)? else {
+        return Ok(new.clone());
+    };
+    Ok(RequestErasure {
+        hold_s: old.hold_s.min(new.hold_s),
+        urgent: old.urgent || new.urgent,
+        time: old.time,
+        same_name_keys: new.same_name_keys.clone(),
+        ..if job.requested_by_person && !is_own {
+            old
+        } else {
+            new.clone()
+        }
+    })
+}
+
+impl RightsService {
+    /// Stores an erasure that a hold prevents as a job, and restricts the person meanwhile. `is_own` states
+    /// whether the person requests it themselves.
+    pub(crate) async fn defer_erasure(&self, request: &RequestErasure, is_own: bool) -> ApiResult<()> {
+        let is_own = is_own
+            && self
+                .context
+                .records()
+                .supports(Capability::DeferralDetails)
+                .await?;
+        let family = retry_conflicts(|| self.try_defer(request, is_own)).await?;
+        if let Some(family) = family {
+            self.clean_now(&family).await?;
+        }
+        Ok(())
+    }
+
+    async fn try_defer(&self, request: &RequestErasure, is_own: bool) -> ApiResult<Option<Family>> {
+        self.context.keys.barrier().await?;
+        let (tenant, target) = (request.tenant, request.target);
+        let people = self
+            .context
+            .groups
+            .control()
+            .with_view(|view| pins::people(view, target))??;
+        let earlier = self.context.records().get::<Job>(&job_name(tenant, target))?;
+        let earlier = earlier.map(|job| job.value).unwrap_or_default();
+        let request = &merge(&earlier, request, is_own)?;
+        let erasure = Command::RequestErasure(request.clone()).encode();
+        // A conversation has no status, so its family only carries the job.
+        let mut family = self.family(
+            tenant,
+            &[&[target][..], &people, &request.same_name_keys].concat(),
+        )?;
+        family.members.retain(|it| {
+            it.kid == target || people.contains(&it.kid) || request.same_name_keys.contains(&it.kid)
+        });
+        for member in &mut family.members {
+            member.status.erasure_deferred = !people.is_empty();
+            let job = self.job_write(tenant, member.kid, |job| {
+                // Nothing is removed ahead of an erasure that must stay cancellable for a while.
+                job.remove_unheld = request.hold_s == 0 && !people.is_empty();
+                if member.kid == target {
+                    job.erasure = erasure.clone().into();
+                    job.requested_by_person |= is_own;
+                    job.lifted_ms = 0;
+                }
+            });
+            family.batch.writes.push(job?);
+        }
+        self.commit(&family, false).await?;
+        Ok((!people.is_empty()).then_some(family))
+    }
+
+    /// Starts a job's erasure, and returns whether neither a hold nor the need for a decision prevents it.
+    pub(super) async fn start_deferred(&self, job: &Job) -> ApiResult<bool> {
+        let Some(mut request) = deferred_request(job)? else {
+            return Ok(true);
+        };
+        if self.needs_decision(job, &request).await? {
+            return Ok(false);
+        }
+        request.time = self.context.groups.clock().start_of_wait();
+        let (mut reply, _) = self.cascade.start_erasure(request.clone(), &[], false).await?;
+        if reply == Reply::Rejected(Rejection::RequestIdReused) {
+            // Another erasure took the id meanwhile. The commitment to the nonce is bound to that id.
+            (request.id, request.nonce) = (ErasureId(random_id()?), None);
+            (reply, _) = self.cascade.start_erasure(request, &[], false).await?;
+        }
+        Ok(reply != Reply::Rejected(Rejection::Held))
+    }
+
+    /// Returns whether an erasure would destroy more than its requester meant, so that only a DPO can start it.
+    async fn needs_decision(&self, job: &Job, request: &RequestErasure) -> ApiResult<bool> {
+        let (groups, people) = (&self.context.groups, self.people_of(request)?);
+        if !Box::pin(survey(groups, &people)).await?.of_others.is_empty() {
+            return Ok(true);
+        }
+        let mut participations = Participations::of(groups, &people);
+        while job.lifted_ms > 0
+            && let Some(part) = participations.next().await?
+        {
+            // An import can date a conversation back, but all older ones of their own were erased on deferral.
+            let is_own = part.is_served && request.hold_s == 0;
+            let head = groups.of(&part.id).ask(HeadOf(part.id)).await?;
+            if is_own || head.is_some_and(|head| head.last_time.0 >= job.lifted_ms) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Returns the number of a tenant's deferred erasures that only a DPO's decision keeps from starting.
+    pub(crate) async fn undecided_erasures(&self, tenant: Kid) -> ApiResult<u64> {
+        let (mut count, mut after) = (0, None);
+        loop {
+            let (page, last) = self.deferred_page(tenant, after.as_ref())?;
+            for (job, request) in page {
+                count += u64::from(
+                    self.holds_against(&request)?.is_empty() && self.needs_decision(&job, &request).await?,
+                );
+            }
+            after = last;
+            if after.is_none() {
+                return Ok(count);
+            }
+        }
+    }
+
+    /// Ends the restriction that deferred erasures place on a person, unless a held conversation is their own.
+    /// Otherwise a hold on another person would keep them from ever chatting again.
+    pub(super) async fn lift_deferral(&self, family: &mut Family) -> ApiResult<()> {
+        let (tenant, mut still_restricted) = (family.tenant, Vec::new());
+        for (_, request) in self
+            .deferred_of(family)?
+            .into_iter()
+            .filter(|(job, _)| job.lifted_ms == 0)
+        {
+            let people = self.people_of(&request)?;
+            if !self.may_lift(tenant, &people).await? {
+                still_restricted.extend(people);
+                continue;
+            }
+            let now = self.context.groups.clock().date_or_own().0;
+            family
+                .batch
+                .writes
+                .push(self.job_write(tenant, request.target, |job| job.lifted_ms = now)?);
+        }
+        // The mark also outlasts its job if the erasure started and was then cancelled.
+        for member in &mut family.members {
+            member.status.erasure_deferred &= still_restricted.contains(&member.kid);
+        }
+        Ok(())
+    }
+
+    async fn may_lift(&self, tenant: Kid, people: &[Kid]) -> ApiResult<bool> {
+        let (groups, records) = (&self.context.groups, self.context.records());
+        if !records.supports(Capability::DeferralDetails).await? {
+            return Ok(false);
+        }
+        for kid in people {
+            // A removal that is still to run would take the person's new conversations too.
+            let is_removing = records
+                .get::<Job>(&job_name(tenant, *kid))?
+                .is_some_and(|it| it.value.remove_unheld);
+            if is_removing
+                || !groups
+                    .control()
+                    .with_view(|view| control::holds_of_person(view, kid))??
+                    .is_empty()
+            {
+                return Ok(false);
+            }
+        }
+        self.context.barrier_of_all().await?;
+        let mut participations = Participations::of(groups, people);
+        while let Some(part) = participations.next().await? {
+            if part.is_owner && is_held(groups, tenant, &part.id).await? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Returns the id of a key's deferred erasure, from this node's state.
+    pub(crate) fn deferred_id(&self, tenant: Kid, kid: Kid) -> ApiResult<Option<ErasureId>> {
+        let job = self.context.records().get::<Job>(&job_name(tenant, kid))?;
+        Ok(deferred_request(&job.map(|job| job.value).unwrap_or_default())?.map(|request| request.id))
+    }
+
+    /// Returns whether a key has a deferred erasure whose restriction was lifted.
+    pub(super) fn has_lifted_erasure(&self, tenant: Kid, kid: Kid) -> ApiResult<bool> {
+        let job = self.context.records().get::<Job>(&job_name(tenant, kid))?;
+        Ok(job.is_some_and(|job| job.value.lifted_ms > 0))
+    }
+
+    /// Returns a page of a tenant's deferred erasures.
+    pub async fn list_deferred_erasures(
+        &self,
+        tenant: &TenantId,
+        request: ListDeferredErasuresRequest,
+    ) -> ApiResult<ListDeferredErasuresResponse> {
+        let tenant = self.context.start_call(tenant).await?;
+        let prefix = RecordName::new(Collection::Job, tenant, []);
+        let after = decode_token(&prefix, size_of::<Kid>(), &request.page_token)?;
+        let (page, last) = self.deferred_page(tenant, after.as_ref())?;
+        let mut erasures = Vec::new();
+        for (job, request) in page {
+            let is_person = !self.people_of(&request)?.is_empty();
+            erasures.push(DeferredErasure {
+                id: request.id.to_string(),
+                subject: match is_person {
+                    true => self.ledger.reference_of(request.target).await?,
+                    false => String::new(),
+                },
+                conversation_id: if is_person {
+                    String::new()
+                } else {
+                    hex::encode(request.target.0)
+                },
+                request_time: Some(timestamp(request.time)),
+                hold_ids: self.holds_against(&request)?,
+                awaits_confirmation: self.gate.awaits_confirmation(tenant)?,
+                needs_decision: is_person && self.needs_decision(&job, &request).await?,
+            });
+        }
+        Ok(ListDeferredErasuresResponse {
+            erasures,
+            next_page_token: encode_token(last.as_ref()),
+        })
+    }
+
+    /// Reads a page of jobs, and returns the erasures whose targets are still in use.
+    fn deferred_page(&self, tenant: Kid, after: Option<&RecordName>) -> ApiResult<Page> {
+        let prefix = RecordName::new(Collection::Job, tenant, []);
+        let (jobs, last) = self.context.records().page::<Job>(&prefix, after, PAGE)?;
+        let (last, mut page) = (last.filter(|_| jobs.len() == PAGE), Vec::new());
+        for job in jobs {
+            if let Some(request) = deferred_request(&job.value)?
+                && self.context.groups.is_in_use(request.target)?
+            {
+                page.push((job.value, request));
+            }
+        }
+        Ok((page, last))
+    }
+
+    /// Returns the ids of the holds that pin one of an erasure's keys.
+    fn holds_against(&self, request: &RequestErasure) -> Result<Vec<String>, Fault> {
+        self.context.groups.control().with_view(|view| {
+            let mut ids = Vec::new();
+            for (_, id, _) in control::holds(view, Some(&request.tenant))?
+                .iter()
+                .filter(|(_, _, row)| !row.is_released)
+            {
+                for kid in request.same_name_keys.iter().chain([&request.target]) {
+                    if control::is_pinned_by(view, kid, id)? {
+                        ids.push(id.to_string());
+                        break;
+                    }
+                }
+            }
+            Ok(ids)
+        })?
+    }
+
+    /// Returns the keys of the person whom an erasure covers, with their linked visitors. None for a conversation.
+    fn people_of(&self, request: &RequestErasure) -> Result<Vec<Kid>, Fault> {
+        let people = self
+            .context
+            .groups
+            .control()
+            .with_view(|view| pins::people(view, request.target))??;
+        Ok([&people[..], &request.same_name_keys].concat())
+    }
+
+    /// Returns the deferred erasures of a person's keys.
+    fn deferred_of(&self, family: &Family) -> ApiResult<Vec<(Job, RequestErasure)>> {
+        let mut found = Vec::new();
+        for kid in family.kids() {
+            let job = self.context.records().get::<Job>(&job_name(family.tenant, kid))?;
+            let job = job.map(|job| job.value).unwrap_or_default();
+            found.extend(deferred_request(&job)?.map(|request| (job, request)));
+        }
+        Ok(found)
+    }
+
+    /// Returns the keys that a person's deferred erasures restrict, apart from one of those.
+    pub(super) fn restricted_by_deferral(
+        &self,
+        family: &Family,
+        except: Option<&ErasureId>,
+    ) -> ApiResult<Vec<Kid>> {
+        let mut kids = Vec::new();
+        for (job, request) in self.deferred_of(family)? {
+            if job.lifted_ms == 0 && except != Some(&request.id) {
+                kids.extend(self.people_of(&request)?);
+            }
+        }
+        Ok(kids)
+    }
+
+    /// Cancels a deferred erasure and ends its restriction. Returns its request, if there is one with this id.
+    pub(crate) async fn cancel_deferred(
+        &self,
+        tenant: &TenantId,
+        id: &ErasureId,
+    ) -> ApiResult<Option<RequestErasure>> {
+        retry_conflicts(|| self.try_cancel_deferred(tenant, id)).await
+    }
+
+    async fn try_cancel_deferred(
+        &self,
+        tenant: &TenantId,
+        id: &ErasureId,
+    ) -> ApiResult<Option<RequestErasure>> {
+        self.context.keys.barrier().await?;
+        let (tenant, mut after) = (self.context.known_tenant(tenant).await?.key().kid(), None);
+        let request = loop {
+            let (page, last) = self.deferred_page(tenant, after.as_ref())?;
+            match (page.into_iter().find(|(_, request)| request.id == *id), last) {
+                (Some((_, request)), _) => break request,
+                (None, None) => return Ok(None),
+                (None, last) => after = last,
+            }
+        };
+        let mut family = self.family(tenant, &[&[request.target][..], &request.same_name_keys].concat())?;
+        // A linked visitor may have asked for their own erasure too.
+        let still_deferred = self.restricted_by_deferral(&family, Some(id))?;
+        for member in &mut family.members {
+            let stays = still_deferred.contains(&member.kid);
+            member.status.erasure_deferred &= stays;
+            let job = self.job_write(tenant, member.kid, |job| {
+                let remove_unheld = job.remove_unheld && stays;
+                match member.kid == request.target {
+                    true => {
+                        *job = Job {
+                            urgent: job.urgent,
+                            remove_unheld,
+                            reinstatement: job.reinstatement.take(),
+                            ..Job::default()
+                        }
+                    }
+                    false => job.remove_unheld = remove_unheld,
+                }
+            });
+            family.batch.writes.push(job?);
+        }
+        self.commit(&family, false).await?;
+        Ok(Some(request))
+    }
+}

@@ -1,0 +1,136 @@
+//! Exports a person's records.
+
+use eunoe_chat::gate::permitted::Permitted;
+use eunoe_chat::records::Opened;
+use eunoe_cluster::api_error::ApiResult;
+use eunoe_core::record::{Collection, RecordName};
+use eunoe_proto::rights::export_subject_response::Item;
+use eunoe_proto::rights::{Attribute, Case};
+use prost::Message;
+
+use super::stream::{Export, ExportItem};
+
+/// Number of records read per batch.
+const PAGE: usize = 64;
+
+impl Export {
+    pub(super) async fn send_records(&mut self) -> ApiResult<()> {
+        self.send_all(Collection::Decision, |it| Ok(Some(Item::Decision(it.value))))
+            .await?;
+        let attribute = |it: Opened<Attribute>| {
+            Ok(self
+                .covers(&it.value.purpose)
+                .then_some(Item::Attribute(it.value)))
+        };
+        self.send_all(Collection::Attribute, attribute).await?;
+        if self.is_portable {
+            return Ok(());
+        }
+        self.send_all(Collection::NoticeShown, |it| {
+            Ok(Some(Item::NoticeShown(it.value)))
+        })
+        .await?;
+        self.send_all(Collection::Restriction, |it| {
+            Ok(Some(Item::Restriction(it.value)))
+        })
+        .await?;
+        self.send_all(Collection::AutomatedDecision, |it| {
+            Ok(Some(Item::AutomatedDecision(it.value)))
+        })
+        .await?;
+        self.send_accesses().await?;
+        self.send_all(Collection::CaseText, |it: Opened<Case>| {
+            let case = self.rights.case_with_id(self.subject.tenant, &it.name.id)?;
+            // The reviewer is another person.
+            let reviewer = String::new();
+            Ok(case.map(|case| Item::Case(Case { reviewer, ..case })))
+        })
+        .await
+    }
+
+    /// Whether a record is a visitor's, and their person has a copy.
+    async fn is_copied<T: Message + Default + PartialEq>(&self, record: &Opened<T>) -> ApiResult<bool> {
+        let owner = self.subject.kid()?;
+        let is_evidence = matches!(
+            record.name.collection,
+            Collection::Decision | Collection::NoticeShown
+        );
+        if !is_evidence || owner == record.name.owner {
+            return Ok(false);
+        }
+        let name = Permitted::for_subject_export(RecordName {
+            owner,
+            ..record.name.clone()
+        });
+        let copy = self.rights.context.records().fetch_permitted::<T>(&name).await?;
+        Ok(copy.is_some_and(|copy| copy.value == record.value))
+    }
+
+    /// Sends the person's access ledger, without the readers' names.
+    async fn send_accesses(&mut self) -> ApiResult<()> {
+        if self.rules.settings.policy.is_none() {
+            return Ok(());
+        }
+        let unconfirmed = self.rights.ledger.flush_all_ledgers().await?;
+        self.summary.accesses_unconfirmed = !unconfirmed.is_empty();
+        for kid in self.own.iter() {
+            let mut after = None;
+            loop {
+                self.rights.context.keys.barrier().await?;
+                let (page, last) = self
+                    .rights
+                    .ledger
+                    .access_page(&self.subject, *kid, after.as_ref(), PAGE, false)
+                    .await?;
+                for access in page {
+                    self.send_record(Item::Access(access)).await?;
+                }
+                after = last;
+                if after.is_none() {
+                    break;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends the records of all of the person's keys in one collection.
+    async fn send_all<T: Message + Default + PartialEq>(
+        &self,
+        collection: Collection,
+        item: impl Fn(Opened<T>) -> ApiResult<Option<Item>>,
+    ) -> ApiResult<()> {
+        for kid in self.own.iter() {
+            let (prefix, mut after) = (
+                Permitted::for_subject_export(RecordName::new(collection, *kid, [])),
+                None,
+            );
+            while !self
+                .rights
+                .context
+                .records()
+                .fetch_rows(&prefix, after.as_ref(), 1)
+                .await?
+                .is_empty()
+            {
+                self.rights.context.keys.barrier().await?;
+                let (page, last) = self
+                    .rights
+                    .context
+                    .records()
+                    .fetch_page_permitted::<T>(&prefix, after.as_ref(), PAGE)
+                    .await?;
+                for record in page {
+                    let keys = record.refs.as_slice().iter().map(|key| key.kid).collect();
+                    if !self.is_copied(&record).await?
+                        && let Some(item) = item(record)?
+                    {
+                        self.send(ExportItem::Record(Box::new(item)), &keys).await?;
+                    }
+                }
+                after = last.or(after);
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,384 @@
+//! The statuses of all keys of one person: their own and their linked visitors'. A decision is written to
+//! each, in one command, so that the policy check needs one lookup.
+
+use eunoe_chat::gate::permit::{self, purpose_of};
+use eunoe_chat::records::{self, unchanged};
+use eunoe_chat::wire::stored_time;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::control::{self, RightsAction, WriteRecords};
+use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite, Written};
+use eunoe_proto::record::{Job, PurposeStatus, Status};
+use eunoe_proto::rights::{PurposeDecision, PurposeState, Restriction, SubjectStatus};
+use eunoe_types::{Fault, Kid, TenantId, TimeMs};
+
+use super::RightsService;
+
+/// One key of a person.
+pub(super) struct Member {
+    pub(super) kid: Kid,
+    pub(super) status: Status,
+    /// The status as it was read.
+    stored: Status,
+    expected: Expected,
+    written: Option<Written>,
+    /// The size of the transparency log when the family was read.
+    log_size: u64,
+    /// The time at which it was read.
+    now: TimeMs,
+}
+
+/// The keys of a person, and what is to be written with their statuses.
+pub(super) struct Family {
+    pub(super) tenant: Kid,
+    /// Never empty. The first is the key that the caller named.
+    pub(super) members: Vec<Member>,
+    pub(super) batch: WriteRecords,
+}
+
+impl Member {
+    pub(super) fn entry(&self, purpose: &str) -> Option<&PurposeStatus> {
+        permit::entry(Some(&self.status), purpose)
+    }
+
+    pub(super) fn state(&self, purpose: &str) -> PurposeState {
+        self.entry(purpose)
+            .map_or(PurposeState::Unspecified, permit::state)
+    }
+
+    /// Records a decision. If it ends the purpose, the purpose key is retired.
+    pub(super) fn decide(&mut self, decision: &PurposeDecision) {
+        let purposes = &mut self.status.purposes;
+        let later = purposes
+            .iter()
+            .map(|entry| entry.ended_ms.max(entry.started_ms) + 1);
+        let now = later.fold(self.now.max(stored_time(decision.time)).0, u64::max);
+        let at = purposes
+            .iter()
+            .position(|entry| purpose_of(entry) == decision.purpose);
+        let at = at.unwrap_or_else(|| {
+            purposes.push(PurposeStatus::default());
+            purposes.len() - 1
+        });
+        let entry = &mut purposes[at];
+        let decision = PurposeDecision {
+            evidence: String::new(),
+            ..decision.clone()
+        };
+        // A repeated decision is new to a visitor who is fenced.
+        if entry.decision.as_ref() != Some(&decision) || !self.status.visitors.is_empty() {
+            entry.log_size = self.log_size;
+        }
+        let had_ended = permit::ends(permit::state(entry));
+        if !permit::ends(decision.state()) {
+            if had_ended || (entry.decision.is_none() && decision.state() == PurposeState::Consented) {
+                entry.started_ms = now;
+            }
+        } else {
+            if !had_ended {
+                (entry.ended_log_size, entry.ended_ms) = (self.log_size, now);
+            }
+            entry.has_ended = true;
+            let key = std::mem::take(&mut entry.key);
+            entry.retired_keys.extend((!key.is_empty()).then_some(key));
+        }
+        entry.decision = Some(decision);
+    }
+
+    /// Whether a purpose has ended since the status was read.
+    fn needs_cleanup(&self) -> bool {
+        let last_end = |entry: &PurposeStatus| (permit::ends(permit::state(entry)), entry.ended_log_size);
+        self.status.purposes.iter().any(|entry| {
+            let (was_ended, before) = permit::entry(Some(&self.stored), purpose_of(entry))
+                .map(last_end)
+                .unwrap_or_default();
+            let (is_ended, after) = last_end(entry);
+            (is_ended && !was_ended) || after != before
+        })
+    }
+}
+
+impl Family {
+    /// The key that the caller named.
+    pub(super) fn first(&self) -> &Member {
+        &self.members[0]
+    }
+
+    /// The key of the known person: the first one's, unless that is a linked visitor.
+    pub(super) fn person(&self) -> Kid {
+        let person = self
+            .members
+            .iter()
+            .find(|it| self.first().status.person[..] == it.kid.0);
+        person.unwrap_or(self.first()).kid
+    }
+
+    /// Returns the decision that all members have for a purpose, if they agree on its state.
+    pub(super) fn decision(&self, purpose: &str) -> Option<PurposeDecision> {
+        let state = |member: &Member| member.entry(purpose).map(permit::state);
+        let agree = self
+            .members
+            .iter()
+            .all(|member| state(member) == state(self.first()));
+        self.first().entry(purpose).filter(|_| agree)?.decision.clone()
+    }
+
+    /// Returns each member's decision for a purpose.
+    pub(super) fn decisions<'a>(&'a self, purpose: &'a str) -> impl Iterator<Item = &'a PurposeDecision> {
+        self.members
+            .iter()
+            .filter_map(|member| member.entry(purpose)?.decision.as_ref())
+    }
+
+    /// Records a decision for all members. An objection does not replace another one whose case is open.
+    pub(super) fn decide(&mut self, decision: &PurposeDecision) {
+        for member in &mut self.members {
+            if [member.state(&decision.purpose), decision.state()] != [PurposeState::Objected; 2] {
+                member.decide(decision);
+            }
+        }
+    }
+
+    /// Whether a status has changed since it was read.
+    pub(super) fn is_changed(&self) -> bool {
+        self.members.iter().any(|member| member.status != member.stored)
+    }
+
+    pub(super) fn statuses(&mut self) -> impl Iterator<Item = &mut Status> {
+        self.members.iter_mut().map(|member| &mut member.status)
+    }
+
+    pub(super) fn kids(&self) -> Vec<Kid> {
+        self.members.iter().map(|member| member.kid).collect()
+    }
+}
+
+/// Ranks a person's own decisions by how much they prevent. A link does not share the controller's decisions.
+pub(super) fn strictness(decision: &PurposeDecision) -> Option<u8> {
+    match decision.state() {
+        PurposeState::Withdrawn | PurposeState::ObjectionUpheld => Some(3),
+        PurposeState::Objected => Some(2),
+        PurposeState::Consented => Some(1),
+        PurposeState::Completed | PurposeState::Active | PurposeState::Unspecified => None,
+    }
+}
+
+/// Names the purpose key for a change of a status. A retry finds the same key, and a later grant, which reads
+/// another version, does not.
+pub(super) fn grant_name(status: Expected, purpose: &str) -> Vec<u8> {
+    let version = match status {
+        Expected::Version(version) => version,
+        Expected::Any | Expected::Absent => 0,
+    };
+    [&version.to_be_bytes(), purpose.as_bytes()].concat()
+}
+
+/// Parses a key id in a record.
+pub(crate) fn stored_kid(bytes: &[u8]) -> Result<Kid, Fault> {
+    Kid::try_from(bytes).map_err(|_| Fault::broken("a key id in a record is malformed"))
+}
+
+/// The name of the job for a key.
+pub(super) fn job_name(tenant: Kid, kid: Kid) -> RecordName {
+    RecordName::new(Collection::Job, tenant, kid.0)
+}
+
+impl RightsService {
+    /// Reads the statuses of these keys and of the keys that are linked to them, from this node's state.
+    /// Fails if the first key is not in use.
+    pub(super) fn family(&self, tenant: Kid, kids: &[Kid]) -> ApiResult<Family> {
+        let (mut kids, mut members) = (kids.to_vec(), Vec::<Member>::new());
+        let mut at = 0;
+        while let Some(kid) = kids.get(at).copied() {
+            at += 1;
+            let is_in_use = self.context.groups.is_in_use(kid)?;
+            if !is_in_use && members.is_empty() {
+                break;
+            }
+            if !is_in_use || members.iter().any(|member| member.kid == kid) {
+                continue;
+            }
+            let read = self
+                .context
+                .records()
+                .get::<Status>(&RecordName::new(Collection::Status, kid, []))?;
+            let (expected, written) = (unchanged(read.as_ref()), read.as_ref().map(|read| read.written));
+            let status = read.map(|read| read.value).unwrap_or_default();
+            for linked in status
+                .visitors
+                .iter()
+                .chain([&status.person])
+                .filter(|kid| !kid.is_empty())
+            {
+                kids.push(stored_kid(linked)?);
+            }
+            members.push(Member {
+                kid,
+                stored: status.clone(),
+                status,
+                expected,
+                written,
+                log_size: 0,
+                now: stored_time(self.context.now()),
+            });
+        }
+        if members.is_empty() {
+            return Err(ApiError::erased());
+        }
+        // This comes last, so that it counts the fence of every key that was skipped.
+        let log_size = self.context.groups.control().with_view(control::event_count)??;
+        members.iter_mut().for_each(|member| member.log_size = log_size);
+        let batch = WriteRecords {
+            is_binding: true,
+            ..WriteRecords::default()
+        };
+        Ok(Family {
+            tenant,
+            members,
+            batch,
+        })
+    }
+
+    /// Creates the purpose keys that the members' decisions need. A consent needs one so that its withdrawal
+    /// can destroy a key, and a purpose that starts again needs one to distinguish new data from old.
+    pub(super) async fn create_purpose_keys(&self, tenant: &TenantId, family: &mut Family) -> ApiResult<()> {
+        let tenant = self.context.known_tenant(tenant).await?;
+        for member in &mut family.members {
+            for entry in member
+                .status
+                .purposes
+                .iter_mut()
+                .filter(|entry| entry.key.is_empty())
+            {
+                let state = permit::state(entry);
+                if state != PurposeState::Consented && !(state == PurposeState::Active && entry.has_ended) {
+                    continue;
+                }
+                let grant = grant_name(member.expected, purpose_of(entry));
+                entry.key = self
+                    .context
+                    .keys
+                    .purpose_key(&tenant, member.kid, &grant)
+                    .await?
+                    .0
+                    .to_vec()
+                    .into();
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the write that creates or changes the job for a key.
+    pub(super) fn job_write(
+        &self,
+        tenant: Kid,
+        kid: Kid,
+        change: impl FnOnce(&mut Job),
+    ) -> ApiResult<RecordWrite> {
+        let name = job_name(tenant, kid);
+        let read = self.context.records().get::<Job>(&name)?;
+        let expected = unchanged(read.as_ref());
+        let mut job = read.map(|read| read.value).unwrap_or_default();
+        job.cleaned_ms = 0;
+        change(&mut job);
+        self.context.records().put(name, &[tenant], expected, &job)
+    }
+
+    /// Stores the changed statuses, with a job for each purpose that has ended and the notifications for
+    /// recipients. They bind every node when this returns, even if nothing has changed: an earlier attempt may
+    /// have stored them without waiting.
+    pub(super) async fn commit(&self, family: &Family, urgent: bool) -> ApiResult<()> {
+        let (tenant, mut batch) = (family.tenant, family.batch.clone());
+        for member in family
+            .members
+            .iter()
+            .filter(|member| member.status != member.stored)
+        {
+            let name = RecordName::new(Collection::Status, member.kid, []);
+            batch.writes.push(self.context.records().put(
+                name,
+                &[tenant],
+                member.expected,
+                &member.status,
+            )?);
+            if member.needs_cleanup() {
+                batch
+                    .writes
+                    .push(self.job_write(tenant, member.kid, |job| job.urgent |= urgent)?);
+            }
+        }
+        let changes = family.members.iter().map(|it| (it.kid, &it.stored, &it.status));
+        batch.writes.extend(
+            self.notifier
+                .status_notifications(tenant, &changes.collect::<Vec<_>>())?,
+        );
+        let is_binding = batch.is_binding;
+        if !batch.writes.is_empty() {
+            records::propose(&self.context.groups, tenant, RightsAction::Write(batch)).await?;
+        }
+        if is_binding {
+            self.context
+                .propagate_fences()
+                .await
+                .map_err(ApiError::after_the_effect)?;
+        }
+        Ok(())
+    }
+
+    /// Returns a person's own keys and those of their linked visitors. A visitor's do not include the person's.
+    pub(crate) fn own_keys(&self, tenant: Kid, kids: &[Kid]) -> ApiResult<Vec<Kid>> {
+        let members = self.family(tenant, kids)?.members.into_iter();
+        let is_visitor = |it: &Member| kids.iter().any(|kid| it.status.person[..] == kid.0);
+        Ok(kids
+            .iter()
+            .copied()
+            .chain(members.filter(is_visitor).map(|it| it.kid))
+            .collect())
+    }
+
+    /// Returns the key of the person whom a visitor is linked to, or else the key itself.
+    pub(crate) fn person_of(&self, tenant: Kid, kid: Kid) -> ApiResult<Kid> {
+        Ok(self.family(tenant, &[kid])?.person())
+    }
+
+    /// Returns the status of a key as the API reports it.
+    pub(crate) fn subject_status(&self, tenant: Kid, kid: Kid) -> ApiResult<SubjectStatus> {
+        let family = self.family(tenant, &[kid])?;
+        let Member { status, written, .. } = family.first();
+        let export = self.context.groups.control().with_view(control::last_export)??;
+        let is_visitor = |member: &&Member| member.status.person[..] == kid.0;
+        let mut report = SubjectStatus {
+            decisions: status
+                .purposes
+                .iter()
+                .filter_map(|entry| entry.decision.clone())
+                .collect(),
+            restriction: status.restriction,
+            erasure_deferred: status.erasure_deferred,
+            review_case_id: status.review_case_id.clone(),
+            erasure_pending: self.has_lifted_erasure(tenant, kid)?,
+            linked: !status.person.is_empty(),
+            linked_visitors: u32::try_from(family.members.iter().filter(is_visitor).count())
+                .unwrap_or(u32::MAX),
+            backed_up: export
+                .is_some_and(|export| written.is_none_or(|written| written.epoch < export.epoch)),
+        };
+        let rules = self.gate.rules(tenant)?;
+        for decision in &mut report.decisions {
+            decision.paused = permit::is_paused(&rules.settings, decision);
+        }
+        if report.linked {
+            // A visitor learns what binds it, and nothing else of the person.
+            for decision in &mut report.decisions {
+                *decision = PurposeDecision {
+                    purpose: std::mem::take(&mut decision.purpose),
+                    state: decision.state,
+                    paused: decision.paused,
+                    ..PurposeDecision::default()
+                };
+            }
+            report.restriction = report.restriction.map(|_| Restriction::default());
+            report.review_case_id.clear();
+        }
+        Ok(report)
+    }
+}

@@ -1,0 +1,197 @@
+//! Links an anonymous visitor to a known person.
+
+use eunoe_chat::call::caller::Caller;
+use eunoe_chat::gate::permit::{self, Involvement};
+use eunoe_chat::gate::subject::Subject;
+use eunoe_chat::records::retry_conflicts;
+use eunoe_chat::storage::pins;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_proto::record::{ChangeKind, Settings};
+use eunoe_proto::rights::{
+    LinkSubjectRequest, LinkSubjectResponse, PurposeDecision, PurposeState, SubjectStatus,
+};
+use eunoe_types::{ErrorCode, Kid, TenantId, limits};
+use prost_types::Timestamp;
+
+use super::RightsService;
+use super::family::{Family, stored_kid, strictness};
+
+/// Gives all members the strictest of their decisions, restrictions and reviews.
+fn merge(family: &mut Family, settings: &Settings, now: Option<Timestamp>) {
+    // A valid consent replaces a paused one.
+    let rank = |decision: &PurposeDecision| {
+        strictness(decision).map(|it| (it, !permit::is_paused(settings, decision)))
+    };
+    let entries = family.members.iter().flat_map(|member| &member.status.purposes);
+    let decisions: Vec<PurposeDecision> = entries.filter_map(|entry| entry.decision.clone()).collect();
+    let restriction = family.members.iter().find_map(|member| member.status.restriction);
+    let mut reviews = family.members.iter().map(|member| &member.status.review_case_id);
+    let review = reviews.find(|id| !id.is_empty()).cloned().unwrap_or_default();
+    for member in &mut family.members {
+        for decision in &decisions {
+            let own = member.entry(&decision.purpose);
+            let is_completed = own.map(permit::state) == Some(PurposeState::Completed);
+            let own = own.and_then(|entry| entry.decision.as_ref()).and_then(rank);
+            if rank(decision) > own && (!is_completed || permit::blocks(decision.state())) {
+                // The cleanup erases conversations from before this time.
+                let time = if permit::ends(decision.state()) {
+                    now
+                } else {
+                    decision.time
+                };
+                member.decide(&PurposeDecision {
+                    time,
+                    ..decision.clone()
+                });
+            }
+        }
+        member.status.restriction = member.status.restriction.or(restriction);
+        if member.status.review_case_id.is_empty() {
+            member.status.review_case_id.clone_from(&review);
+        }
+    }
+}
+
+/// Returns the decisions that these members have made themselves.
+fn decisions_of(family: &Family, kids: &[Kid]) -> Vec<(Kid, PurposeDecision)> {
+    let members = family.members.iter().filter(|it| kids.contains(&it.kid));
+    let entries = members.flat_map(|it| {
+        it.status
+            .purposes
+            .iter()
+            .map(|entry| (it.kid, entry.decision.clone()))
+    });
+    entries
+        .filter_map(|(kid, decision)| Some((kid, decision.filter(|it| strictness(it).is_some())?)))
+        .collect()
+}
+
+fn already_linked(field: &str, message: &'static str) -> ApiError {
+    ApiError {
+        field: Some(field.into()),
+        ..ApiError::precondition("ALREADY_LINKED", message)
+    }
+}
+
+impl RightsService {
+    /// Links a visitor to a person, so that one request covers both.
+    pub async fn link_subject(
+        &self,
+        tenant: &TenantId,
+        request: LinkSubjectRequest,
+        caller: &Caller,
+    ) -> ApiResult<LinkSubjectResponse> {
+        let status = retry_conflicts(|| self.try_link(tenant, &request, caller)).await?;
+        Ok(LinkSubjectResponse { status: Some(status) })
+    }
+
+    async fn try_link(
+        &self,
+        tenant: &TenantId,
+        request: &LinkSubjectRequest,
+        caller: &Caller,
+    ) -> ApiResult<SubjectStatus> {
+        let visitor = self.gate.subject(tenant, "visitor", &request.visitor).await?;
+        let mut person = self.gate.subject(tenant, "person", &request.person).await?;
+        let anonymous = visitor
+            .kid()
+            .map_err(|_| ApiError::not_found("visitor", "no such subject"))?;
+        if visitor.reference == person.reference || person.kids.contains(&anonymous) {
+            return Err(ApiError::invalid("person", "must differ from the visitor"));
+        }
+        let own = self.family(visitor.tenant, &[anonymous])?.first().status.clone();
+        let is_retry = person.kids.iter().any(|kid| own.person[..] == kid.0);
+        if !is_retry && (!own.person.is_empty() || !own.visitors.is_empty()) {
+            return Err(already_linked(
+                "visitor",
+                "the visitor is linked to another person, or has visitors",
+            ));
+        }
+        if !is_retry {
+            self.permit_link(&visitor, &person)?;
+        }
+        self.gate.ensure_key(&mut person).await?;
+        let known = person.kid()?;
+        let mut family = self.family(person.tenant, &[&person.kids[..], &visitor.kids].concat())?;
+        if !family.first().status.person.is_empty() {
+            return Err(already_linked(
+                "person",
+                "the person is a visitor of another person",
+            ));
+        }
+        for member in family
+            .members
+            .iter_mut()
+            .filter(|member| visitor.kids.contains(&member.kid))
+        {
+            member.status.person = known.0.to_vec().into();
+            family.batch.adoptions.push((known, member.kid));
+        }
+        self.list_visitors(&mut family)?;
+        let made = decisions_of(&family, &visitor.kids);
+        merge(
+            &mut family,
+            &self.gate.rules(person.tenant)?.settings,
+            self.context.now(),
+        );
+        Box::pin(self.share_evidence(tenant, &family, &made)).await?;
+        self.ledger
+            .note_status_change(&person, caller, ChangeKind::Status, "", family.kids())
+            .await?;
+        self.create_purpose_keys(tenant, &mut family).await?;
+        let status = self.commit_and_report(&family).await?;
+        pins::extend(&self.context.groups, person.tenant)
+            .await
+            .map_err(ApiError::after_the_effect)?;
+        self.clean_now(&family).await?;
+        Ok(status)
+    }
+
+    /// Lists a person's visitors in their status. The person is the first member.
+    fn list_visitors(&self, family: &mut Family) -> ApiResult<()> {
+        let visitors = family
+            .members
+            .iter()
+            .filter(|member| member.status.person[..] == family.first().kid.0);
+        let visitors: Vec<_> = visitors.map(|member| member.kid.0.to_vec().into()).collect();
+        if visitors.len() > limits::LINKED_VISITORS_MAX {
+            let message = "a person may have at most 64 linked visitors";
+            return Err(ApiError::new(
+                ErrorCode::ResourceExhausted,
+                "TOO_MANY_LINKS",
+                message,
+            ));
+        }
+        // A visitor who is only fenced stays listed, because the erasure may be cancelled.
+        let listed = &mut family.members[0].status.visitors;
+        listed.retain(|kid| stored_kid(kid).is_ok_and(|kid| self.context.keys.is_fenced(&kid)));
+        listed.extend(visitors);
+        Ok(())
+    }
+
+    /// Fails unless a purpose that allows linking is permitted for both. One consent is enough, as the link
+    /// shares it.
+    fn permit_link(&self, visitor: &Subject, person: &Subject) -> ApiResult<()> {
+        let rules = self.gate.rules(visitor.tenant)?;
+        let purposes = rules.settings.policy.iter().flat_map(|policy| &policy.purposes);
+        let mut verdict = Err(ApiError::precondition(
+            "LINKING_NOT_DECLARED",
+            "no purpose of the tenant's policy allows linking",
+        ));
+        for purpose in purposes.filter(|purpose| purpose.linking) {
+            let permit = |who: &Subject, involvement| {
+                self.gate
+                    .permit(&rules, who.kids.first().copied(), &purpose.name, involvement)
+            };
+            verdict = permit(visitor, Involvement::Mentioned)
+                .and_then(|()| permit(person, Involvement::Mentioned))
+                .and_then(|()| {
+                    permit(visitor, Involvement::Owner).or_else(|_| permit(person, Involvement::Owner))
+                });
+            if verdict.is_ok() {
+                break;
+            }
+        }
+        verdict
+    }
+}

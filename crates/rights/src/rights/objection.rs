@@ -1,0 +1,168 @@
+//! Objections to a purpose, and its completion.
+
+use eunoe_chat::call::caller::Caller;
+use eunoe_chat::gate::permit::{self, is_based_on_consent};
+use eunoe_chat::gate::subject::TEXT_BYTES_MAX;
+use eunoe_chat::records::retry_conflicts;
+use eunoe_chat::wire::bounded;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::record::Collection;
+use eunoe_proto::rights::{
+    Case, CaseKind, Cleanup, CompletePurposeRequest, CompletePurposeResponse, ObjectToPurposeRequest,
+    ObjectToPurposeResponse, PurposeDecision, PurposeState,
+};
+use eunoe_types::{Role, TenantId};
+
+use super::RightsService;
+use super::consent::check_retired_keys;
+use super::family::{Family, strictness};
+
+/// Returns the strictest of a person's own decisions that prevent a purpose, under any of their references.
+fn strictest(family: &Family, purpose: &str) -> Option<PurposeDecision> {
+    let blocking = family
+        .decisions(purpose)
+        .filter(|it| permit::blocks(it.state()) && strictness(it).is_some());
+    // Of equally strict ones, the last is returned, so the caller's own comes last.
+    Vec::from_iter(blocking)
+        .into_iter()
+        .rev()
+        .max_by_key(|it| strictness(it))
+        .cloned()
+}
+
+fn not_completed() -> ApiError {
+    let message = "only a completed purpose can start again; after an upheld objection, a dpo can start it under the \
+                   person's own reference";
+    ApiError::precondition("NOT_COMPLETED", message)
+}
+
+impl RightsService {
+    /// Blocks a purpose for a person and opens a case.
+    pub async fn object_to_purpose(
+        &self,
+        tenant: &TenantId,
+        request: ObjectToPurposeRequest,
+        caller: &Caller,
+    ) -> ApiResult<ObjectToPurposeResponse> {
+        bounded("note", &request.note, 0, TEXT_BYTES_MAX)?;
+        let (decision, cleanup) = retry_conflicts(|| self.try_object(tenant, &request, caller)).await?;
+        Ok(ObjectToPurposeResponse {
+            cleanup: permit::ends(decision.state()).then_some(cleanup),
+            decision: Some(decision),
+        })
+    }
+
+    async fn try_object(
+        &self,
+        tenant: &TenantId,
+        request: &ObjectToPurposeRequest,
+        caller: &Caller,
+    ) -> ApiResult<(PurposeDecision, Cleanup)> {
+        let subject = self.gate.known_subject(tenant, &request.subject).await?;
+        let purpose = self.gate.declared_or_removed(subject.tenant, &request.purpose)?;
+        self.settle_closed(tenant, self.family(subject.tenant, &subject.kids)?)
+            .await?;
+        let mut family = self.family(subject.tenant, &subject.kids)?;
+        let known = strictest(&family, &purpose.name);
+        let has_ended = family
+            .members
+            .iter()
+            .all(|member| permit::ends(member.state(&purpose.name)));
+        let is_objection = |known: &PurposeDecision| {
+            matches!(
+                known.state(),
+                PurposeState::Objected | PurposeState::ObjectionUpheld
+            )
+        };
+        let decision = match known.filter(is_objection) {
+            Some(known) => known,
+            None => {
+                let case = Case {
+                    kind: CaseKind::Objection.into(),
+                    purpose: purpose.name.clone(),
+                    note: request.note.clone(),
+                    ..Case::default()
+                };
+                let id = self.gate.id_for(tenant, Collection::Case, "").await?;
+                let case = self.new_case(&subject, id, case, &mut family.batch.writes)?;
+                let state = match has_ended || is_based_on_consent(&purpose) {
+                    true => PurposeState::ObjectionUpheld,
+                    false => PurposeState::Objected,
+                };
+                PurposeDecision {
+                    case_id: case.id,
+                    ..self.decision(&purpose.name, state)
+                }
+            }
+        };
+        self.note_decision(&subject, caller, &family, &decision).await?;
+        let cleanup = self.decide_and_clean(&subject, family, &decision, false).await?;
+        Ok((decision, cleanup))
+    }
+
+    /// Ends a purpose for a person, or starts a completed one again.
+    pub async fn complete_purpose(
+        &self,
+        tenant: &TenantId,
+        request: CompletePurposeRequest,
+        caller: &Caller,
+    ) -> ApiResult<CompletePurposeResponse> {
+        let (decision, cleanup) = retry_conflicts(|| self.try_complete(tenant, &request, caller)).await?;
+        Ok(CompletePurposeResponse {
+            decision: Some(decision),
+            cleanup: Some(cleanup),
+        })
+    }
+
+    async fn try_complete(
+        &self,
+        tenant: &TenantId,
+        request: &CompletePurposeRequest,
+        caller: &Caller,
+    ) -> ApiResult<(PurposeDecision, Cleanup)> {
+        let subject = self.gate.known_subject(tenant, &request.subject).await?;
+        let purpose = self.gate.declared_or_removed(subject.tenant, &request.purpose)?;
+        let mut family = self.family(subject.tenant, &subject.kids)?;
+        let own = strictest(&family, &purpose.name);
+        if !request.resume {
+            // The person's own decision must not become one that the platform can reverse.
+            let decision = match own {
+                Some(objection) if objection.state() == PurposeState::Objected => PurposeDecision {
+                    case_id: objection.case_id,
+                    ..self.decision(&purpose.name, PurposeState::ObjectionUpheld)
+                },
+                Some(ended) => ended,
+                None => {
+                    let known = family
+                        .decision(&purpose.name)
+                        .filter(|it| it.state() == PurposeState::Completed);
+                    known.unwrap_or_else(|| self.decision(&purpose.name, PurposeState::Completed))
+                }
+            };
+            self.note_decision(&subject, caller, &family, &decision).await?;
+            let cleanup = self.decide_and_clean(&subject, family, &decision, false).await?;
+            return Ok((decision, cleanup));
+        }
+        if is_based_on_consent(&self.gate.declared(subject.tenant, &purpose.name)?) {
+            return Err(permit::Refusal::ConsentRequired.into());
+        }
+        let has = |state| family.decisions(&purpose.name).find(|it| it.state() == state);
+        // An anonymous browser may be shared, so it does not show what the person wants.
+        let may_reverse = caller.role == Role::Dpo && family.first().status.person.is_empty();
+        if has(PurposeState::Objected).is_some() || (own.is_some() && !may_reverse) {
+            return Err(not_completed());
+        }
+        if own.is_none() && has(PurposeState::Completed).is_none() {
+            let active = has(PurposeState::Active).cloned().ok_or_else(not_completed)?;
+            return Ok((active, Cleanup::default()));
+        }
+        check_retired_keys(&family, &purpose.name)?;
+        let decision = self.decision(&purpose.name, PurposeState::Active);
+        self.note_decision(&subject, caller, &family, &decision).await?;
+        self.store_evidence(&subject, &decision).await?;
+        family.decide(&decision);
+        self.create_purpose_keys(tenant, &mut family).await?;
+        self.commit(&family, false).await?;
+        Ok((decision, Cleanup::default()))
+    }
+}

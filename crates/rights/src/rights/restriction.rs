@@ -1,0 +1,118 @@
+//! Restricts the processing of a person's data, lifts the restriction, and reports a person's status.
+
+use eunoe_chat::call::caller::Caller;
+use eunoe_chat::records::retry_conflicts;
+use eunoe_chat::wire::stored_time;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::record::{Collection, Expected};
+use eunoe_proto::record::ChangeKind;
+use eunoe_proto::rights::{
+    GetSubjectRequest, GetSubjectResponse, LiftRestrictionRequest, LiftRestrictionResponse,
+    RestrictSubjectRequest, RestrictSubjectResponse, Restriction, RestrictionGround, SubjectStatus,
+};
+use eunoe_types::TenantId;
+
+use super::RightsService;
+use super::family::Family;
+
+impl RightsService {
+    /// Returns a person's status.
+    pub async fn get_subject(
+        &self,
+        tenant: &TenantId,
+        request: GetSubjectRequest,
+    ) -> ApiResult<GetSubjectResponse> {
+        let subject = self.gate.known_subject(tenant, &request.subject).await?;
+        let status = self.subject_status(subject.tenant, subject.kid()?)?;
+        Ok(GetSubjectResponse { status: Some(status) })
+    }
+
+    /// Restricts a person. It binds every node when this returns.
+    pub async fn restrict_subject(
+        &self,
+        tenant: &TenantId,
+        request: RestrictSubjectRequest,
+        caller: &Caller,
+    ) -> ApiResult<RestrictSubjectResponse> {
+        if RestrictionGround::try_from(request.ground).is_err() {
+            return Err(ApiError::invalid("ground", "must be a known ground"));
+        }
+        let status = retry_conflicts(|| self.try_restrict(tenant, &request, caller)).await?;
+        Ok(RestrictSubjectResponse { status: Some(status) })
+    }
+
+    async fn try_restrict(
+        &self,
+        tenant: &TenantId,
+        request: &RestrictSubjectRequest,
+        caller: &Caller,
+    ) -> ApiResult<SubjectStatus> {
+        let subject = self.gate.known_subject(tenant, &request.subject).await?;
+        let mut family = self.family(subject.tenant, &subject.kids)?;
+        let action = self.case_action(subject.tenant, &request.case_id, Some(&family.kids()))?;
+        family.batch.writes.extend(action);
+        self.ledger
+            .note_status_change(&subject, caller, ChangeKind::Status, "", family.kids())
+            .await?;
+        let restriction = Restriction {
+            ground: request.ground,
+            time: self.context.now(),
+            lift_time: None,
+        };
+        for status in family.statuses() {
+            status.restriction.get_or_insert(restriction);
+        }
+        self.commit_and_report(&family).await
+    }
+
+    /// Lifts a restriction.
+    pub async fn lift_restriction(
+        &self,
+        tenant: &TenantId,
+        request: LiftRestrictionRequest,
+        caller: &Caller,
+    ) -> ApiResult<LiftRestrictionResponse> {
+        if !request.informed {
+            let rule = "must confirm that the person was informed before the restriction ends";
+            return Err(ApiError::invalid("informed", rule));
+        }
+        let status = retry_conflicts(|| self.try_lift(tenant, &request.subject, caller)).await?;
+        Ok(LiftRestrictionResponse { status: Some(status) })
+    }
+
+    async fn try_lift(
+        &self,
+        tenant: &TenantId,
+        reference: &str,
+        caller: &Caller,
+    ) -> ApiResult<SubjectStatus> {
+        let subject = self.gate.known_subject(tenant, reference).await?;
+        let mut family = self.family(subject.tenant, &subject.kids)?;
+        if let Some(mut restriction) = family.first().status.restriction {
+            self.ledger
+                .note_status_change(&subject, caller, ChangeKind::Status, "", family.kids())
+                .await?;
+            // The evidence comes first, as for a consent.
+            restriction.lift_time = self.context.now();
+            let name = subject.record(
+                Collection::Restriction,
+                stored_time(restriction.time).0.to_be_bytes(),
+            )?;
+            let write = self
+                .context
+                .records()
+                .put(name, &[subject.tenant], Expected::Any, &restriction)?;
+            self.context.records().write_data(vec![write]).await?;
+        }
+        family.statuses().for_each(|status| status.restriction = None);
+        Box::pin(self.lift_deferral(&mut family)).await?;
+        self.commit_and_report(&family).await
+    }
+
+    /// Stores binding changes, and returns the status of the key that the caller named.
+    pub(super) async fn commit_and_report(&self, family: &Family) -> ApiResult<SubjectStatus> {
+        self.commit(family, false).await?;
+        self.subject_status(family.tenant, family.first().kid)
+            .map_err(ApiError::after_the_effect)
+    }
+}

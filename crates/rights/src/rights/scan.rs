@@ -1,0 +1,56 @@
+//! Scans one tenant's records in a collection of the control group that its people or conversations own. The cost
+//! grows with the records of all tenants, so only rare calls use it. It sees this node's applied state.
+
+use eunoe_chat::records::Records;
+use eunoe_cluster::api_error::ApiResult;
+use eunoe_core::record::{self, Collection, RecordName, StoredRecord};
+use eunoe_proto::record::Status;
+use eunoe_types::Kid;
+
+/// Number of records read per batch.
+const PAGE: usize = 128;
+
+/// A position in a collection.
+pub(super) struct TenantRecords<'a> {
+    records: Records<'a>,
+    tenant: Kid,
+    collection: Collection,
+    after: Option<RecordName>,
+}
+
+impl<'a> TenantRecords<'a> {
+    pub(super) fn new(records: Records<'a>, tenant: Kid, collection: Collection) -> Self {
+        Self {
+            records,
+            tenant,
+            collection,
+            after: None,
+        }
+    }
+
+    /// Returns the next batch, which may be empty, without decrypting it. `None` after the last one.
+    pub(super) async fn next_rows(&mut self) -> ApiResult<Option<Vec<(RecordName, StoredRecord)>>> {
+        tokio::task::yield_now().await;
+        let control = self.records.groups.control();
+        let mut rows = control
+            .with_view(|view| record::scan_all(view, self.collection, self.after.as_ref(), PAGE))??;
+        let Some((last, _)) = rows.last() else {
+            return Ok(None);
+        };
+        self.after = Some(last.clone());
+        rows.retain(|(_, row)| row.sealed.refs.contains(self.tenant));
+        Ok(Some(rows))
+    }
+
+    /// Returns the next batch of the statuses of keys in use.
+    pub(super) async fn next_statuses(&mut self) -> ApiResult<Option<Vec<(Kid, Status)>>> {
+        let Some(rows) = self.next_rows().await? else {
+            return Ok(None);
+        };
+        let mut statuses = Vec::new();
+        for (name, row) in rows {
+            statuses.extend(self.records.open(name, row)?.map(|it| (it.name.owner, it.value)));
+        }
+        Ok(Some(statuses))
+    }
+}

@@ -1,0 +1,73 @@
+//! Connects the services for rights and accountability. Each depends only on those that are created before it.
+
+use std::sync::Arc;
+
+use eunoe_chat::connect;
+use eunoe_chat::services::ChatServices;
+use eunoe_cluster::context::NodeContext;
+
+use crate::accountability::AccountabilityService;
+use crate::cascade::ErasureCascade;
+use crate::desk::{DeskService, index};
+use crate::dsar::RequestService;
+use crate::erasure::ErasureService;
+use crate::notifier::Notifier;
+use crate::rights::{RightsService, jobs};
+
+/// The services that depend on the rights of data subjects.
+pub struct RightsServices {
+    /// Policies, consent, the rights of data subjects, cases and legal holds.
+    pub rights: Arc<RightsService>,
+    /// The support desk.
+    pub desk: Arc<DeskService>,
+    /// Erasures.
+    pub erasure: Arc<ErasureService>,
+    /// Finding a person, and acting on their request.
+    pub requests: Arc<RequestService>,
+    /// Recipients, the access ledger, breaches, documents and reports.
+    pub accountability: Arc<AccountabilityService>,
+}
+
+impl RightsServices {
+    /// Creates the services, without starting their tasks.
+    pub fn new(handles: &ChatServices) -> Self {
+        let ChatServices {
+            context,
+            gate,
+            cipher,
+            conversations,
+            ledger,
+            tails,
+            transfers,
+            retention,
+            chat,
+        } = handles;
+        let notifier = connect!(Notifier[context, gate, conversations]);
+        let cascade = connect!(ErasureCascade[context, notifier]);
+        let rights = connect!(RightsService[
+            context, gate, cipher, conversations, ledger, transfers, retention, notifier, cascade, chat
+        ]);
+        let desk = connect!(DeskService[context, gate, cipher, conversations, ledger, tails, chat, rights] {
+            polls: Default::default(),
+        });
+        let erasure =
+            connect!(ErasureService[context, gate, conversations, ledger, notifier, cascade, rights]);
+        let requests = connect!(RequestService[context, gate, cipher, ledger, rights, desk, erasure]);
+        let accountability = connect!(AccountabilityService[
+            context, gate, ledger, retention, notifier, rights
+        ]);
+        Self {
+            rights,
+            desk,
+            erasure,
+            requests,
+            accountability,
+        }
+    }
+
+    /// Starts the background tasks. They do not keep the services alive.
+    pub fn start_tasks(&self, shared: &NodeContext) {
+        shared.spawn(jobs::run(&self.rights));
+        shared.spawn(index::run(&self.desk));
+    }
+}
