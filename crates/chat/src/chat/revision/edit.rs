@@ -2,15 +2,15 @@
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{
-    self, AppliedEdit, AttachmentLink, Edit, KeySetRow, MessageAt, MessageRow, Operation, Page,
-    ParticipantKind, Reply, RevisionState, Viewer,
+    self, AppliedEdit, AttachmentLink, Edit, MessageAt, Operation, Reply, RevisionState, Viewer,
 };
-use eunoe_crypto::{EditAad, KeyKind, KeyRefs, MessageAad};
+use eunoe_crypto::{EditAad, MessageAad};
 use eunoe_custody::{Conversation, Tenant};
 use eunoe_proto::record::ChangeKind;
-use eunoe_types::{ConversationId, Day, ErrorCode, Fault, Kid, MessageId, Seq, TenantId, TimeMs, limits};
+use eunoe_types::{ConversationId, ErrorCode, Fault, MessageId, Seq, TenantId, TimeMs, limits};
 
 use super::about;
+use super::target::EditTarget;
 use crate::call::caller::{Caller, Reader};
 use crate::chat::conversations::reply_error;
 use crate::chat::idempotency::request_id;
@@ -24,7 +24,7 @@ use crate::storage::cache::CachedConversation;
 use crate::storage::content::PartInput;
 use crate::storage::held;
 use crate::storage::naming::{ConversationName, Person};
-use crate::storage::rejection::{no_such_message, rejection_error};
+use crate::storage::rejection::rejection_error;
 use crate::storage::version::Version;
 
 /// Maximum attempts of an edit that races with other edits of the same message.
@@ -76,41 +76,6 @@ pub struct EditAck {
     pub withheld: bool,
     /// How many card numbers and IBANs are masked in it.
     pub masked: u32,
-}
-
-/// A message's state before an edit.
-pub(crate) struct EditTarget {
-    pub(super) seq: Seq,
-    pub(super) row: MessageRow,
-    pub(super) author: Kid,
-    is_by_visitor: bool,
-    /// The day and the keys of its sections.
-    keys: Vec<(Day, KeyRefs)>,
-}
-
-impl EditTarget {
-    /// Returns the day and the retention bucket of its content.
-    pub(crate) fn bucket(&self) -> Option<(Day, Kid)> {
-        self.keys.iter().find_map(|(day, refs)| {
-            let mut refs = refs.as_slice().iter();
-            refs.find(|key| key.kind == KeyKind::Bucket)
-                .map(|key| (*day, key.kid))
-        })
-    }
-
-    /// Returns the subject keys of its content.
-    pub(super) fn owners(&self) -> Vec<Kid> {
-        let keys = self.keys.iter().flat_map(|(_, refs)| refs.owners());
-        keys.map(|key| key.kid).collect()
-    }
-
-    /// Returns the error that explains why it has no bucket.
-    pub(crate) fn without_bucket(&self) -> ApiError {
-        match self.row.revision_state {
-            RevisionState::Redacted { .. } => rejection_error(&data::Rejection::MessageRedacted),
-            RevisionState::Original | RevisionState::Edited { .. } => ApiError::erased(),
-        }
-    }
 }
 
 impl ChatService {
@@ -285,48 +250,6 @@ impl ChatService {
         })
     }
 
-    /// Reads a message under its stored number. Pass the barriers first.
-    async fn message_page(&self, id: &ConversationId, message: &MessageRef) -> ApiResult<Page> {
-        let query = MessageAt {
-            id: *id,
-            viewer: Viewer::TENANT,
-            message: *message,
-        };
-        let page = self.context.groups.of(id).ask(query).await?;
-        Some(page)
-            .filter(|page| !page.messages.is_empty())
-            .ok_or_else(no_such_message)
-    }
-
-    pub(crate) async fn edit_target(
-        &self,
-        id: &ConversationId,
-        message: &MessageRef,
-    ) -> ApiResult<EditTarget> {
-        let mut page = self.message_page(id, message).await?;
-        let (seq, row) = page.messages.pop().ok_or_else(no_such_message)?;
-        let sets = row
-            .sections
-            .iter()
-            .map(|section| page.key_sets.get(&section.key_set).cloned());
-        let sets: Option<Vec<KeySetRow>> = sets.collect();
-        let Some((author, sets)) = page.participants.get(&row.participant).zip(sets) else {
-            return Err(self
-                .cipher
-                .damaged(id, Fault::broken("a message's author or key set is missing")));
-        };
-        Ok(EditTarget {
-            seq,
-            row,
-            author: author.kid,
-            // A participant's role is that of their first appearance, but a later message may have named
-            // another.
-            is_by_visitor: author.kind == ParticipantKind::Visitor
-                || sets.iter().all(|set| set.refs.contains(author.kid)),
-            keys: sets.into_iter().map(|set| (set.day, set.refs)).collect(),
-        })
-    }
-
     /// Returns the result of an edit that has already taken effect, regardless of later changes to the
     /// message.
     async fn applied_edit(
@@ -381,16 +304,6 @@ impl ChatService {
             self.cipher
                 .damaged(conversation, Fault::broken("an edit is missing from the state"))
         })
-    }
-
-    /// Returns whether all keys of a message's content are still usable.
-    fn is_fully_readable(&self, edit_target: &EditTarget) -> ApiResult<bool> {
-        for (_, refs) in &edit_target.keys {
-            if self.context.keys.content_key(refs)?.is_none() {
-                return Ok(false);
-            }
-        }
-        Ok(true)
     }
 
     async fn may_edit(

@@ -4,3 +4,4 @@ mod about;
 pub mod edit;
 pub(super) mod redact;
 pub(super) mod reference;
+pub(crate) mod target;

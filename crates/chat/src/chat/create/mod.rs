@@ -1,10 +1,11 @@
 //! Creates a conversation, once per name. A creation that is refused leaves no key of a person behind.
 
+mod existing;
+
 use std::sync::Arc;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::SubmitError;
-use eunoe_core::Capability;
 use eunoe_core::data::{
     self, ConversationState, CreateConversation, NewParticipant, Operation, ParticipantKind, Profile, Reply,
 };
@@ -19,12 +20,12 @@ use super::conversations::{ConversationView, reply_error};
 use super::service::CAPACITY_TIMEOUT;
 use crate::call::caller::Caller;
 use crate::cipher::decrypt::ParticipantView;
-use crate::gate::permit::{Involvement, Refusal};
 use crate::records::conflict;
 use crate::storage::cache::by_external_ref;
 use crate::storage::content::{Naming, ROW_CONVERSATION};
 use crate::storage::naming::Person;
 use crate::storage::rejection::rejection_error;
+use existing::Found;
 
 /// A conversation to create, already validated against the limits.
 #[derive(Clone)]
@@ -60,18 +61,6 @@ struct EncryptedConversation {
     naming: Vec<u8>,
     /// The participants' references, in order.
     references: Vec<Vec<u8>>,
-}
-
-/// What this node's state has of a conversation to create.
-struct Found {
-    /// The conversation, if its key exists.
-    id: Option<ConversationId>,
-    /// The index of the participant who is stored first: the principal of a SUPPORT conversation.
-    first: usize,
-    /// The participants' keys, as far as they exist.
-    kids: Vec<Option<Kid>>,
-    /// Whether the conversation's key is below the tenant's, and not below a participant's.
-    is_own_principal: bool,
 }
 
 /// A creation that has passed its checks. It holds no key, so a call may keep it while it waits for a quorum.
@@ -332,145 +321,6 @@ impl ChatService {
             self.changed_view(tenant, caller, &cached, "").await
         };
         view.await.map_err(ApiError::after_the_effect)
-    }
-
-    /// Returns whether a creation may make a conversation its own principal. Erasing the staff who open a SUPPORT
-    /// conversation must not destroy what a visitor writes in it later.
-    async fn may_be_own_principal(&self, new: &NewConversation) -> ApiResult<bool> {
-        Ok(new.profile == Profile::Peer
-            || (new.first_visitor().is_none()
-                && Box::pin(self.context.records().supports(Capability::OwnPrincipal)).await?))
-    }
-
-    /// Like [`Self::find`], with a barrier if this node's state may be too old.
-    async fn find_current(
-        &self,
-        tenant: &Tenant,
-        new: &mut NewConversation,
-        name: &[u8],
-        granted: Option<&Status>,
-        is_current: bool,
-    ) -> ApiResult<Found> {
-        let (keys, may_be_own) = (&self.context.keys, self.may_be_own_principal(new).await?);
-        if !is_current {
-            // A person who is not in memory is probably new, so a search before the barrier would be wasted.
-            let is_held = |person: &Person| {
-                keys.unsealed()
-                    .is_ok_and(|it| it.held_subject(tenant, &person.subject).is_some())
-            };
-            if new.participants.iter().all(is_held) {
-                match self.find(tenant, new, name, may_be_own, granted) {
-                    // Another node may have just recorded a consent.
-                    Err(error) if Refusal::caused(&error) => {}
-                    found => return found,
-                }
-            }
-            keys.barrier().await?;
-        }
-        self.find(tenant, new, name, may_be_own, granted)
-    }
-
-    /// Returns the conversation that a creation repeats, if it is stored. Fails if it is another one with the same
-    /// name, which the parent of its key does not state for a conversation that is its own principal.
-    async fn existing(&self, new: &NewConversation, found: &Found) -> ApiResult<Option<ConversationId>> {
-        let Some(id) = found.id else { return Ok(None) };
-        let Some(cached) = self.conversations.cached(&id).await? else {
-            let is_same = !found.is_own_principal || self.may_be_own_principal(new).await?;
-            return is_same.then_some(None).ok_or_else(differs);
-        };
-        if cached.profile != new.profile {
-            return Err(differs());
-        }
-        if !cached.is_own_principal() {
-            return Ok(Some(id));
-        }
-        let is_same = match (new.first_visitor(), cached.served()) {
-            (Some(visitor), served @ Some(_)) => found.kids[visitor] == served,
-            (visitor, _) => {
-                let opener = self
-                    .rows(&id)
-                    .await?
-                    .participants
-                    .first()
-                    .map(|row| row.kid)
-                    .ok_or_else(differs)?;
-                found.kids[0] == Some(opener)
-                    || (visitor.is_none() && !self.context.groups.is_in_use(opener)?)
-            }
-        };
-        is_same.then_some(Some(id)).ok_or_else(differs)
-    }
-
-    /// Checks a creation against the policy and against the key of a conversation with the same name.
-    fn find(
-        &self,
-        tenant: &Tenant,
-        new: &mut NewConversation,
-        name: &[u8],
-        may_be_own: bool,
-        granted: Option<&Status>,
-    ) -> ApiResult<Found> {
-        let (keys, rules) = (&self.context.keys, self.gate.rules(tenant.key().kid())?);
-        let mut kids = Vec::with_capacity(new.participants.len());
-        for at in 0..new.participants.len() {
-            let (earlier, rest) = new.participants.split_at_mut(at);
-            let subject = &mut rest[0].subject;
-            self.gate
-                .respell(tenant, &rules, "participants.subject", subject)?;
-            if earlier.iter().any(|other| other.subject == *subject) {
-                return Err(ApiError::invalid(
-                    format!("participants[{at}].subject"),
-                    "must not be named twice",
-                ));
-            }
-            kids.push(keys.present_subject(tenant, subject)?);
-        }
-        let is_support = new.profile == Profile::Support;
-        let visitor = new.first_visitor();
-        let mut first = visitor.filter(|_| is_support).unwrap_or(0);
-        let id = keys
-            .known_conversation(tenant, name)?
-            .filter(|id| !keys.is_fenced(&id.kid()));
-        let key = id.map_or(Ok(None), |id| self.context.groups.key_state(&id.kid()))?;
-        let parent = key.and_then(|key| key.parent);
-        let is_own_principal = parent.map_or(may_be_own, |parent| parent == tenant.key().kid());
-        match parent {
-            _ if is_own_principal => {}
-            None => {}
-            Some(_) if is_support && parent == kids[first] => {}
-            // An earlier release made the first participant the principal, whatever their role.
-            Some(_) if is_support && parent == kids[0] => first = 0,
-            Some(_) => return Err(differs()),
-        }
-        let mut permitted = Vec::with_capacity(new.purposes.len());
-        for (at, purpose) in new.purposes.iter().enumerate().filter(|_| rules.is_active) {
-            let field = |error: ApiError| ApiError {
-                field: error.field.as_ref().map(|_| format!("purposes[{at}]")),
-                ..error
-            };
-            rules
-                .permit_tenant(purpose)
-                .map_err(|refusal| field(refusal.into()))?;
-            if is_support && (visitor.is_some() || !is_own_principal) {
-                permitted.push(match kids[first] {
-                    None => rules
-                        .permit(granted, purpose, Involvement::Owner)
-                        .map_err(ApiError::from),
-                    known => self.gate.permit(&rules, known, purpose, Involvement::Owner),
-                });
-            }
-        }
-        // One permitted purpose is enough: the person may consent to another during the chat.
-        permitted
-            .into_iter()
-            .reduce(|first, next| first.or_else(|error| next.map_err(|_| error)))
-            .transpose()?;
-        Ok(Found {
-            id,
-            first,
-            kids,
-            is_own_principal,
-        })
     }
 
     async fn encode_creation(
