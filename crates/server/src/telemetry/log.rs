@@ -106,10 +106,10 @@ mod tests {
         assert_eq!(
             Vec::from_iter(lines.iter().map(|line| &line["target"])),
             [
-                "eunoe_chat::ledger::flush",
-                "eunoe_rights::rights::jobs",
-                "eunoe_cluster::rekey::driver",
-                "eunoe_cluster::rekey::verify",
+                "eunoe_node::ledger::flush",
+                "eunoe_node::rights::jobs",
+                "eunoe_node::erasure::rekey",
+                "eunoe_node::erasure::verify",
                 "eunoe_node::rekeying",
                 "eunoe_node::observer",
                 "eunoe_custody::rekey"
