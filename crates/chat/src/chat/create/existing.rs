@@ -106,6 +106,10 @@ impl ChatService {
         granted: Option<&Status>,
     ) -> ApiResult<Found> {
         let (keys, rules) = (&self.context.keys, self.gate.rules(tenant.key().kid())?);
+        // First, because a concurrent creation may add keys between two lookups. Its principal is never the later one.
+        let id = keys
+            .known_conversation(tenant, name)?
+            .filter(|id| !keys.is_fenced(&id.kid()));
         let mut kids = Vec::with_capacity(new.participants.len());
         for at in 0..new.participants.len() {
             let (earlier, rest) = new.participants.split_at_mut(at);
@@ -123,9 +127,6 @@ impl ChatService {
         let is_support = new.profile == Profile::Support;
         let visitor = new.first_visitor();
         let mut first = visitor.filter(|_| is_support).unwrap_or(0);
-        let id = keys
-            .known_conversation(tenant, name)?
-            .filter(|id| !keys.is_fenced(&id.kid()));
         let key = id.map_or(Ok(None), |id| self.context.groups.key_state(&id.kid()))?;
         let parent = key.and_then(|key| key.parent);
         let is_own_principal = parent.map_or(may_be_own, |parent| parent == tenant.key().kid());

@@ -114,7 +114,13 @@ impl ChatService {
     ) -> ApiResult<(ConversationView, bool)> {
         self.context.quota.take(tenant_id, 1)?;
         let mut creation = Box::pin(self.check_creation(tenant_id, new, None)).await?;
-        if let Some(id) = self.existing(&creation.new, &creation.found).await? {
+        let mut existing = self.existing(&creation.new, &creation.found).await;
+        if existing.is_err() && creation.found.kids.contains(&None) {
+            // A concurrent creation may have added those keys, and then the rows.
+            creation = Box::pin(self.check_creation(tenant_id, creation.new, None)).await?;
+            existing = self.existing(&creation.new, &creation.found).await;
+        }
+        if let Some(id) = existing? {
             self.store_origin(creation.tenant, creation.origin, &id).await?;
             return Ok((self.view_of_existing(tenant_id, caller, &id).await?, false));
         }
