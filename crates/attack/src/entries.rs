@@ -21,6 +21,8 @@ const KINDS: [u8; 2] = [1, 7];
 const ENTRY: [u8; 2] = [1, 1];
 /// The control group.
 const CONTROL: u32 = 0;
+/// Most of a preallocated segment is such blocks.
+const ZEROS: &[u8] = &[0; 4096];
 
 /// Adds the commands of all entries in `bytes` to the evidence.
 pub(crate) fn search(evidence: &mut Evidence, bytes: &[u8]) {
@@ -34,6 +36,8 @@ pub(crate) fn search(evidence: &mut Evidence, bytes: &[u8]) {
                 evidence.counts.log_entries += 1;
                 at += whole;
             }
+            // The kind of an entry, within its head, is not zero.
+            None if rest[0] == 0 && rest.starts_with(ZEROS) => at += ZEROS.len() - HEAD_BYTES,
             None => at += 1,
         }
     }

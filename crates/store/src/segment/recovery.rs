@@ -157,7 +157,7 @@ impl RecoveredLog {
         damage: Damage,
     ) -> Result<(), Damage> {
         let rest = bytes.get(self.end as usize..).unwrap_or_default();
-        if rest.iter().all(|byte| *byte == 0) {
+        if rest.chunks(4096).all(|block| [0; 4096].starts_with(block)) {
             return Ok(());
         }
         if !is_last {
