@@ -27,6 +27,11 @@ if selects 'vault::it (standby|transit)::|tests::black_box operations::(outages|
 fi
 if selects 'backup::it s3::'; then scripts/tools/moto.sh --help >/dev/null; fi
 if selects 'backup::it minio::'; then scripts/tools/minio.sh --version >/dev/null; fi
+# That test starts jq thousands of times. `make test-all` runs it with the system's, like the other tests of the guide.
+if [ "${EUNOE_TESTS:-}" != all ] && selects 'evidence::it foreign::shell::p3_by_hand_a_forged'; then
+    EUNOE_FAST_JQ="$(scripts/tools/jq.sh)"
+    export EUNOE_FAST_JQ
+fi
 if selects 'tests::black_box'; then scripts/build.sh --bin eunoed-instrumented; fi
 
 # A cluster test takes one slot, and any other test two. Two cores run five clusters and one other test, or three others.

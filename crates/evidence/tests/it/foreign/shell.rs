@@ -13,6 +13,10 @@ use crate::receipts::destruction::forgeries;
 
 /// Spawns `scripts/by-hand.sh`.
 fn by_hand(name: &str, receipt: &str) -> Child {
+    script(name, receipt).spawn().unwrap()
+}
+
+fn script(name: &str, receipt: &str) -> Command {
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
     fs::create_dir_all(&dir).unwrap();
     let nonce = hex::encode(NONCE);
@@ -27,7 +31,7 @@ fn by_hand(name: &str, receipt: &str) -> Child {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scripts/by-hand.sh");
     let mut command = Command::new(script);
     command.arg(dir).stdout(Stdio::piped()).stderr(Stdio::piped());
-    command.spawn().unwrap()
+    command
 }
 
 /// Waits for the script and returns whether it succeeded, its standard output and its standard error.
@@ -127,7 +131,11 @@ fn p3_by_hand_a_forged_receipt_is_refused_at_the_clause_that_it_fails() {
             verify(&read, &policy(), RequesterProof::default()).is_err(),
             "{number}"
         );
-        (clause, by_hand(&format!("by-hand-forged-{number}"), receipt))
+        let mut script = script(&format!("by-hand-forged-{number}"), receipt);
+        if let Ok(directory) = std::env::var("EUNOE_FAST_JQ") {
+            script.env("PATH", format!("{directory}:{}", std::env::var("PATH").unwrap()));
+        }
+        (clause, script.spawn().unwrap())
     });
     for (number, (clause, checked)) in children.collect::<Vec<_>>().into_iter().enumerate() {
         let (succeeded, stdout, errors) = wait_for_script(checked);
