@@ -158,6 +158,22 @@ tests:
             exp_annotations:
               summary: "Node 2 has not attested the destruction of an old root key. Erasures from that time cannot reach grade FULL."
 
+  # A node returns from a snapshot, and is removed later.
+  - interval: 1m
+    input_series:
+      - series: 'eunoe_nodes_quarantined{job="eunoe", instance="one"}'
+        values: '1x5 0x5'
+    alert_rule_test:
+      - alertname: EunoeNodeQuarantined
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: eunoe, severity: critical}
+            exp_annotations:
+              summary: "A node is quarantined, because its disk lost acknowledged entries. Add a new node, and remove this one as lost."
+      - alertname: EunoeNodeQuarantined
+        eval_time: 9m
+        exp_alerts: []
+
   # A node is not at its site's recorded coordinates.
   - interval: 1m
     input_series:

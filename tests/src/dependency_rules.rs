@@ -315,6 +315,7 @@ pub const OWNERS: &[(&str, &[&str])] = &[
     (
         "prost",
         &[
+            "eunoe-node",
             "eunoe-cluster",
             "eunoe-chat",
             "eunoe-rights",

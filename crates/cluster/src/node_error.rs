@@ -43,6 +43,13 @@ pub enum NodeError {
          this id; clear its data directory, or keep it as evidence, and add the machine as a new node"
     )]
     Removed(NodeId),
+    /// This node's disk lost acknowledged entries.
+    #[error(
+        "node {0} is quarantined and can never rejoin under this id: its disk has lost entries that it had \
+         acknowledged, as after a return to a snapshot; keep its data directory until the cluster is healthy, \
+         add a new node, and run `eunoe cluster remove {0} --lost`"
+    )]
+    Quarantined(NodeId),
     /// A group's initial membership was rejected.
     #[error("failed to bootstrap a group: {0}")]
     Bootstrap(#[source] MembershipError),

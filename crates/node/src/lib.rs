@@ -9,6 +9,7 @@ pub mod membership;
 pub mod node;
 mod observer;
 pub mod peer_handler;
+pub mod quarantine;
 pub mod readiness;
 pub mod replicas;
 pub mod residency;

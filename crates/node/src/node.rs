@@ -33,6 +33,7 @@ use tokio_util::task::TaskTracker;
 use crate::membership::{addresses, bootstrap, drain, peer_entries, resume, step_down, version};
 use crate::observer::Observer;
 use crate::peer_handler::Handler;
+use crate::quarantine::{self, Rollbacks};
 use crate::replicas::local::{self, LocalReplicas};
 use crate::replicas::{balancer, disk, split};
 use crate::residency::transfers::TransferPolicy;
@@ -75,6 +76,8 @@ pub struct NodeComponents<L, F> {
     pub reads_remotely: bool,
     /// The node's signing keys.
     pub signing: SigningParts,
+    /// What the node knows of rolled-back nodes.
+    pub rollbacks: Arc<Rollbacks>,
     /// Binds the node's id to its disk. Set only on the first run.
     pub first_run_marker: Option<FirstRunMarker>,
 }
@@ -91,6 +94,8 @@ pub struct Node {
     pub raft: RaftNode,
     /// The transfer policy and read counts by country.
     pub readers: TransferPolicy,
+    /// What the node knows of rolled-back nodes.
+    pub rollbacks: Arc<Rollbacks>,
     /// The state of its services.
     pub service_state: ServiceState,
     backups: BackupHandle,
@@ -134,6 +139,7 @@ impl Node {
                 hub: Arc::clone(&service_state.hub),
                 rules: Arc::clone(&service_state.rules),
                 readers: readers.clone(),
+                rollbacks: Arc::clone(&parts.rollbacks),
             }),
             blocking: parts.blocking,
         })?;
@@ -151,6 +157,7 @@ impl Node {
             readers,
             service_state,
             backups,
+            rollbacks: parts.rollbacks,
             control_machine: parts.machines.0,
             first_run_marker: Arc::new(parts.first_run_marker),
             tasks: TaskTracker::new(),
@@ -164,6 +171,7 @@ impl Node {
             backups: self.backups.clone(),
             hub: Arc::clone(&self.service_state.hub),
             ledger: Arc::clone(&self.service_state.ledger),
+            rollbacks: Arc::clone(&self.rollbacks),
         })
     }
 
@@ -186,12 +194,25 @@ impl Node {
     pub async fn start(&self) -> Result<(), NodeError> {
         let shared = &self.shared;
         let starting = |what| shared.health.set(HealthState::Starting(what));
+        if self.rollbacks.is_quarantined(shared.config.node_id) {
+            // `faulted` ends the process.
+            return std::future::pending().await;
+        }
         if let Some(first_run_marker) = &*self.first_run_marker {
             starting("waiting for the other members");
             bootstrap::may_start_blank(&shared.config, &shared.peers).await?;
             first_run_marker()?;
         }
-        self.start_groups().await
+        self.start_groups().await?;
+        shared.spawn(quarantine::report_findings(
+            Arc::clone(shared),
+            Arc::clone(&self.rollbacks),
+        ));
+        shared.spawn(quarantine::announce_quarantines(
+            Arc::clone(shared),
+            Arc::clone(&self.rollbacks),
+        ));
+        Ok(())
     }
 
     /// Completes start-up, until the node can serve content or, as a recovery holder, store its share. This
@@ -316,6 +337,7 @@ impl Node {
         };
         tokio::select! {
             biased;
+            error = quarantine::leave(&self.shared, &self.rollbacks) => error,
             failure = self.raft.failed() => NodeError::Faulted(failure.what),
             fault = self.shared.faults.raised() => NodeError::Faulted(fault),
             error = self.shared.failed() => error,

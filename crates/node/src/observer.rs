@@ -10,6 +10,7 @@ use eunoe_custody::Reconciled;
 use eunoe_raft::StateObserver;
 use eunoe_types::{GroupId, NodeId};
 
+use crate::quarantine::Rollbacks;
 use crate::residency::transfers::TransferPolicy;
 
 /// Observes the entries applied on this node.
@@ -19,6 +20,7 @@ pub(crate) struct Observer {
     pub(crate) hub: Arc<Hub>,
     pub(crate) rules: Arc<RuleCache>,
     pub(crate) readers: TransferPolicy,
+    pub(crate) rollbacks: Arc<Rollbacks>,
 }
 
 impl Observer {
@@ -119,6 +121,10 @@ impl StateObserver for Observer {
             && self
                 .node()
                 .is_some_and(|shared| self.hub.has_listeners() && leads(&shared))
+    }
+
+    fn excludes(&self, peer: NodeId) -> bool {
+        self.rollbacks.excludes(peer)
     }
 
     fn may_lead(&self, group: GroupId, node: NodeId) -> Option<bool> {

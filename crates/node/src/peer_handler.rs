@@ -25,8 +25,8 @@ use eunoe_core::{CLUSTER_VERSION, control};
 use eunoe_crypto::SecretBytes;
 use eunoe_evidence::SignedCheckpoint;
 use eunoe_proto::peer::{
-    DescribeReplicasResponse, FollowRequest, FollowResponse, QueryRequest, QueryResponse, UploadPartRequest,
-    UploadPartResponse,
+    DescribeReplicasResponse, FollowRequest, FollowResponse, QueryRequest, QueryResponse,
+    ReportRollbackRequest, UploadPartRequest, UploadPartResponse,
 };
 use eunoe_raft::{GroupHandle, ProposeError, Turn};
 use eunoe_types::{BootId, ConversationId, Fault, GroupId, NodeId};
@@ -34,6 +34,7 @@ use eunoe_vault::Slot;
 use futures::stream::{self, BoxStream, StreamExt as _};
 
 use crate::membership::{admission, bootstrap, drain, peer_entries, retire};
+use crate::quarantine::{self, Rollbacks};
 use crate::replicas::status;
 
 /// How long a peer may wait for an entry to be applied here.
@@ -47,6 +48,7 @@ pub(crate) struct Handler {
     pub(crate) backups: BackupHandle,
     pub(crate) hub: Arc<Hub>,
     pub(crate) ledger: Arc<Ledger>,
+    pub(crate) rollbacks: Arc<Rollbacks>,
 }
 
 impl TransferSigner for Handler {
@@ -200,6 +202,10 @@ impl PeerHandler for Handler {
 
     async fn flush_ledger(&self) -> bool {
         self.ledger.flushed_with_counts().await
+    }
+
+    async fn report_rollback(&self, from: NodeId, report: ReportRollbackRequest) -> Option<bool> {
+        quarantine::receive(&self.shared, &self.rollbacks, from, report).await
     }
 
     async fn relay_typing(&self, conversation: ConversationId, participant: u32, active: bool) {

@@ -1,5 +1,5 @@
-//! The small files of a data directory: its identity, the signing seed, the last cosigned checkpoint and the
-//! removal marker.
+//! The small files of a data directory: its identity, the signing seed, the last cosigned checkpoint, the
+//! known rollbacks and the removal marker.
 
 use std::fs;
 use std::io::{self, Write as _};
@@ -12,12 +12,15 @@ use eunoe_cluster::node_error::NodeError;
 use eunoe_cluster::signing::attester::SigningParts;
 use eunoe_cluster::signing::cosigned::{LastCosigned, NEVER_COSIGNED};
 use eunoe_crypto::{SecretBytes, SecretKey};
+use eunoe_node::quarantine::{RollbackFile, Rollbacks};
 use eunoe_types::Fault;
 
 /// The file with the seed of the node's signing keys.
 pub(crate) const SIGNING_FILE: &str = "signing.key";
 /// The marker file of a node that was removed from its cluster.
 pub(crate) const REMOVED_FILE: &str = "removed";
+/// The file with what the node knows of rolled-back nodes.
+pub(crate) const ROLLBACKS_FILE: &str = "rollbacks";
 /// The file with the last transparency log checkpoint that the node cosigned.
 const COSIGNED_FILE: &str = "cosigned";
 /// The file that identifies the node that owns the data.
@@ -95,6 +98,34 @@ impl LastCosigned for CosignedFile {
         let written = write_durably(&self.0, checkpoint);
         written.map_err(|error| Fault::io("write the node's last cosigned checkpoint", error))
     }
+}
+
+/// Stores the known rollbacks in a data directory.
+struct RollbacksIn(PathBuf);
+
+impl RollbackFile for RollbacksIn {
+    fn read(&self) -> Result<Option<Vec<u8>>, Fault> {
+        match fs::read(self.0.join(ROLLBACKS_FILE)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            read => read
+                .map(Some)
+                .map_err(|error| Fault::io("read the known rollbacks", error)),
+        }
+    }
+
+    fn replace(&self, content: &[u8], is_quarantined: bool) -> Result<(), Fault> {
+        let written = write_durably(&self.0.join(ROLLBACKS_FILE), content);
+        written.map_err(|error| Fault::io("write the known rollbacks", error))?;
+        match is_quarantined {
+            true => mark_removed(&self.0),
+            false => Ok(()),
+        }
+    }
+}
+
+/// Loads what a node knows of rolled-back nodes.
+pub(crate) fn rollbacks(config: &Config) -> Result<Rollbacks, Fault> {
+    Rollbacks::open(config.node_id, Box::new(RollbacksIn(config.data_dir.clone())))
 }
 
 /// Loads a node's signing keys and its last cosigned checkpoint.

@@ -27,14 +27,14 @@ static ALLOCATOR: MiMalloc = MiMalloc;
 const SUCCESS: i32 = 0;
 /// Exit code for a failed command or a faulted node.
 const FAILED: i32 = 1;
-/// Exit code for a node that was removed from its cluster or handed its share over to a new incarnation of
+/// Exit code for a node that was removed or quarantined, or handed its share over to a new incarnation of
 /// its realm. Restarting it is pointless.
 const REMOVED: i32 = 4;
 
 /// Run a Eunoe node.
 ///
 /// Exit codes: 0 after a requested shutdown, 1 if the node cannot continue, 2 for invalid arguments, and 4 if
-/// the node was permanently removed from its cluster or handed its share over to a new incarnation of its
+/// the node was permanently removed or quarantined, or handed its share over to a new incarnation of its
 /// realm. Do not restart it after exit code 4.
 #[derive(Parser)]
 #[command(version, args_conflicts_with_subcommands = true)]
@@ -274,7 +274,10 @@ fn run(path: &Path) -> Outcome {
         let full = space::full_disk(&data_dir, &format!("{error}: {causes}"));
         let full = full.map_or_else(String::new, |full| format!("; {full}"));
         tracing::error!(causes, "the node stops: {error}{full}");
-        let is_removed = matches!(error, NodeError::Removed(_) | NodeError::HandedOver(_));
+        let is_removed = matches!(
+            error,
+            NodeError::Removed(_) | NodeError::Quarantined(_) | NodeError::HandedOver(_)
+        );
         return Ok(if is_removed { REMOVED } else { FAILED });
     }
     Ok(SUCCESS)

@@ -12,6 +12,7 @@ use std::time::Instant;
 
 use clap::Parser;
 use eunoe_sim::world::coverage::Coverage;
+use eunoe_sim::world::faults::rollback::{Rollback, roll_back};
 use eunoe_sim::world::{Options, Report, model, run};
 
 /// Simulate one cluster per seed, and check what its clients observed.
@@ -42,6 +43,9 @@ struct Arguments {
     /// Run the model test of rights instead, without faults.
     #[arg(long)]
     model: bool,
+    /// Roll a disk back instead. The seed selects one of three scenarios.
+    #[arg(long, conflicts_with = "model")]
+    rollbacks: bool,
     /// Print each seed's trace and client history.
     #[arg(long)]
     trace: bool,
@@ -55,6 +59,24 @@ struct Arguments {
     /// Continue after a violation.
     #[arg(long)]
     keep_going: bool,
+}
+
+/// Runs one seed and returns its violations.
+fn run_seed(seed: u64, arguments: &Arguments, options: Options, coverage: &Coverage) -> Vec<String> {
+    match arguments.model {
+        true => Vec::from_iter(model::check(seed, options).err()),
+        false if arguments.rollbacks => {
+            Vec::from_iter(roll_back(seed, Rollback::ALL[seed as usize % Rollback::ALL.len()]).err())
+        }
+        false => {
+            let report = run(seed, options);
+            coverage.add(&report.coverage);
+            if arguments.trace {
+                print_trace(seed, &report);
+            }
+            report.violations
+        }
+    }
 }
 
 fn main() -> ExitCode {
@@ -82,17 +104,7 @@ fn main() -> ExitCode {
                         return;
                     }
                     drop(failed_so_far);
-                    let violations = match arguments.model {
-                        true => Vec::from_iter(model::check(seed, options).err()),
-                        false => {
-                            let report = run(seed, options);
-                            coverage.add(&report.coverage);
-                            if arguments.trace {
-                                print_trace(seed, &report);
-                            }
-                            report.violations
-                        }
-                    };
+                    let violations = run_seed(seed, &arguments, options, &coverage);
                     if !violations.is_empty() {
                         failed_so_far = failed.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
                         failed_so_far.insert(seed);
@@ -110,7 +122,7 @@ fn main() -> ExitCode {
     let missing = coverage.missing(arguments.moves || arguments.splits, arguments.splits);
     let seconds = started.elapsed().as_secs_f64();
     let ran = next.load(Ordering::Relaxed).min(end) - arguments.first;
-    if !arguments.model {
+    if !arguments.model && !arguments.rollbacks {
         println!("{coverage}");
     }
     println!(

@@ -213,6 +213,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Transparency log entries from the last {{ $value | humanizeDuration }} are in no checkpoint that auditors would accept. Too few nodes or witnesses are signing."
+      - alert: EunoeNodeQuarantined
+        expr: max by (job) (eunoe_nodes_quarantined) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "A node is quarantined, because its disk lost acknowledged entries. Add a new node, and remove this one as lost."
       - alert: EunoeNodeTooNear
         expr: max by (job) (eunoe_nodes_too_near) > 0
         for: 15m

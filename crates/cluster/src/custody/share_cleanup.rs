@@ -79,6 +79,15 @@ pub(super) fn destroy_obsolete_shares(
     })
 }
 
+/// Destroys the shares of all epochs before this one.
+pub fn destroy_before(vault: &dyn ErasableVault, epoch: u64) -> Result<(), VaultError> {
+    let retention = Retention {
+        slots: Vec::new(),
+        first_from: None,
+    };
+    destroy_obsolete_shares(vault, &retention, |slot| slot.epoch >= epoch).map(drop)
+}
+
 /// Destroys the shares in the vault of a node that has never run, and removes the vault. A vault with
 /// deferred deletion is left in place until that completes, and the path of its file is returned.
 pub fn discard(config: &Config) -> Result<Option<PathBuf>, NodeError> {

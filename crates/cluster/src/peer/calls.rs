@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use eunoe_core::Row;
 use eunoe_crypto::SecretBytes;
+use eunoe_proto::peer::ReportRollbackRequest;
 use eunoe_raft::TransportError;
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
 use eunoe_vault::Slot;
@@ -85,6 +86,14 @@ pub trait PeerCalls: ReplicaCalls {
 
     /// Waits until `to` has stored the reads that it has served in the access ledger.
     async fn flush_ledger(&self, to: NodeId, timeout: Duration) -> Result<(), TransportError>;
+
+    /// Reports a rolled-back node to `to`, and returns whether `to` treats it as quarantined.
+    async fn report_rollback(
+        &self,
+        to: NodeId,
+        report: ReportRollbackRequest,
+        timeout: Duration,
+    ) -> Result<bool, TransportError>;
 
     /// Relays a typing notice to the tails on `to`.
     async fn relay_typing(

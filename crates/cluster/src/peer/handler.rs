@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use eunoe_crypto::SecretBytes;
+use eunoe_proto::peer::ReportRollbackRequest;
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
 use eunoe_vault::Slot;
 
@@ -63,6 +64,10 @@ pub trait PeerHandler: TransferSigner + ReplicaHandler {
 
     /// Stores the reads that this node has served in the access ledger. Returns whether all were stored.
     async fn flush_ledger(&self) -> bool;
+
+    /// Checks the report of a rolled-back node, and returns whether that node is quarantined. `None` if the report
+    /// cannot be checked yet.
+    async fn report_rollback(&self, from: NodeId, report: ReportRollbackRequest) -> Option<bool>;
 
     /// Relays a typing notice to the tails on this node. Must not wait for a slow tail.
     async fn relay_typing(&self, conversation: ConversationId, participant: u32, active: bool);

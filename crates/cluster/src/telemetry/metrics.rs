@@ -145,6 +145,8 @@ metrics! {
              snapshots and temporary files; 0 if there is none");
         PURGE_DEADLINE = ("eunoe_purge_deadline_seconds", Kind::Gauge, "s", [], "Age that the oldest unpurged ciphertext must not reach: `erasure.purge_deadline_s`");
         OLDEST_ROOT = ("eunoe_oldest_held_root_epoch", Kind::Gauge, "1", ["node"], "Oldest epoch whose root, or a share of it, a node may still hold according to its attestations");
+        NODES_QUARANTINED = ("eunoe_nodes_quarantined", Kind::Gauge, "1", [], "Nodes that are quarantined because \
+             their disks lost acknowledged entries, and are not removed yet");
         NODES_TOO_NEAR = ("eunoe_nodes_too_near", Kind::Gauge, "1", [], "Nodes whose round-trip time from this node is shorter than light \
              would need between the two sites, as located by operators");
         PLACEMENT_LEFT = ("eunoe_placement_left_seconds", Kind::Gauge, "s", ["field"], "Time for which the placement policy still allows the node's site \

@@ -11,6 +11,7 @@ mod propose;
 mod quorum_check;
 mod read_index;
 mod read_quorum;
+mod rollback;
 mod senders;
 mod status;
 mod successor;

@@ -75,6 +75,9 @@ impl Senders {
     /// Checks that the node that `vote` names may campaign or lead with it.
     pub(crate) async fn check(&self, vote: Vote) -> Result<(), ServeError> {
         let sender = NodeId(vote.leader_id.node_id);
+        if self.excludes(sender) {
+            return Err(ServeError::NotVoter);
+        }
         if self.follows(vote) || self.trusted_voters.contains(&sender) {
             return Ok(());
         }
@@ -95,6 +98,11 @@ impl Senders {
             true => Ok(()),
             false => Err(ServeError::NotVoter),
         }
+    }
+
+    /// Whether even a sender that has passed [`Self::check`] must be refused from now on.
+    pub(crate) fn excludes(&self, sender: NodeId) -> bool {
+        self.observer.excludes(sender)
     }
 
     /// Answers another node's question about the node that `vote` names, with the log id of the membership in

@@ -26,6 +26,10 @@ impl Tombstone {
         Self { last, is_ahead }
     }
 
+    pub(crate) fn last(&self) -> Option<LogId> {
+        self.last
+    }
+
     /// Whether a log that ends at `last` is older than the deleted one.
     pub(crate) fn is_after(&self, last: Option<LogId>) -> bool {
         last < self.last

@@ -4,6 +4,7 @@
 //! channel.
 
 mod append_stream;
+mod exclusion;
 mod followers;
 mod in_flight;
 mod link;
@@ -20,6 +21,7 @@ use openraft::RaftNetworkFactory;
 use crate::log_store::LogPins;
 use crate::types::TypeConfig;
 use crate::{Blocking, Channel, Node, PeerTransport, Target};
+pub(crate) use exclusion::Excluding;
 pub(crate) use followers::Followers;
 pub use followers::READER_SPAN;
 pub(crate) use link::{ALL_GROUPS, IN_FLIGHT_MAX, Links, Urgency};

@@ -2,10 +2,10 @@
 //!
 //! A peer that acknowledged an entry has it on disk. If it later reports the entry as missing, it was
 //! restored from an older copy of its data or its disk lost a sync. openraft considers that impossible and
-//! would stop the leader, and then each successor. The peer is therefore treated as unreachable until an
-//! operator replaces it with a new node.
+//! would stop the leader, and then each successor. The peer is therefore treated as unreachable, and reported
+//! through [`GroupHandle::lost_entries`](crate::GroupHandle::lost_entries).
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use eunoe_types::{GroupId, NodeId};
@@ -15,7 +15,7 @@ use crate::types::{LogId, Vote};
 /// The acknowledgements that this node received from the peers of one group.
 #[derive(Default)]
 pub(crate) struct AckTracker {
-    peers: Mutex<HashMap<NodeId, Acknowledgement>>,
+    peers: Mutex<BTreeMap<NodeId, Acknowledgement>>,
 }
 
 struct Acknowledgement {
@@ -36,7 +36,7 @@ impl Acknowledgement {
 }
 
 impl AckTracker {
-    fn peers(&self) -> MutexGuard<'_, HashMap<NodeId, Acknowledgement>> {
+    fn peers(&self) -> MutexGuard<'_, BTreeMap<NodeId, Acknowledgement>> {
         // No code panics while holding the lock.
         self.peers.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -50,6 +50,8 @@ impl AckTracker {
             *ack = Acknowledgement::new(vote);
         }
         if ack.vote == *vote {
+            // A refusal may arrive after the acknowledgement of a later request.
+            ack.is_reverted &= last < ack.last;
             ack.last = ack.last.max(last);
         }
     }
@@ -62,6 +64,15 @@ impl AckTracker {
     /// Returns the last log id that the peer acknowledged to the leader with this vote.
     pub(crate) fn last(&self, peer: NodeId, vote: &Vote) -> Option<LogId> {
         self.peers().get(&peer).filter(|ack| ack.vote == *vote)?.last
+    }
+
+    /// Returns the peers that lack what they acknowledged to this node, with its vote then and their last log id.
+    pub(crate) fn reverted(&self) -> Vec<(NodeId, Vote, LogId)> {
+        let peers = self.peers();
+        let reverted = peers.iter().filter(|(_, ack)| ack.is_reverted);
+        reverted
+            .filter_map(|(peer, ack)| Some((*peer, ack.vote, ack.last?)))
+            .collect()
     }
 
     /// Whether a peer that reports `missing` as absent had acknowledged it.

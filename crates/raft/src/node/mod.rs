@@ -20,7 +20,7 @@ use eunoe_types::{GroupId, NodeId};
 use futures::future::join_all;
 
 use crate::group::GroupFailure;
-use crate::network::Links;
+use crate::network::{Excluding, Links};
 use crate::rounds::{DeferSyncs, Rounds, Scheduler};
 use crate::state::StateObserver;
 use crate::tasks::TaskSet;
@@ -92,7 +92,10 @@ impl RaftNode {
             config: parts.config,
             log: Arc::new(parts.log),
             states: parts.states,
-            transport: parts.transport,
+            transport: Arc::new(Excluding {
+                transport: parts.transport,
+                observer: Arc::clone(&parts.observer),
+            }),
             observer: parts.observer,
             blocking: parts.blocking,
         })

@@ -110,7 +110,7 @@ impl CheckedAppends {
         let request = decode_append(&body)?;
         // An accepted vote needs no second check: this node either still follows it, or has a higher vote,
         // and then openraft rejects the request.
-        if self.accepted != Some(request.vote) {
+        if self.accepted != Some(request.vote) || self.origin.senders.excludes(self.origin.from) {
             self.origin.check(request.vote).await?;
             self.accepted = Some(request.vote);
         }

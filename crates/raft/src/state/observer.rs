@@ -25,6 +25,11 @@ pub trait StateObserver: Send + Sync + 'static {
         false
     }
 
+    /// Whether no group may exchange messages with a peer, because it or this node is quarantined.
+    fn excludes(&self, _peer: NodeId) -> bool {
+        false
+    }
+
     /// Whether a node may campaign in `group` or lead it. `None` leaves that to the group's own membership.
     fn may_lead(&self, _group: GroupId, _node: NodeId) -> Option<bool> {
         None

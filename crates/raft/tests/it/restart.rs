@@ -8,7 +8,9 @@ use eunoe_store::{Completion, LogEngine as _, MemStates, RocksStates, StateEngin
 use eunoe_types::NodeId;
 use tokio::time::timeout;
 
-use crate::support::{Cluster, GROUP, MemCluster, States, TIMEOUT, command, config, ledger, peer, within};
+use crate::support::{
+    Cluster, GROUP, MemCluster, States, TIMEOUT, command, config, eventually, ledger, peer, within,
+};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_nodes_crash_and_nothing_acknowledged_is_lost() {
@@ -244,6 +246,21 @@ async fn a_reverted_follower_does_not_stop_the_leader() {
     let behind = cluster.group(reverted);
     let late = behind.read_barrier(Duration::from_secs(1)).await;
     assert!(late.is_err(), "the reverted node must not catch up");
+    eventually("the leader notices", || {
+        !cluster.group(leader).lost_entries().is_empty()
+    })
+    .await;
+    let [(node, entry)] = &cluster.group(leader).lost_entries()[..] else {
+        panic!("not exactly one finding")
+    };
+    assert_eq!(*node, NodeId(reverted));
+    for id in 1..=3 {
+        assert_eq!(
+            cluster.group(id).lacks(entry).await.unwrap(),
+            id == reverted,
+            "node {id}"
+        );
+    }
     assert_eq!(cluster.leader_among(&others).await, leader);
     assert_eq!(cluster.group(leader).leadership().term, term);
     cluster.shutdown().await;

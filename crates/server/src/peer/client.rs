@@ -17,7 +17,7 @@ use eunoe_proto::peer::propose_response::Outcome;
 use eunoe_proto::peer::{
     AwaitAppliedRequest, ChangeGroupRequest, CosignRequest, DrainRequest, EchoRequest, FlushLedgerRequest,
     InstallRootRequest, JudgeNodeRequest, OpenHandOverRequest, PingRequest, PossessRequest, ProposeRequest,
-    RelayTypingRequest, ReleaseRootRequest, RenewLeaseRequest, RetireRequest,
+    RelayTypingRequest, ReleaseRootRequest, RenewLeaseRequest, ReportRollbackRequest, RetireRequest,
 };
 use eunoe_raft::TransportError;
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
@@ -230,6 +230,21 @@ impl PeerCalls for PeerClient {
         let mut link = self.link(to)?;
         let request = with_timeout(FlushLedgerRequest {}, timeout);
         within(timeout, link.client.flush_ledger(request)).await.map(drop)
+    }
+
+    async fn report_rollback(
+        &self,
+        to: NodeId,
+        report: ReportRollbackRequest,
+        timeout: Duration,
+    ) -> Result<bool, TransportError> {
+        let mut link = self.link(to)?;
+        let response = within(
+            timeout,
+            link.client.report_rollback(with_timeout(report, timeout)),
+        )
+        .await?;
+        Ok(response.into_inner().quarantined)
     }
 
     async fn relay_typing(

@@ -22,8 +22,8 @@ use eunoe_proto::peer::{
     OpenHandOverResponse, PingRequest, PingResponse, PossessRequest, PossessResponse, ProposeRequest,
     ProposeResponse, QueryRequest, QueryResponse, RaftAppendRequest, RaftAppendResponse, RaftCallRequest,
     RaftCallResponse, RaftSnapshotRequest, RaftSnapshotResponse, RelayTypingRequest, RelayTypingResponse,
-    ReleaseRootRequest, ReleaseRootResponse, RenewLeaseRequest, RenewLeaseResponse, RetireRequest,
-    RetireResponse, UploadPartRequest, UploadPartResponse,
+    ReleaseRootRequest, ReleaseRootResponse, RenewLeaseRequest, RenewLeaseResponse, ReportRollbackRequest,
+    ReportRollbackResponse, RetireRequest, RetireResponse, UploadPartRequest, UploadPartResponse,
 };
 use eunoe_raft::CallKind;
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
@@ -364,6 +364,17 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         match self.handler.flush_ledger().await {
             true => Ok(Response::new(FlushLedgerResponse {})),
             false => Err(Status::aborted("the ledger was not stored in time")),
+        }
+    }
+
+    async fn report_rollback(
+        &self,
+        request: Request<ReportRollbackRequest>,
+    ) -> Result<Response<ReportRollbackResponse>, Status> {
+        let from = identity(&request)?.node;
+        match self.handler.report_rollback(from, request.into_inner()).await {
+            Some(quarantined) => Ok(Response::new(ReportRollbackResponse { quarantined })),
+            None => Err(Status::aborted("the report cannot be checked yet")),
         }
     }
 

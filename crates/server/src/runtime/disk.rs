@@ -7,12 +7,13 @@ use eunoe_cluster::data_dir::{LOG_DIR, STATE_DIR};
 use eunoe_cluster::node_error::NodeError;
 use eunoe_cluster::signing::attester::SigningParts;
 use eunoe_cluster::vaults;
+use eunoe_node::quarantine::Rollbacks;
 use eunoe_raft::with_low_priority;
 use eunoe_store::{RocksOptions, RocksStates, SegmentLog, SegmentLogOptions, has_log};
 use eunoe_types::Fault;
 use eunoe_vault::ErasableVault;
 
-use crate::data_files::{REMOVED_FILE, create_dir, is_owned, signing};
+use crate::data_files::{REMOVED_FILE, create_dir, is_owned, rollbacks, signing};
 use crate::restore::hand_over::{self};
 use crate::restore::{self};
 
@@ -26,6 +27,8 @@ pub(super) struct Disk {
     pub vault: Arc<dyn ErasableVault>,
     /// The node's signing keys and its last cosigned checkpoint.
     pub signing: SigningParts,
+    /// What the node knows of rolled-back nodes.
+    pub rollbacks: Arc<Rollbacks>,
     /// Whether this is the node's first run on this directory.
     pub is_new: bool,
 }
@@ -37,7 +40,9 @@ impl Disk {
         create_dir(root)?;
         hand_over::check(root)?;
         restore::check(root)?;
-        if root.join(REMOVED_FILE).exists() {
+        let rollbacks = Arc::new(rollbacks(config)?);
+        // A quarantined node starts no group, but may still have shares to destroy.
+        if root.join(REMOVED_FILE).exists() && !rollbacks.is_quarantined(config.node_id) {
             return Err(NodeError::Removed(config.node_id));
         }
         let is_new = !is_owned(config)?;
@@ -68,6 +73,7 @@ impl Disk {
             states,
             vault,
             signing: signing(root)?,
+            rollbacks,
             is_new,
         })
     }

@@ -12,7 +12,7 @@ use eunoe_store::fsck::{self, Condition, Finding};
 use eunoe_types::Fault;
 use eunoe_vault::{FileVault, VaultCheck, check_catalog};
 
-use crate::data_files::{self, IDENTITY_FILE, REMOVED_FILE, SIGNING_FILE};
+use crate::data_files::{self, IDENTITY_FILE, REMOVED_FILE, ROLLBACKS_FILE, SIGNING_FILE};
 
 /// Checks all files of a stopped node. A fault means that the check itself could not run.
 pub fn check_files(config: &Config) -> Result<Vec<Finding>, Fault> {
@@ -33,6 +33,15 @@ fn new_finding(path: &Path, condition: Condition, detail: impl Into<String>) -> 
 }
 
 fn identity(config: &Config) -> Finding {
+    let rollbacks = config.data_dir.join(ROLLBACKS_FILE);
+    match data_files::rollbacks(config) {
+        Err(fault) => return new_finding(&rollbacks, Condition::Damaged, fault.to_string()),
+        Ok(known) if known.is_quarantined(config.node_id) => {
+            let detail = "this node is quarantined, because its disk lost acknowledged entries";
+            return new_finding(&rollbacks, Condition::Damaged, detail);
+        }
+        Ok(_) => {}
+    }
     let removed = config.data_dir.join(REMOVED_FILE);
     if removed.exists() {
         let detail = "the cluster permanently removed this node; it will not start again";

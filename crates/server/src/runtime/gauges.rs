@@ -28,6 +28,13 @@ pub(super) fn observe_all(core: &Node, log: &SegmentLog, states: Arc<RocksStates
         observe_clock(shared);
         observe_rights(shared, &core.service_state.ledger);
     }
+    of_node(
+        &core.rollbacks,
+        &metrics::NODES_QUARANTINED,
+        |rollbacks, observed| {
+            observed.set(rollbacks.quarantined().len() as f64, &[]);
+        },
+    );
     of_node(shared, &metrics::EPOCH, |shared, observed| {
         if let Ok(keys) = shared.keyring.unsealed() {
             observed.set(keys.epoch() as f64, &[]);
@@ -52,29 +59,7 @@ pub(super) fn observe_all(core: &Node, log: &SegmentLog, states: Arc<RocksStates
         observed.set(age as f64 / 1e3, &[]);
         Ok(())
     });
-    of_control(shared, &metrics::OLDEST_ROOT, |view, observed| {
-        for (node, holder) in control::holders(view)? {
-            observed.set(holder.oldest() as f64, &[Attribute::Node(node)]);
-        }
-        Ok(())
-    });
-    of_node(shared, &metrics::SHARE_KEPT, |shared, observed| {
-        // A share in an unresponsive vault is unusable.
-        let keeps = shared.keeps_share() == Some(true) && !shared.vault_is_unresponsive();
-        observed.set(f64::from(u8::from(keeps)), &[]);
-    });
-    of_control(shared, &metrics::ROOT_THRESHOLD, |view, observed| {
-        if let Some(root) = control::root(view)? {
-            observed.set(root.sharing.threshold.into(), &[]);
-        }
-        Ok(())
-    });
-    of_control(shared, &metrics::ROOT_HOLDERS, |view, observed| {
-        if let Some(commitments) = control::root(view)?.and_then(|root| root.commitments) {
-            observed.set(commitments.stored_by.len() as f64, &[]);
-        }
-        Ok(())
-    });
+    observe_shares(shared);
     observe_backups(shared);
     of_node(shared, &metrics::DRAINING, |shared, observed| {
         let draining = shared.is_draining() || shared.health.get() == HealthState::Draining;
@@ -194,6 +179,32 @@ fn observe_storage(log: &SegmentLog, states: Arc<RocksStates>) {
     of_log(log, &metrics::LOG_RECORDS, |log| log.records as f64);
     of_log(log, &metrics::LOG_BYTES, |log| log.bytes as f64);
     of_log(log, &metrics::LOG_STALLED, |log| log.stalled_us as f64 / 1e6);
+}
+
+fn observe_shares(shared: &Arc<NodeContext>) {
+    of_control(shared, &metrics::OLDEST_ROOT, |view, observed| {
+        for (node, holder) in control::holders(view)? {
+            observed.set(holder.oldest() as f64, &[Attribute::Node(node)]);
+        }
+        Ok(())
+    });
+    of_node(shared, &metrics::SHARE_KEPT, |shared, observed| {
+        // A share in an unresponsive vault is unusable.
+        let keeps = shared.keeps_share() == Some(true) && !shared.vault_is_unresponsive();
+        observed.set(f64::from(u8::from(keeps)), &[]);
+    });
+    of_control(shared, &metrics::ROOT_THRESHOLD, |view, observed| {
+        if let Some(root) = control::root(view)? {
+            observed.set(root.sharing.threshold.into(), &[]);
+        }
+        Ok(())
+    });
+    of_control(shared, &metrics::ROOT_HOLDERS, |view, observed| {
+        if let Some(commitments) = control::root(view)?.and_then(|root| root.commitments) {
+            observed.set(commitments.stored_by.len() as f64, &[]);
+        }
+        Ok(())
+    });
 }
 
 fn observe_groups(shared: &Arc<NodeContext>) {

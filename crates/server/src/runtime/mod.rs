@@ -16,7 +16,6 @@ use std::time::Duration;
 
 use eunoe_cluster::backup::Backups;
 use eunoe_cluster::config::Config;
-use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::custody::seal_check;
 use eunoe_cluster::env::TestSwitches;
 use eunoe_cluster::health::HealthState;
@@ -133,6 +132,7 @@ fn parts(config: Config, disk: Disk, network: &NetworkStack) -> NodeComponents<S
         blocking: Blocking::Pool,
         reads_remotely: switches.remote_groups,
         signing: disk.signing,
+        rollbacks: disk.rollbacks,
         first_run_marker: disk
             .is_new
             .then(|| Box::new(move || data_files::mark_first_run(&identity)) as FirstRunMarker),
@@ -258,10 +258,11 @@ fn signal_fault(error: std::io::Error) -> NodeError {
 
 /// Builds the dependencies of the cluster service.
 fn cluster_context(
-    shared: &Arc<NodeContext>,
+    core: &Node,
     log: &SegmentLog,
     backups: Option<Arc<Backups>>,
 ) -> Result<ClusterContext, NodeError> {
+    let shared = &core.shared;
     let (own, for_vaults, for_approval) = (Arc::clone(shared), Arc::clone(shared), Arc::clone(shared));
     Ok(ClusterContext {
         shared: Arc::clone(shared),
@@ -281,6 +282,7 @@ fn cluster_context(
         }),
         log: log.clone(),
         faults: shared.faults.clone(),
+        rollbacks: Arc::clone(&core.rollbacks),
         backups,
     })
 }

@@ -250,7 +250,7 @@ async fn client_service(
     let chat = ChatServiceServer::new(Chat::new(node.chat, shared.faults.clone()))
         .max_decoding_message_size(REQUEST_BYTES_MAX)
         .max_encoding_message_size(2 * REQUEST_BYTES_MAX);
-    let cluster = ClusterServiceServer::new(Cluster::new(super::cluster_context(shared, log, backups)?))
+    let cluster = ClusterServiceServer::new(Cluster::new(super::cluster_context(core, log, backups)?))
         .max_decoding_message_size(REQUEST_BYTES_MAX);
     let audit = AuditServiceServer::new(Audits::new(audit, shared.faults.clone()))
         .max_decoding_message_size(REQUEST_BYTES_MAX);

@@ -19,8 +19,8 @@ use eunoe_core::placement::Policy;
 use eunoe_crypto::SecretBytes;
 use eunoe_evidence::{Attester, Statement};
 use eunoe_proto::peer::{
-    DescribeReplicasResponse, FollowRequest, FollowResponse, QueryRequest, QueryResponse, UploadPartRequest,
-    UploadPartResponse,
+    DescribeReplicasResponse, FollowRequest, FollowResponse, QueryRequest, QueryResponse,
+    ReportRollbackRequest, UploadPartRequest, UploadPartResponse,
 };
 use eunoe_raft::{CallKind, Channel, PeerTransport as _, ServeError, Target, TransportError};
 use eunoe_server::peer::{GrpcTransport, PeerClient, PeerLinks, PeerServer};
@@ -274,6 +274,10 @@ impl PeerHandler for Handler {
 
     async fn flush_ledger(&self) -> bool {
         true
+    }
+
+    async fn report_rollback(&self, _: NodeId, report: ReportRollbackRequest) -> Option<bool> {
+        Some(report.quarantined)
     }
 
     async fn relay_typing(&self, _: ConversationId, participant: u32, active: bool) {

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use eunoe_cluster::signing::cosigned::{LastCosigned, NEVER_COSIGNED};
+use eunoe_node::quarantine::RollbackFile;
 use eunoe_store::{MemLog, MemStates};
 use eunoe_types::Fault;
 use rand::RngExt as _;
@@ -30,6 +31,10 @@ pub(super) struct Disk {
     pub(super) initialised: Arc<AtomicBool>,
     /// The last checkpoint that it cosigned.
     pub(super) cosigned: MemCosigned,
+    /// What the node knows of rolled-back nodes.
+    pub(super) rollbacks: MemRollbacks,
+    /// Whether this is a copy, which may lack what the node acknowledged.
+    pub(super) is_copy: bool,
     /// Whether syncs are slow.
     pub(super) slow: bool,
     /// When the sync in progress completes, and how many calls it covers.
@@ -47,6 +52,21 @@ impl LastCosigned for MemCosigned {
 
     fn replace(&self, checkpoint: &[u8]) -> Result<(), Fault> {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = checkpoint.to_vec();
+        Ok(())
+    }
+}
+
+/// The file of known rollbacks.
+#[derive(Clone, Default)]
+pub(super) struct MemRollbacks(Arc<Mutex<Option<Vec<u8>>>>);
+
+impl RollbackFile for MemRollbacks {
+    fn read(&self) -> Result<Option<Vec<u8>>, Fault> {
+        Ok(self.0.lock().unwrap_or_else(PoisonError::into_inner).clone())
+    }
+
+    fn replace(&self, content: &[u8], _is_quarantined: bool) -> Result<(), Fault> {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(content.to_vec());
         Ok(())
     }
 }
@@ -71,9 +91,28 @@ impl Disk {
             vault: Arc::default(),
             initialised: Arc::default(),
             cosigned: MemCosigned(Arc::new(Mutex::new(NEVER_COSIGNED.to_vec()))),
+            rollbacks: MemRollbacks::default(),
+            is_copy: false,
             slow: false,
             sync: None,
         }
+    }
+
+    /// Copies what is durable, like a snapshot of the machine. The copy stores its snapshots in `directory`.
+    pub(super) fn copy(&self, directory: &Path) -> Result<Self, Fault> {
+        let (log, states) = (self.log.copy(), self.states.copy(directory.to_owned()));
+        log.hold();
+        Ok(Self {
+            log,
+            states: Arc::new(states.map_err(|error| Fault::io("copy a disk", error))?),
+            vault: Arc::new(self.vault.copy()),
+            initialised: Arc::new(self.is_initialised().into()),
+            cosigned: MemCosigned(Arc::new(self.cosigned.read()?.into())),
+            rollbacks: MemRollbacks(Arc::new(self.rollbacks.read()?.into())),
+            is_copy: true,
+            slow: false,
+            sync: None,
+        })
     }
 
     /// Completes the sync that is due, and starts the next one.

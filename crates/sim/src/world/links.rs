@@ -15,8 +15,8 @@ use eunoe_core::Row;
 use eunoe_crypto::SecretBytes;
 use eunoe_node::node::Node;
 use eunoe_proto::peer::{
-    DescribeReplicasResponse, FollowRequest, QueryRequest, QueryResponse, UploadPartRequest,
-    UploadPartResponse,
+    DescribeReplicasResponse, FollowRequest, QueryRequest, QueryResponse, ReportRollbackRequest,
+    UploadPartRequest, UploadPartResponse,
 };
 use eunoe_raft::{CallKind, PeerTransport, Target, TransportError, with_idle_timeout};
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
@@ -350,6 +350,20 @@ impl PeerCalls for Links {
         let serve = move |core: Node| boxed(async move { core.handler().flush_ledger().await });
         let flushed = self.call_node(to, timeout, false, serve).await?;
         flushed.then_some(()).ok_or(TransportError::Refused)
+    }
+
+    async fn report_rollback(
+        &self,
+        to: NodeId,
+        report: ReportRollbackRequest,
+        timeout: Duration,
+    ) -> Result<bool, TransportError> {
+        let from = self.own;
+        let serve =
+            move |core: Node| boxed(async move { core.handler().report_rollback(from, report).await });
+        self.call_node(to, timeout, None, serve)
+            .await?
+            .ok_or(TransportError::Refused)
     }
 
     async fn relay_typing(

@@ -11,6 +11,7 @@ use eunoe_cluster::peer::calls::Peers;
 use eunoe_cluster::signing::attester::SigningParts;
 use eunoe_core::Machine;
 use eunoe_node::node::{Node as RealNode, NodeComponents};
+use eunoe_node::quarantine::Rollbacks;
 use eunoe_node::services::Services;
 use eunoe_types::NodeId;
 use tokio::runtime::Runtime;
@@ -97,6 +98,11 @@ impl Node {
         lock(&self.running.as_ref()?.fault).clone()
     }
 
+    /// What its disk has on rolled-back nodes.
+    pub(super) fn rollbacks(&self) -> Rollbacks {
+        Rollbacks::open(self.id, Box::new(self.disk.rollbacks.clone())).expect("the file is intact")
+    }
+
     /// Starts a process. If start-up fails, [`Node::fault`] returns the reason.
     pub(super) fn start(&mut self, net: &Net, machines: &Machines, reads_remotely: bool) {
         let runtime = settings::runtime();
@@ -126,6 +132,7 @@ impl Node {
             blocking: eunoe_raft::Blocking::Inline,
             reads_remotely,
             signing: SigningParts::new(&self.id.0.to_be_bytes(), Box::new(self.disk.cosigned.clone())),
+            rollbacks: Arc::new(self.rollbacks()),
             first_run_marker: claim,
         };
         let core = {

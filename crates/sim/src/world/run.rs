@@ -442,6 +442,7 @@ impl World {
     }
 
     fn report(mut self, mut violations: Vec<String>) -> Report {
+        violations.extend(self.false_quarantines());
         violations.extend(std::mem::take(&mut self.violations));
         let history = self.ledger.state().history.clone();
         for call in history.calls() {

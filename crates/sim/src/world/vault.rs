@@ -55,6 +55,16 @@ impl MemVault {
             .collect()
     }
 
+    /// Returns a separate vault with the same contents.
+    pub(super) fn copy(&self) -> Self {
+        let secrets = self.slots().into_iter().zip(self.secrets()).collect();
+        Self(Mutex::new(State {
+            secrets,
+            counter: self.lock().counter,
+            fails: false,
+        }))
+    }
+
     /// Loses the contents of a slot.
     pub(super) fn lose(&self, slot: Slot) {
         self.lock().secrets.remove(&slot);

@@ -174,6 +174,11 @@ impl MemLog {
         self.lock().reads_fail = fail;
     }
 
+    /// Returns a separate log with what is durable now, like a snapshot of the disk.
+    pub fn copy(&self) -> Self {
+        Self::with(self.lock().durable.clone())
+    }
+
     /// Simulates a crash and reopens the log. The first `kept` calls that were not durable survive, as with a
     /// torn last batch. Calls whose sync was lost count as not durable. This handle and its clones become
     /// unusable.
@@ -187,6 +192,10 @@ impl MemLog {
             applied.expect("this is a prefix of the changes already applied to the callers' view");
         }
         disk.pending.clear();
+        Self::with(durable)
+    }
+
+    fn with(durable: BTreeMap<GroupId, Group>) -> Self {
         let visible = durable.clone();
         Self {
             disk: Arc::new(Mutex::new(Disk {

@@ -77,6 +77,17 @@ fn apply(rows: &mut Arc<Rows>, changes: &Changes) {
     }
 }
 
+fn copy_dir(from: &Path, to: &Path) -> io::Result<()> {
+    std::fs::create_dir_all(to)?;
+    std::fs::read_dir(from)?.try_for_each(|entry| {
+        let name = entry?.file_name();
+        match from.join(&name) {
+            directory if directory.is_dir() => copy_dir(&directory, &to.join(name)),
+            file => std::fs::copy(file, to.join(name)).map(drop),
+        }
+    })
+}
+
 impl MemStates {
     /// Creates empty stores that keep their snapshots below `snapshot_root`.
     pub fn new(snapshot_root: PathBuf) -> Self {
@@ -84,6 +95,26 @@ impl MemStates {
             disk: Arc::default(),
             snapshot_root,
         }
+    }
+
+    /// Returns separate stores with what is durable now, like a snapshot of the disk. It copies the snapshots too.
+    pub fn copy(&self, snapshot_root: PathBuf) -> io::Result<Self> {
+        if self.snapshot_root.exists() {
+            copy_dir(&self.snapshot_root, &snapshot_root)?;
+        }
+        let copy = Self::new(snapshot_root);
+        for (group, store) in &lock(&self.disk).stores {
+            let (durable, rows) = (Arc::clone(&store.durable), Arc::clone(&store.durable));
+            lock(&copy.disk).stores.insert(
+                *group,
+                Store {
+                    durable,
+                    rows,
+                    ..Store::default()
+                },
+            );
+        }
+        Ok(copy)
     }
 
     /// Simulates a crash. In each group the first `kept` commits after the last flush survive. Existing

@@ -64,6 +64,9 @@ pub fn node_json(node: &Node) -> Value {
     if node.drained {
         insert("drained", true.into());
     }
+    if node.quarantined {
+        insert("quarantined", true.into());
+    }
     if node.disk_full {
         insert("disk_full", true.into());
     }
@@ -214,7 +217,9 @@ pub fn status_text(status: &GetStatusResponse) -> String {
 
 /// Formats a node for a terminal.
 pub fn node_text(node: &Node) -> String {
-    let reach = if node.reachable {
+    let reach = if node.quarantined {
+        "QUARANTINED (its disk was rolled back: replace it)"
+    } else if node.reachable {
         "reachable"
     } else {
         "unreachable"

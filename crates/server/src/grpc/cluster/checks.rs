@@ -34,7 +34,14 @@ fn nodes(status: &Status) -> Vec<Finding> {
     let mut check = Check::new("nodes", "");
     for node in members(status) {
         let id = node.id;
-        if node.suspension.is_some() {
+        if node.quarantined {
+            let cause = "its disk lost acknowledged entries, as after a return to a snapshot";
+            let fix = "It can never run again. Keep its disk until the check `key-shares` passes.";
+            check.fail(
+                format!("Node {id} is quarantined: {cause}."),
+                &format!("{fix} Add a new node, and run `eunoe cluster remove {id} --lost`."),
+            );
+        } else if node.suspension.is_some() {
             let fix = "Resolve the cause, and run `eunoe cluster admit`, or remove the node.";
             check.fail(format!("Node {id} is suspended."), fix);
         } else if node.key_revoked {

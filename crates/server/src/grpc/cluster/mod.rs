@@ -30,6 +30,7 @@ use eunoe_core::control::{self, Command, NodeRow, NodeState, Rejection, Reply};
 use eunoe_core::placement::SiteError;
 use eunoe_custody::Keyring;
 use eunoe_node::membership::changes::{self, CHANGE_TIMEOUT};
+use eunoe_node::quarantine::Rollbacks;
 use eunoe_node::replicas::status;
 use eunoe_proto::cluster as proto;
 use eunoe_raft::{GroupHandle, TransportError};
@@ -53,6 +54,8 @@ const PROBE_TIMEOUT: Duration = Duration::from_millis(1_500);
 pub struct ClusterContext {
     /// The state that the parts of the node share.
     pub shared: Arc<NodeContext>,
+    /// What the node knows of rolled-back nodes.
+    pub rollbacks: Arc<Rollbacks>,
     /// The groups.
     pub groups: Arc<Groups>,
     /// The other nodes.
@@ -178,7 +181,8 @@ impl Cluster {
     }
 
     async fn probe(&self, row: &NodeRow) -> Option<PeerState> {
-        if !row.state.is_admitted() {
+        // A quarantined node counts for no quorum and no share, even while it still responds.
+        if !row.state.is_admitted() || self.context.rollbacks.is_quarantined(row.id) {
             return None;
         }
         if row.id == self.control().node_id() {
@@ -227,6 +231,7 @@ impl Cluster {
                 .groups()
                 .table()
                 .is_some_and(|table| table.drained.contains(&row.id)),
+            quarantined: self.context.rollbacks.is_quarantined(row.id),
             disk_full: state.is_some_and(|state| state.disk_is_full),
             client_address: row.client_address,
             peer_address: row.peer_address,

@@ -129,7 +129,7 @@ impl World {
         self.nodes[node].core()?.raft().group(GroupId::CONTROL)
     }
 
-    fn defers_shares(&self) -> bool {
+    pub(super) fn defers_shares(&self) -> bool {
         let version = self
             .control_of(0)
             .map(|group| group.with_view(control::cluster_version));
@@ -148,7 +148,7 @@ impl World {
     }
 
     /// Picks a node that is not excluded.
-    fn other_than(&mut self, excluded: &[usize]) -> usize {
+    pub(super) fn other_than(&mut self, excluded: &[usize]) -> usize {
         let others: Vec<usize> = (0..self.nodes.len())
             .filter(|at| !excluded.contains(at))
             .collect();
@@ -161,12 +161,12 @@ impl World {
         Workload::new(caller, self.random.random(), nodes, Arc::default())
     }
 
-    fn start_erasure(&mut self, through: usize) -> JoinHandle<()> {
+    pub(super) fn start_erasure(&mut self, through: usize) -> JoinHandle<()> {
         let workload = self.client_of(through);
         self.clients.spawn(destroy_a_chat(workload))
     }
 
-    fn await_destruction(&mut self, erasing: &JoinHandle<()>, away: usize) -> Result<(), String> {
+    pub(super) fn await_destruction(&mut self, erasing: &JoinHandle<()>, away: usize) -> Result<(), String> {
         match self.run_until_finished(STEP_MAX, erasing) {
             true => Ok(()),
             false => Err(format!(
@@ -177,7 +177,7 @@ impl World {
     }
 
     /// Requires each of the other nodes to create, append and read.
-    fn serve_without(&mut self, lost: usize) -> Result<(), String> {
+    pub(super) fn serve_without(&mut self, lost: usize) -> Result<(), String> {
         for node in (0..self.nodes.len()).filter(|node| *node != lost) {
             let workload = self.client_of(node);
             let serving = self.clients.spawn(use_every_chat(workload));

@@ -7,6 +7,7 @@ pub(crate) mod injected_bugs;
 pub mod interrupted_changes;
 mod late_cancellation;
 pub(crate) mod nemesis;
+pub mod rollback;
 pub mod scenarios;
 mod uncallable;
 pub mod unfenced_tail;

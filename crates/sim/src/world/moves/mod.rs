@@ -45,7 +45,7 @@ impl World {
         self.add_learners(joining - early)
     }
 
-    fn add_learners(&mut self, count: usize) -> Result<(), String> {
+    pub(super) fn add_learners(&mut self, count: usize) -> Result<(), String> {
         for _ in 0..count {
             let id = self.join();
             self.shape.store(Shape::Grown as u8, Ordering::Relaxed);
@@ -57,7 +57,7 @@ impl World {
         Ok(())
     }
 
-    fn create_table(&mut self, is_manual: bool, replace_after_s: u32) -> Result<(), String> {
+    pub(super) fn create_table(&mut self, is_manual: bool, replace_after_s: u32) -> Result<(), String> {
         self.await_step("the cluster has the newest version", STEP_MAX, |world| {
             world.control(control::cluster_version) == Some(Some(CLUSTER_VERSION))
         })?;
@@ -72,7 +72,7 @@ impl World {
     }
 
     /// Repeats an operator's call on a node until it succeeds.
-    fn operate<F: Future<Output = bool> + Send + 'static>(
+    pub(super) fn operate<F: Future<Output = bool> + Send + 'static>(
         &mut self,
         at: usize,
         what: &str,

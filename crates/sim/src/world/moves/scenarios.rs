@@ -62,6 +62,7 @@ pub fn run_trap(seed: u64, trap: Trap, options: Options) -> Result<Vec<String>, 
             Trap::UndeletedCopy => world.undeleted_copy(),
         };
         let ended = ran.and_then(|()| world.await_moves().map_or(Ok(()), Err));
+        world.violations.extend(world.false_quarantines());
         let violations = Vec::from_iter(std::mem::take(&mut world.violations));
         if violations.is_empty() {
             ended.map(|()| violations)
@@ -113,7 +114,7 @@ impl World {
         })
     }
 
-    fn move_all(&mut self, pairs: &[(u64, u64)]) -> Result<(), String> {
+    pub(in crate::world) fn move_all(&mut self, pairs: &[(u64, u64)]) -> Result<(), String> {
         pairs
             .iter()
             .try_for_each(|(from, to)| self.start_moves(*from, *to))?;

@@ -11,6 +11,7 @@ use std::thread;
 
 use eunoe_sim::world::coverage::{Coverage, Event};
 use eunoe_sim::world::faults::interrupted_changes::{Interruption, interrupted_change};
+use eunoe_sim::world::faults::rollback::{Rollback, roll_back};
 use eunoe_sim::world::faults::scenarios::half_removed;
 use eunoe_sim::world::faults::unfenced_tail::unfenced_tail;
 use eunoe_sim::world::moves::scenarios::{Trap, run_trap};
@@ -201,6 +202,13 @@ fn guarantees_hold_while_groups_split() {
 fn a_move_loses_no_data_and_keeps_purged_true_in_each_trap() {
     for trap in [Trap::StaleReplica, Trap::UnpurgedGroups, Trap::UndeletedCopy] {
         assert_eq!(run_trap(1, trap, narrow()), Ok(Vec::new()), "{trap:?}");
+    }
+}
+
+#[test]
+fn a_rolled_back_node_never_votes_again() {
+    for rollback in Rollback::ALL {
+        assert_eq!(roll_back(1, rollback), Ok(()), "{rollback:?}");
     }
 }
 
