@@ -83,6 +83,15 @@ fn export_delay(
     if !control::awaits_export(view, true)? {
         return Ok(None);
     }
+    turn(view, own, leader)
+}
+
+/// Like [`export_delay`], whether or not an export is due.
+pub(super) fn turn(
+    view: &dyn StateView,
+    own: NodeId,
+    leader: Option<NodeId>,
+) -> Result<Option<Duration>, Fault> {
     match leader {
         Some(leader) if leader == own => Ok(Some(Duration::ZERO)),
         Some(leader) if control::reported_destination(view, leader)? == Some(false) => {

@@ -6,6 +6,7 @@
 //! so that every key it is encrypted under is in the key trees saved after it.
 
 pub mod comparison;
+mod directory;
 mod drill;
 pub mod key_export;
 mod loading;
@@ -14,6 +15,7 @@ mod prune;
 pub mod report;
 pub mod setup;
 pub mod space;
+mod volume;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -75,6 +77,8 @@ pub struct BackupParts {
     pub location: DestinationLocation,
     /// The directory into which drills fetch.
     pub scratch: PathBuf,
+    /// The file that records the mount point of a backup directory.
+    pub volume_file: PathBuf,
     /// Returns the free space at a path, in bytes.
     pub free_bytes: fn(&Path) -> Option<u64>,
 }
@@ -117,14 +121,14 @@ impl Backups {
         self.parts.groups.control()
     }
 
-    /// Saves the data, then the key trees. `written` counts bytes.
+    /// Saves the data, then the key trees. `written` counts bytes. It may return a warning for the operator.
     ///
     /// # Errors
     ///
     /// FAILED_PRECONDITION `PLACEMENT` if the policy does not allow the destination's site; ABORTED
     /// `BACKUP_UNDER_WAY` if this node is already creating a backup; UNAVAILABLE `BACKUP_DESTINATION` if a
-    /// request to the destination fails, or its directory has vanished.
-    pub async fn create(&self, written: &AtomicU64) -> ApiResult<Vec<CreatedBackup>> {
+    /// request to the destination fails, or its directory has vanished or is not mounted.
+    pub async fn create(&self, written: &AtomicU64) -> ApiResult<(Vec<CreatedBackup>, Option<&'static str>)> {
         let Ok(_guard) = self.create_lock.try_lock() else {
             return Err(ApiError {
                 retry: Retry::AfterMs(5_000),
@@ -136,49 +140,23 @@ impl Backups {
             });
         };
         self.check_site()?;
-        if let Some(directory) = self.used_directory()?
-            && !tokio::fs::try_exists(directory).await.unwrap_or(true)
-        {
-            return Err(ApiError::unavailable(
-                "BACKUP_DESTINATION",
-                "the backup directory does not exist, although this cluster has made backups: mount its \
-                 volume, or create the directory if it is a new destination",
-            ));
-        }
+        let warning = self.check_directory_for_backup().await?;
         let data = self.save_data(written).await?;
         // In full, so that damage at the destination is not copied from one export to the next indefinitely.
         let mut last = self.last_keys.lock().await;
         *last = None;
         let keys = self.save_keys(&mut last, written).await;
         let keys = keys.map_err(|error| error.partial("the data was saved but the key trees were not"))?;
-        Ok(vec![data, keys])
+        Ok((vec![data, keys], warning))
     }
 
     /// Saves the key trees. Old shares are destroyed after that, so it refuses a directory without the earlier
     /// key trees: that may be an empty mount point on this node's own disk.
     pub(crate) async fn export(&self) -> ApiResult<CreatedBackup> {
         self.check_site()?;
-        if self.used_directory()?.is_some() {
-            let earlier = self.destination.list_newest(BackupSetKind::Keys, 1).await;
-            if earlier.map_err(api_error)?.is_empty() {
-                return Err(ApiError::unavailable(
-                    "BACKUP_DESTINATION",
-                    "the backup directory has none of this cluster's earlier key trees: mount its volume, or \
-                     run `eunoe cluster backup` if it is a new destination",
-                ));
-            }
-        }
+        self.check_directory_for_export().await?;
         let mut last = self.last_keys.lock().await;
         self.save_keys(&mut last, &AtomicU64::new(0)).await
-    }
-
-    /// Returns the destination's directory, if it is one and the cluster has exported key trees before.
-    fn used_directory(&self) -> ApiResult<Option<&Path>> {
-        let has_exported = self.control().with_view(control::last_export)??.is_some();
-        Ok(match &self.parts.location {
-            DestinationLocation::Directory(directory) if has_exported => Some(directory),
-            DestinationLocation::Directory(_) | DestinationLocation::S3(_) => None,
-        })
     }
 
     /// Lists the realm's backup sets, data before keys, newest first.
@@ -316,6 +294,7 @@ impl Backups {
                     )
                     .await?;
                 *last = Some(saved.written.manifest.clone());
+                self.remember_volume().await;
                 return Ok(saved);
             }
         }

@@ -49,6 +49,7 @@ pub fn open(
         site: config.site,
         location: config.location(),
         scratch,
+        volume_file: shared.config.data_dir.join(super::volume::VOLUME_FILE),
         free_bytes: super::space::free_bytes,
     });
     let backups = Arc::new(backups?);

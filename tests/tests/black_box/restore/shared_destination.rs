@@ -4,6 +4,7 @@ use std::fs;
 
 use eunoe_client::erasure_types::ErasureState;
 use eunoe_tests::cluster::{Cluster, Setup};
+use eunoe_tests::forensics::copy_dir;
 use eunoe_tests::scan::files_below;
 use eunoe_tests::wait::until_true;
 
@@ -109,6 +110,32 @@ async fn a_directory_that_has_vanished_gets_no_export() {
     assert!(client.erasures().get(&erasure.id).await.unwrap().state() == ErasureState::Rekeyed);
 
     // The operator confirms a new destination.
-    back_up(&world).await;
+    let operator = world.cluster.operator_of(1).await;
+    for warnings in [1, 0] {
+        let created = operator.cluster().create_backup(|_| {}).await.unwrap();
+        assert_eq!(created.warnings.len(), warnings);
+    }
     until_full_grade(&client, &erasure.id).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_volume_that_returns_with_outdated_key_trees_gets_the_current_ones() {
+    let mut world = start().await;
+    let (client, sets) = (world.client().await, world.sets());
+    create_chat(&client, "anna").await;
+    back_up(&world).await;
+    copy_dir(&sets, &sets.with_extension("away"));
+    let erasure = erase(&client, subject("anna", true)).await;
+    until_full_grade(&client, &erasure.id).await;
+    // A running node would look again only after a minute.
+    world.cluster.stop().await;
+    fs::remove_dir_all(&sets).unwrap();
+    fs::rename(sets.with_extension("away"), &sets).unwrap();
+    world.cluster.start_again().await;
+    until_true("the key trees are exported again", async || {
+        world.cluster.log(1).contains("so they are exported again")
+    })
+    .await;
+    let drilled = world.operate(&["drill", "restore"]).await;
+    assert_eq!(drilled["erased_conversations"], 1, "{drilled}");
 }

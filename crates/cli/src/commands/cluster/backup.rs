@@ -29,6 +29,9 @@ pub(crate) async fn create(global: &Global, cluster: &Cluster<'_>) -> Result<(),
     let created = cluster.create_backup(|bytes| bar.set_position(bytes)).await;
     bar.finish_and_clear();
     let created = created?;
+    for warning in &created.warnings {
+        output::warn(global.output, warning);
+    }
     show(global, &created.sets, created.survival.as_ref())
 }
 
