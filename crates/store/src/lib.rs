@@ -25,6 +25,7 @@ mod span;
 mod state_engine;
 #[cfg(test)]
 mod test_support;
+mod volume;
 
 pub use log_engine::{Completion, Deferral, GroupLog, LogEngine, LogRecord};
 pub use mem::{MemLog, MemState, MemStates};
@@ -33,3 +34,4 @@ pub use rocks::{RocksOptions, RocksState, RocksStates};
 pub use segment::{LogStats, SegmentLog, SegmentLogOptions, has_log};
 pub use snapshot::{Incoming, Snapshot, SnapshotError};
 pub use state_engine::{StateEngine, StateFactory};
+pub use volume::Volume;

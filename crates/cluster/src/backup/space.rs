@@ -3,6 +3,8 @@
 
 use std::path::{Path, PathBuf};
 
+use eunoe_store::Volume;
+
 use crate::data_dir::{LOG_DIR, STATE_DIR};
 
 /// The operating system's message for a full disk.
@@ -31,8 +33,7 @@ pub fn full_disk(data_dir: &Path, why: &str) -> Option<String> {
 
 /// Returns the bytes available to this process, or `None` if the file system does not report them.
 pub(super) fn free_bytes(path: &Path) -> Option<u64> {
-    let found = rustix::fs::statvfs(path).ok()?;
-    (found.f_blocks > 0).then(|| found.f_bavail.saturating_mul(found.f_frsize))
+    Some(Volume::of(path)?.available)
 }
 
 #[cfg(test)]

@@ -8,7 +8,10 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use super::{Chunk, Manifest, STATE_DIR, Snapshot, SnapshotError, create_draft, finish};
-use crate::disk;
+use crate::{Volume, disk};
+
+/// What a snapshot must leave free, so that the Raft log can grow by a segment.
+const SPARE_BYTES: u64 = 32 << 20;
 
 /// A snapshot that is being received.
 pub struct Incoming {
@@ -34,6 +37,11 @@ impl Incoming {
         let manifest = Manifest::decode(manifest)?;
         if manifest.bytes() > bytes_max {
             return Err(SnapshotError::Refused("it is too large"));
+        }
+        // The directory of a new replica may not exist yet.
+        let volume = dir.ancestors().find_map(Volume::of);
+        if volume.is_some_and(|it| it.available < manifest.bytes().saturating_add(SPARE_BYTES)) {
+            return Err(SnapshotError::Refused("it does not fit on the disk"));
         }
         let draft = create_draft(dir, name)?;
         let state = draft.join(STATE_DIR);

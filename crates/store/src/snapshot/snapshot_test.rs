@@ -183,6 +183,18 @@ fn a_snapshot_above_the_limit_is_refused_before_anything_is_written() {
 }
 
 #[test]
+fn a_snapshot_that_does_not_fit_on_the_disk_is_refused() {
+    let storage = TestStorage::new();
+    let mut manifest = storage.built().manifest().clone();
+    manifest.files[0].bytes = 1 << 60;
+    let started = Incoming::start(&storage.dir(), "other", &manifest.encode(), u64::MAX);
+    assert!(matches!(
+        started,
+        Err(SnapshotError::Refused("it does not fit on the disk"))
+    ));
+}
+
+#[test]
 fn empty_files_are_transferred() {
     let storage = TestStorage::new();
     let built = storage.built();
