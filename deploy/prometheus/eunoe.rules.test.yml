@@ -659,6 +659,21 @@ tests:
       - alertname: EunoeDiskTooFullForReplicas
         eval_time: 20m
 
+  # A disk reaches its reserve.
+  - interval: 1m
+    input_series:
+      - series: 'eunoe_disk_headroom_bytes{job="eunoe", instance="one"}'
+        values: '4096x4 0x4'
+    alert_rule_test:
+      - alertname: EunoeDiskReserveReached
+        eval_time: 4m
+      - alertname: EunoeDiskReserveReached
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: eunoe, instance: one, severity: critical}
+            exp_annotations:
+              summary: "The disk of one has reached its reserve, so calls that add data are refused."
+
   # One move ends and one does not, and a disk fills.
   - interval: 1m
     input_series:

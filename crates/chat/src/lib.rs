@@ -13,4 +13,5 @@ pub mod records;
 pub mod retention_rules;
 pub mod services;
 pub mod storage;
+pub mod usage;
 pub mod wire;

@@ -44,7 +44,8 @@ macro_rules! mark {
 
 mark! { InControl:
     policy::{ProcessingPolicy},
-    record::{CaseFacts, Deliveries, ErasureNote, Job, Settings, Status, StoredBreach, StoredDocument, TenantName},
+    record::{CaseFacts, Deliveries, ErasureNote, Job, Settings, Status, StoredBreach, StoredDocument},
+    record::{StoredUsage, TenantName},
     rights::{Case, Hold}
 }
 

@@ -20,6 +20,7 @@ use crate::ledger::buffer::Ledger;
 use crate::ledger::{AccessLedger, flush};
 use crate::retention_rules::RetentionService;
 use crate::storage::cache::ConversationCache;
+use crate::usage::{self, UsageService};
 
 /// Limits on concurrent attachment uploads and downloads. Each uses about 1 MiB of memory: a chunk as
 /// received, its ciphertext, and the connection's buffer.
@@ -79,6 +80,8 @@ pub struct ChatServices {
     pub transfers: Arc<CallLimiter>,
     /// Retention rules.
     pub retention: Arc<RetentionService>,
+    /// Tenants' usage and quotas.
+    pub usage: Arc<UsageService>,
     /// Conversations, messages, attachments and tails.
     pub chat: Arc<ChatService>,
 }
@@ -87,7 +90,7 @@ impl ChatServices {
     /// Creates the services, without starting their tasks.
     pub fn new(context: CallContext, state: ServiceState, limits: &Limits) -> Self {
         let context = Arc::new(context);
-        let gate = connect!(PolicyGate[context] { cache: state.rules });
+        let gate = connect!(PolicyGate[context] { cache: state.rules, unreported: Default::default() });
         let cipher = connect!(Cipher[context, gate]);
         let conversations = connect!(ConversationCache[context] {
             entries: quick_cache::sync::Cache::new(limits.cached_conversations),
@@ -96,6 +99,7 @@ impl ChatServices {
         let tails = Arc::new(CallLimiter::new(Kind::Tails, limits.tails));
         let transfers = Arc::new(CallLimiter::new(Kind::Transfers, TRANSFERS));
         let retention = connect!(RetentionService[context]);
+        let usage = connect!(UsageService[context, gate] { requests: Arc::default() });
         let chat = connect!(ChatService[context, gate, cipher, conversations, ledger, tails, transfers, retention] {
             hub: state.hub,
             subscriptions: Arc::new(CallLimiter::new(Kind::Tails, limits.subscriptions)),
@@ -113,6 +117,7 @@ impl ChatServices {
             tails,
             transfers,
             retention,
+            usage,
             chat,
         }
     }
@@ -122,5 +127,7 @@ impl ChatServices {
         shared.spawn(flush::run(&self.ledger));
         shared.spawn(screen::run(&self.chat));
         shared.spawn(presence::run(&self.chat));
+        shared.spawn(usage::tasks::measure(&self.usage));
+        shared.spawn(usage::tasks::report(&self.usage));
     }
 }

@@ -23,7 +23,7 @@ use crate::commands::chat::inbox::InboxArgs;
 use crate::commands::chat::search::SearchArgs;
 use crate::commands::cluster::ClusterCommand;
 use crate::commands::dev::DevArgs;
-use crate::commands::erasure::args::{ErasureCommand, SubjectCommand, TenantCommand};
+use crate::commands::erasure::args::{ErasureCommand, SubjectCommand};
 use crate::commands::residency::ResidencyCommand;
 use crate::commands::retention::RetentionCommand;
 use crate::commands::rights::case::CaseCommand;
@@ -33,6 +33,7 @@ use crate::commands::rights::notice::NoticeCommand;
 use crate::commands::rights::policy::PolicyCommand;
 use crate::commands::rights::subject::args::RightsCommand;
 use crate::commands::setup::SetupCommand;
+use crate::commands::tenant::TenantCommand;
 use crate::commands::tenant_export::ExportArgs;
 use crate::commands::verify::VerifyCommand;
 use crate::commands::witness::WitnessArgs;
@@ -52,11 +53,13 @@ pub(crate) struct Arguments {
 
 impl Arguments {
     /// Uses the tenant from the environment unless `--tenant` is set. A forgotten variable must not select a
-    /// tenant to erase, or limit a certificate or a revocation.
+    /// tenant to erase or to give a quota, or limit a certificate or a revocation.
     pub(crate) fn default_tenant(&mut self, tenant: Option<String>) {
         let must_be_named = matches!(
             self.command,
-            Command::Tenant(TenantCommand::Erase(_)) | Command::Setup(_) | Command::Cluster(_)
+            Command::Tenant(TenantCommand::Erase(_) | TenantCommand::Quota { .. })
+                | Command::Setup(_)
+                | Command::Cluster(_)
         );
         if self.global.tenant.is_none() && !must_be_named {
             self.global.tenant = tenant.filter(|tenant| !tenant.is_empty());
@@ -165,7 +168,7 @@ pub(crate) enum Command {
     Doctor(DoctorArgs),
     /// Serve a web console for DPOs, operators and auditors, with an offline verifier
     Console(ConsoleArgs),
-    /// Erase whole tenants
+    /// List tenants, show and limit what they store, or erase one
     #[command(subcommand)]
     Tenant(TenantCommand),
     /// Track and manage erasures

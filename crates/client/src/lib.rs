@@ -156,7 +156,7 @@ pub mod erasure_types {
 
 /// The generated `eunoe.policy.v1` types that the API uses.
 pub mod policy_types {
-    pub use eunoe_proto::policy::{PutRetentionRequest, Retention};
+    pub use eunoe_proto::policy::{ListUsageResponse, PutRetentionRequest, Retention, Usage};
 }
 
 /// The generated `eunoe.cluster.v1` types that the API uses.

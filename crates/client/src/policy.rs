@@ -1,7 +1,10 @@
-//! Client for `PolicyService`, which manages retention rules.
+//! Client for `PolicyService`, which manages retention rules and quotas.
 
 use eunoe_proto::policy::policy_service_client::PolicyServiceClient;
-use eunoe_proto::policy::{ListRetentionsRequest, ListTenantsRequest, PutRetentionRequest, Retention};
+use eunoe_proto::policy::{
+    ListRetentionsRequest, ListTenantsRequest, ListUsageRequest, ListUsageResponse, PutRetentionRequest,
+    Retention, SetQuotaRequest, Usage,
+};
 
 use crate::channels::Connection;
 use crate::chat::present;
@@ -46,6 +49,37 @@ impl<'a> Policies<'a> {
                 return Ok(tenants);
             }
         }
+    }
+
+    /// Returns what those tenants store, sorted by name (role operator or platform). `measure` starts a measurement,
+    /// and waits up to five seconds for it.
+    pub async fn usage(&self, measure: bool) -> Result<ListUsageResponse, ClientError> {
+        let mut all = ListUsageResponse::default();
+        loop {
+            let request = ListUsageRequest {
+                measure: measure && all.next_page_token.is_empty(),
+                page_token: all.next_page_token,
+            };
+            let rpc = |channel, request| async move { stub(channel).list_usage(request).await };
+            let page = self.client.call(Repeat::Safe, request, rpc).await?;
+            all.tenants.extend(page.tenants);
+            all.measuring |= page.measuring;
+            all.next_page_token = page.next_page_token;
+            if all.next_page_token.is_empty() {
+                all.tenants.sort_by(|a, b| a.tenant.cmp(&b.tenant));
+                return Ok(all);
+            }
+        }
+    }
+
+    /// Sets a soft limit on the bytes of the client's tenant, or removes it (role operator).
+    pub async fn set_quota(&self, quota_bytes: Option<u64>) -> Result<Usage, ClientError> {
+        let request = SetQuotaRequest {
+            tenant: self.client.tenant().to_owned(),
+            quota_bytes,
+        };
+        let rpc = |channel, request| async move { stub(channel).set_quota(request).await };
+        present(self.client.call(Repeat::Safe, request, rpc).await?.usage)
     }
 
     /// Returns the rules of all the tenant's retention classes, starting with "default".

@@ -139,6 +139,10 @@ capabilities! {
         /// A person gets no key if the conversation for which it is created gets none.
         PairedKeyCreation,
     }
+    17 {
+        /// Tenants' usage is measured and stored, and they can have a quota.
+        Usage,
+    }
 }
 
 impl Capability {

@@ -228,6 +228,7 @@ impl Node {
         shared.spawn(addresses::follow_configuration(Arc::clone(shared)));
         shared.spawn(bootstrap::bootstrap_realm(Arc::clone(shared)));
         if !shared.config.recovery {
+            shared.spawn(disk::watch(Arc::clone(shared)));
             // A node that cannot be called may win an election and never get beyond the steps below.
             shared.spawn(step_down::probe_voters(Arc::clone(shared)));
             shared.spawn(step_down::step_down_while_outranked(Arc::clone(shared)));
@@ -255,7 +256,6 @@ impl Node {
         starting("waiting for the root key");
         shared.spawn(report::report_destination(Arc::clone(shared)));
         shared.spawn(drain::step_down_while_suspended(Arc::clone(shared)));
-        shared.spawn(disk::watch(Arc::clone(shared)));
         shared.spawn(balancer::balance(Arc::clone(shared)));
         shared.spawn(split::follow_table(Arc::clone(shared)));
         shared.spawn(resume::resume_changes(Arc::clone(shared)));
@@ -310,13 +310,7 @@ impl Node {
     pub fn services(&self, stopping: CancellationToken) -> Result<Services, NodeError> {
         let (shared, groups) = (&self.shared, self.shared.groups()?);
         let keys = Keys::new(Arc::clone(&shared.keyring), Arc::clone(&groups), &self.tasks);
-        let context = CallContext::new(
-            groups,
-            keys,
-            shared.peers.clone(),
-            &shared.config.limits,
-            stopping,
-        );
+        let context = CallContext::new(shared, groups, keys, stopping);
         Ok(Services::start(shared, context, self.service_state.clone()))
     }
 

@@ -12,7 +12,7 @@ use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::custody::{install, lease, release};
 use eunoe_cluster::env;
 use eunoe_cluster::groups::{
-    Groups, change_locally, may_propose, may_propose_data, needs_voter, propose_as_leader, serve,
+    Groups, change_locally, may_propose, may_propose_data, needs_voter, propose_as_leader, serve, usage,
 };
 use eunoe_cluster::peer::handler::{PeerHandler, TransferSigner};
 use eunoe_cluster::peer::outcome::{
@@ -25,8 +25,8 @@ use eunoe_core::{CLUSTER_VERSION, control};
 use eunoe_crypto::SecretBytes;
 use eunoe_evidence::SignedCheckpoint;
 use eunoe_proto::peer::{
-    DescribeReplicasResponse, FollowRequest, FollowResponse, QueryRequest, QueryResponse,
-    ReportRollbackRequest, UploadPartRequest, UploadPartResponse,
+    DescribeReplicasResponse, FollowRequest, FollowResponse, MeasureUsageRequest, MeasureUsageResponse,
+    QueryRequest, QueryResponse, ReportRollbackRequest, UploadPartRequest, UploadPartResponse,
 };
 use eunoe_raft::{GroupHandle, ProposeError, Turn};
 use eunoe_types::{BootId, ConversationId, Fault, GroupId, NodeId};
@@ -98,6 +98,14 @@ impl ReplicaHandler for Handler {
         DescribeReplicasResponse {
             groups: replicas.iter().filter_map(describe).collect(),
         }
+    }
+
+    async fn measure_usage(&self, request: MeasureUsageRequest) -> Option<MeasureUsageResponse> {
+        let replica = self.shared.groups().ok()?.replica(GroupId(request.group))?;
+        let measured = usage::answer(&replica, &request).await;
+        measured
+            .inspect_err(|fault| self.shared.faults.raise(fault))
+            .ok()?
     }
 
     async fn upload_part(&self, from: NodeId, request: UploadPartRequest) -> Option<UploadPartResponse> {
@@ -301,5 +309,6 @@ pub fn state(shared: &NodeContext, requester: NodeId) -> PeerState {
         version: CLUSTER_VERSION,
         load: shared.load(),
         disk_is_full: shared.disk_is_full(),
+        disk_headroom: shared.own_headroom(),
     }
 }

@@ -10,6 +10,7 @@ use eunoe_chat::chat::ChatService;
 use eunoe_chat::ledger::AccessLedger;
 use eunoe_chat::retention_rules::RetentionService;
 use eunoe_chat::services::{ChatServices, ServiceState};
+use eunoe_chat::usage::UsageService;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::context::NodeContext;
 use eunoe_rights::accountability::AccountabilityService;
@@ -24,6 +25,8 @@ use eunoe_rights::services::RightsServices;
 pub struct Services {
     /// Retention rules.
     pub retention: Arc<RetentionService>,
+    /// Tenants' usage and quotas.
+    pub usage: Arc<UsageService>,
     /// Conversations, messages, attachments and tails.
     pub chat: Arc<ChatService>,
     /// Policies, consent, the rights of data subjects, cases and legal holds.
@@ -50,6 +53,7 @@ impl Services {
         }
         Self {
             retention: chat.retention,
+            usage: chat.usage,
             chat: chat.chat,
             rights: rights.rights,
             desk: rights.desk,

@@ -40,6 +40,7 @@ impl RightsServices {
             tails,
             transfers,
             retention,
+            usage: _,
             chat,
         } = handles;
         let notifier = connect!(Notifier[context, gate, conversations]);

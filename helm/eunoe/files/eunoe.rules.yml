@@ -273,6 +273,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }} is over 90% full. A node stops when a write fails for lack of space."
+      - alert: EunoeDiskReserveReached
+        expr: eunoe_disk_headroom_bytes == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} has reached its reserve, so calls that add data are refused."
       - alert: EunoeDiskTooFullForReplicas
         expr: eunoe_disk_full == 1 and on (job, instance) eunoe_replicas_per_group > 0
         for: 10m

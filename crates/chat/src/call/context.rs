@@ -4,7 +4,8 @@ use std::num::NonZeroU32;
 use std::sync::{Arc, OnceLock};
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_cluster::config::Limits;
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::context::headroom::Headroom;
 use eunoe_cluster::custody::keys::{BARRIER_TIMEOUT, FENCE_SPREAD, Keys};
 use eunoe_cluster::groups::{DataGroup, Groups};
 use eunoe_cluster::peer::calls::Peers;
@@ -33,6 +34,7 @@ pub struct CallContext {
     /// Finds and creates keys.
     pub keys: Keys,
     pub(crate) peers: Peers,
+    pub(crate) headroom: Arc<Headroom>,
     /// Limits each tenant's rate of calls.
     pub quota: Quota,
     /// Cancelled when the node starts to shut down.
@@ -44,18 +46,13 @@ pub struct CallContext {
 
 impl CallContext {
     /// Long-running calls end when `stopping` is cancelled.
-    pub fn new(
-        groups: Arc<Groups>,
-        keys: Keys,
-        peers: Peers,
-        limits: &Limits,
-        stopping: CancellationToken,
-    ) -> Self {
+    pub fn new(shared: &NodeContext, groups: Arc<Groups>, keys: Keys, stopping: CancellationToken) -> Self {
         Self {
             groups,
             keys,
-            peers,
-            quota: Quota::new(NonZeroU32::new(limits.tenant_messages_per_second)),
+            peers: shared.peers.clone(),
+            headroom: Arc::clone(&shared.headroom),
+            quota: Quota::new(NonZeroU32::new(shared.config.limits.tenant_messages_per_second)),
             stopping,
             incarnation: OnceLock::new(),
             named: Cache::new(NAMED_MAX),

@@ -58,6 +58,15 @@ impl CallContext {
 
     /// Returns a page of the names of the tenants that are not erased.
     pub async fn tenants(&self, page_token: &str) -> ApiResult<ListTenantsResponse> {
+        let (tenants, next_page_token) = self.named_tenants(page_token).await?;
+        Ok(ListTenantsResponse {
+            tenants: tenants.into_iter().map(|(_, name)| name).collect(),
+            next_page_token,
+        })
+    }
+
+    /// Returns a page of those tenants with their keys, and the token of the next.
+    pub(crate) async fn named_tenants(&self, page_token: &str) -> ApiResult<(Vec<(Kid, String)>, String)> {
         let (_, after) = decode_cursor(page_token, |list, kid| list == 0 && kid.len() == size_of::<Kid>())?;
         let after = Kid::try_from(&after[..]).ok().map(record_name);
         self.keys.barrier().await?;
@@ -67,19 +76,12 @@ impl CallContext {
         };
         let rows = self.groups.control().with_view(scan)??;
         let last = rows.last().filter(|_| rows.len() == limits::PAGE_MAX);
-        let mut response = ListTenantsResponse {
-            tenants: Vec::new(),
-            next_page_token: last
-                .map(|(name, _)| encode_cursor(0, &name.owner.0))
-                .unwrap_or_default(),
-        };
+        let next = last.map(|(name, _)| encode_cursor(0, &name.owner.0));
+        let mut tenants = Vec::new();
         for (name, row) in rows {
-            response.tenants.extend(
-                self.records()
-                    .open::<TenantName>(name, row)?
-                    .map(|it| it.value.name),
-            );
+            let opened = self.records().open::<TenantName>(name, row)?;
+            tenants.extend(opened.map(|it| (it.name.owner, it.value.name)));
         }
-        Ok(response)
+        Ok((tenants, next.unwrap_or_default()))
     }
 }

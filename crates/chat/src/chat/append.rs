@@ -18,6 +18,7 @@ use super::conversations::reply_error;
 use super::idempotency::request_id;
 use super::{ChatService, Position};
 use crate::cipher::encrypt::EncryptedSection;
+use crate::gate::growth::Growth;
 use crate::gate::masking;
 use crate::gate::ownership::Writer;
 use crate::storage::cache::{CachedConversation, Numbers};
@@ -184,14 +185,15 @@ impl ChatService {
         })
     }
 
-    /// Spells a message's references as they are stored, and masks its text.
+    /// Spells a message's references as they are stored, masks its text, and admits its size.
     fn apply_rules(&self, tenant: &Tenant, message: &mut MessageInput) -> ApiResult<()> {
         let rules = self.gate.rules(tenant.key().kid())?;
         self.gate
             .respell(tenant, &rules, "author.subject", &mut message.author.subject)?;
         self.gate.respell_about(tenant, &rules, &mut message.parts)?;
         message.masked = masking::mask_parts(&rules, &message.purpose, &mut message.parts);
-        Ok(())
+        let growth = Growth::In(message.conversation, PartInput::total_size(&message.parts));
+        self.gate.admit(tenant.key().kid(), growth)
     }
 
     /// Returns how a message differs from an ordinary one, if every node supports that.

@@ -11,6 +11,7 @@ use eunoe_types::{ConversationId, Fault, MessageId};
 use super::{Ack, ChatService, MessageInput};
 use crate::call::random_id;
 use crate::cipher::decrypt::{MaybeErased, MessageView, PartView};
+use crate::gate::growth::Growth;
 use crate::gate::masking;
 use crate::gate::permit::Refusal;
 use crate::gate::permitted::Permitted;
@@ -45,7 +46,7 @@ impl ChatService {
         message: &MessageInput,
         error: &ApiError,
     ) -> ApiResult<Option<Ack>> {
-        let may_be_stored = error.reason == "ERASED" || Refusal::caused(error);
+        let may_be_stored = error.reason == "ERASED" || Refusal::caused(error) || Growth::caused(error);
         let (Some(given), true) = (&message.request_id, may_be_stored) else {
             return Ok(None);
         };

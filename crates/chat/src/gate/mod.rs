@@ -1,6 +1,7 @@
 //! The policy gate, which every call with personal data passes (docs/design/rights.md#the-policy-check).
 
 pub mod ended;
+pub mod growth;
 pub(crate) mod masking;
 pub(crate) mod ownership;
 pub(crate) mod participation;
@@ -22,4 +23,5 @@ use crate::gate::rule_cache::RuleCache;
 pub struct PolicyGate {
     pub(crate) context: Arc<CallContext>,
     pub(crate) cache: Arc<RuleCache>,
+    pub(crate) unreported: growth::Unreported,
 }

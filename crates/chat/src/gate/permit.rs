@@ -15,6 +15,8 @@ pub struct Rules {
     pub settings: Settings,
     /// The control group's index of the last change of the settings.
     pub(crate) settings_index: u64,
+    /// The bytes that its quota leaves, as far as the nodes have reported their writes. `None` without a quota.
+    pub(crate) quota_left: Option<u64>,
     /// Whether it has a policy, or any of its subjects a status. Otherwise everything is permitted.
     pub is_active: bool,
     /// Set while a restore is unconfirmed: the time of the last change that it kept.

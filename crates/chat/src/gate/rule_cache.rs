@@ -11,6 +11,7 @@ use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{Fault, Kid};
 use quick_cache::sync::Cache;
 
+use super::growth::{quota_left, usage_name};
 use super::permit::Rules;
 use crate::records::Records;
 
@@ -90,6 +91,7 @@ impl RuleCache {
             let rules = Rules {
                 settings: Settings::default(),
                 settings_index: 0,
+                quota_left: None,
                 is_active: control::rights(view, &tenant)?.is_some(),
                 unconfirmed_since: control::unconfirmed_since(view, &tenant)?,
             };
@@ -103,6 +105,18 @@ impl RuleCache {
                 // The tenant is fenced. A cancellation makes the record readable again without changing it.
                 None => return Ok(Arc::new(rules)),
             }
+        }
+        // After `read_at`, so that any later change evicts the entry.
+        let name = usage_name(tenant);
+        if let Some(stored) = records
+            .groups
+            .control()
+            .with_view(|view| record::get(view, &name))??
+        {
+            let Some(usage) = records.open(name, stored)? else {
+                return Ok(Arc::new(rules));
+            };
+            rules.quota_left = quota_left(&usage.value);
         }
         let rules = Arc::new(rules);
         self.fill(read_at, || self.rules.insert(tenant, Arc::clone(&rules)));

@@ -6,6 +6,7 @@ use eunoe_proto::policy::{ProcessingPolicy, Purpose};
 use eunoe_types::{Kid, TenantId, limits};
 
 use super::PolicyGate;
+use super::growth::Growth;
 use super::permit::Refusal;
 use crate::call::random_id;
 use crate::wire::bounded;
@@ -82,6 +83,14 @@ impl PolicyGate {
                 .push(self.context.keys.subject(&tenant, &subject.reference).await?);
         }
         Ok(())
+    }
+
+    /// Like [`ensure_key`](Self::ensure_key), for a call that adds data by the tenant's choice.
+    pub async fn admit_key(&self, subject: &mut Subject) -> ApiResult<()> {
+        if subject.kids.is_empty() {
+            self.admit(subject.tenant, Growth::Anywhere(0))?;
+        }
+        self.ensure_key(subject).await
     }
 
     /// Returns a tenant's policy, which it must have.

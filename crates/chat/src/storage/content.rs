@@ -85,6 +85,12 @@ pub struct PartInput {
 }
 
 impl PartInput {
+    /// The size of the parts' content and references in bytes.
+    pub(crate) fn total_size(parts: &[Self]) -> usize {
+        let about = parts.iter().flat_map(|part| &part.about).map(String::len);
+        parts.iter().map(|part| part.content.size()).chain(about).sum()
+    }
+
     /// Returns the people whom any of the parts is about.
     pub(crate) fn all_about(parts: &[Self]) -> Vec<&str> {
         parts

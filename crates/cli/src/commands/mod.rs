@@ -13,6 +13,7 @@ pub(crate) mod residency;
 pub(crate) mod retention;
 pub(crate) mod rights;
 pub(crate) mod setup;
+pub(crate) mod tenant;
 pub(crate) mod tenant_export;
 pub(crate) mod verify;
 pub(crate) mod witness;

@@ -39,6 +39,8 @@ pub struct Limits {
     pub subscriptions: CallLimits,
     /// Seconds after its last chunk until an attachment that no message references is removed.
     pub uploads_kept_s: u32,
+    /// Free disk space at which new data is refused. `None` derives it from the size of the volume.
+    pub disk_reserve_bytes: Option<u64>,
 }
 
 impl Default for Limits {
@@ -68,6 +70,7 @@ impl Default for Limits {
                 per_person: 32,
             },
             uploads_kept_s: 24 * 3_600,
+            disk_reserve_bytes: None,
         }
     }
 }
@@ -181,6 +184,9 @@ pub(super) struct LimitsFile {
     /// Seconds after its last chunk until an attachment that no message references is removed: 1 to
     /// 2,592,000.
     uploads_kept_s: Option<u32>,
+    /// Free disk space at which calls that add data are refused. At most half the volume is reserved, and 0 turns the
+    /// reserve off. Default: a tenth of the volume and at least 2 GiB, or 192 MiB on a development node.
+    disk_reserve_bytes: Option<u64>,
 }
 
 impl LimitsFile {
@@ -223,6 +229,7 @@ impl LimitsFile {
                 per_person,
             },
             uploads_kept_s: self.uploads_kept_s.unwrap_or(default.uploads_kept_s),
+            disk_reserve_bytes: self.disk_reserve_bytes,
         }
     }
 }

@@ -3,6 +3,7 @@
 pub mod backup_inventory;
 pub mod change_counter;
 pub(crate) mod granted_leases;
+pub mod headroom;
 pub mod quorums;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -20,6 +21,7 @@ use crate::config::Config;
 use crate::context::backup_inventory::Inventory;
 use crate::context::change_counter::ChangeCounter;
 use crate::context::granted_leases::GrantedLeases;
+use crate::context::headroom::Headroom;
 use crate::context::quorums::Quorums;
 use crate::env::{BootClock, SystemEntropy};
 use crate::groups::{Groups, Reachability, Traffic};
@@ -68,6 +70,8 @@ pub struct NodeContext {
     pub health: Health,
     /// Where calls report a fault that stops the node.
     pub faults: Faults,
+    /// How much the nodes' disks can still take.
+    pub headroom: Arc<Headroom>,
     /// Which groups have a quorum.
     pub quorums: Quorums,
     groups: RwLock<Option<Arc<Groups>>>,
@@ -130,6 +134,7 @@ impl NodeContext {
             traffic: Traffic::default(),
             health: Health::default(),
             faults: Faults::default(),
+            headroom: Arc::default(),
             quorums: Quorums::default(),
             groups: RwLock::new(None),
             draining: AtomicBool::new(false),
@@ -334,6 +339,11 @@ impl NodeContext {
     /// Returns whether the disk is too full for another replica.
     pub fn disk_is_full(&self) -> bool {
         self.disk_is_full.load(Ordering::Relaxed)
+    }
+
+    /// Returns the free bytes of this node's disk beyond the reserve, if it keeps one.
+    pub fn own_headroom(&self) -> Option<u64> {
+        self.headroom.of(self.config.node_id)
     }
 
     /// Runs blocking work.

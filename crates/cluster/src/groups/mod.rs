@@ -16,6 +16,7 @@ mod route;
 pub mod serve;
 pub mod table_change;
 mod traffic;
+pub mod usage;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};

@@ -271,6 +271,8 @@ pub struct PeerState {
     pub load: Option<Load>,
     /// Whether its disk is too full for another replica.
     pub disk_is_full: bool,
+    /// The free bytes of its disk beyond the reserve, if it keeps one.
+    pub disk_headroom: Option<u64>,
 }
 
 /// A node's recent load, which only operators read.

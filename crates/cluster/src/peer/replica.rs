@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use eunoe_proto::peer::{
-    DescribeReplicasResponse, FollowRequest, FollowResponse, QueryRequest, QueryResponse, UploadPartRequest,
-    UploadPartResponse,
+    DescribeReplicasResponse, FollowRequest, FollowResponse, MeasureUsageRequest, MeasureUsageResponse,
+    QueryRequest, QueryResponse, UploadPartRequest, UploadPartResponse,
 };
 use eunoe_raft::TransportError;
 use eunoe_types::{ConversationId, GroupId, NodeId};
@@ -46,6 +46,13 @@ pub trait ReplicaCalls: Send + Sync + 'static {
     /// Fetches the status of the replicas on `to`.
     async fn describe_replicas(&self, to: NodeId) -> Result<DescribeReplicasResponse, TransportError>;
 
+    /// Makes `to` add up some rows of its replica.
+    async fn measure_usage(
+        &self,
+        to: NodeId,
+        request: MeasureUsageRequest,
+    ) -> Result<MeasureUsageResponse, TransportError>;
+
     /// Makes `to` upload its replica as a part of a backup set. Completes within `timeout`.
     async fn upload_part(
         &self,
@@ -70,6 +77,9 @@ pub trait ReplicaHandler: Send + Sync + 'static {
 
     /// Describes this node's replicas.
     fn describe_replicas(&self) -> DescribeReplicasResponse;
+
+    /// Adds up some rows of a replica. `None` if this node cannot.
+    async fn measure_usage(&self, request: MeasureUsageRequest) -> Option<MeasureUsageResponse>;
 
     /// Uploads a replica for the backup set that `from` has started. `None` if the upload failed.
     async fn upload_part(&self, from: NodeId, request: UploadPartRequest) -> Option<UploadPartResponse>;

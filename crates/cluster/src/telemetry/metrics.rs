@@ -199,6 +199,7 @@ metrics! {
         REPLICAS = ("eunoe_replicas", Kind::Gauge, "1", [], "Data groups of which this node runs a replica");
         REPLICAS_WANTED = ("eunoe_replicas_per_group", Kind::Gauge, "1", [], "Replicas that each data group should have; 0 while every node stores every group");
         DISK_FULL = ("eunoe_disk_full", Kind::Gauge, "1", [], "1 while the disk is at least 80 % full, so that the node gets no more replicas");
+        DISK_HEADROOM = ("eunoe_disk_headroom_bytes", Kind::Gauge, "By", [], "Free disk space beyond the reserve; at 0, calls that add data are refused");
         GROUP_TERM = ("eunoe_group_term", Kind::Gauge, "1", ["group"], "Raft term");
         GROUP_LAST_LOG = ("eunoe_group_last_log_index", Kind::Gauge, "1", ["group"], "Index of the last Raft log entry");
         GROUP_APPLIED = ("eunoe_group_applied_index", Kind::Gauge, "1", ["group"], "Index of the last entry applied");

@@ -51,6 +51,7 @@ pub use key_range::{KeyRange, key_ranges};
 pub use late::without_erased_ciphertext;
 pub use obsolete::ObsoleteKeys;
 pub use purge_row::ClosedConversation;
+pub use queries::usage::{Usage, UsageStep, usage};
 pub use queries::{
     ActivityOf, AnswerError, AppliedEdit, AttachmentOf, ChunkOf, ClosedAfter, ClosedClassAfter,
     ConversationIdsOf, ConversationKeys, ConversationOf, ConversationsOf, FirstVisitor, HeadOf, HeadsAfter,

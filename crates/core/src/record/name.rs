@@ -43,6 +43,8 @@ pub enum Collection {
     Journal = 15,
     /// A tenant's name.
     TenantName = 16,
+    /// A tenant's quota and measured usage.
+    Usage = 17,
     /// A subject's past or current decision about a purpose.
     Decision = 32,
     /// A notice that a subject was shown.
@@ -90,6 +92,7 @@ impl Collection {
         Self::Document,
         Self::Journal,
         Self::TenantName,
+        Self::Usage,
         Self::Decision,
         Self::NoticeShown,
         Self::Attribute,
@@ -112,7 +115,7 @@ impl Collection {
 
     /// Whether the policy check reads the collection, so that nodes cache it.
     pub(crate) fn is_cached(self) -> bool {
-        matches!(self, Self::Settings | Self::Status)
+        matches!(self, Self::Settings | Self::Status | Self::Usage)
     }
 
     /// Where the id has the shard, in a collection that is not spread by owner.

@@ -39,7 +39,8 @@ pub(crate) async fn probe_voters(shared: Arc<NodeContext>) -> Result<(), NodeErr
     }
 }
 
-fn voters_of(groups: &Groups) -> BTreeSet<NodeId> {
+/// Returns the voters of the groups that this node stores.
+pub(crate) fn voters_of(groups: &Groups) -> BTreeSet<NodeId> {
     groups
         .local()
         .into_iter()
@@ -48,8 +49,11 @@ fn voters_of(groups: &Groups) -> BTreeSet<NodeId> {
 }
 
 async fn probe(shared: &NodeContext, voter: NodeId) {
-    let answer = shared.peers.ping(voter).await;
-    shared.reachability.record(voter, answer.ok());
+    let answer = shared.peers.ping(voter).await.ok();
+    shared
+        .headroom
+        .record(voter, answer.as_ref().and_then(|state| state.disk_headroom));
+    shared.reachability.record(voter, answer);
 }
 
 /// Returns the nodes that must not lead. Empty if the state cannot be read, in which case this node is about

@@ -1,52 +1,114 @@
-//! Tracks whether this node's disk has space for more replicas.
+//! Tracks whether the nodes' disks have space for more replicas and for new data.
 
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::data_dir::{LOG_DIR, STATE_DIR};
 use eunoe_cluster::node_error::NodeError;
+use eunoe_core::control;
+use eunoe_store::Volume;
+use futures::future::join_all;
+
+use crate::membership::step_down::voters_of;
 
 /// A node whose disk is at least this full gets no replica. A purge rewrites the state, and needs the rest.
 pub const DISK_PERCENT_MAX: u64 = 80;
-const INTERVAL: Duration = Duration::from_secs(10);
+const RESERVE_MIN: u64 = 2 << 30;
+/// A development node shares its disk with other work.
+const RESERVE_DEVELOPMENT: u64 = 192 << 20;
+const INTERVAL: Duration = Duration::from_secs(1);
 
-/// Measures the disk until the node stops. A development node shares its disk with other work, and does not.
+/// Measures this node's disks until it stops.
 pub(crate) async fn watch(shared: Arc<NodeContext>) -> Result<(), NodeError> {
-    if shared.config.development {
+    let config = &shared.config;
+    // The simulator's nodes have no directory.
+    if config.data_dir.as_os_str().is_empty() {
         return Ok(());
     }
+    shared.spawn(probe_others(Arc::clone(&shared)));
+    let default = config.development.then_some(RESERVE_DEVELOPMENT);
+    let reserve = config.limits.disk_reserve_bytes.or(default);
     loop {
-        let dirs = [LOG_DIR, STATE_DIR].map(|dir| shared.config.data_dir.join(dir));
-        shared.set_disk_is_full(
-            shared
-                .blocking(move || dirs.iter().any(|dir| is_on_full_disk(dir)))
-                .await?,
-        );
+        let dirs = [LOG_DIR, STATE_DIR].map(|dir| config.data_dir.join(dir));
+        let volumes = shared.blocking(move || dirs.map(|dir| Volume::of(&dir))).await?;
+        let volumes = volumes.into_iter().flatten();
+        shared.set_disk_is_full(!config.development && volumes.clone().any(is_full));
+        let least = volumes.filter_map(|volume| headroom(volume, reserve)).min();
+        match (shared.own_headroom() == Some(0), least == Some(0)) {
+            (false, true) => tracing::warn!("the disk has reached its reserve, so new data is refused"),
+            (true, false) => tracing::info!("the disk has space for new data again"),
+            (false, false) | (true, true) => {}
+        }
+        shared.headroom.record(config.node_id, least);
         tokio::time::sleep(INTERVAL).await;
     }
 }
 
-fn is_on_full_disk(path: &Path) -> bool {
-    rustix::fs::statvfs(path)
-        .is_ok_and(|disk| is_full(disk.f_blocks.saturating_sub(disk.f_bfree), disk.f_bavail))
+/// Asks the members for their headroom, apart from the voters, which are called anyway.
+async fn probe_others(shared: Arc<NodeContext>) -> Result<(), NodeError> {
+    let own = shared.config.node_id;
+    // The groups are gone when the node is shutting down.
+    while let Ok(groups) = shared.groups() {
+        let (mut members, voters) = (
+            groups.control().with_view(control::admitted)??,
+            voters_of(&groups),
+        );
+        drop(groups);
+        shared
+            .headroom
+            .retain(|node| node == own || members.contains(&node));
+        members.retain(|node| *node != own && !voters.contains(node));
+        let states = join_all(members.iter().map(|node| shared.peers.ping(*node))).await;
+        for (node, state) in members.into_iter().zip(states) {
+            shared
+                .headroom
+                .record(node, state.ok().and_then(|state| state.disk_headroom));
+        }
+        tokio::time::sleep(INTERVAL).await;
+    }
+    Ok(())
 }
 
-/// Reserved blocks count as neither used nor available, as in `df`.
-fn is_full(used: u64, available: u64) -> bool {
-    used > 0 && used.saturating_mul(100 - DISK_PERCENT_MAX) >= available.saturating_mul(DISK_PERCENT_MAX)
+/// Returns the free bytes beyond the reserve, unless that is turned off.
+fn headroom(volume: Volume, configured: Option<u64>) -> Option<u64> {
+    let reserve = configured.unwrap_or(RESERVE_MIN.max(volume.size() / 10));
+    (reserve > 0).then(|| volume.available.saturating_sub(reserve.min(volume.size() / 2)))
+}
+
+fn is_full(volume: Volume) -> bool {
+    volume.used.saturating_mul(100 - DISK_PERCENT_MAX) >= volume.available.saturating_mul(DISK_PERCENT_MAX)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn gib(used: u64, available: u64) -> Volume {
+        Volume {
+            used: used << 30,
+            available: available << 30,
+        }
+    }
+
     #[test]
-    fn a_disk_is_full_from_four_fifths_unless_it_reports_no_size() {
-        assert_eq!(
-            [is_full(79, 21), is_full(80, 20), is_full(0, 0)],
-            [false, true, false]
-        );
+    fn a_disk_is_full_from_four_fifths() {
+        assert_eq!([gib(79, 21), gib(80, 20)].map(is_full), [false, true]);
+    }
+
+    #[test]
+    fn the_reserve_is_a_tenth_between_two_gib_and_half_the_volume() {
+        for (volume, configured, expected) in [
+            (gib(80, 20), None, Some(10)),
+            (gib(95, 5), None, Some(0)),
+            (gib(5, 5), None, Some(3)),
+            (gib(0, 2), None, Some(1)),
+            (gib(95, 5), Some(1), Some(4)),
+            (gib(0, 100), Some(900), Some(50)),
+            (gib(100, 0), Some(0), None),
+        ] {
+            let found = headroom(volume, configured.map(|it: u64| it << 30));
+            assert_eq!(found, expected.map(|it: u64| it << 30), "{volume:?}");
+        }
     }
 }

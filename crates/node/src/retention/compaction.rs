@@ -17,24 +17,21 @@ use eunoe_cluster::groups::{Groups, wait_changed};
 use eunoe_cluster::node_error::NodeError;
 use eunoe_cluster::signing::attester;
 use eunoe_core::control::{self, AttestPurged, Command, GroupPhase, PurgeStatusRow, ReplicaTable, Reply};
-use eunoe_core::{Capability, ShardRange, data};
-use eunoe_raft::{CompactionError, GroupHandle, RaftNode};
+use eunoe_core::{Capability, data};
+use eunoe_raft::{GroupHandle, RaftNode};
 use eunoe_types::Fault;
 use eunoe_types::sabotage::{self, Sabotage};
 use tokio::time::{Instant, sleep, timeout};
 
+use super::rewrite::{COMPACTION_MAX, StepError, compact_group, free_space};
 use super::trimmed::Trimmed;
 
 /// How often a node checks for a compaction or attestation that is due.
 const INTERVAL: Duration = Duration::from_secs(1);
 /// Delay after a failure.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
-/// A compaction that takes longer is restarted, and what blocked it is logged.
-const COMPACTION_MAX: Duration = Duration::from_secs(24 * 3_600);
-/// Initial timeout of a snapshot attempt, doubled on each retry.
-const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(10);
-/// Approximate bytes of state rewritten per step.
-const STEP_BYTES: u64 = 256 << 20;
+/// How often a node within its disk reserve frees obsolete tables.
+const FREEING_INTERVAL: Duration = Duration::from_secs(30);
 
 /// This process's compaction state.
 struct ForcedCompaction {
@@ -53,36 +50,8 @@ struct ForcedCompaction {
     deadline: Duration,
     /// The duration of the longest compaction; `None` before the first. The last may have had little to do.
     took: Option<Duration>,
-}
-
-/// Why a compaction has not completed.
-#[derive(Debug, thiserror::Error)]
-pub(super) enum StepError {
-    #[error("a group has no leader")]
-    NoLeader,
-    #[error("timed out")]
-    TooLong,
-    #[error("a snapshot from another node is being received or has not been deleted yet")]
-    Receiving,
-    #[error(transparent)]
-    Group(#[from] eunoe_raft::ReadError),
-    #[error(transparent)]
-    Fatal(#[from] NodeError),
-}
-
-impl From<Fault> for StepError {
-    fn from(fault: Fault) -> Self {
-        Self::Fatal(fault.into())
-    }
-}
-
-impl From<CompactionError> for StepError {
-    fn from(error: CompactionError) -> Self {
-        match error {
-            CompactionError::Group(error) => Self::Group(error),
-            CompactionError::Fault(fault) => fault.into(),
-        }
-    }
+    /// Whether the disk has reached its reserve, so that writes wait for the space of erased data.
+    needs_space: bool,
 }
 
 /// Runs forced compactions for as long as the node runs.
@@ -90,9 +59,15 @@ pub(crate) async fn compact(shared: Arc<NodeContext>, raft: RaftNode) -> Result<
     let deadline = Duration::from_secs(shared.config.erasure.purge_deadline_s.into());
     let mut compaction = ForcedCompaction::new(deadline);
     let (mut changed, mut trimmed) = (shared.control_changes.watch(), Trimmed::default());
+    let mut freeing_due = Instant::now();
     loop {
         changed.mark_unchanged();
         trimmed.rewrite(&shared).await?;
+        compaction.needs_space = shared.own_headroom() == Some(0);
+        if compaction.needs_space && Instant::now() >= freeing_due {
+            free_space(&shared).await?;
+            freeing_due = Instant::now() + FREEING_INTERVAL;
+        }
         match compaction.step(&shared, &raft).await {
             Ok(true) => continue,
             Ok(false) => {}
@@ -117,6 +92,7 @@ impl ForcedCompaction {
             unpurged_since: None,
             deadline,
             took: None,
+            needs_space: false,
         }
     }
 
@@ -124,6 +100,9 @@ impl ForcedCompaction {
     /// the deadline, because the state has grown and other nodes compact at the same time. A process that has
     /// not compacted yet has no estimate and starts early.
     fn batching_delay(&self) -> Duration {
+        if self.needs_space {
+            return Duration::ZERO;
+        }
         let Some(took) = self.took else {
             return self.deadline / 4;
         };
@@ -308,57 +287,6 @@ fn has_received_files(groups: &[GroupHandle]) -> Result<bool, Fault> {
         }
     }
     Ok(false)
-}
-
-/// Rewrites the obsolete ranges of a group's state, and replaces its snapshots. Returns the number of ranges, and
-/// whether they were the whole state.
-pub(super) async fn compact_group(
-    shared: &Arc<NodeContext>,
-    group: &GroupHandle,
-) -> Result<(usize, bool), StepError> {
-    let obsolete = group.start_rewrite();
-    let ranges = match shared.groups()?.shards().shards(group.id()) {
-        Some(shards) => obsolete.ranges(shards, group.state_bytes()? / STEP_BYTES),
-        // The control group has no messages to cut into steps.
-        None => obsolete.ranges(ShardRange::ALL, 1),
-    };
-    let count = ranges.len();
-    for (from, to) in ranges {
-        let (started, rewritten) = (Instant::now(), group.clone());
-        shared.blocking(move || rewritten.rewrite(&from, &to)).await??;
-        // Leave the disk to other work for as long as the step took.
-        sleep(started.elapsed()).await;
-    }
-    group.finish_rewrite();
-    replace_snapshots(shared, group).await?;
-    Ok((count, obsolete.is_all()))
-}
-
-/// Replaces all snapshots of a group with a new one. This is needed even if no range was rewritten: the Raft
-/// log may hold ciphertext that never reached the state.
-async fn replace_snapshots(shared: &Arc<NodeContext>, group: &GroupHandle) -> Result<(), StepError> {
-    let mut limit = SNAPSHOT_TIMEOUT;
-    while limit < COMPACTION_MAX {
-        // A snapshot is taken only if an entry was applied since the last one, which still has the old
-        // tables.
-        let groups = shared.groups()?;
-        let proposed = if group.id().is_control() {
-            // A sweep does nothing if there are no obsolete rows.
-            groups
-                .propose_control(Command::Sweep.encode().into())
-                .await
-                .map(drop)
-        } else {
-            groups.with_id(group.id()).propose_nothing().await
-        };
-        proposed.map_err(|_| StepError::NoLeader)?;
-        let at = group.read_barrier(BARRIER_TIMEOUT).await?;
-        if let Ok(result) = timeout(limit, group.compact_snapshot(at)).await {
-            return Ok(result?);
-        }
-        limit *= 2;
-    }
-    Err(StepError::TooLong)
 }
 
 async fn attest(shared: &Arc<NodeContext>, round: u64, files: PurgeStatusRow) -> Result<(), StepError> {

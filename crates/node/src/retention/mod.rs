@@ -3,5 +3,6 @@
 pub(crate) mod compaction;
 pub(crate) mod expiry;
 pub(crate) mod purge;
+mod rewrite;
 mod trimmed;
 pub(crate) mod upload_gc;

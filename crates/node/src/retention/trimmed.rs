@@ -12,7 +12,7 @@ use eunoe_core::control::GroupPhase;
 use eunoe_core::data::{SplitRow, SplitStage};
 use eunoe_types::GroupId;
 
-use super::compaction::{StepError, compact_group};
+use super::rewrite::{StepError, compact_group};
 
 /// The shards that each replica had when this process rewrote it.
 #[derive(Default)]

@@ -36,21 +36,38 @@ impl GroupHandle {
     /// deleted. `at` must be a position after the state was rewritten, because a snapshot consists of the
     /// state's files.
     pub async fn compact_snapshot(&self, at: LogPosition) -> Result<(), CompactionError> {
-        loop {
-            let status = self.status();
-            if status.snapshot.is_none_or(|snapshot| snapshot.index < at.index) {
-                // A snapshot that is already being built may be older than `at`, so keep requesting one.
-                self.trigger_snapshot().await?;
-            } else if status.purged.is_none_or(|purged| purged.index < at.index) {
-                // Keep the entries after a snapshot that is being sent, or its receiver would need another
-                // snapshot.
-                self.trigger_purge(self.inner.meter.last_unpinned(at.index))
-                    .await?;
-            } else {
-                break;
-            }
+        self.snapshot_up_to(at).await?;
+        while self.status().purged.is_none_or(|purged| purged.index < at.index) {
+            // Keep the entries after a snapshot that is being sent, or its receiver would need another
+            // snapshot.
+            self.trigger_purge(self.inner.meter.last_unpinned(at.index))
+                .await?;
             tokio::time::sleep(POLL_INTERVAL).await;
         }
+        self.old_files_deleted().await
+    }
+
+    /// Like [`compact_snapshot`](Self::compact_snapshot), but keeps the log, from which followers catch up. It frees
+    /// the obsolete tables that older snapshots retain.
+    pub async fn renew_snapshot(&self, at: LogPosition) -> Result<(), CompactionError> {
+        self.snapshot_up_to(at).await?;
+        self.old_files_deleted().await
+    }
+
+    async fn snapshot_up_to(&self, at: LogPosition) -> Result<(), ReadError> {
+        while self
+            .status()
+            .snapshot
+            .is_none_or(|snapshot| snapshot.index < at.index)
+        {
+            // A snapshot that is already being built may be older than `at`, so keep requesting one.
+            self.trigger_snapshot().await?;
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+
+    async fn old_files_deleted(&self) -> Result<(), CompactionError> {
         // Wait only for those that exist now. Under load new ones are always being written, but they derive
         // from the rewritten state.
         let (mut snapshots, mut files) = (self.inner.snapshots.others()?, self.inner.state.non_live_files()?);

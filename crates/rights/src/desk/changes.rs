@@ -6,6 +6,7 @@ use eunoe_chat::call::caller::{Caller, Reader};
 use eunoe_chat::chat::ConversationView;
 use eunoe_chat::chat::conversations::reply_error;
 use eunoe_chat::chat::dating::already_expired;
+use eunoe_chat::gate::growth::Growth;
 use eunoe_chat::gate::permit::Involvement;
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::cache::CachedConversation;
@@ -226,7 +227,10 @@ impl DeskService {
                     data::Rejection::TooManyParticipants,
                 )));
             }
-            Some(_) | None => {}
+            None => self
+                .gate
+                .admit(cached.tenant(), Growth::Anywhere(person.subject.len()))?,
+            Some(_) => {}
         }
         if person.kind == ParticipantKind::Visitor {
             self.gate.permit(&rules, known, purpose, Involvement::Owner)?;

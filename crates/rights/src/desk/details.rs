@@ -6,6 +6,7 @@ use std::sync::Arc;
 use eunoe_chat::call::caller::{Caller, Reader};
 use eunoe_chat::chat::ConversationView;
 use eunoe_chat::chat::desk_state::{merged, stored_details};
+use eunoe_chat::gate::growth::Growth;
 use eunoe_chat::gate::permit::{Involvement, Rules};
 use eunoe_chat::gate::permitted::Permitted;
 use eunoe_chat::records::{retry_conflicts, unchanged};
@@ -21,6 +22,7 @@ use eunoe_core::record::RecordName;
 use eunoe_proto::desk::UpdateConversationRequest;
 use eunoe_proto::record::{ChangeKind, Details, ReadMarker};
 use eunoe_types::{Kid, Seq};
+use prost::Message as _;
 
 use super::DeskService;
 use super::changes::Target;
@@ -121,6 +123,9 @@ impl DeskService {
                 "a legal hold keeps the conversation's labels and fields; only new ones can be added";
             let unheld = unless_held(&self.context.groups, cached.tenant(), &cached.id).await?;
             version = unheld.ok_or_else(|| legal_hold(refusal))?;
+        }
+        if let added @ 1.. = new.encoded_len().saturating_sub(old.encoded_len()) {
+            self.gate.admit(cached.tenant(), Growth::In(cached.id, added))?;
         }
         let (name, keys) = self.details_record(&rules, &cached, target.2).await?;
         let own = stored.iter().find(|it| it.name == name);

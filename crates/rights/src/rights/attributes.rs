@@ -2,6 +2,7 @@
 //! there is one, and the day key of the purpose's retention class.
 
 use eunoe_chat::call::caller::Caller;
+use eunoe_chat::gate::growth::Growth;
 use eunoe_chat::gate::permit::{self, Involvement};
 use eunoe_chat::gate::subject::{Subject, TEXT_BYTES_MAX};
 use eunoe_chat::ledger::buffer::Object;
@@ -109,7 +110,9 @@ impl RightsService {
             };
             attributes.push(attribute.map_err(|error| error.within(&format!("attributes[{at}]")))?);
         }
-        if attributes.iter().any(|attribute| !attribute.value.is_empty()) {
+        let bytes = attributes.iter().map(|attribute| attribute.value.len()).sum();
+        if bytes > 0 {
+            self.gate.admit(subject.tenant, Growth::Anywhere(bytes))?;
             self.gate.ensure_key(&mut subject).await?;
         }
         let keys = self.attribute_keys(&subject, purpose).await?;

@@ -4,6 +4,7 @@
 //! first and that of a withdrawal last, so a crash never leaves processing permitted without evidence.
 
 use eunoe_chat::call::caller::Caller;
+use eunoe_chat::gate::growth::Growth;
 use eunoe_chat::gate::permit::{self, is_based_on_consent};
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::page_token::{decode_token, encode_token};
@@ -150,6 +151,8 @@ impl RightsService {
             return Err(ApiError::precondition("ALREADY_LINKED", message));
         }
         check_retired_keys(&family, &request.purpose)?;
+        self.gate
+            .admit(subject.tenant, Growth::Anywhere(decision.evidence.len()))?;
         self.note_decision(&subject, caller, &family, &decision).await?;
         family.decide(&decision);
         let person = family.person();

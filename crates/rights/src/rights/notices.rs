@@ -1,5 +1,6 @@
 //! Serves notices, and records who was shown which version.
 
+use eunoe_chat::gate::growth::Growth;
 use eunoe_chat::records::is_conflict;
 use eunoe_chat::wire::bounded;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
@@ -87,11 +88,11 @@ impl RightsService {
     ) -> ApiResult<RecordNoticeShownResponse> {
         let mut subject = self.gate.subject(tenant, "subject", &request.subject).await?;
         let (notice, _) = self.notice(subject.tenant, &request.notice, request.version)?;
-        self.gate.ensure_key(&mut subject).await?;
+        self.gate.admit_key(&mut subject).await?;
         let name = shown_name(subject.kid()?, &notice.name, notice.version)?;
         // No barrier at first: the record never changes, and the write is refused if it exists.
         let shown = match self.first_showing(subject.tenant, &name, &notice).await {
-            Err(error) if is_conflict(&error) => {
+            Err(error) if is_conflict(&error) || Growth::caused(&error) => {
                 self.context.records().barriers(&name).await?;
                 self.first_showing(subject.tenant, &name, &notice).await?
             }
@@ -105,6 +106,7 @@ impl RightsService {
         if let Some(earlier) = records.fetch(name).await? {
             return Ok(earlier.value);
         }
+        self.gate.admit(tenant, Growth::Anywhere(notice.name.len()))?;
         let shown = NoticeShown {
             notice: notice.name.clone(),
             version: notice.version,

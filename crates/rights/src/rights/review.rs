@@ -1,5 +1,6 @@
 //! Automated decisions and their review by a human (GDPR Art. 22).
 
+use eunoe_chat::gate::growth::Growth;
 use eunoe_chat::gate::permit::Involvement;
 use eunoe_chat::gate::permitted::Permitted;
 use eunoe_chat::gate::subject::TEXT_BYTES_MAX;
@@ -60,7 +61,7 @@ impl RightsService {
             &purpose.name,
             Involvement::Owner,
         )?;
-        self.gate.ensure_key(&mut subject).await?;
+        self.gate.admit_key(&mut subject).await?;
         let name = subject.record(Collection::AutomatedDecision, id)?;
         records.barriers(&name).await?;
         if let Some(known) = records
@@ -77,6 +78,10 @@ impl RightsService {
             let message = "the person has requested a human review, and its case is open";
             return Err(ApiError::precondition("REVIEW_PENDING", message));
         }
+        self.gate.admit(
+            subject.tenant,
+            Growth::Anywhere(given.outcome.len() + given.logic.len()),
+        )?;
         let decision = AutomatedDecision {
             time: self.context.now(),
             ..given.clone()

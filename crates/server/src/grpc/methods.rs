@@ -109,6 +109,8 @@ const METHODS: &[(&str, &[Row])] = &[
             ("PutReferenceRule", RULE_WRITERS),
             ("ConfirmRestore", RULE_WRITERS),
             ("ListTenants", TENANT_READERS),
+            ("ListUsage", OBSERVERS),
+            ("SetQuota", OPERATORS),
         ],
     ),
     (

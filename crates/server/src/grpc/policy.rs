@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use eunoe_chat::retention_rules::{NewRetention, RetentionService};
+use eunoe_chat::usage::UsageService;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::health::Faults;
 use eunoe_proto::policy as proto;
@@ -19,15 +20,22 @@ use crate::tls::ClientIdentity;
 pub struct Policies {
     service: Arc<RightsService>,
     retention: Arc<RetentionService>,
+    usage: Arc<UsageService>,
     faults: Faults,
 }
 
 impl Policies {
     /// Serves `service` over gRPC.
-    pub fn new(service: Arc<RightsService>, retention: Arc<RetentionService>, faults: Faults) -> Self {
+    pub fn new(
+        service: Arc<RightsService>,
+        retention: Arc<RetentionService>,
+        usage: Arc<UsageService>,
+        faults: Faults,
+    ) -> Self {
         Self {
             service,
             retention,
+            usage,
             faults,
         }
     }
@@ -55,6 +63,27 @@ impl Policies {
         let mut page = self.service.list_tenants(&request.page_token).await?;
         page.tenants.retain(|name| auth::tenant(&caller, name).is_ok());
         Ok(page)
+    }
+
+    async fn usage(
+        &self,
+        caller: ClientIdentity,
+        request: proto::ListUsageRequest,
+    ) -> ApiResult<proto::ListUsageResponse> {
+        let mut page = self.usage.list(&request).await?;
+        page.tenants
+            .retain(|it| auth::tenant(&caller, &it.tenant).is_ok());
+        Ok(page)
+    }
+
+    async fn quota(
+        &self,
+        caller: ClientIdentity,
+        request: proto::SetQuotaRequest,
+    ) -> ApiResult<proto::SetQuotaResponse> {
+        let tenant = auth::tenant(&caller, &request.tenant)?;
+        let usage = Some(self.usage.set_quota(&tenant, request.quota_bytes).await?);
+        Ok(proto::SetQuotaResponse { usage })
     }
 
     async fn list(
@@ -104,5 +133,7 @@ service! {
         put_retention(PutRetentionRequest) -> PutRetentionResponse = put(caller, body);
         list_retentions(ListRetentionsRequest) -> ListRetentionsResponse = list(caller, body);
         list_tenants(ListTenantsRequest) -> ListTenantsResponse = tenants(caller, body);
+        list_usage(ListUsageRequest) -> ListUsageResponse = usage(caller, body);
+        set_quota(SetQuotaRequest) -> SetQuotaResponse = quota(caller, body);
     }
 }

@@ -38,6 +38,7 @@ pub(super) fn response(own: NodeId, state: &PeerState) -> PingResponse {
         cluster_version: state.version,
         load: state.load.map(|load| load.0),
         disk_full: state.disk_is_full,
+        disk_headroom_bytes: state.disk_headroom,
         vault_silent: state.vault_unresponsive,
     }
 }
@@ -75,6 +76,7 @@ pub(super) fn read_state(from: NodeId, reply: PingResponse) -> Result<PeerState,
             version: reply.cluster_version.max(1),
             load: reply.load.map(Load),
             disk_is_full: reply.disk_full,
+            disk_headroom: reply.disk_headroom_bytes,
         },
         _ => return Err(TransportError::Broken),
     };

@@ -7,8 +7,8 @@ use eunoe_cluster::identity::directory::PeerDirectory;
 use eunoe_cluster::identity::peer::PeerIdentity;
 use eunoe_cluster::peer::replica::{Changes, ReplicaCalls, ReplicaHandler};
 use eunoe_proto::peer::{
-    DescribeReplicasRequest, DescribeReplicasResponse, FollowRequest, FollowResponse, QueryRequest,
-    QueryResponse, UploadPartRequest, UploadPartResponse,
+    DescribeReplicasRequest, DescribeReplicasResponse, FollowRequest, FollowResponse, MeasureUsageRequest,
+    MeasureUsageResponse, QueryRequest, QueryResponse, UploadPartRequest, UploadPartResponse,
 };
 use eunoe_raft::TransportError;
 use eunoe_types::{GroupId, NodeId};
@@ -25,6 +25,8 @@ use super::transport::{Messages, within};
 
 /// How long a node may take to describe its replicas.
 const DESCRIBE_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// How long it may take for one step of a measurement.
+const MEASURE_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl PeerClient {
     /// A suspended node does not learn which conversations are read.
@@ -43,6 +45,17 @@ impl ReplicaCalls for PeerClient {
             with_timeout(DescribeReplicasRequest {}, DESCRIBE_TIMEOUT),
         );
         Ok(within(DESCRIBE_TIMEOUT, link.client.describe_replicas(request))
+            .await?
+            .into_inner())
+    }
+
+    async fn measure_usage(
+        &self,
+        to: NodeId,
+        request: MeasureUsageRequest,
+    ) -> Result<MeasureUsageResponse, TransportError> {
+        let (mut link, request) = (self.link(to)?, with_timeout(request, MEASURE_TIMEOUT));
+        Ok(within(MEASURE_TIMEOUT, link.client.measure_usage(request))
             .await?
             .into_inner())
     }

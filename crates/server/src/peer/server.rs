@@ -18,12 +18,13 @@ use eunoe_proto::peer::{
     AwaitAppliedRequest, AwaitAppliedResponse, ChangeGroupRequest, ChangeGroupResponse, CosignRequest,
     CosignResponse, DescribeReplicasRequest, DescribeReplicasResponse, DrainRequest, DrainResponse,
     EchoRequest, EchoResponse, FlushLedgerRequest, FlushLedgerResponse, FollowRequest, FollowResponse,
-    InstallRootRequest, InstallRootResponse, JudgeNodeRequest, JudgeNodeResponse, OpenHandOverRequest,
-    OpenHandOverResponse, PingRequest, PingResponse, PossessRequest, PossessResponse, ProposeRequest,
-    ProposeResponse, QueryRequest, QueryResponse, RaftAppendRequest, RaftAppendResponse, RaftCallRequest,
-    RaftCallResponse, RaftSnapshotRequest, RaftSnapshotResponse, RelayTypingRequest, RelayTypingResponse,
-    ReleaseRootRequest, ReleaseRootResponse, RenewLeaseRequest, RenewLeaseResponse, ReportRollbackRequest,
-    ReportRollbackResponse, RetireRequest, RetireResponse, UploadPartRequest, UploadPartResponse,
+    InstallRootRequest, InstallRootResponse, JudgeNodeRequest, JudgeNodeResponse, MeasureUsageRequest,
+    MeasureUsageResponse, OpenHandOverRequest, OpenHandOverResponse, PingRequest, PingResponse,
+    PossessRequest, PossessResponse, ProposeRequest, ProposeResponse, QueryRequest, QueryResponse,
+    RaftAppendRequest, RaftAppendResponse, RaftCallRequest, RaftCallResponse, RaftSnapshotRequest,
+    RaftSnapshotResponse, RelayTypingRequest, RelayTypingResponse, ReleaseRootRequest, ReleaseRootResponse,
+    RenewLeaseRequest, RenewLeaseResponse, ReportRollbackRequest, ReportRollbackResponse, RetireRequest,
+    RetireResponse, UploadPartRequest, UploadPartResponse,
 };
 use eunoe_raft::CallKind;
 use eunoe_types::{BootId, ConversationId, GroupId, NodeId};
@@ -203,6 +204,18 @@ impl<R: RaftInbound, H: PeerHandler> PeerService for PeerServer<R, H> {
         _request: Request<DescribeReplicasRequest>,
     ) -> Result<Response<DescribeReplicasResponse>, Status> {
         Ok(Response::new(self.handler.describe_replicas()))
+    }
+
+    async fn measure_usage(
+        &self,
+        request: Request<MeasureUsageRequest>,
+    ) -> Result<Response<MeasureUsageResponse>, Status> {
+        let group = GroupId(request.get_ref().group);
+        authorise_group(&self.directory, &identity(&request)?, group)?;
+        let response = self.handler.measure_usage(request.into_inner()).await;
+        response
+            .map(Response::new)
+            .ok_or_else(|| Status::aborted("this node cannot measure the group"))
     }
 
     async fn upload_part(

@@ -101,6 +101,11 @@ fn observe_replicas(shared: &Arc<NodeContext>) {
     of_node(shared, &metrics::DISK_FULL, |shared, observed| {
         observed.set(f64::from(u8::from(shared.disk_is_full())), &[]);
     });
+    of_node(shared, &metrics::DISK_HEADROOM, |shared, observed| {
+        if let Some(bytes) = shared.own_headroom() {
+            observed.set(bytes as f64, &[]);
+        }
+    });
 }
 
 fn observe_backups(shared: &Arc<NodeContext>) {

@@ -19,8 +19,8 @@ use eunoe_core::placement::Policy;
 use eunoe_crypto::SecretBytes;
 use eunoe_evidence::{Attester, Statement};
 use eunoe_proto::peer::{
-    DescribeReplicasResponse, FollowRequest, FollowResponse, QueryRequest, QueryResponse,
-    ReportRollbackRequest, UploadPartRequest, UploadPartResponse,
+    DescribeReplicasResponse, FollowRequest, FollowResponse, MeasureUsageRequest, MeasureUsageResponse,
+    QueryRequest, QueryResponse, ReportRollbackRequest, UploadPartRequest, UploadPartResponse,
 };
 use eunoe_raft::{CallKind, Channel, PeerTransport as _, ServeError, Target, TransportError};
 use eunoe_server::peer::{GrpcTransport, PeerClient, PeerLinks, PeerServer};
@@ -164,6 +164,10 @@ fn signed(sender: NodeId, keys: &[u8]) -> Vec<u8> {
 impl ReplicaHandler for Handler {
     fn describe_replicas(&self) -> DescribeReplicasResponse {
         DescribeReplicasResponse::default()
+    }
+
+    async fn measure_usage(&self, _: MeasureUsageRequest) -> Option<MeasureUsageResponse> {
+        None
     }
 
     async fn upload_part(&self, _from: NodeId, _request: UploadPartRequest) -> Option<UploadPartResponse> {
@@ -343,6 +347,7 @@ pub(crate) fn state() -> PeerState {
         lease_ms: 5_000,
         version: 2,
         disk_is_full: true,
+        disk_headroom: Some(7),
         load: Some(eunoe_cluster::peer::outcome::Load(
             eunoe_proto::cluster::NodeLoad {
                 calls: 7,

@@ -70,6 +70,9 @@ pub fn node_json(node: &Node) -> Value {
     if node.disk_full {
         insert("disk_full", true.into());
     }
+    if let Some(bytes) = node.disk_headroom_bytes {
+        insert("disk_headroom_bytes", bytes.into());
+    }
     insert("replica_of", node.replica_of.clone().into());
     insert("leader_of", node.leader_of.clone().into());
     object.into()
@@ -244,6 +247,11 @@ pub fn node_text(node: &Node) -> String {
     };
     let site = printable(&node.site);
     let revoked = if node.key_revoked { ", KEY REVOKED" } else { "" };
+    let full = if node.disk_headroom_bytes == Some(0) {
+        ", DISK RESERVE REACHED"
+    } else {
+        ""
+    };
     let drained = if node.drained { ", DRAINED" } else { "" };
     let state = match node.recovery && node.state() != NodeState::Removed {
         true => "RECOVERY HOLDER",
@@ -258,7 +266,7 @@ pub fn node_text(node: &Node) -> String {
         None => String::new(),
     };
     format!(
-        "node {}  {site}  {}  {state}{suspended}{revoked}{drained}  {reach}, {seal}, {vault}, {leads}{pending}",
+        "node {}  {site}  {}  {state}{suspended}{revoked}{drained}{full}  {reach}, {seal}, {vault}, {leads}{pending}",
         node.id, node.client_address
     )
 }

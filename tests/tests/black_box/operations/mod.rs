@@ -5,6 +5,7 @@ mod install;
 mod key_servers;
 mod lifecycle;
 mod outages;
+pub(crate) mod quota;
 mod reflection;
 mod setup;
 mod telemetry;

@@ -43,6 +43,19 @@ async fn a_group_moves_off_its_leader_and_back_under_load_and_no_call_fails() {
     assert!(cluster.fsck(4).await.0 && cluster.fsck(1).await.0);
     cluster.start_again().await;
     assert!(stored.is_intact(&cluster.client_of(4, TENANT).await).await);
+    let measured_by = async |node| {
+        let usage = cluster
+            .operator_of(node)
+            .await
+            .policies()
+            .usage(true)
+            .await
+            .unwrap();
+        (!usage.measuring).then(|| usage.tenants[0].messages)
+    };
+    let remote = until("node 4 measures the usage", async || measured_by(4).await).await;
+    assert!(remote >= 300, "{remote}");
+    assert_eq!(until("node 1 does", async || measured_by(1).await).await, remote);
     assert_files_match(&cluster, &until_settled(&cluster, |_| true).await);
     let through_another = cluster.operator_of(4).await.cluster().transfer_leader(1, 3).await;
     assert_eq!(through_another.unwrap(), Some(3));

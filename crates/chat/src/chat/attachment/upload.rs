@@ -21,9 +21,10 @@ use crate::chat::idempotency::request_id;
 use crate::chat::service::CAPACITY_TIMEOUT;
 use crate::chat::{ChatService, MessageRef};
 use crate::cipher::with_nonces;
+use crate::gate::growth::Growth;
 use crate::gate::ownership::Writer;
 use crate::gate::permitted::Permitted;
-use crate::storage::attachment::{ChunkKeys, stored};
+use crate::storage::attachment::{ChunkKeys, StoredAttachment, stored};
 use crate::storage::cache::CachedConversation;
 use crate::storage::naming::Person;
 use crate::storage::rejection::rejection_error;
@@ -92,13 +93,14 @@ impl ChatService {
         self.context.barriers(&cached.id).await?;
         let conversation = self.cipher.keys_of_conversation(&cached.id).await?;
         let id = AttachmentId(request_id(&conversation, input.request_id.as_deref())?.0);
+        let earlier = self.admit_upload(&cached, &id).await?;
         let owners = self.upload_owners(&tenant, &cached, &mut input).await?;
         let edited = match input.edited {
             Some(message) => Some(self.bucket_of_edited(&cached.id, message).await?),
             None => None,
         };
 
-        let (stored_chunks, keys) = match stored(&self.context.groups, &cached.id, &id).await? {
+        let (stored_chunks, keys) = match earlier {
             Some(stored) if self.context.keys.content_key(&stored.keys.refs)?.is_none() => {
                 return Err(ApiError::erased());
             }
@@ -146,6 +148,19 @@ impl ChatService {
             chunk: Zeroizing::new(Vec::with_capacity(limits::CHUNK_BYTES_MAX)),
             _permit: permit,
         })
+    }
+
+    /// Returns what an earlier attempt stored. A new upload must be admitted before it creates keys.
+    async fn admit_upload(
+        &self,
+        cached: &CachedConversation,
+        id: &AttachmentId,
+    ) -> ApiResult<Option<StoredAttachment>> {
+        let earlier = stored(&self.context.groups, &cached.id, id).await?;
+        if earlier.is_none() {
+            self.gate.admit(cached.tenant(), Growth::In(cached.id, 0))?;
+        }
+        Ok(earlier)
     }
 
     /// Checks an upload against the policy, and returns its subject keys.
@@ -264,6 +279,7 @@ impl Upload {
         let deadline = deadline + asked.elapsed();
         self.purpose.0.learn_visitor(groups).await?;
         self.chat.gate.check_purpose(&self.purpose.0, &self.purpose.1)?;
+        self.admit_chunk()?;
         let operation = self.operation()?;
         let submitted = groups
             .submit_bulk(&self.conversation, operation, deadline)
@@ -282,6 +298,12 @@ impl Upload {
             self.chat.context.barriers(&self.conversation).await?;
         }
         Ok(stored.replayed)
+    }
+
+    /// A quota is soft, so it does not end an upload that it has admitted.
+    fn admit_chunk(&self) -> ApiResult<()> {
+        let (gate, growth) = (&self.chat.gate, Growth::In(self.conversation, self.chunk.len()));
+        gate.admit_more(self.purpose.0.tenant(), growth)
     }
 
     fn operation(&self) -> ApiResult<Vec<u8>> {

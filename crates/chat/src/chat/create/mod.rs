@@ -20,12 +20,16 @@ use super::conversations::{ConversationView, reply_error};
 use super::service::CAPACITY_TIMEOUT;
 use crate::call::caller::Caller;
 use crate::cipher::decrypt::ParticipantView;
+use crate::gate::growth::Growth;
 use crate::records::conflict;
 use crate::storage::cache::by_external_ref;
 use crate::storage::content::{Naming, ROW_CONVERSATION};
 use crate::storage::naming::Person;
 use crate::storage::rejection::rejection_error;
 use existing::Found;
+
+/// About the size of a participant's row without the reference.
+const PARTICIPANT_BYTES: usize = 150;
 
 /// A conversation to create, already validated against the limits.
 #[derive(Clone)]
@@ -96,6 +100,14 @@ fn differs() -> ApiError {
 }
 
 impl NewConversation {
+    fn growth(&self) -> Growth {
+        let people = self
+            .participants
+            .iter()
+            .map(|it| PARTICIPANT_BYTES + it.subject.len());
+        Growth::Anywhere(self.title.len() + self.external_ref.len() + people.sum::<usize>())
+    }
+
     /// The position of the first visitor among the participants.
     pub fn first_visitor(&self) -> Option<usize> {
         self.participants
@@ -138,6 +150,9 @@ impl ChatService {
     ) -> ApiResult<Creation> {
         let date = |time| self.date("create_time", Some(time));
         new.time = new.time.map(date).transpose()?;
+        if self.context.keys.known_tenant(tenant_id)?.is_none() {
+            self.gate.admit_to_disks(Growth::Anywhere(0))?;
+        }
         let tenant = self.context.tenant(tenant_id).await?;
         let retention = self
             .retention
@@ -177,6 +192,7 @@ impl ChatService {
         }: &mut Creation,
         grants: &[Vec<u8>],
     ) -> ApiResult<CreationKeys> {
+        self.gate.admit(*tenant, new.growth())?;
         let (keys, tenant) = (&self.context.keys, self.same_tenant(tenant_id, *tenant)?);
         // During an upgrade, a retry may reach a node that expects the first participant to be the principal.
         if found.first > 0 && (found.id.is_some() || self.context.records().are_supported().await?) {

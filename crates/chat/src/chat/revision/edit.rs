@@ -16,6 +16,7 @@ use crate::chat::conversations::reply_error;
 use crate::chat::idempotency::request_id;
 use crate::chat::{ChatService, MessageRef};
 use crate::cipher::encrypt::EncryptedSection;
+use crate::gate::growth::Growth;
 use crate::gate::masking;
 use crate::gate::ownership::Writer;
 use crate::gate::permit::{self, Refusal};
@@ -370,6 +371,12 @@ impl ChatService {
         input: &Revision,
     ) -> ApiResult<(Vec<EncryptedSection>, Vec<AttachmentLink>)> {
         about::check_count(&input.parts)?;
+        if input.author.is_some() {
+            self.gate.admit(
+                cached.tenant(),
+                Growth::In(cached.id, PartInput::total_size(&input.parts)),
+            )?;
+        }
         let (day, bucket) = edit_target.bucket().ok_or_else(|| edit_target.without_bucket())?;
         let writer = match input.author {
             Some(_) => Writer::Stored(edit_target.author, edit_target.is_by_visitor),

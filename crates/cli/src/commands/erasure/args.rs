@@ -31,16 +31,6 @@ pub(crate) struct EraseConversation {
     pub(crate) options: EraseOptions,
 }
 
-/// `eunoe tenant …`
-#[derive(Subcommand)]
-pub(crate) enum TenantCommand {
-    /// Erase the tenant given by --tenant, with all its data (role dpo). A second person in another role must
-    /// repeat the command with the same --request-id
-    Erase(EraseOptions),
-    /// List the tenants that the credential may act for (role operator, dpo, platform or auditor)
-    List,
-}
-
 /// Options that all erase commands share.
 #[derive(Args)]
 pub(crate) struct EraseOptions {
@@ -197,6 +187,7 @@ mod tests {
     use super::*;
     use crate::args::{Arguments, Command, SubjectGroup};
     use crate::commands::chat::args::ConversationCommand;
+    use crate::commands::tenant::TenantCommand;
 
     fn parse(line: &str) -> Result<Command, clap::Error> {
         Arguments::try_parse_from(line.split(' ')).map(|arguments| arguments.command)

@@ -60,7 +60,7 @@ pub(crate) async fn conversation(
 
 /// Erases the tenant. The first requester is shown the command for the second person, and waits only if
 /// `--wait` was given.
-pub(super) async fn tenant(global: &Global, client: &Client, options: EraseOptions) -> Result<(), Failure> {
+pub(crate) async fn tenant(global: &Global, client: &Client, options: EraseOptions) -> Result<(), Failure> {
     let reason = options.reason.unwrap_or(Reason::ContractEnded);
     let target_state = options.wait.map_or(ErasureState::Requested, Wait::state);
     run(

@@ -7,15 +7,14 @@ mod receipt;
 use eunoe_cli_common::context::{any_tenant_client, tenant_client, tenant_client_as};
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::options::Global;
-use eunoe_cli_common::{files, output, reference};
+use eunoe_cli_common::{files, reference};
 use eunoe_client::{Client, Erasures};
 use eunoe_types::{Role, limits};
 use eunoe_views::erasure as show;
-use serde_json::json;
 
-use args::{ErasureCommand, ErasureSelector, SubjectCommand, TenantCommand};
+use args::{ErasureCommand, ErasureSelector, SubjectCommand};
 
-pub(crate) use erase::{conversation, wait};
+pub(crate) use erase::{conversation, tenant, wait};
 
 /// `eunoe subject …`
 pub(crate) async fn subject(global: &Global, command: SubjectCommand) -> Result<(), Failure> {
@@ -29,17 +28,6 @@ pub(crate) async fn subject(global: &Global, command: SubjectCommand) -> Result<
         false => tenant_client(global).await?,
     };
     erase::subject(global, &client, subject, options).await
-}
-
-/// `eunoe tenant …`
-pub(crate) async fn tenant(global: &Global, command: TenantCommand) -> Result<(), Failure> {
-    let TenantCommand::Erase(options) = command else {
-        let tenants = any_tenant_client(global).await?.policies().tenants().await?;
-        let print = |name: &String| output::result(global.output, &json!({"tenant": name}), || name.clone());
-        return tenants.iter().try_for_each(print);
-    };
-    let client = tenant_client_as(global, Role::Dpo).await?;
-    erase::tenant(global, &client, options).await
 }
 
 /// `eunoe erasure …`

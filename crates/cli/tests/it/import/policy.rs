@@ -26,6 +26,14 @@ impl PolicyService for Policy {
         unused()
     }
 
+    async fn list_usage(&self, _: Request<ListUsageRequest>) -> RpcResult<ListUsageResponse> {
+        unused()
+    }
+
+    async fn set_quota(&self, _: Request<SetQuotaRequest>) -> RpcResult<SetQuotaResponse> {
+        unused()
+    }
+
     async fn put_retention(&self, _: Request<PutRetentionRequest>) -> RpcResult<PutRetentionResponse> {
         unused()
     }

@@ -6,8 +6,8 @@ use std::time::Duration;
 use eunoe_core::data::{self, HeadOf};
 use eunoe_core::{Row, ScanRange, StateView};
 use eunoe_proto::peer::{
-    DescribeReplicasResponse, FollowRequest, FollowResponse, QueryRequest, QueryResponse, UploadPartRequest,
-    UploadPartResponse,
+    DescribeReplicasResponse, FollowRequest, FollowResponse, MeasureUsageRequest, MeasureUsageResponse,
+    QueryRequest, QueryResponse, UploadPartRequest, UploadPartResponse,
 };
 use eunoe_raft::{ReadError, TransportError};
 use eunoe_types::{ConversationId, Fault, GroupId, NodeId};
@@ -51,6 +51,14 @@ struct Peers([Peer; 3], Mutex<Vec<(u64, u64, bool)>>);
 #[async_trait::async_trait]
 impl ReplicaCalls for Peers {
     async fn describe_replicas(&self, _: NodeId) -> Result<DescribeReplicasResponse, TransportError> {
+        Err(TransportError::Refused)
+    }
+
+    async fn measure_usage(
+        &self,
+        _: NodeId,
+        _: MeasureUsageRequest,
+    ) -> Result<MeasureUsageResponse, TransportError> {
         Err(TransportError::Refused)
     }
 

@@ -13,6 +13,7 @@ mod registry;
 mod scans;
 mod sight;
 mod transcript;
+pub(super) mod usage;
 
 use eunoe_types::{Encoder, Fault};
 

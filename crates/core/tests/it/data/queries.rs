@@ -13,6 +13,28 @@ const MESSAGES: u8 = 0x14;
 
 proptest! {
     #[test]
+    fn usage_counts_each_message_with_content_once_in_steps_of_any_size(operations in history(), step in 1usize..7) {
+        let mut rows = Rows::default();
+        run(&DataMachine, &mut rows, &commands(&operations), 5);
+        let total = |rows_max| {
+            let (mut total, mut next) = (data::Usage::default(), Some(Vec::new()));
+            while let Some(from) = next {
+                let step = data::usage(&rows, &from, rows_max).expect("decodes");
+                step.tenants.into_values().for_each(|usage| total += usage);
+                next = step.next;
+            }
+            total
+        };
+        let mut expected = 0;
+        for (id, last) in data::conversation_heads(&rows, None, usize::MAX).expect("decodes") {
+            let all = data::messages(&rows, &id, (Seq(1), last), false, usize::MAX, usize::MAX).expect("decodes");
+            expected += all.iter().filter(|(_, it)| it.sections.iter().any(|it| !it.envelope.is_empty())).count();
+        }
+        prop_assert_eq!(total(step), total(usize::MAX));
+        prop_assert_eq!(total(step).messages, expected as u64);
+    }
+
+    #[test]
     fn a_search_by_time_finds_the_first_message_of_that_time(operations in history(), time in 0u64..6_000) {
         let mut rows = Rows::default();
         run(&DataMachine, &mut rows, &commands(&operations), 5);

@@ -61,6 +61,31 @@ fn nodes(status: &Status) -> Vec<Finding> {
     ))
 }
 
+fn disks(status: &Status) -> Vec<Finding> {
+    let mut check = Check::new("disks", "");
+    let fix = "Enlarge the disk, or erase data. `eunoe tenant usage` shows whose data it is.";
+    for node in members(status) {
+        let (id, size) = (node.id, node.load.map_or(0, |load| load.disk_bytes));
+        match node.disk_headroom_bytes {
+            Some(0) => check.fail(
+                format!("The disk of node {id} is full apart from its reserve, so new data is refused."),
+                fix,
+            ),
+            Some(bytes) if bytes < size / 20 => {
+                let left = bytes >> 20;
+                check.warn(
+                    format!(
+                        "The disk of node {id} is nearly full: after {left} MiB more, new data is refused."
+                    ),
+                    fix,
+                );
+            }
+            Some(_) | None => {}
+        }
+    }
+    check.or_passed("No responding node is near its disk reserve.")
+}
+
 fn groups(status: &Status) -> Vec<Finding> {
     let mut check = Check::new("quorum", "");
     let is_up = |id: &&u64| {
@@ -367,6 +392,7 @@ impl Cluster {
             nodes(&status),
             groups(&status),
             replicas::check(&status),
+            disks(&status),
             root(&status, &survival.fatal_sites),
             vaults(&status, self.context.shared.config.development),
             authorities::check(members(&status)),

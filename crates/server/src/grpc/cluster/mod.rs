@@ -233,6 +233,7 @@ impl Cluster {
                 .is_some_and(|table| table.drained.contains(&row.id)),
             quarantined: self.context.rollbacks.is_quarantined(row.id),
             disk_full: state.is_some_and(|state| state.disk_is_full),
+            disk_headroom_bytes: state.and_then(|state| state.disk_headroom),
             client_address: row.client_address,
             peer_address: row.peer_address,
             spki_sha256: hex::encode(row.spki_sha256),

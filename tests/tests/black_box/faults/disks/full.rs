@@ -5,8 +5,8 @@ use eunoe_tests::wait::until_true;
 
 use super::{FailingDiskFixture, NODE, exit_code, exit_log_line};
 
-/// Triggers snapshots early, because they need space.
-const LIMITS: &str = "snapshot_log_bytes = 1048576";
+/// Triggers snapshots early, because they need space, and lets writes fill the disk.
+const LIMITS: &str = "snapshot_log_bytes = 1048576\ndisk_reserve_bytes = 0";
 /// Initial free space: enough for some tables, but not for a log segment.
 const FREE_BYTES: u64 = 1 << 20;
 

@@ -5,6 +5,7 @@ mod frozen;
 mod full;
 mod power;
 mod repair;
+mod reserve;
 
 use std::collections::BTreeMap;
 

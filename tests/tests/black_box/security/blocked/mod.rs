@@ -27,10 +27,13 @@ use states::State;
 const WITHOUT_PERSONAL_DATA: [&str; 3] = ["eunoe.audit.v1", "eunoe.cluster.v1", "eunoe.peer.v1"];
 
 /// The methods that need not succeed unblocked, and why.
-const MAY_FAIL: [(&str, &str); 1] = [(
-    "GetReceipt",
-    "it needs a destroyed subject, and a receipt names no person",
-)];
+const MAY_FAIL: [(&str, &str); 2] = [
+    ("SetQuota", "only an operator may call it, and it names no person"),
+    (
+        "GetReceipt",
+        "it needs a destroyed subject, and a receipt names no person",
+    ),
+];
 
 /// The controller's own records. They name a blocked person to a DPO or a platform, and have no ledger entry.
 const NAMING: [&str; 14] = [

@@ -1,0 +1,132 @@
+//! Rewrites one group's files and replaces its snapshots, within the space that the disk has.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::custody::keys::BARRIER_TIMEOUT;
+use eunoe_cluster::node_error::NodeError;
+use eunoe_core::ShardRange;
+use eunoe_core::control::Command;
+use eunoe_raft::{CompactionError, GroupHandle};
+use eunoe_types::{Fault, LogPosition};
+use tokio::time::{Instant, sleep, timeout};
+
+/// A compaction that takes longer is restarted, and what blocked it is logged.
+pub(super) const COMPACTION_MAX: Duration = Duration::from_secs(24 * 3_600);
+/// Initial timeout of a snapshot attempt, doubled on each retry.
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Approximate bytes of state rewritten per step.
+const STEP_BYTES: u64 = 256 << 20;
+/// How long old tables may take to be deleted, before the rewrite that needs their space starts again.
+const RENEWAL_TIMEOUT: Duration = Duration::from_secs(600);
+/// Steps that are shorter than a snapshot share one, for at most this long.
+const RENEWAL_PAUSE_MAX: Duration = Duration::from_secs(1);
+
+/// Why a compaction has not completed.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum StepError {
+    #[error("a group has no leader")]
+    NoLeader,
+    #[error("timed out")]
+    TooLong,
+    #[error("a snapshot from another node is being received or has not been deleted yet")]
+    Receiving,
+    #[error(transparent)]
+    Group(#[from] eunoe_raft::ReadError),
+    #[error(transparent)]
+    Fatal(#[from] NodeError),
+}
+
+impl From<Fault> for StepError {
+    fn from(fault: Fault) -> Self {
+        Self::Fatal(fault.into())
+    }
+}
+
+impl From<CompactionError> for StepError {
+    fn from(error: CompactionError) -> Self {
+        match error {
+            CompactionError::Group(error) => Self::Group(error),
+            CompactionError::Fault(fault) => fault.into(),
+        }
+    }
+}
+
+/// Rewrites the obsolete ranges of a group's state, and replaces its snapshots. Returns the number of ranges, and
+/// whether they were the whole state.
+pub(super) async fn compact_group(
+    shared: &Arc<NodeContext>,
+    group: &GroupHandle,
+) -> Result<(usize, bool), StepError> {
+    let obsolete = group.start_rewrite();
+    let ranges = match shared.groups()?.shards().shards(group.id()) {
+        Some(shards) => obsolete.ranges(shards, group.state_bytes()? / STEP_BYTES),
+        // The control group has no messages to cut into steps.
+        None => obsolete.ranges(ShardRange::ALL, 1),
+    };
+    let (count, mut may_renew_at) = (ranges.len(), Instant::now());
+    for (from, to) in ranges {
+        // The snapshot retains the tables that earlier steps have replaced. Those can be as large as the state.
+        if shared.own_headroom().is_some_and(|bytes| bytes < STEP_BYTES) && may_renew_at <= Instant::now() {
+            let started = Instant::now();
+            renew_snapshot(shared, group).await?;
+            may_renew_at = Instant::now() + started.elapsed().min(RENEWAL_PAUSE_MAX);
+        }
+        let (started, rewritten) = (Instant::now(), group.clone());
+        shared.blocking(move || rewritten.rewrite(&from, &to)).await??;
+        // Leave the disk to other work for as long as the step took.
+        sleep(started.elapsed()).await;
+    }
+    group.finish_rewrite();
+    replace_snapshots(shared, group).await?;
+    Ok((count, obsolete.is_all()))
+}
+
+/// Replaces all snapshots of a group with a new one. This is needed even if no range was rewritten: the Raft
+/// log may hold ciphertext that never reached the state.
+async fn replace_snapshots(shared: &Arc<NodeContext>, group: &GroupHandle) -> Result<(), StepError> {
+    let mut limit = SNAPSHOT_TIMEOUT;
+    while limit < COMPACTION_MAX {
+        let at = new_position(shared, group).await?;
+        if let Ok(result) = timeout(limit, group.compact_snapshot(at)).await {
+            return Ok(result?);
+        }
+        limit *= 2;
+    }
+    Err(StepError::TooLong)
+}
+
+/// Frees the obsolete tables that snapshots retain. Without new data, no snapshot would become due.
+pub(super) async fn free_space(shared: &NodeContext) -> Result<(), NodeError> {
+    let stored = Vec::from_iter(shared.groups()?.local().iter().map(GroupHandle::id));
+    for group in stored.into_iter().filter_map(|id| shared.group(id)) {
+        if let Err(StepError::Fatal(error)) = renew_snapshot(shared, &group).await {
+            return Err(error);
+        }
+    }
+    Ok(())
+}
+
+/// Waits for as long as a backup or a transfer to another node holds old tables.
+async fn renew_snapshot(shared: &NodeContext, group: &GroupHandle) -> Result<(), StepError> {
+    let at = new_position(shared, group).await?;
+    let renewed = timeout(RENEWAL_TIMEOUT, group.renew_snapshot(at)).await;
+    Ok(renewed.map_err(|_| StepError::TooLong)??)
+}
+
+/// Applies an entry, because a snapshot is taken only if one was applied since the last.
+async fn new_position(shared: &NodeContext, group: &GroupHandle) -> Result<LogPosition, StepError> {
+    let groups = shared.groups()?;
+    let proposed = if group.id().is_control() {
+        // A sweep does nothing if there are no obsolete rows.
+        groups
+            .propose_control(Command::Sweep.encode().into())
+            .await
+            .map(drop)
+    } else {
+        groups.with_id(group.id()).propose_nothing().await
+    };
+    proposed.map_err(|_| StepError::NoLeader)?;
+    Ok(group.read_barrier(BARRIER_TIMEOUT).await?)
+}

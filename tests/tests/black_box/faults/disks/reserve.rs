@@ -1,0 +1,49 @@
+//! One tenant's uploads fill a small disk up to its reserve.
+
+use eunoe_tests::wait::until_true;
+
+use super::{NODE, disks, start_on};
+use crate::operations::quota::{assert_only_growth_is_refused, shop, upload};
+use crate::rights::tenant::{Tenant, until_upgraded};
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn the_reserve_refuses_new_data_until_an_erasure_frees_space() {
+    let mut disks = disks([NODE]);
+    let cluster = start_on(&disks, "").await;
+    until_upgraded(&cluster).await;
+    let (shop, noisy) = (shop(&cluster, "shop").await, Tenant::new(&cluster, "noisy"));
+    noisy.chat("flood").await;
+    disks.get_mut(&NODE).unwrap().leave_free(300 << 20);
+    let line = upload(&noisy, "flood", 16 << 20);
+    let mut uploads = 0;
+    while noisy.output(&line).await.status.success() {
+        uploads += 1;
+        assert!(uploads < 19, "more than the disk holds");
+    }
+    assert!(uploads > 0);
+
+    // Deleted log segments must not end the refusals.
+    disks.get_mut(&NODE).unwrap().leave_free(100 << 20);
+    let reached = "\neunoe_disk_headroom_bytes 0\n";
+    until_true(reached, async || cluster.metrics(NODE).await.contains(reached)).await;
+    let findings = cluster.operator_of(1).await.cluster().check().await.unwrap();
+    assert!(
+        findings
+            .iter()
+            .any(|it| it.message.starts_with("The disk of node 3 is full"))
+    );
+    assert_only_growth_is_refused(&shop, "DISK_RESERVE").await;
+    let create = "conversation create --ref a --visitor a";
+    Tenant::new(&cluster, "new")
+        .assert_refused(create, "DISK_RESERVE")
+        .await;
+    assert_eq!(shop.lines("tenant list").await.len(), 2);
+
+    noisy.run("subject erase flood --urgent --wait destroyed").await;
+    until_true("writes resume", async || {
+        shop.output(create).await.status.success()
+    })
+    .await;
+    assert!(!cluster.log(NODE).contains("the node stops"));
+}
