@@ -3,6 +3,7 @@
 mod compaction;
 mod deletion;
 mod first_state;
+mod fork;
 mod frames;
 mod maintenance;
 mod pinned_snapshot;

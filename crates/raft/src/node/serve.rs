@@ -9,6 +9,7 @@ use openraft::errors::RaftError;
 use openraft::raft::{AppendEntriesRequest, VoteRequest};
 use tokio::sync::oneshot;
 
+use super::fork::ForkCheck;
 use super::{RaftNode, frames};
 use crate::codec::{
     decode_append, decode_header, decode_stored_vote, decode_transfer, decode_vote_request,
@@ -87,6 +88,7 @@ impl MessageOrigin {
 struct CheckedAppends {
     requests: BoxStream<'static, Bytes>,
     origin: MessageOrigin,
+    fork: ForkCheck,
     /// The vote of the last accepted request.
     accepted: Option<Vote>,
     leader_contact: LeaderContact,
@@ -114,6 +116,7 @@ impl CheckedAppends {
             self.origin.check(request.vote).await?;
             self.accepted = Some(request.vote);
         }
+        self.fork.check(&request).await?;
         self.leader_contact.note();
         Ok(request)
     }
@@ -148,6 +151,7 @@ impl RaftNode {
             CallKind::Heartbeat => {
                 let request = decode_append(&body)?;
                 origin.check(request.vote).await?;
+                ForkCheck::new(self, &handle).check(&request).await?;
                 handle.inner.leader_contact.note();
                 heartbeat(raft, request).await
             }
@@ -201,6 +205,7 @@ impl RaftNode {
         let appends = CheckedAppends {
             requests,
             origin: MessageOrigin::new(from, &handle),
+            fork: ForkCheck::new(self, &handle),
             accepted: None,
             leader_contact: handle.inner.leader_contact.clone(),
             refusal,

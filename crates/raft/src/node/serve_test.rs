@@ -152,3 +152,24 @@ async fn each_request_of_a_frame_is_checked_by_itself() {
     assert_eq!(vote_and_last_log(&node).await, before);
     node.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_that_lacks_an_applied_entry_stops_the_node_unless_it_is_deposed() {
+    let (node, group, _dir) = single_node(OWN, GROUP).await;
+    let before = vote_and_last_log(&node).await;
+    let send = async |term| {
+        let other = LogId::new(LeaderId::new(term, PEER.0), group.applied().unwrap().index);
+        let requests = stream::iter([append(Vote::new_committed(term, PEER.0), Some(other))]);
+        node.handle_append_stream(PEER, GROUP, requests)
+            .unwrap()
+            .next()
+            .await
+            .unwrap()
+    };
+    assert!(send(0).await.is_ok());
+    assert!(node.inner.failure.borrow().is_none());
+    assert!(matches!(send(TERM).await, Err(ServeError::Stopped)));
+    assert!(node.failed().await.what.contains("rolled back"));
+    assert_eq!(vote_and_last_log(&node).await, before);
+    node.shutdown().await;
+}
