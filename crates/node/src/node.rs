@@ -7,7 +7,7 @@ use std::time::Duration;
 use eunoe_chat::call::CallContext;
 use eunoe_chat::services::ServiceState;
 use eunoe_cluster::backup::setup::{self, BackupHandle};
-use eunoe_cluster::backup::{Backups, report};
+use eunoe_cluster::backup::{Backups, report, rollback};
 use eunoe_cluster::config::Config;
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::custody::keys::Keys;
@@ -260,7 +260,7 @@ impl Node {
         shared.spawn(split::follow_table(Arc::clone(shared)));
         shared.spawn(resume::resume_changes(Arc::clone(shared)));
         shared.spawn(verify::verify_attempts(Arc::clone(shared)));
-        shared.spawn(unseal::keep_unsealed(Arc::clone(shared)));
+        shared.spawn(unseal_unless_rolled_back(Arc::clone(shared), self.backups.get()));
         // Holds are measured when they are first seen, so the re-key driver needs the time from its start.
         keeper::learn_time(shared).await?;
         shared.spawn(keeper::keep_time(Arc::clone(shared)));
@@ -344,4 +344,14 @@ impl Node {
         self.shared.release_groups();
         self.raft.shutdown().await;
     }
+}
+
+async fn unseal_unless_rolled_back(
+    shared: Arc<NodeContext>,
+    backups: Option<Arc<Backups>>,
+) -> Result<(), NodeError> {
+    if let Some(backups) = backups {
+        rollback::wait_unless_current(&shared, &backups).await?;
+    }
+    unseal::keep_unsealed(shared).await
 }

@@ -310,5 +310,7 @@ pub fn state(shared: &NodeContext, requester: NodeId) -> PeerState {
         load: shared.load(),
         disk_is_full: shared.disk_is_full(),
         disk_headroom: shared.own_headroom(),
+        is_behind_destination: shared.rollback_evidence.is_behind_destination(),
+        contradicts_witness: shared.rollback_evidence.contradicts_witness(),
     }
 }

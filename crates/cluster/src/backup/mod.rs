@@ -13,6 +13,7 @@ mod loading;
 pub mod parts;
 mod prune;
 pub mod report;
+pub mod rollback;
 pub mod setup;
 pub mod space;
 mod volume;

@@ -5,6 +5,7 @@ pub mod change_counter;
 pub(crate) mod granted_leases;
 pub mod headroom;
 pub mod quorums;
+pub mod rollback_evidence;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
@@ -23,6 +24,7 @@ use crate::context::change_counter::ChangeCounter;
 use crate::context::granted_leases::GrantedLeases;
 use crate::context::headroom::Headroom;
 use crate::context::quorums::Quorums;
+use crate::context::rollback_evidence::RollbackEvidence;
 use crate::env::{BootClock, SystemEntropy};
 use crate::groups::{Groups, Reachability, Traffic};
 use crate::health::{Faults, Health};
@@ -74,6 +76,8 @@ pub struct NodeContext {
     pub headroom: Arc<Headroom>,
     /// Which groups have a quorum.
     pub quorums: Quorums,
+    /// What shows from outside that the cluster was rolled back.
+    pub rollback_evidence: RollbackEvidence,
     groups: RwLock<Option<Arc<Groups>>>,
     draining: AtomicBool,
     /// What this node's probes of the other voters found.
@@ -136,6 +140,7 @@ impl NodeContext {
             faults: Faults::default(),
             headroom: Arc::default(),
             quorums: Quorums::default(),
+            rollback_evidence: RollbackEvidence::default(),
             groups: RwLock::new(None),
             draining: AtomicBool::new(false),
             reachability: Reachability::default(),

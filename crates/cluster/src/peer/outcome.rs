@@ -273,6 +273,10 @@ pub struct PeerState {
     pub disk_is_full: bool,
     /// The free bytes of its disk beyond the reserve, if it keeps one.
     pub disk_headroom: Option<u64>,
+    /// Whether its backup destination has a later epoch than the cluster.
+    pub is_behind_destination: bool,
+    /// Whether a witness has cosigned a transparency log that the cluster's does not extend.
+    pub contradicts_witness: bool,
 }
 
 /// A node's recent load, which only operators read.

@@ -39,6 +39,8 @@ pub(super) fn response(own: NodeId, state: &PeerState) -> PingResponse {
         load: state.load.map(|load| load.0),
         disk_full: state.disk_is_full,
         disk_headroom_bytes: state.disk_headroom,
+        behind_destination: state.is_behind_destination,
+        contradicts_witness: state.contradicts_witness,
         vault_silent: state.vault_unresponsive,
     }
 }
@@ -77,6 +79,8 @@ pub(super) fn read_state(from: NodeId, reply: PingResponse) -> Result<PeerState,
             load: reply.load.map(Load),
             disk_is_full: reply.disk_full,
             disk_headroom: reply.disk_headroom_bytes,
+            is_behind_destination: reply.behind_destination,
+            contradicts_witness: reply.contradicts_witness,
         },
         _ => return Err(TransportError::Broken),
     };

@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use eunoe_cluster::config::WitnessConfig;
 use eunoe_cluster::context::NodeContext;
+use eunoe_cluster::custody::keys::BARRIER_TIMEOUT;
 use eunoe_cluster::node_error::NodeError;
-use eunoe_core::control::LogTree;
+use eunoe_core::control::{LogTree, event_count};
 use eunoe_evidence::{SignatureLine, SignedCheckpoint, prove_consistency};
 use eunoe_types::{Fault, GroupId};
-use eunoe_witness::WitnessClient;
+use eunoe_witness::{CosignRequestError, WitnessClient};
 use futures::future::join_all;
 
 /// The witnesses of this cluster's transparency log.
@@ -64,12 +65,33 @@ async fn request_cosignature(
         .blocking(move || witness_client.request_cosignature(&signed, prove))
         .await
         .ok()?;
+    let (witness, evidence) = (client.key().name(), &shared.rollback_evidence);
     match answer {
-        Ok(cosignature) => Some(cosignature.line),
+        Ok(cosignature) => {
+            evidence.set_witness(witness.to_string(), false);
+            Some(cosignature.line)
+        }
         Err(error) => {
-            let witness = client.key().name();
             tracing::warn!(%witness, %error, "a witness did not sign a checkpoint of the transparency log");
+            if shows_rollback(shared, &error).await? {
+                evidence.set_witness(witness.to_string(), true);
+            }
             None
         }
     }
+}
+
+/// Returns whether a witness has cosigned a log that the cluster's does not extend. `None` without a quorum.
+async fn shows_rollback(shared: &NodeContext, error: &CosignRequestError<Fault>) -> Option<bool> {
+    let CosignRequestError::Ahead(leaves) = *error else {
+        // 422 is the status for a consistency proof that does not verify.
+        return Some(matches!(
+            error,
+            CosignRequestError::Contradicted(_) | CosignRequestError::Refused(422)
+        ));
+    };
+    // Another node may have submitted a later checkpoint.
+    let control = shared.group(GroupId::CONTROL)?;
+    control.read_barrier(BARRIER_TIMEOUT).await.ok()?;
+    Some(control.with_view(event_count).ok()?.ok()? < leaves)
 }

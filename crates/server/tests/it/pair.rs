@@ -348,6 +348,8 @@ pub(crate) fn state() -> PeerState {
         version: 2,
         disk_is_full: true,
         disk_headroom: Some(7),
+        is_behind_destination: true,
+        contradicts_witness: false,
         load: Some(eunoe_cluster::peer::outcome::Load(
             eunoe_proto::cluster::NodeLoad {
                 calls: 7,

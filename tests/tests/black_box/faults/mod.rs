@@ -3,7 +3,7 @@
 mod disks;
 mod kill_loop;
 pub(crate) mod partition;
-mod rollback;
+pub(crate) mod rollback;
 mod soak;
 pub(crate) mod steps;
 mod uncallable;

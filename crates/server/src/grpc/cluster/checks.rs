@@ -22,6 +22,7 @@ const FENCE_MS: u64 = 3_600_000;
 const UNPURGED_S: u64 = 86_400;
 /// Age from which the newest data backup gets a warning.
 const BACKUP_MS: u64 = 2 * 86_400_000;
+const ROLLED_BACK: &str = "Erased people may be readable again. Keep all disks, and follow \"A rolled-back cluster\" in the manual.";
 
 fn members(status: &Status) -> impl Iterator<Item = &Node> {
     status
@@ -40,6 +41,15 @@ fn nodes(status: &Status) -> Vec<Finding> {
             check.fail(
                 format!("Node {id} is quarantined: {cause}."),
                 &format!("{fix} Add a new node, and run `eunoe cluster remove {id} --lost`."),
+            );
+        } else if node.behind_destination {
+            let cause = "its backup destination has a later epoch, so the cluster was rolled back";
+            check.fail(format!("Node {id} stays sealed: {cause}."), ROLLED_BACK);
+        } else if node.contradicts_witness {
+            let cause = "a longer or a different transparency log, so the cluster was rolled back or copied";
+            check.fail(
+                format!("Node {id} found that a witness has cosigned {cause}."),
+                ROLLED_BACK,
             );
         } else if node.suspension.is_some() {
             let fix = "Resolve the cause, and run `eunoe cluster admit`, or remove the node.";

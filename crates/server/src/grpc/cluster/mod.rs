@@ -234,6 +234,8 @@ impl Cluster {
             quarantined: self.context.rollbacks.is_quarantined(row.id),
             disk_full: state.is_some_and(|state| state.disk_is_full),
             disk_headroom_bytes: state.and_then(|state| state.disk_headroom),
+            behind_destination: state.is_some_and(|state| state.is_behind_destination),
+            contradicts_witness: state.is_some_and(|state| state.contradicts_witness),
             client_address: row.client_address,
             peer_address: row.peer_address,
             spki_sha256: hex::encode(row.spki_sha256),

@@ -12,6 +12,11 @@ use tokio::process::{Child, Command};
 use super::{AuditFiles, destroyed, log_key, path, until_another_log_key};
 use crate::erasure::{TENANT, URGENT_REKEYS_ONLY, create_chat, erase, reason, subject};
 use crate::faults::partition::short_timeout_client;
+use crate::faults::rollback::{undo_an_erasure, until_doctor_fails};
+
+/// The nodes need the witness's key, and the witness needs theirs. It starts once with this unrelated log to
+/// generate its key.
+const OTHER_LOG: &str = "PeterNeumann+c74f20a3+ARpc2QcUPDhMQegwxbzhKqiBfsVkmqq/LDE4izWy10TW";
 
 /// An external witness, running as a real process.
 struct Witness {
@@ -45,9 +50,6 @@ impl Witness {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
 async fn receipt_is_issued_once_the_required_witness_has_cosigned() {
-    // The nodes need the witness's key, and the witness needs theirs. Start it once with an unrelated log to
-    // generate its key.
-    const OTHER_LOG: &str = "PeterNeumann+c74f20a3+ARpc2QcUPDhMQegwxbzhKqiBfsVkmqq/LDE4izWy10TW";
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path().join("witness");
     let mut witness = Witness::start(&dir, "127.0.0.1:0", &[OTHER_LOG]).await;
@@ -121,4 +123,30 @@ async fn online(cluster: &Cluster, arguments: &[&str]) -> (Option<i32>, String) 
     let output = cluster.eunoe(arguments).output().await.unwrap();
     let printed = [output.stdout, output.stderr].concat();
     (output.status.code(), String::from_utf8(printed).unwrap())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn a_witness_reveals_a_rolled_back_cluster() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path().join("witness");
+    let mut first = Witness::start(&dir, "127.0.0.1:0", &[OTHER_LOG]).await;
+    first.process.kill().await.unwrap();
+    let (key, address) = (&first.key, &first.address);
+    let mut cluster = Cluster::start_with(Setup {
+        nodes: 1,
+        tables: format!("[[audit.witnesses]]\nkey = \"{key}\"\nurl = \"http://{address}\"\n"),
+        ..Setup::default()
+    })
+    .await;
+    let files = AuditFiles::of(&cluster).await;
+    let _witness = Witness::start(&dir, address, &[&log_key(&files.policy)]).await;
+    undo_an_erasure(&mut cluster, async |cluster, id| {
+        cluster
+            .cli(&["erasure", "receipt", id, "-o", path(&files.file("receipt"))])
+            .await;
+        assert!(!cluster.status_of(1).await.nodes[0].contradicts_witness);
+    })
+    .await;
+    until_doctor_fails(&cluster, "a witness has cosigned a longer or a different").await;
 }
