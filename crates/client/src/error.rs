@@ -264,7 +264,10 @@ impl ClientError {
             code: class,
             reason: info.reason.clone().into(),
             field: field_of(details),
-            retry: retry_of(class, outcome, retry_delay(details)),
+            retry: match info.metadata.get("retry").map(String::as_str) {
+                Some("never") => Retry::Never,
+                Some(_) | None => retry_of(class, outcome, retry_delay(details)),
+            },
             outcome,
             message: message.to_owned().into(),
             is_from_node: true,
@@ -397,6 +400,14 @@ mod tests {
         let mut details = ErrorDetails::with_error_info("SOME_REASON", DOMAIN, metadata);
         details.set_retry_info(delay);
         Status::with_error_details(code, "message from the server", details).into()
+    }
+
+    #[test]
+    fn a_node_can_forbid_the_retry_of_an_unavailable_call() {
+        let metadata = HashMap::from([("retry".to_owned(), "never".to_owned())]);
+        let details = ErrorDetails::with_error_info("RESTORE_IN_PROGRESS", DOMAIN, metadata);
+        let error = ClientError::from(Status::with_error_details(Code::Unavailable, "", details));
+        assert_eq!(error.retry, Retry::Never);
     }
 
     #[test]
