@@ -3,12 +3,13 @@
 
 use std::fs;
 
-use eunoe_tests::cluster::Cluster;
+use eunoe_tests::cluster::{Cluster, Setup};
 use eunoe_tests::wait::until_true;
 use rcgen::{CertificateParams, Issuer, KeyPair};
 use serde_json::{Value, json};
 
 use crate::residency::report::{authority, issue, report};
+use crate::restore::world::NewNode;
 
 /// Issues a certificate for a new node from this CA and returns its path.
 async fn certified(cluster: &Cluster, authority: &Issuer<'_, KeyPair>, id: u64) -> String {
@@ -78,4 +79,17 @@ async fn node_is_admitted_if_a_majority_approves_its_certificate() {
             json!([5, [1, 2, 3], 4])
         ]
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_admission_waits_for_the_approval_of_the_node_that_was_just_added() {
+    let cluster = Cluster::start_with(Setup {
+        nodes: 1,
+        ..Setup::default()
+    })
+    .await;
+    cluster.until_newest_version(1).await;
+    let third = certified(&cluster, &authority(&cluster), 3).await;
+    let _second = NewNode::learner(&cluster, 2).await;
+    assert_eq!(cluster.cli(&add(&third)).await[0]["id"], 3);
 }

@@ -14,6 +14,9 @@ use super::{CHANGE_TIMEOUT, Cluster, NOT_JUDGED};
 
 /// How long a node may take to validate a certificate and record its approval.
 const APPROVAL_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a learner is asked again.
+const JOINING_TIMEOUT: Duration = Duration::from_secs(8);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 type ApprovalResult = (NodeId, Result<(), ApprovalRefusal>);
 
@@ -47,7 +50,7 @@ impl Cluster {
     pub(super) async fn await_majority(&self, approvers: &[NodeId], certificate: &str) -> ApiResult<()> {
         let pending = approvers
             .iter()
-            .map(|approver| self.request_approval(*approver, certificate));
+            .map(|approver| self.await_approval(*approver, certificate));
         let mut pending = pending.collect::<FuturesUnordered<_>>();
         let mut results = Vec::with_capacity(approvers.len());
         while let Some(result) = pending.next().await {
@@ -59,6 +62,23 @@ impl Cluster {
         }
         results.sort_by_key(|(approver, _)| *approver);
         Err(not_approved(&results))
+    }
+
+    /// A learner may have been admitted a moment ago, and can approve only once it has caught up.
+    async fn await_approval(&self, approver: NodeId, certificate: &str) -> ApprovalResult {
+        let deadline = tokio::time::Instant::now() + JOINING_TIMEOUT;
+        let is_learner = !self.control().leadership().members.is_voter(approver);
+        loop {
+            let result = self.request_approval(approver, certificate).await;
+            let may_change = matches!(
+                result.1,
+                Err(ApprovalRefusal::NotRecorded | ApprovalRefusal::Unresponsive)
+            );
+            if !(is_learner && may_change) || tokio::time::Instant::now() >= deadline {
+                return result;
+            }
+            tokio::time::sleep(RETRY_DELAY).await;
+        }
     }
 
     async fn request_approval(&self, approver: NodeId, certificate: &str) -> ApprovalResult {
