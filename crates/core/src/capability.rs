@@ -142,6 +142,10 @@ capabilities! {
     17 {
         /// Tenants' usage is measured and stored, and they can have a quota.
         Usage,
+        /// A drain is rejected if it leaves fewer nodes than replicas.
+        CheckedDrains,
+        /// A learner of the control group can take over a vote, and the former voter stays a member.
+        VoterSwaps,
     }
 }
 

@@ -67,6 +67,12 @@ pub(crate) fn apply(txn: &mut Txn<'_>, command: &ReplicaCommand) -> Result<Answe
         Ok(after) => after,
         Err(rejection) => return Ok(Err(rejection)),
     };
+    if matches!(command, ReplicaCommand::Drain(_, true))
+        && Capability::CheckedDrains.is_enabled(txn)?
+        && nodes.storing.difference(&after.drained).count() < after.settings.replicas.into()
+    {
+        return Ok(Err(Rejection::BadReplicas));
+    }
     // Files may go to a node that has attested, or stay on one that has lost the group.
     let files = |table: &ReplicaTable| {
         Vec::from_iter(table.groups.iter().map(|it| (it.holders(), it.deleting.clone())))

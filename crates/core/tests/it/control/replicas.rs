@@ -108,6 +108,16 @@ fn the_table_needs_version_15_and_is_created_once() {
 }
 
 #[test]
+fn from_version_17_a_drain_must_leave_a_node_for_each_replica() {
+    for (version, second) in [(16, Reply::Done), (17, Reply::Rejected(Rejection::BadReplicas))] {
+        let mut group = with_table();
+        group.propose(&Command::RaiseVersion(version));
+        let replies = [1, 1, 2].map(|node| group.change(ReplicaCommand::Drain(NodeId(node), true)));
+        assert_eq!(replies, [Reply::Done, Reply::Done, second]);
+    }
+}
+
+#[test]
 fn a_node_gets_a_group_back_only_after_it_has_deleted_its_copy() {
     let mut group = with_table();
     assert_eq!(group.place(&[2, 3, 4]), Reply::Done);
