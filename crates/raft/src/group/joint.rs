@@ -31,9 +31,10 @@ pub(crate) async fn complete_interrupted_changes(
         let Ok(_guard) = change_lock.try_lock() else {
             continue;
         };
-        // Changes apply to the new voters, so an empty one only drops the old set and its other members.
+        // Changes apply to the new voters, so an empty one only drops the old set.
         let nothing = ChangeMembers::<u64, Node>::AddVoterIds(BTreeSet::new());
-        if raft.change_membership(nothing, false).await.is_ok() {
+        let keeps_former = leadership.borrow().members.is_swapping();
+        if raft.change_membership(nothing, keeps_former).await.is_ok() {
             tracing::info!(%group, "completed an interrupted change of voters");
         }
     }

@@ -72,6 +72,32 @@ impl GroupHandle {
         self.run_change(voter, guard).await
     }
 
+    /// Gives the vote of `old` to the learner `new` in one change, once that has caught up. `old` stays a learner.
+    pub async fn swap_voter(
+        &self,
+        old: NodeId,
+        new: NodeId,
+        timeout: Duration,
+    ) -> Result<(), MembershipError> {
+        self.wait_caught_up(new, timeout).await?;
+        let guard = self.lock_membership()?;
+        self.check_responsive(new).await?;
+        let members = self.leadership().members;
+        if members.is_changing() {
+            return Err(MembershipError::InProgress);
+        } else if !members.is_voter(old) {
+            return Err(MembershipError::NotVoter(old));
+        } else if members.is_voter(new) {
+            return Err(MembershipError::NotLearner(new));
+        }
+        let voters = members
+            .voters
+            .iter()
+            .map(|id| if *id == old { new.0 } else { id.0 });
+        self.run_change(ChangeMembers::ReplaceAllVoters(voters.collect()), guard)
+            .await
+    }
+
     /// Removes a voter or learner. A leader that removes itself transfers leadership and steps down.
     ///
     /// A voter is removed only if the remaining voters can continue without it: see [`Self::may_remove`].
@@ -188,6 +214,10 @@ impl GroupHandle {
 
     /// Allows one change at a time, so that checks on the voters still hold when the change is made.
     fn lock_membership(&self) -> Result<ChangeGuard, MembershipError> {
+        // Another change would also end an interrupted swap, and drop the former voter.
+        if self.leadership().members.is_swapping() {
+            return Err(MembershipError::InProgress);
+        }
         let guard = Arc::clone(&self.inner.change_lock).try_lock_owned();
         guard.map_err(|_| MembershipError::InProgress)
     }
@@ -197,7 +227,8 @@ impl GroupHandle {
     async fn run_change(&self, changes: Changes, guard: ChangeGuard) -> Result<(), MembershipError> {
         let (raft, before) = (self.inner.raft.clone(), self.membership_index());
         let change = tokio::spawn(async move {
-            let changed = raft.change_membership(changes, false).await;
+            let keeps_former = matches!(changes, ChangeMembers::ReplaceAllVoters(_));
+            let changed = raft.change_membership(changes, keeps_former).await;
             drop(guard);
             changed.map(|response| response.log_id.index)
         });

@@ -42,6 +42,11 @@ pub struct Members {
 }
 
 impl Members {
+    /// Whether a vote is passing from one member to another. Every other change alters the number of voters.
+    pub(crate) fn is_swapping(&self) -> bool {
+        matches!(&self.joint[..], [old, new] if old.len() == new.len())
+    }
+
     /// Whether `id` is a voter.
     pub fn is_voter(&self, id: NodeId) -> bool {
         self.voters.contains(&id)

@@ -239,3 +239,26 @@ async fn the_next_leader_completes_an_interrupted_change_of_voters() {
     cluster.net.heal();
     cluster.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_former_voter_stays_a_learner_when_a_swap_is_interrupted() {
+    let mut cluster = Cluster::start(4, config()).await;
+    cluster.acknowledge(&[1, 2, 3, 4], 1, 100).await;
+    cluster.open(5).await;
+    let old = cluster.leader_among(&[1, 2, 3, 4]).await;
+    let group = cluster.group(old);
+    group.add_learner(NodeId(5), peer(5)).await.unwrap();
+    cluster.assert_all_contain([1]).await;
+    let remaining: Vec<u64> = (1..=5).filter(|id| *id != old).collect();
+    cluster.net.hold_appends(&remaining[1..3]);
+    let swapping = tokio::spawn(async move { group.swap_voter(NodeId(old), NodeId(5), TIMEOUT).await });
+    let members = || cluster.group(remaining[0]).leadership().members;
+    eventually("the change starts", || members().is_changing()).await;
+    cluster.isolate(old);
+    cluster.net.hold_appends(&[]);
+    eventually("the change is complete", || !members().is_changing()).await;
+    assert_eq!(Vec::from_iter(members().learners()), [NodeId(old)]);
+    swapping.abort();
+    cluster.net.heal();
+    cluster.shutdown().await;
+}
