@@ -5,7 +5,7 @@ use std::{env, fs};
 
 use prost::Message as _;
 
-const FILES: [&str; 20] = [
+const FILES: [&str; 21] = [
     "eunoe/accountability/v1/breach.proto",
     "eunoe/accountability/v1/document.proto",
     "eunoe/accountability/v1/finding.proto",
@@ -16,6 +16,7 @@ const FILES: [&str; 20] = [
     "eunoe/chat/v1/chat.proto",
     "eunoe/cluster/v1/cluster.proto",
     "eunoe/cluster/v1/load.proto",
+    "eunoe/cluster/v1/tolerance.proto",
     "eunoe/desk/v1/desk.proto",
     "eunoe/erasure/v1/erasure.proto",
     "eunoe/peer/v1/peer.proto",
@@ -38,6 +39,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     tonic_prost_build::configure()
         .bytes(".")
         .btree_map(".")
+        // prost derives neither for a message with a list of messages, and 0.2.0 has both.
+        .message_attribute(".eunoe.cluster.v1.Survival", "#[derive(Eq, Hash)]")
         .codec_path("crate::codec::SizedCodec")
         .extern_path(".google.rpc.Status", "::tonic_types::Status")
         // Skip the derived `Debug`, which could leak content into log output. See lib.rs.

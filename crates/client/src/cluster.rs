@@ -3,15 +3,15 @@
 use eunoe_proto::accountability::Finding;
 use eunoe_proto::cluster::cluster_service_client::ClusterServiceClient;
 use eunoe_proto::cluster::{
-    AddNodeRequest, ChangeNodeKeyRequest, CheckClusterRequest, CheckClusterResponse, Clock,
-    ConfirmTimeRequest, DeclareNodeRequest, DecommissionNodeRequest, DocumentKind, DrainNodeRequest,
-    DrainReplicasRequest, GetStatusRequest, GetStatusResponse, LimitDistanceRequest, ListNodesRequest,
-    ListRevocationsRequest, ListRevocationsResponse, ListShardsRequest, MoveReplicaRequest, Node,
-    PromoteNodeRequest, ReadmitNodeRequest, RecordDocumentRequest, RecordSiteRequest, RecordTransferRequest,
-    RemoveNodeRequest, Replication, RevokeKeyRequest, RevokeKeyResponse, RevokeTokensRequest,
-    RevokeTokensResponse, RotateRootRequest, RotateRootResponse, SealRequest, SetNodeAddressRequest,
-    SetReplicasRequest, ShardRange, SplitGroupsRequest, SuspendNodeRequest, SuspensionReason,
-    TransferLeaderRequest, UnsealRequest,
+    AddNodeRequest, ChangeNodeKeyRequest, CheckClusterRequest, CheckClusterResponse, CheckStopRequest,
+    CheckStopResponse, Clock, ConfirmTimeRequest, DeclareNodeRequest, DecommissionNodeRequest, DocumentKind,
+    DrainNodeRequest, DrainReplicasRequest, GetStatusRequest, GetStatusResponse, LimitDistanceRequest,
+    ListNodesRequest, ListRevocationsRequest, ListRevocationsResponse, ListShardsRequest, MoveReplicaRequest,
+    Node, PromoteNodeRequest, ReadmitNodeRequest, RecordDocumentRequest, RecordSiteRequest,
+    RecordTransferRequest, RemoveNodeRequest, Replication, RevokeKeyRequest, RevokeKeyResponse,
+    RevokeTokensRequest, RevokeTokensResponse, RotateRootRequest, RotateRootResponse, SealRequest,
+    SetNodeAddressRequest, SetReplicasRequest, ShardRange, SplitGroupsRequest, SuspendNodeRequest,
+    SuspensionReason, TransferLeaderRequest, UnsealRequest,
 };
 
 use crate::channels::Connection;
@@ -75,6 +75,17 @@ impl<'a> Cluster<'a> {
             checked.outdated
         });
         Ok(checked.await?.findings)
+    }
+
+    /// Returns whether every group would keep its quorum, and the root key enough shares, if these nodes stopped now.
+    pub async fn check_stop(&self, node_ids: Vec<u64>) -> Result<CheckStopResponse, ClientError> {
+        let rpc = |channel, request| async move { stub(channel).check_stop(request).await };
+        self.call_current(
+            CheckStopRequest { node_ids },
+            rpc,
+            |checked: &CheckStopResponse| checked.outdated,
+        )
+        .await
     }
 
     /// Returns all nodes, including removed ones.

@@ -162,12 +162,13 @@ pub mod policy_types {
 /// The generated `eunoe.cluster.v1` types that the API uses.
 pub mod cluster_types {
     pub use eunoe_proto::cluster::{
-        AddNodeRequest, BackupKind, BackupSet, BackupStatus, Clock, ConfirmTimeRequest, CreateBackupResponse,
-        DeclareNodeRequest, DecommissionNodeRequest, DocumentKind, DrillResult, EvidenceKind, FailureDomain,
-        GetStatusResponse, Group, GroupPhase, Limit, ListBackupsResponse, ListRevocationsResponse, Node,
-        NodeClock, NodeLoad, NodeState, PruneBackupsResponse, RecordSiteRequest, RecordTransferRequest,
-        RemoveNodeRequest, Replication, Revocation, RevokeKeyResponse, RevokeTokensRequest,
-        RevokeTokensResponse, Root, RotateRootResponse, SetNodeAddressRequest, SetReplicasRequest,
-        ShardRange, Survival, Suspension, SuspensionReason, TransferInstrument, Voters,
+        AddNodeRequest, BackupKind, BackupSet, BackupStatus, CheckStopResponse, Clock, ConfirmTimeRequest,
+        CreateBackupResponse, DeclareNodeRequest, DecommissionNodeRequest, DocumentKind, DrillResult,
+        EvidenceKind, FailureDomain, GetStatusResponse, Group, GroupPhase, Limit, ListBackupsResponse,
+        ListRevocationsResponse, Node, NodeClock, NodeLoad, NodeState, PruneBackupsResponse,
+        RecordSiteRequest, RecordTransferRequest, RemoveNodeRequest, Replication, Revocation,
+        RevokeKeyResponse, RevokeTokensRequest, RevokeTokensResponse, Root, RotateRootResponse,
+        SetNodeAddressRequest, SetReplicasRequest, ShardRange, Survival, Suspension, SuspensionReason,
+        Tolerance, TransferInstrument, Voters,
     };
 }

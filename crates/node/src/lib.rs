@@ -16,3 +16,5 @@ pub mod residency;
 mod retention;
 mod scrub;
 pub mod services;
+pub mod survey;
+pub mod tolerance;

@@ -90,13 +90,14 @@ impl ReplicaHandler for Handler {
             .groups()
             .map(|groups| groups.replicas())
             .unwrap_or_default();
-        let describe = |replica| {
+        let describe = |replica: &GroupHandle| {
             status::describe(&self.shared, replica)
                 .inspect_err(|fault| self.shared.faults.raise(fault))
                 .ok()
         };
         DescribeReplicasResponse {
             groups: replicas.iter().filter_map(describe).collect(),
+            control: self.shared.group(GroupId::CONTROL).as_ref().and_then(describe),
         }
     }
 

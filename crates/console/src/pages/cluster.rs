@@ -9,7 +9,7 @@ use eunoe_client::cluster_types::{
 };
 use eunoe_views::cluster::replicas::{move_text, replication_text};
 use eunoe_views::cluster::status::{OUTDATED, joint_text, reason_name, root_text, state_name};
-use eunoe_views::cluster::{backup, clock, key_export};
+use eunoe_views::cluster::{backup, clock, key_export, tolerance};
 use eunoe_views::page::country;
 use eunoe_views::page::wording::{capitalized, or_else, timestamp};
 use eunoe_views::ropa::terms::placement;
@@ -50,7 +50,11 @@ pub(crate) async fn page(global: &Global) -> Result<Markup, Problem> {
         "Log",
         "State",
     ];
-    let groups = status.groups.iter().map(|group| group_row(group, &nodes));
+    let tolerated = status
+        .survival
+        .as_ref()
+        .and_then(|it| tolerance::to_text(&it.tolerances));
+    let groups = status.groups.iter().map(|group| group_row(group, &status));
     Ok(html! {
         (refresh("Update every five seconds", 5))
         (figures(&status, &nodes))
@@ -69,6 +73,7 @@ pub(crate) async fn page(global: &Global) -> Result<Markup, Problem> {
         }))
         (card("Key shares", shares(&status)))
         (card("Raft groups", html! {
+            @if let Some(line) = tolerated { p { (sentence(&line)) } }
             @if let Some(replication) = &status.replication { p.soft { (replication_text(replication)) } }
             (table(&columns, groups, "No group has started."))
         }))
@@ -79,7 +84,7 @@ pub(crate) async fn page(global: &Global) -> Result<Markup, Problem> {
 
 fn figures(status: &GetStatusResponse, nodes: &[&Node]) -> Markup {
     let reachable = nodes.iter().filter(|node| node.reachable).count();
-    let is_serving = |group: &&Group| group.leader.is_some() && has_quorum(group, nodes);
+    let is_serving = |group: &&Group| group.leader.is_some() && has_quorum(group, status);
     let serving = status.groups.iter().filter(is_serving).count();
     let mut figures = vec![
         ("Nodes reachable", reachable, nodes.len()),
@@ -97,17 +102,10 @@ fn figures(status: &GetStatusResponse, nodes: &[&Node]) -> Markup {
 }
 
 /// A node that has lost its majority may still report itself as the leader.
-fn has_quorum(group: &Group, nodes: &[&Node]) -> bool {
-    let has_majority = |voters: &[u64]| {
-        let reachable = nodes
-            .iter()
-            .filter(|node| node.reachable && voters.contains(&node.id));
-        reachable.count() > voters.len() / 2
-    };
-    match group.joint.as_slice() {
-        [] => has_majority(&group.voters),
-        sides => sides.iter().all(|side| has_majority(&side.node_ids)),
-    }
+fn has_quorum(group: &Group, status: &GetStatusResponse) -> bool {
+    let mut all = status.survival.iter().flat_map(|it| &it.tolerances);
+    all.find(|it| it.group == Some(group.id))
+        .is_none_or(|it| it.losses_left.is_some())
 }
 
 fn node_row(node: &Node) -> [Markup; 5] {
@@ -160,9 +158,9 @@ fn shares(status: &GetStatusResponse) -> Markup {
     }
 }
 
-fn group_row(group: &Group, nodes: &[&Node]) -> [Markup; 7] {
+fn group_row(group: &Group, status: &GetStatusResponse) -> [Markup; 7] {
     let leader = match group.leader {
-        _ if !has_quorum(group, nodes) => badge(Tone::Bad, "No quorum"),
+        _ if !has_quorum(group, status) => badge(Tone::Bad, "No quorum"),
         Some(id) => text(&format!("Node {id}")),
         None => badge(Tone::Bad, "None reachable"),
     };
@@ -246,27 +244,31 @@ fn about(status: &GetStatusResponse) -> Markup {
 
 #[cfg(test)]
 mod tests {
-    use eunoe_client::cluster_types::Voters;
+    use eunoe_client::cluster_types::{Survival, Tolerance};
 
     use super::*;
 
     #[test]
-    fn a_group_needs_a_reachable_majority_on_both_sides_of_a_change() {
-        let [one, two, three] = [(1, true), (2, true), (3, false)].map(|(id, reachable)| Node {
-            id,
-            reachable,
-            ..Default::default()
-        });
-        let mut group = Group {
+    fn a_group_without_a_quorum_shows_no_leader() {
+        let group = Group {
             leader: Some(1),
-            voters: vec![1, 2, 3],
             ..Default::default()
         };
-        assert!(has_quorum(&group, &[&one, &two, &three]));
-        assert!(group_row(&group, &[&one, &three])[1].0.contains("No quorum"));
-        group.joint = [vec![1, 2, 3], vec![1, 3]]
-            .map(|node_ids| Voters { node_ids })
-            .into();
-        assert!(!has_quorum(&group, &[&one, &two, &three]));
+        for (losses_left, shown) in [(Some(0), "Node 1"), (None, "No quorum")] {
+            let tolerances = vec![Tolerance {
+                group: Some(0),
+                losses_left,
+                ..Default::default()
+            }];
+            let survival = Some(Survival {
+                tolerances,
+                ..Default::default()
+            });
+            let status = GetStatusResponse {
+                survival,
+                ..Default::default()
+            };
+            assert!(group_row(&group, &status)[1].0.contains(shown));
+        }
     }
 }

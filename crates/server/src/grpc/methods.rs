@@ -220,6 +220,7 @@ const METHODS: &[(&str, &[Row])] = &[
         &[
             ("GetStatus", OBSERVERS),
             ("CheckCluster", OBSERVERS),
+            ("CheckStop", OBSERVERS),
             ("ListNodes", OBSERVERS),
             ("ListShards", OBSERVERS),
             ("AddNode", OPERATORS),

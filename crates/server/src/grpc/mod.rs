@@ -24,7 +24,6 @@ mod response;
 mod rights;
 mod service;
 mod status;
-mod survival;
 mod tails;
 mod transfers;
 

@@ -9,6 +9,7 @@ mod gauges;
 mod network;
 mod removed;
 mod services;
+mod stop_check;
 mod watchdog;
 
 use std::sync::{Arc, mpsc};
@@ -25,7 +26,6 @@ use eunoe_core::control::ControlMachine;
 use eunoe_core::data::DataMachine;
 use eunoe_node::membership::{admission, drain};
 use eunoe_node::node::{DISK_HUNG, DISK_STALL_MAX, FirstRunMarker, Node, NodeComponents};
-use eunoe_node::peer_handler;
 use eunoe_raft::{Blocking, RaftConfig};
 use eunoe_store::{RocksStates, SegmentLog};
 use eunoe_types::Fault;
@@ -143,7 +143,7 @@ async fn serve(core: &Node, network: &NetworkStack, log: &SegmentLog) -> Result<
     let shared = &core.shared;
     let (stop_clients, stop_peers) = (CancellationToken::new(), CancellationToken::new());
     let transparency_log = Arc::new(TransparencyLog::new(Arc::clone(shared))?);
-    let admin = services::admin(shared, &transparency_log, &stop_peers).await?;
+    let admin = services::admin(core, &transparency_log, &stop_peers).await?;
     let peer_service = services::peers(core, network, &stop_peers).await?;
     shared.spawn(removed::watch(Arc::clone(shared)));
 
@@ -263,7 +263,7 @@ fn cluster_context(
     backups: Option<Arc<Backups>>,
 ) -> Result<ClusterContext, NodeError> {
     let shared = &core.shared;
-    let (own, for_vaults, for_approval) = (Arc::clone(shared), Arc::clone(shared), Arc::clone(shared));
+    let (for_vaults, for_approval) = (Arc::clone(shared), Arc::clone(shared));
     Ok(ClusterContext {
         shared: Arc::clone(shared),
         groups: shared.groups()?,
@@ -271,7 +271,6 @@ fn cluster_context(
         realm: shared.config.realm,
         revocations: shared.directory.revocations().clone(),
         keyring: Arc::clone(&shared.keyring),
-        own_state: Box::new(move || peer_handler::state(&own, own.config.node_id)),
         check_vaults: Box::new(move || {
             let shared = Arc::clone(&for_vaults);
             async move { seal_check::check_vaults(&shared).await }.boxed()

@@ -66,16 +66,17 @@ async fn listen(address: SocketAddr) -> Result<TcpListener, NodeError> {
 
 /// Serves the probes, which respond from the start, and the transparency log once it exists.
 pub(super) async fn admin(
-    shared: &Arc<NodeContext>,
+    core: &Node,
     log: &Arc<TransparencyLog>,
     stop: &CancellationToken,
 ) -> Result<Service, NodeError> {
+    let shared = &core.shared;
     let address = shared.config.listen.admin;
     let listener = listen(address).await?;
     let (health, stop) = (shared.health.clone(), stop.clone().cancelled_owned());
-    let log_routes = log::routes(Arc::clone(log));
+    let routes = log::routes(Arc::clone(log)).merge(super::stop_check::routes(core));
     let served = async move {
-        let served = admin::serve(listener, health, log_routes, stop).await;
+        let served = admin::serve(listener, health, routes, stop).await;
         served.map_err(|source| NodeError::Listen { address, source })
     };
     Ok(served.boxed())

@@ -66,6 +66,7 @@ pub fn survival_json(survival: &Survival) -> Value {
         "root": survival.root.as_ref().map(root_json),
         "exported_epoch": survival.exported_epoch,
         "fatal_sites": survival.fatal_sites,
+        "tolerances": Value::from_iter(survival.tolerances.iter().map(super::tolerance::to_json)),
         "destination_checked": survival.destination_checked,
         "data_saved_ms": survival.data_saved_ms,
         "damaged_set": Some(&survival.damaged_set).filter(|name| !name.is_empty()),
@@ -125,7 +126,12 @@ pub fn survival_text(survival: &Survival) -> Vec<String> {
             list(absent)
         ),
     };
-    let sites = match survival.fatal_sites.as_slice() {
+    // Failure domains can be larger than sites. Nodes of 0.2.0 report only sites.
+    let shares = survival.tolerances.iter().find(|it| it.group.is_none());
+    let sites = match shares
+        .map_or(&survival.fatal_sites, |it| &it.fatal_domains)
+        .as_slice()
+    {
         [] => "no single site holds so many vaults that losing it would lose all data".to_owned(),
         sites => {
             let sites: Vec<String> = sites.iter().map(|site| printable(site)).collect();

@@ -5,3 +5,4 @@ pub mod clock;
 pub mod key_export;
 pub mod replicas;
 pub mod status;
+pub mod tolerance;

@@ -1,8 +1,8 @@
 //! Output about the assignment of data groups to nodes.
 
 use eunoe_cli_common::json::short;
-use eunoe_cli_common::output::{counted, list};
-use eunoe_client::cluster_types::{Group, GroupPhase, Replication};
+use eunoe_cli_common::output::{counted, list, printable};
+use eunoe_client::cluster_types::{Group, GroupPhase, Node, Replication};
 use serde_json::{Value, json};
 
 fn domain_name(replication: &Replication) -> &'static str {
@@ -62,6 +62,20 @@ pub fn move_text(group: &Group) -> String {
     match steps.is_empty() {
         true => phase,
         false => format!("{phase}, MOVING ({})", steps.join("; ")),
+    }
+}
+
+/// Marks a node that an operator keeps free of replicas. It is DRAINED once it has none.
+pub(super) fn drain_text(node: &Node) -> String {
+    match (
+        node.drained,
+        node.replica_of.is_empty(),
+        node.drain_obstacle.as_str(),
+    ) {
+        (false, ..) => String::new(),
+        (true, true, _) => ", DRAINED".to_owned(),
+        (true, false, "") => ", DRAINING".to_owned(),
+        (true, false, obstacle) => format!(", DRAINING (blocked: {})", printable(obstacle)),
     }
 }
 

@@ -9,8 +9,8 @@ use serde_json::{Map, Value, json};
 
 use super::backup::{data_text, survival_json};
 use super::clock::{clock_json, clock_text};
-use super::key_export;
-use super::replicas::{move_text, replication_json, replication_text};
+use super::replicas::{drain_text, move_text, replication_json, replication_text};
+use super::{key_export, tolerance};
 
 /// Names a node's state.
 pub fn state_name(node: &Node) -> &'static str {
@@ -63,6 +63,10 @@ pub fn node_json(node: &Node) -> Value {
     }
     if node.drained {
         insert("drained", true.into());
+        insert("draining", (!node.replica_of.is_empty()).into());
+    }
+    if !node.drain_obstacle.is_empty() {
+        insert("drain_obstacle", node.drain_obstacle.clone().into());
     }
     if node.quarantined {
         insert("quarantined", true.into());
@@ -211,6 +215,12 @@ pub fn status_text(status: &GetStatusResponse) -> String {
     );
     let backed_up = status.survival.iter().filter(|_| status.backups.is_some());
     lines.extend(backed_up.map(|survival| format!("backups: {}", data_text(survival))));
+    lines.extend(
+        status
+            .survival
+            .iter()
+            .filter_map(|it| tolerance::to_text(&it.tolerances)),
+    );
     lines.extend(status.clock.iter().map(clock_text));
     lines.extend(status.replication.iter().map(replication_text));
     lines.extend(status.nodes.iter().map(node_text));
@@ -252,7 +262,7 @@ pub fn node_text(node: &Node) -> String {
     } else {
         ""
     };
-    let drained = if node.drained { ", DRAINED" } else { "" };
+    let drained = drain_text(node);
     let state = match node.recovery && node.state() != NodeState::Removed {
         true => "RECOVERY HOLDER",
         false => state_name(node),

@@ -138,6 +138,13 @@ pub(crate) enum ClusterCommand {
     /// Confirm the time after a clock jump or a long stop, or take it back
     #[command(subcommand)]
     Clock(clock::ClockCommand),
+    /// Exit with 0 if these nodes may stop together now, and otherwise with 1 and the reason. Every group must keep
+    /// its quorum, and the root key enough shares
+    OkToStop {
+        /// Ids of the nodes
+        #[arg(required = true, value_name = "ID")]
+        ids: Vec<u64>,
+    },
     /// Move all leaderships off a node, and with --replicas its data too
     Drain(replicas::DrainArgs),
     /// Keep each data group on 3 or 5 nodes instead of all, so that more nodes give more capacity. The cluster then
@@ -233,6 +240,26 @@ async fn transfer(global: &Global, cluster: &Cluster<'_>, group: u32, to: u64) -
     )))
 }
 
+async fn unseal(global: &Global, cluster: &Cluster<'_>) -> Result<(), Failure> {
+    cluster.unseal().await?;
+    output::result(global.output, &json!({"sealed": false}), || {
+        "unsealed: the nodes are reconstructing the root key".to_owned()
+    })
+}
+
+async fn ok_to_stop(global: &Global, cluster: &Cluster<'_>, ids: Vec<u64>) -> Result<(), Failure> {
+    let (checked, nodes) = (cluster.check_stop(ids.clone()).await?, list(&ids));
+    let json = json!({"ids": ids, "ok": checked.ok, "reasons": checked.reasons});
+    output::result(global.output, &json, || match checked.ok {
+        true => format!("ok to stop {nodes}: every group keeps its quorum, and the root key enough shares"),
+        false => Vec::from_iter(checked.reasons.iter().map(|it| output::printable(it))).join("\n"),
+    })?;
+    checked
+        .ok
+        .then_some(())
+        .ok_or_else(|| Failure::local(format!("not ok to stop {nodes}")))
+}
+
 async fn drain(global: &Global, cluster: &Cluster<'_>, args: &replicas::DrainArgs) -> Result<(), Failure> {
     let id = args.id;
     if args.cancel {
@@ -326,17 +353,13 @@ pub(crate) async fn run(global: &Global, command: ClusterCommand) -> Result<(), 
         ClusterCommand::DistanceLimit(limit) => controls::limit_distance(global, &cluster, &limit).await,
         ClusterCommand::TransferInstrument(args) => controls::record_transfer(global, &cluster, args).await,
         ClusterCommand::Seal => seal(global, &cluster).await,
-        ClusterCommand::Unseal => {
-            cluster.unseal().await?;
-            output::result(global.output, &json!({"sealed": false}), || {
-                "unsealed: the nodes are reconstructing the root key".to_owned()
-            })
-        }
+        ClusterCommand::Unseal => unseal(global, &cluster).await,
         ClusterCommand::Backup => backup::create(global, &cluster).await,
         ClusterCommand::Backups { command } => backups(global, &cluster, command).await,
         ClusterCommand::Drill(Drill::Restore) => backup::drill(global, &cluster).await,
         ClusterCommand::RotateRoot(arguments) => rotate::run(global, &cluster, &arguments).await,
         ClusterCommand::Clock(command) => clock::run(global, &cluster, command).await,
+        ClusterCommand::OkToStop { ids } => ok_to_stop(global, &cluster, ids).await,
         ClusterCommand::Drain(args) => drain(global, &cluster, &args).await,
         ClusterCommand::SetReplicas(args) => replicas::set(global, &cluster, &args).await,
         ClusterCommand::MoveReplica(args) => replicas::start_move(global, &cluster, &args).await,

@@ -7,7 +7,9 @@ use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::options::Global;
 use eunoe_cli_common::output::{self, Output, list};
 use eunoe_client::Cluster;
-use eunoe_client::cluster_types::{FailureDomain, Node, SetReplicasRequest};
+use eunoe_client::cluster_types::{
+    FailureDomain, GetStatusResponse, Group, GroupPhase, Node, SetReplicasRequest,
+};
 use eunoe_views::cluster::replicas::{replication_json, replication_text};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
@@ -119,13 +121,7 @@ pub(super) async fn split(global: &Global, cluster: &Cluster<'_>, wanted: u32) -
         if global.output == Output::Text && groups > before && groups < wanted {
             output::note(&format!("{groups} of {wanted} data groups"));
         }
-        if groups > before
-            || cluster
-                .status()
-                .await?
-                .replication
-                .is_some_and(|it| it.moving_groups > 0)
-        {
+        if groups > before || is_moving(&cluster.status().await?) {
             changed = Instant::now();
         } else if changed.elapsed() >= BLOCKED_AFTER {
             return Err(Failure::local(format!(
@@ -158,14 +154,15 @@ pub(super) async fn empty(global: &Global, cluster: &Cluster<'_>, id: u64) -> Re
         }
         sleep(POLL_INTERVAL).await;
         let status = cluster.status().await?;
-        if status.replication.is_some_and(|it| it.moving_groups > 0) {
-            moved = Instant::now();
-        }
+        let is_moving = is_moving(&status);
         let node = status
             .nodes
             .into_iter()
             .find(|node| node.id == id)
             .unwrap_or_default();
+        if is_moving && node.drain_obstacle.is_empty() {
+            moved = Instant::now();
+        }
         if let Some(cause) = obstacle(&node, moved.elapsed()) {
             return Err(Failure::local(format!(
                 "node {id} still has groups {}: {cause}",
@@ -177,17 +174,36 @@ pub(super) async fn empty(global: &Global, cluster: &Cluster<'_>, id: u64) -> Re
     Ok(())
 }
 
-/// Returns why waiting for a drain is useless. No group has moved for `idle`.
-fn obstacle(node: &Node, idle: Duration) -> Option<&'static str> {
+/// Whether any group changes. One that waits for an unreachable node to delete its copy does not.
+fn is_moving(status: &GetStatusResponse) -> bool {
+    let deletes = |group: &Group| {
+        status
+            .nodes
+            .iter()
+            .any(|node| node.reachable && group.deleting.contains(&node.id))
+    };
+    status.groups.iter().any(|group| {
+        !group.joining.is_empty()
+            || !group.leaving.is_empty()
+            || group.phase() != GroupPhase::Unspecified
+            || deletes(group)
+    })
+}
+
+/// Returns why waiting for a drain is useless. It has made no progress for `idle`.
+fn obstacle(node: &Node, idle: Duration) -> Option<String> {
     if node.replica_of.is_empty() {
         None
     } else if !node.reachable {
-        Some("it is unreachable, so it cannot delete its copies; the moves continue")
+        Some("it is unreachable, so it cannot delete its copies; the moves continue".to_owned())
     } else if !node.drained {
-        Some("its drain was cancelled")
+        Some("its drain was cancelled".to_owned())
     } else {
-        (idle >= BLOCKED_AFTER)
-            .then_some("no other node can take them now; see `eunoe doctor`. The drain stays in effect")
+        let cause = match node.drain_obstacle.as_str() {
+            "" => "no other node takes them now; see `eunoe doctor`",
+            known => known,
+        };
+        (idle >= BLOCKED_AFTER).then(|| format!("{cause}. The drain stays in effect"))
     }
 }
 
@@ -213,7 +229,7 @@ mod tests {
                 },
                 POLL_INTERVAL
             ),
-            Some("its drain was cancelled")
+            Some("its drain was cancelled".to_owned())
         );
         assert_eq!(obstacle(&Node::default(), BLOCKED_AFTER), None);
     }

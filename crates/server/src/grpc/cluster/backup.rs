@@ -12,8 +12,8 @@ use eunoe_types::ErrorCode;
 use futures::future::FutureExt as _;
 
 use super::{CHANGE_TIMEOUT, Cluster, cluster_rejection};
+use crate::grpc::backups;
 use crate::grpc::service::ResponseStream;
-use crate::grpc::{backups, survival};
 
 /// Maximum backup sets of one kind that an operator may keep. Equal to the listing limit.
 const KEEP_MAX: usize = 1_000;
@@ -21,7 +21,7 @@ const KEEP_MAX: usize = 1_000;
 const INVENTORY_TIMEOUT: Duration = Duration::from_secs(4);
 
 impl Cluster {
-    /// Reads the destination again, so that [`survival::assess`] gets what it has now.
+    /// Reads the destination again, so that [`Self::assess`] gets what it has now.
     pub(super) async fn refresh_inventory(&self) {
         if let Some(backups) = &self.context.backups {
             let found = tokio::time::timeout(INVENTORY_TIMEOUT, backups.inventory()).await;
@@ -33,13 +33,8 @@ impl Cluster {
 
     async fn survival(&self) -> ApiResult<proto::Survival> {
         let outdated = self.is_outdated().await;
-        let (nodes, ()) = tokio::join!(self.nodes(), self.refresh_inventory());
-        survival::assess(
-            self.control(),
-            &nodes?,
-            self.context.shared.backup_inventory(),
-            outdated,
-        )
+        let (nodes, ()) = tokio::join!(self.probe_all(), self.refresh_inventory());
+        self.assess(&nodes?, outdated).await
     }
 
     pub(super) async fn backup(&self) -> ApiResult<ResponseStream<proto::CreateBackupResponse>> {

@@ -6,13 +6,10 @@ use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::env;
 use eunoe_core::control;
 use eunoe_proto::accountability::Finding;
-use eunoe_proto::cluster::{
-    CheckClusterResponse, GetStatusResponse as Status, Node, NodeState, Root, Survival,
-};
+use eunoe_proto::cluster::{CheckClusterResponse, GetStatusResponse as Status, Node, NodeState, Survival};
 use eunoe_rights::accountability::reports::finding::Check;
-use eunoe_types::GroupId;
 
-use super::{Cluster, authorities, replicas};
+use super::{Cluster, authorities, quorum_checks, replicas};
 
 /// Clock offset from which a node gets a warning.
 const OFFSET_MS: u64 = 5_000;
@@ -24,7 +21,7 @@ const UNPURGED_S: u64 = 86_400;
 const BACKUP_MS: u64 = 2 * 86_400_000;
 const ROLLED_BACK: &str = "Erased people may be readable again. Keep all disks, and follow \"A rolled-back cluster\" in the manual.";
 
-fn members(status: &Status) -> impl Iterator<Item = &Node> {
+pub(super) fn members(status: &Status) -> impl Iterator<Item = &Node> {
     status
         .nodes
         .iter()
@@ -94,138 +91,6 @@ fn disks(status: &Status) -> Vec<Finding> {
         }
     }
     check.or_passed("No responding node is near its disk reserve.")
-}
-
-fn groups(status: &Status) -> Vec<Finding> {
-    let mut check = Check::new("quorum", "");
-    let is_up = |id: &&u64| {
-        members(status).any(|node| node.id == **id && node.reachable && node.suspension.is_none())
-    };
-    if status.outdated {
-        let message = format!(
-            "Node {} has no contact with a majority, so its findings may be outdated.",
-            status.node_id
-        );
-        check.fail(message, "Ask another node.");
-    }
-    let mut without_spare = Vec::new();
-    for group in &status.groups {
-        if group.phase() == eunoe_proto::cluster::GroupPhase::Unloaded {
-            check.fail(
-                format!("Group {} is not loaded from the restored backup yet.", group.id),
-                "Add the nodes, and run `eunoe cluster set-replicas`. If you have, see the log of the group's node.",
-            );
-            continue;
-        }
-        let (up, majority) = (
-            group.voters.iter().filter(is_up).count(),
-            group.voters.len() / 2 + 1,
-        );
-        if up < majority || group.leader.is_none() {
-            let message = format!(
-                "Group {} has no leader or no quorum: {up} of {} voters respond.",
-                group.id,
-                group.voters.len()
-            );
-            check.fail(
-                message,
-                "Bring back or readmit a majority of the voters. Only if they are lost, restore from a backup. \
-                 Do not stop a node for that while the check `key-shares` fails.",
-            );
-        } else if up == majority {
-            without_spare.push(group.id);
-        }
-        if !group.joint.is_empty() {
-            let fix = "It ends by itself once majorities of the old and of the new voters respond.";
-            check.warn(
-                format!("Group {} is in the middle of a membership change.", group.id),
-                fix,
-            );
-        }
-    }
-    if without_spare.contains(&GroupId::CONTROL.0) {
-        let fix = "Run at least three voters: `eunoe cluster add`, then `eunoe cluster promote`.";
-        check.warn("The loss of one more voter would stop the cluster.", fix);
-    } else if !without_spare.is_empty() {
-        let ids = Vec::from_iter(without_spare.iter().map(u32::to_string)).join(", ");
-        check.warn(
-            format!("Each of these data groups would stop if it lost one more replica: {ids}."),
-            "Bring back or replace the nodes that do not respond, and keep at least three replicas.",
-        );
-    }
-    check.or_passed("Every group has a leader and can lose a voter.")
-}
-
-fn root(status: &Status, fatal_sites: &[String]) -> Vec<Finding> {
-    let mut check = Check::new("key-shares", "");
-    let Some(root) = &status.root else {
-        check.fail(
-            "The cluster is not bootstrapped.",
-            "Start all nodes that the configuration lists for the bootstrap.",
-        );
-        return check.or_passed("");
-    };
-    if root.sealed {
-        check.fail(
-            "An operator has sealed the cluster.",
-            "Run `eunoe cluster unseal`.",
-        );
-    }
-    let shares = format!(
-        "Shares of the root key: {} present, {} needed.",
-        root.present.len(),
-        root.threshold
-    );
-    if root.losses_left.is_none() {
-        check.fail(
-            format!("{shares} The present ones cannot rebuild it."),
-            &share_advice(status, root),
-        );
-    } else if root.losses_left == Some(0) {
-        let message = format!("{shares} One more loss could make all data unreadable.");
-        check.warn(message, &share_advice(status, root));
-    } else {
-        for site in fatal_sites {
-            let fix = "Move a voter, or add a recovery holder at another site.";
-            check.warn(
-                format!("Losing the site {site} would lose the root key, and with it all data."),
-                fix,
-            );
-        }
-    }
-    check.or_passed(format!(
-        "The root key has {} shares and needs {}.",
-        root.present.len(),
-        root.threshold
-    ))
-}
-
-/// Names only the nodes whose memory or vault counts.
-fn share_advice(status: &Status, root: &Root) -> String {
-    let ids = |is_named: &dyn Fn(&Node) -> bool| {
-        let ids = members(status)
-            .filter(|node| is_named(node))
-            .map(|node| node.id.to_string());
-        Some(Vec::from_iter(ids).join(", ")).filter(|ids| !ids.is_empty())
-    };
-    let mut advice = Vec::new();
-    if let Some(ids) = ids(&|node| root.losses_left.is_none() && node.unsealed == Some(true)) {
-        advice.push(format!(
-            "Do not stop or restart these nodes, which have the root key in memory until their lease ends: {ids}."
-        ));
-    }
-    advice.push(
-        "Bring back, readmit or add share holders; the root key is then reshared automatically.".to_owned(),
-    );
-    let is_away = |node: &Node| {
-        root.absent.contains(&node.id) || (root.holders.contains(&node.id) && node.share_kept.is_none())
-    };
-    if let Some(ids) = ids(&is_away) {
-        advice.push(format!(
-            "Keep the disks and vaults of these nodes, whose shares count if they are intact: {ids}."
-        ));
-    }
-    advice.join(" ")
 }
 
 fn vaults(status: &Status, is_development: bool) -> Vec<Finding> {
@@ -400,10 +265,10 @@ impl Cluster {
         let fence_age_ms = fenced.map_or(0, |time| env::now().0.saturating_sub(time.0));
         let findings = [
             nodes(&status),
-            groups(&status),
+            quorum_checks::groups(&status),
             replicas::check(&status),
             disks(&status),
-            root(&status, &survival.fatal_sites),
+            quorum_checks::root(&status),
             vaults(&status, self.context.shared.config.development),
             authorities::check(members(&status)),
             backups(&status, &survival, env::now().0),
@@ -421,67 +286,9 @@ impl Cluster {
 #[cfg(test)]
 mod tests {
     use eunoe_proto::accountability::Severity;
-    use eunoe_proto::cluster::{BackupStatus, Group};
+    use eunoe_proto::cluster::BackupStatus;
 
     use super::*;
-
-    /// Node 1 is unsealed, node 2 is lost, and node 3 is suspended.
-    fn with_one_share(absent: Vec<u64>) -> Finding {
-        let node = |id| Node {
-            id,
-            unsealed: (id != 2).then_some(id == 1),
-            share_kept: (id != 2).then_some(id == 1),
-            ..Default::default()
-        };
-        let status = Status {
-            nodes: [1, 2, 3].map(node).to_vec(),
-            root: Some(Root {
-                holders: vec![1, 2],
-                present: vec![1],
-                threshold: 2,
-                absent,
-                ..Default::default()
-            }),
-            ..Default::default()
-        };
-        root(&status, &[]).remove(0)
-    }
-
-    #[test]
-    fn too_few_shares_are_a_failure_and_the_advice_names_the_nodes_that_count() {
-        let found = with_one_share(Vec::new());
-        assert!(found.severity() == Severity::Failure);
-        assert!(
-            found.fix.starts_with("Do not stop") && found.fix.contains("lease ends: 1."),
-            "{}",
-            found.fix
-        );
-        assert!(found.fix.ends_with("intact: 2."), "{}", found.fix);
-        assert!(with_one_share(vec![3]).fix.ends_with("intact: 2, 3."));
-    }
-
-    #[test]
-    fn only_the_control_group_stops_the_whole_cluster() {
-        for (down, end) in [(1, "stop the cluster."), (4, "one more replica: 1.")] {
-            let node = |id| Node {
-                id,
-                reachable: id != down,
-                ..Default::default()
-            };
-            let group = |id, voters| Group {
-                id,
-                voters,
-                leader: Some(2),
-                ..Default::default()
-            };
-            let found = groups(&Status {
-                nodes: [1, 2, 3, 4].map(node).to_vec(),
-                groups: vec![group(0, vec![1, 2, 3]), group(1, vec![2, 3, 4])],
-                ..Default::default()
-            });
-            assert!(found[0].message.ends_with(end), "{}", found[0].message);
-        }
-    }
 
     #[test]
     fn backups_pass_only_with_recent_data_in_a_destination_that_was_read() {

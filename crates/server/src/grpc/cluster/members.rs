@@ -12,8 +12,7 @@ use eunoe_proto::cluster as proto;
 use eunoe_types::{ErrorCode, NodeId, Realm, Retry};
 
 use super::residency::digest;
-use super::{Cluster, PLACEMENT};
-use crate::grpc::survival;
+use super::{Cluster, PLACEMENT, survival};
 use crate::tls::CERTIFICATE_BYTES_MAX;
 
 impl Cluster {
@@ -107,8 +106,7 @@ impl Cluster {
     /// Fails if the root may need the share of a lost node. A removed node can never release it again.
     async fn check_share_is_spare(&self, id: u64) -> ApiResult<()> {
         self.check_quorum().await?;
-        let nodes = self.nodes().await?;
-        let root = survival::assess(self.control(), &nodes, None, false)?.root;
+        let proto::GetStatusResponse { nodes, root, .. } = self.status().await?;
         if root.is_some_and(|root| survival::needs_share(&root, &nodes, id)) {
             return Err(ApiError::precondition(
                 "SHARE_NEEDED",

@@ -6,16 +6,18 @@ mod authorities;
 mod backup;
 mod checks;
 mod clock;
+mod drains;
 mod members;
+mod quorum_checks;
 mod replicas;
 mod residency;
 mod revocation;
 mod rotation;
 mod service;
+mod survival;
 mod tls_key;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::backup::Backups;
@@ -32,13 +34,12 @@ use eunoe_custody::Keyring;
 use eunoe_node::membership::changes::{self, CHANGE_TIMEOUT};
 use eunoe_node::quarantine::Rollbacks;
 use eunoe_node::replicas::status;
+use eunoe_node::survey::{self, Probed};
 use eunoe_proto::cluster as proto;
 use eunoe_raft::{GroupHandle, TransportError};
 use eunoe_store::{LogEngine as _, SegmentLog};
 use eunoe_types::{Fault, GroupId, NodeId, Realm, limits};
-use futures::future::{BoxFuture, join_all};
-
-use super::survival;
+use futures::future::BoxFuture;
 
 /// The error reason for a node whose location violates the placement policy.
 const PLACEMENT: &str = "PLACEMENT";
@@ -47,8 +48,6 @@ const NOT_JUDGED: &str = "NOT_JUDGED";
 
 #[cfg(feature = "fuzzing")]
 pub(super) use members::new_node;
-
-const PROBE_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// The dependencies of the cluster service.
 pub struct ClusterContext {
@@ -66,8 +65,6 @@ pub struct ClusterContext {
     pub revocations: Revocations,
     /// The keys that this node holds.
     pub keyring: Arc<Keyring>,
-    /// Returns this node's state.
-    pub own_state: Box<dyn Fn() -> PeerState + Send + Sync>,
     /// Fails if the root could not currently be reconstructed from the vaults.
     pub check_vaults: Box<dyn Fn() -> BoxFuture<'static, ApiResult<()>> + Send + Sync>,
     /// Validates a new node's PEM certificate and records this node's approval.
@@ -106,8 +103,7 @@ impl Cluster {
 
     /// Catches up with the control group, and returns whether that failed.
     async fn is_outdated(&self) -> bool {
-        self.context.shared.leader_of(self.control()).is_none()
-            || self.control().read_barrier(PROBE_TIMEOUT).await.is_err()
+        survey::is_outdated(&self.context.shared, self.groups()).await
     }
 
     async fn check_quorum(&self) -> ApiResult<()> {
@@ -127,15 +123,10 @@ impl Cluster {
             ))
         })??;
         let log = self.context.log.stats();
-        let (nodes, groups) = self.nodes_and_groups().await?;
-        let survival = survival::assess(
-            self.control(),
-            &nodes,
-            self.context.shared.backup_inventory(),
-            outdated,
-        )?;
-
-        Ok(proto::GetStatusResponse {
+        let probed = self.probe_all().await?;
+        let (survival, (nodes, groups)) =
+            tokio::try_join!(biased; self.assess(&probed, outdated), self.describe(&probed))?;
+        Ok(drains::with_obstacles(proto::GetStatusResponse {
             node_id: self.control().node_id().0,
             nodes,
             groups,
@@ -155,7 +146,7 @@ impl Cluster {
             backups: self.control().with_view(super::backups::status)??,
             clock: self.clock(),
             replication: self.groups().table().as_deref().map(replicas::replication),
-        })
+        }))
     }
 
     async fn nodes(&self) -> ApiResult<Vec<proto::Node>> {
@@ -163,35 +154,27 @@ impl Cluster {
     }
 
     async fn nodes_and_groups(&self) -> ApiResult<(Vec<proto::Node>, Vec<proto::Group>)> {
-        let read = |view: &dyn eunoe_core::StateView| {
-            Ok::<_, Fault>((control::nodes(view)?, control::recovery_holders(view)?))
-        };
-        let (rows, recovery) = self.control().with_view(read)??;
-        let states = rows.iter().map(|row| self.probe(row));
-        let states = join_all(states).await;
-        let nodes = Vec::from_iter(rows.into_iter().zip(states));
+        self.describe(&self.probe_all().await?).await
+    }
+
+    async fn probe_all(&self) -> ApiResult<Vec<Probed>> {
+        Ok(survey::probe_all(&self.context.shared, self.groups(), &self.context.rollbacks).await?)
+    }
+
+    async fn describe(&self, nodes: &[Probed]) -> ApiResult<(Vec<proto::Node>, Vec<proto::Group>)> {
+        let recovery = self.control().with_view(control::recovery_holders)??;
         // Before bootstrap there are no node rows.
         let is_reachable = |id| !nodes.iter().any(|(row, state)| row.id == id && state.is_none());
         let groups = status::all(&self.context.shared, self.groups(), is_reachable).await?;
-        let converted = nodes.into_iter().map(|(row, state)| {
+        let converted = nodes.iter().map(|(row, state)| {
             let is_recovery_holder = recovery.contains(&row.id);
-            self.node(row, state.as_ref(), is_recovery_holder, &groups)
+            self.node(row.clone(), state.as_ref(), is_recovery_holder, &groups)
         });
         Ok((converted.collect::<ApiResult<_>>()?, groups))
     }
 
     async fn probe(&self, row: &NodeRow) -> Option<PeerState> {
-        // A quarantined node counts for no quorum and no share, even while it still responds.
-        if !row.state.is_admitted() || self.context.rollbacks.is_quarantined(row.id) {
-            return None;
-        }
-        if row.id == self.control().node_id() {
-            return Some((self.context.own_state)());
-        }
-        tokio::time::timeout(PROBE_TIMEOUT, self.context.peers.ping(row.id))
-            .await
-            .ok()?
-            .ok()
+        survey::probe(&self.context.shared, &self.context.rollbacks, row).await
     }
 
     fn node(
@@ -231,6 +214,7 @@ impl Cluster {
                 .groups()
                 .table()
                 .is_some_and(|table| table.drained.contains(&row.id)),
+            drain_obstacle: String::new(),
             quarantined: self.context.rollbacks.is_quarantined(row.id),
             disk_full: state.is_some_and(|state| state.disk_is_full),
             disk_headroom_bytes: state.and_then(|state| state.disk_headroom),

@@ -164,10 +164,23 @@ pub(super) fn check(status: &GetStatusResponse) -> Vec<Finding> {
         }
     }
     check_nodes(&mut check, &nodes, is_quiet && !replication.manual);
+    check_drains(&mut check, &status.nodes);
     check.or_passed(format!(
         "Every data group has {wanted} replicas. Groups that are moving: {}.",
         replication.moving_groups
     ))
+}
+
+fn check_drains(check: &mut Check, nodes: &[Node]) {
+    for Node {
+        id, drain_obstacle, ..
+    } in nodes.iter().filter(|node| !node.drain_obstacle.is_empty())
+    {
+        check.warn(
+            format!("The drain of node {id} cannot finish: {drain_obstacle}."),
+            &format!("Start or add nodes, or run `eunoe cluster drain {id} --replicas --cancel`."),
+        );
+    }
 }
 
 fn check_nodes(check: &mut Check, nodes: &[&Node], is_balanced: bool) {

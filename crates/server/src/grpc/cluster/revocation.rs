@@ -8,7 +8,8 @@ use eunoe_cluster::env;
 use eunoe_cluster::identity::peer::SpkiHash;
 use eunoe_core::control::{self, Command, NodeRow, Rejection, RevocationCommand, RevokedKey, RevokedTokens};
 use eunoe_core::{Capability, StateView};
-use eunoe_node::replicas::status;
+use eunoe_node::survey;
+use eunoe_node::tolerance::{Part, tolerance};
 use eunoe_proto::cluster as proto;
 use eunoe_types::{ErrorCode, Fault, NodeId, Retry, TimeMs};
 use futures::future::join_all;
@@ -145,28 +146,19 @@ impl Cluster {
 
     /// Checks that every group keeps a responding majority without `lost`, and that `lost` is not this node.
     async fn check_may_lose(&self, lost: NodeId) -> ApiResult<()> {
-        let mut others = self.control().with_view(control::nodes)??;
-        others.retain(|row| row.id != lost && !self.context.revocations.has_key(&row.spki_sha256));
-        let states = join_all(others.iter().map(|row| self.probe(row))).await;
-        let mut responding = Vec::new();
-        for (row, state) in others.iter().zip(states) {
-            if state.is_some() && self.suspension(row.id)?.is_none() {
-                responding.push(row.id);
-            }
-        }
-        let groups = status::all(&self.context.shared, self.groups(), |id| {
-            id == lost || responding.contains(&id)
-        })
-        .await?;
-        for group in groups {
-            if voter_sets(&group)
-                .iter()
-                .any(|voters| costs_majority(voters, lost, &responding))
+        let nodes = self.probe_all().await?;
+        let facts = survey::facts(&self.context.shared, self.groups(), &nodes).await?;
+        let revoked = nodes
+            .iter()
+            .filter(|(row, _)| self.context.revocations.has_key(&row.spki_sha256));
+        let without = revoked.map(|(row, _)| row.id).chain([lost]).collect();
+        for (quorum, after) in facts.quorums.iter().zip(tolerance(&facts, &without)) {
+            if let (Part::Group(group), None) = (after.part, after.losses_left)
+                && quorum.members().contains(&lost)
             {
                 let message = format!(
-                    "without node {lost}, group {} would have no responding majority; start the other \
-                     voters, add and promote a node, or change the node's key first",
-                    group.id
+                    "without node {lost}, group {group} would have no responding majority; start the other \
+                     voters, add and promote a node, or change the node's key first"
                 );
                 return Err(ApiError::new(
                     ErrorCode::FailedPrecondition,
@@ -204,22 +196,6 @@ impl Cluster {
         let failed = members.iter().zip(results).filter(|(_, result)| result.is_err());
         Ok(failed.map(|(row, _)| row.id.0).collect())
     }
-}
-
-/// Returns the sets of which a group needs a majority. If no replica described the group, the table has them.
-fn voter_sets(group: &proto::Group) -> Vec<Vec<NodeId>> {
-    let sets = match (&group.joint[..], &group.voters[..]) {
-        ([], []) => vec![&group.replicas],
-        ([], _) => vec![&group.voters],
-        (sides, _) => sides.iter().map(|side| &side.node_ids).collect(),
-    };
-    let nodes = |set: &Vec<u64>| set.iter().copied().map(NodeId).collect();
-    sets.into_iter().map(nodes).collect()
-}
-
-fn costs_majority(voters: &[NodeId], lost: NodeId, responding: &[NodeId]) -> bool {
-    let left = voters.iter().filter(|voter| responding.contains(voter));
-    voters.contains(&lost) && 2 * left.count() <= voters.len()
 }
 
 /// Returns the current and announced keys of all nodes. A node may already use its announced key.
@@ -316,30 +292,6 @@ pub(super) fn raced() -> ApiError {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_group_that_no_replica_described_has_the_voters_of_the_table() {
-        let mut group = proto::Group {
-            replicas: vec![1, 2, 3],
-            ..proto::Group::default()
-        };
-        assert_eq!(voter_sets(&group), [[1, 2, 3].map(NodeId)]);
-        group.voters = vec![1, 2];
-        assert_eq!(voter_sets(&group), [[1, 2].map(NodeId)]);
-    }
-
-    #[test]
-    fn only_a_voter_can_cost_the_majority() {
-        let nodes = |ids: &[u64]| ids.iter().copied().map(NodeId).collect::<Vec<_>>();
-        let costs = |voters: &[u64], responding: &[u64]| {
-            costs_majority(&nodes(voters), NodeId(1), &nodes(responding))
-        };
-        assert!(!costs(&[1, 2, 3], &[2, 3]));
-        assert!(costs(&[1, 2, 3], &[2, 4]));
-        assert!(costs(&[1, 2], &[2]));
-        assert!(costs(&[1], &[]));
-        assert!(!costs(&[2, 3, 4], &[2]));
-    }
 
     #[test]
     fn a_revocation_of_tokens_ends_one_lifetime_after_the_last_issue() {

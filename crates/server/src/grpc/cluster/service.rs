@@ -29,6 +29,7 @@ service! {
     ClusterService, for Cluster {
         create_backup(CreateBackupRequest) -> [CreateBackupResponse] as CreateBackupStream = backup();
         check_cluster(CheckClusterRequest) -> CheckClusterResponse = check();
+        check_stop(CheckStopRequest) -> CheckStopResponse = may_stop(body);
         list_backups(ListBackupsRequest) -> ListBackupsResponse = backups();
         drill_restore(DrillRestoreRequest) -> [DrillRestoreResponse] as DrillRestoreStream = drill_restore();
         prune_backups(PruneBackupsRequest) -> [PruneBackupsResponse] as PruneBackupsStream

@@ -2,12 +2,12 @@
 
 use eunoe_client::types::Timestamp;
 use eunoe_proto::cluster::{
-    AddNodeRequest, ChangeNodeKeyRequest, ConfirmTimeRequest, CreateBackupRequest, DisableBackupsRequest,
-    DocumentKind, DrainNodeRequest, DrainReplicasRequest, DrillRestoreRequest, GetStatusRequest,
-    LimitDistanceRequest, ListBackupsRequest, ListNodesRequest, ListRevocationsRequest, ListShardsRequest,
-    MoveReplicaRequest, PromoteNodeRequest, PruneBackupsRequest, RecordDocumentRequest, RecordSiteRequest,
-    RemoveNodeRequest, RevokeKeyRequest, RevokeTokensRequest, RotateRootRequest, SetNodeAddressRequest,
-    SetReplicasRequest, SplitGroupsRequest, TransferLeaderRequest,
+    AddNodeRequest, ChangeNodeKeyRequest, CheckStopRequest, ConfirmTimeRequest, CreateBackupRequest,
+    DisableBackupsRequest, DocumentKind, DrainNodeRequest, DrainReplicasRequest, DrillRestoreRequest,
+    GetStatusRequest, LimitDistanceRequest, ListBackupsRequest, ListNodesRequest, ListRevocationsRequest,
+    ListShardsRequest, MoveReplicaRequest, PromoteNodeRequest, PruneBackupsRequest, RecordDocumentRequest,
+    RecordSiteRequest, RemoveNodeRequest, RevokeKeyRequest, RevokeTokensRequest, RotateRootRequest,
+    SetNodeAddressRequest, SetReplicasRequest, SplitGroupsRequest, TransferLeaderRequest,
 };
 use tonic::Code;
 
@@ -30,6 +30,7 @@ const SET_REPLICAS: &str = "/eunoe.cluster.v1.ClusterService/SetReplicas";
 const SPLIT_GROUPS: &str = "/eunoe.cluster.v1.ClusterService/SplitGroups";
 const MOVE_REPLICA: &str = "/eunoe.cluster.v1.ClusterService/MoveReplica";
 const DRAIN_REPLICAS: &str = "/eunoe.cluster.v1.ClusterService/DrainReplicas";
+const CHECK_STOP: &str = "/eunoe.cluster.v1.ClusterService/CheckStop";
 const ROTATE: &str = "/eunoe.cluster.v1.ClusterService/RotateRoot";
 const CONFIRM_TIME: &str = "/eunoe.cluster.v1.ClusterService/ConfirmTime";
 const TRANSFER: &str = "/eunoe.cluster.v1.ClusterService/TransferLeader";
@@ -113,6 +114,7 @@ fn replicas(rows: &mut Rows) {
         cancel: false,
     };
     rows.absent("an unknown node", DRAIN_REPLICAS, &unknown, "node_id");
+    rows.invalid("no node", CHECK_STOP, &CheckStopRequest::default(), "node_ids");
 }
 
 fn removals(rows: &mut Rows) {
