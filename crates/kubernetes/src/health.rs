@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use eunoe_cli_common::https;
 use ureq::Agent;
+use ureq::http::StatusCode;
 
 use super::manager::Manager;
 use super::release::ADMIN_PORT;
@@ -19,7 +20,7 @@ pub(super) fn obstacle(
     ids: &[u64],
     voters_max: usize,
 ) -> Option<String> {
-    let agent: Agent = https::agent(Vec::new(), TIMEOUT).proxy(None).build().into();
+    let agent = agent();
     ids.iter().find_map(|id| {
         let address = manager.release.address(*id, ADMIN_PORT);
         let why = match workloads.get(id) {
@@ -33,6 +34,33 @@ pub(super) fn obstacle(
         };
         why.map(|why| format!("node {id}: {why}"))
     })
+}
+
+/// Returns why the pod of `next` must not be replaced now. The cluster decides that. Voters are counted here only if
+/// it runs 0.2.0, does not know the node, or is too small for any restart.
+pub(super) fn restart_obstacle(
+    manager: &Manager,
+    workloads: &Workloads,
+    members: &[u64],
+    next: u64,
+) -> Option<String> {
+    let others = Vec::from_iter(members.iter().copied().filter(|id| *id != next));
+    let address = manager.release.address(*others.first()?, ADMIN_PORT);
+    obstacle(manager, workloads, &others, usize::MAX).or_else(|| {
+        let answer = agent().get(format!("http://{address}/ok-to-stop/{next}")).call();
+        match answer.and_then(|mut it| Ok((it.status(), it.body_mut().read_to_string()?))) {
+            Ok((StatusCode::OK, _)) => None,
+            Ok((StatusCode::NOT_FOUND | StatusCode::CONFLICT, _)) => {
+                obstacle(manager, workloads, &others, members.len())
+            }
+            Ok((_, why)) => Some(format!("node {next} cannot restart: {why}")),
+            Err(error) => Some(format!("{address} does not respond: {error}")),
+        }
+    })
+}
+
+fn agent() -> Agent {
+    https::agent(Vec::new(), TIMEOUT).proxy(None).build().into()
 }
 
 fn ask(agent: &Agent, address: &str, voters_max: usize) -> Result<Option<String>, ureq::Error> {

@@ -38,10 +38,11 @@ pub(super) async fn roll(manager: &Manager, members: &[u64]) -> Result<(), Failu
             let next = outdated
                 .min_by_key(|(_, each)| each.is_ready())
                 .map(|(id, _)| *id);
-            let others: Vec<u64> = members.iter().copied().filter(|id| Some(*id) != next).collect();
-            let voters_max = next.map_or(usize::MAX, |_| members.len());
-            Ok(health::obstacle(manager, &workloads, &others, voters_max)
-                .map_or(Poll::Done(next), Poll::Waiting))
+            let obstacle = match next {
+                Some(id) => health::restart_obstacle(manager, &workloads, members, id),
+                None => health::obstacle(manager, &workloads, members, usize::MAX),
+            };
+            Ok(obstacle.map_or(Poll::Done(next), Poll::Waiting))
         });
         match next.await? {
             Some(id) => replace(manager, id).await?,
