@@ -13,6 +13,7 @@ use std::time::Instant;
 use clap::Parser;
 use eunoe_sim::world::coverage::Coverage;
 use eunoe_sim::world::faults::rollback::{Rollback, roll_back};
+use eunoe_sim::world::moves::losses::{ok_to_stop, stop_and_lose};
 use eunoe_sim::world::{Options, Report, model, run};
 
 /// Simulate one cluster per seed, and check what its clients observed.
@@ -46,6 +47,9 @@ struct Arguments {
     /// Roll a disk back instead. The seed selects one of three scenarios.
     #[arg(long, conflicts_with = "model")]
     rollbacks: bool,
+    /// Stop approved sets of nodes instead, and then lose voters in turn.
+    #[arg(long, conflicts_with_all = ["model", "rollbacks"])]
+    losses: bool,
     /// Print each seed's trace and client history.
     #[arg(long)]
     trace: bool,
@@ -65,6 +69,7 @@ struct Arguments {
 fn run_seed(seed: u64, arguments: &Arguments, options: Options, coverage: &Coverage) -> Vec<String> {
     match arguments.model {
         true => Vec::from_iter(model::check(seed, options).err()),
+        false if arguments.losses => Vec::from_iter(stop_and_lose(seed, ok_to_stop).err()),
         false if arguments.rollbacks => {
             Vec::from_iter(roll_back(seed, Rollback::ALL[seed as usize % Rollback::ALL.len()]).err())
         }
@@ -122,7 +127,7 @@ fn main() -> ExitCode {
     let missing = coverage.missing(arguments.moves || arguments.splits, arguments.splits);
     let seconds = started.elapsed().as_secs_f64();
     let ran = next.load(Ordering::Relaxed).min(end) - arguments.first;
-    if !arguments.model && !arguments.rollbacks {
+    if !arguments.model && !arguments.rollbacks && !arguments.losses {
         println!("{coverage}");
     }
     println!(

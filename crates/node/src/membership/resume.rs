@@ -126,7 +126,7 @@ fn step_in_groups(
     if !members.iter().take(own_groups).all(is_in) {
         return Some(Step::Add { is_recovery_holder });
     }
-    // Nothing but a removal takes a vote away.
+    // Without a replica table, nothing but a removal takes a vote away.
     let votes = members.iter().filter(|group| group.is_voter(id)).count();
     (0 < votes && votes < own_groups).then_some(Step::Promote)
 }

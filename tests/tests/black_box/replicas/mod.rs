@@ -2,6 +2,7 @@
 
 mod growth;
 mod moves;
+mod tolerance;
 
 use eunoe_client::cluster_types::{GetStatusResponse, Group};
 use eunoe_tests::cluster::Cluster;

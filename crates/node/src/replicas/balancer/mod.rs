@@ -7,6 +7,7 @@ mod sets;
 pub(super) mod splits;
 #[cfg(test)]
 mod tests;
+mod voters;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,6 +24,7 @@ use tokio::time::Instant;
 use super::{BARRIER_TIMEOUT, propose, status};
 use nodes::{Absences, Candidates};
 use plan::Change;
+use voters::Swaps;
 
 /// How often the nodes are surveyed.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -35,7 +37,7 @@ pub(crate) async fn balance(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     if changed.wait_for(Option::is_some).await.is_err() {
         return Ok(());
     }
-    let mut sizes_due = Instant::now() + SIZE_INTERVAL;
+    let (mut sizes_due, mut swaps) = (Instant::now() + SIZE_INTERVAL, Swaps::default());
     // The groups are gone when the node is shutting down.
     while let Ok(groups) = shared.groups() {
         changed.mark_unchanged();
@@ -46,6 +48,7 @@ pub(crate) async fn balance(shared: Arc<NodeContext>) -> Result<(), NodeError> {
         match groups.table().filter(|_| leads) {
             Some(table) => {
                 let nodes = absences.survey(&shared, &groups, table.settings).await?;
+                swaps.step(&groups, &nodes, table.settings).await?;
                 let is_paused = yields_to_purge(&shared, &groups, &nodes)?;
                 // One survey serves several changes, because an unreachable node makes it slow.
                 while let Some(now) = groups
@@ -58,7 +61,7 @@ pub(crate) async fn balance(shared: Arc<NodeContext>) -> Result<(), NodeError> {
                     split(&shared, &groups, &nodes, &mut sizes_due).await?;
                 }
             }
-            None => absences = Absences::default(),
+            None => (absences, swaps) = Default::default(),
         }
         drop(groups);
         wait_changed(&mut changed, INTERVAL).await;

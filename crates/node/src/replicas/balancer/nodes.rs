@@ -8,6 +8,7 @@ use eunoe_cluster::groups::Groups;
 use eunoe_core::StateView;
 use eunoe_core::control::{self, NodeRow, NodeSet, ReplicaSettings};
 use eunoe_types::{Fault, NodeId};
+use eunoe_vault::VaultClass;
 use futures::future::join_all;
 use tokio::time::Instant;
 
@@ -21,6 +22,10 @@ pub(crate) struct Candidate {
     /// Whether its disk has space.
     pub(crate) has_space: bool,
     pub(crate) status: Status,
+    /// Whether it has been away for longer than the operator allows.
+    pub(crate) is_gone: bool,
+    /// The class of its vault, if it could store a share now.
+    pub(crate) vault: Option<VaultClass>,
 }
 
 /// Whether a node keeps its replicas.
@@ -87,19 +92,7 @@ impl Absences {
         settings: ReplicaSettings,
     ) -> Result<Candidates, Fault> {
         let rows = groups.control().with_view(storing_nodes)??;
-        let answers = join_all(rows.iter().map(async |(row, ..)| {
-            match row.id == shared.config.node_id {
-                true => Some(!shared.disk_is_full()),
-                false => shared
-                    .peers
-                    .ping(row.id)
-                    .await
-                    .ok()
-                    .filter(|state| state.genesis)
-                    .map(|state| !state.disk_is_full),
-            }
-        }))
-        .await;
+        let answers = join_all(rows.iter().map(|(row, ..)| ask(shared, row.id))).await;
         let (before, drained) = (
             std::mem::take(&mut self.0),
             groups
@@ -108,9 +101,9 @@ impl Absences {
                 .unwrap_or_default(),
         );
         let mut candidates = Candidates::default();
-        for ((row, is_suspended, leaves), has_space) in rows.into_iter().zip(answers) {
+        for ((row, is_suspended, leaves), answer) in rows.into_iter().zip(answers) {
             // The directory lacks a node whose site the policy no longer allows.
-            let responds = has_space.is_some() && !is_suspended && shared.directory.get(row.id).is_some();
+            let responds = answer.is_some() && !is_suspended && shared.directory.get(row.id).is_some();
             let since = (!responds).then(|| before.get(&row.id).copied().unwrap_or_else(Instant::now));
             self.0.extend(since.map(|since| (row.id, since)));
             let is_gone = since
@@ -118,7 +111,9 @@ impl Absences {
             let candidate = Candidate {
                 domain: domain(&row.site, settings).to_owned(),
                 responds,
-                has_space: has_space.unwrap_or_default(),
+                has_space: answer.is_some_and(|(has_space, _)| has_space),
+                is_gone,
+                vault: answer.and_then(|(_, vault)| vault),
                 status: match (leaves, is_gone || drained.contains(&row.id)) {
                     (true, _) => Status::Leaves,
                     (false, true) => Status::Replaced,
@@ -129,6 +124,20 @@ impl Absences {
         }
         Ok(candidates)
     }
+}
+
+/// Returns a responding node's [`Candidate::has_space`] and [`Candidate::vault`].
+async fn ask(shared: &NodeContext, node: NodeId) -> Option<(bool, Option<VaultClass>)> {
+    if node == shared.config.node_id {
+        let can_store = shared.keyring.unsealed().is_ok() && !shared.vault_is_unresponsive();
+        return Some((
+            !shared.disk_is_full(),
+            can_store.then(|| shared.vault.descriptor().class),
+        ));
+    }
+    let state = shared.peers.ping(node).await.ok().filter(|state| state.genesis)?;
+    let can_store = state.unsealed && !state.vault_unresponsive;
+    Some((!state.disk_is_full, can_store.then_some(state.vault)))
 }
 
 /// Returns the failure domain of a site.

@@ -3,11 +3,12 @@ use eunoe_core::control::{
 };
 use eunoe_proto::cluster as proto;
 use eunoe_types::{GroupId, NodeId};
+use eunoe_vault::VaultClass;
 use proptest::prelude::*;
 
 use super::nodes::{Candidate, Candidates, Status};
 use super::plan::{Change, next_change, settle};
-use super::splits;
+use super::{splits, voters};
 
 /// Returns nodes from 1 on. Each letter is a failure domain.
 fn nodes(domains: &str) -> Candidates {
@@ -16,6 +17,8 @@ fn nodes(domains: &str) -> Candidates {
         responds: true,
         has_space: true,
         status: Status::Stays,
+        is_gone: false,
+        vault: Some(VaultClass::File),
     };
     Candidates((1..).map(NodeId).zip(domains.chars().map(node)).collect())
 }
@@ -354,4 +357,38 @@ proptest! {
             prop_assert!(alive.contains(&group.leader));
         }
     }
+}
+
+/// Returns the next swap, while nodes 1 to 3 vote and node 1 leads.
+fn swap(nodes: &Candidates, may_spread: bool) -> Option<(u64, u64)> {
+    let voting = (1..=3).map(NodeId).collect();
+    voters::next_swap(&voting, NodeId(1), nodes, may_spread).map(|(old, new)| (old.0, new.0))
+}
+
+#[test]
+fn an_eligible_spare_in_the_least_used_domain_gets_the_vote_of_a_node_that_is_gone() {
+    let away = edit(nodes("abcacd"), 3, |it| (it.responds, it.vault) = (false, None));
+    assert_eq!(swap(&away, false), None);
+    let gone = edit(away, 3, |it| (it.is_gone, it.status) = (true, Status::Replaced));
+    assert_eq!(swap(&gone, false), Some((3, 5)));
+    let obstacles: [fn(&mut Candidate); 5] = [
+        |it| it.vault = None,
+        |it| it.vault = Some(VaultClass::Test),
+        |it| it.responds = false,
+        |it| it.status = Status::Replaced,
+        |it| it.status = Status::Leaves,
+    ];
+    for change in obstacles {
+        assert_eq!(swap(&edit(gone.clone(), 5, change), false), Some((3, 6)));
+    }
+    assert_eq!(swap(&edit(gone, 3, |it| it.status = Status::Leaves), false), None);
+}
+
+#[test]
+fn a_vote_leaves_a_fatal_domain_only_if_that_spreads_the_votes() {
+    assert_eq!(swap(&nodes("aabbc"), true), Some((2, 5)));
+    assert_eq!(swap(&nodes("aabbc"), false), None);
+    assert_eq!(swap(&nodes("aaab"), true), Some((2, 4)));
+    assert_eq!(swap(&nodes("aabb"), true), None);
+    assert_eq!(swap(&nodes("abcd"), true), None);
 }

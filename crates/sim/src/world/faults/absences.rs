@@ -148,7 +148,7 @@ impl World {
     }
 
     /// Picks a node that is not excluded.
-    pub(super) fn other_than(&mut self, excluded: &[usize]) -> usize {
+    pub(in crate::world) fn other_than(&mut self, excluded: &[usize]) -> usize {
         let others: Vec<usize> = (0..self.nodes.len())
             .filter(|at| !excluded.contains(at))
             .collect();
@@ -161,12 +161,16 @@ impl World {
         Workload::new(caller, self.random.random(), nodes, Arc::default())
     }
 
-    pub(super) fn start_erasure(&mut self, through: usize) -> JoinHandle<()> {
+    pub(in crate::world) fn start_erasure(&mut self, through: usize) -> JoinHandle<()> {
         let workload = self.client_of(through);
         self.clients.spawn(destroy_a_chat(workload))
     }
 
-    pub(super) fn await_destruction(&mut self, erasing: &JoinHandle<()>, away: usize) -> Result<(), String> {
+    pub(in crate::world) fn await_destruction(
+        &mut self,
+        erasing: &JoinHandle<()>,
+        away: usize,
+    ) -> Result<(), String> {
         match self.run_until_finished(STEP_MAX, erasing) {
             true => Ok(()),
             false => Err(format!(
@@ -178,12 +182,20 @@ impl World {
 
     /// Requires each of the other nodes to create, append and read.
     pub(super) fn serve_without(&mut self, lost: usize) -> Result<(), String> {
-        for node in (0..self.nodes.len()).filter(|node| *node != lost) {
+        self.serve_without_all(&[lost])
+    }
+
+    /// Likewise, without several nodes.
+    pub(in crate::world) fn serve_without_all(&mut self, lost: &[usize]) -> Result<(), String> {
+        for node in (0..self.nodes.len()).filter(|node| !lost.contains(node)) {
             let workload = self.client_of(node);
             let serving = self.clients.spawn(use_every_chat(workload));
             if !self.run_until_finished(STEP_MAX, &serving) {
-                let (node, lost) = (self.nodes[node].id, self.nodes[lost].id);
-                return Err(format!("node {node} did not serve without node {lost}"));
+                let lost = Vec::from_iter(lost.iter().map(|at| self.nodes[*at].id.to_string())).join(", ");
+                return Err(format!(
+                    "node {} did not serve without node {lost}",
+                    self.nodes[node].id
+                ));
             }
         }
         Ok(())

@@ -2,6 +2,7 @@
 //! are drained or unreachable. The balancer splits them, and with `splits` an operator does so during the faults.
 
 mod checks;
+pub mod losses;
 pub mod scenarios;
 
 use std::sync::Arc;

@@ -9,11 +9,13 @@ use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::thread;
 
+use eunoe_node::tolerance::Part;
 use eunoe_sim::world::coverage::{Coverage, Event};
 use eunoe_sim::world::faults::interrupted_changes::{Interruption, interrupted_change};
 use eunoe_sim::world::faults::rollback::{Rollback, roll_back};
 use eunoe_sim::world::faults::scenarios::half_removed;
 use eunoe_sim::world::faults::unfenced_tail::unfenced_tail;
+use eunoe_sim::world::moves::losses::{Approval, ok_to_stop, stop_and_lose};
 use eunoe_sim::world::moves::scenarios::{Trap, run_trap};
 use eunoe_sim::world::{InjectedBug, Options, run};
 
@@ -209,6 +211,39 @@ fn a_move_loses_no_data_and_keeps_purged_true_in_each_trap() {
 fn a_rolled_back_node_never_votes_again() {
     for rollback in Rollback::ALL {
         assert_eq!(roll_back(1, rollback), Ok(()), "{rollback:?}");
+    }
+}
+
+#[test]
+fn approved_stops_and_losses_between_repairs_lose_nothing() {
+    for seed in 1..=2 {
+        assert_eq!(stop_and_lose(seed, ok_to_stop), Ok(()), "seed {seed}");
+    }
+}
+
+#[test]
+fn a_wrong_approval_of_a_stop_is_found() {
+    let counts_absent_nodes: Approval = |facts, nodes| {
+        let mut facts = facts.clone();
+        facts
+            .quorums
+            .iter_mut()
+            .for_each(|it| it.available = it.members());
+        ok_to_stop(&facts, nodes)
+    };
+    let ignores_groups: Approval = |facts, nodes| {
+        let mut facts = facts.clone();
+        facts.quorums.retain(|it| it.part == Part::Root);
+        ok_to_stop(&facts, nodes)
+    };
+    for approves in [counts_absent_nodes, ignores_groups] {
+        let found = (1..=30).find_map(|seed| stop_and_lose(seed, approves).err());
+        assert!(
+            found
+                .as_ref()
+                .is_some_and(|it| it.starts_with("after an approved stop")),
+            "{found:?}"
+        );
     }
 }
 
