@@ -168,7 +168,10 @@ async fn a_leader_that_lacks_an_applied_entry_stops_the_node_unless_it_is_depose
     };
     assert!(send(0).await.is_ok());
     assert!(node.inner.failure.borrow().is_none());
-    assert!(matches!(send(TERM).await, Err(ServeError::Stopped)));
+    // Two histories can each have a leader of the same term.
+    for term in [group.applied().unwrap().term, TERM] {
+        assert!(matches!(send(term).await, Err(ServeError::Stopped)));
+    }
     assert!(node.failed().await.what.contains("rolled back"));
     assert_eq!(vote_and_last_log(&node).await, before);
     node.shutdown().await;
