@@ -42,6 +42,9 @@ pub trait StateEngine: Send + Sync + 'static {
     /// deleted before the call. No view opened before the call may still be in use.
     fn rewrite(&self, from: &[u8], to: &[u8]) -> Result<(), Fault>;
 
+    /// Returns the end of a first part of `[from, to)` whose files have about this many bytes. It is after `from`.
+    fn step_end(&self, from: &[u8], to: &[u8], bytes: u64) -> Result<Vec<u8>, Fault>;
+
     /// Whether a compaction is running.
     fn is_compacting(&self) -> Result<bool, Fault>;
 

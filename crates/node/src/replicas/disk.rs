@@ -17,6 +17,8 @@ pub const DISK_PERCENT_MAX: u64 = 80;
 const RESERVE_MIN: u64 = 2 << 30;
 /// A development node shares its disk with other work.
 const RESERVE_DEVELOPMENT: u64 = 192 << 20;
+/// Headroom is rounded down to this. Less would admit so little each second that uploads stall instead of failing.
+const GRANULARITY: u64 = 16 << 20;
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// Measures this node's disks until it stops.
@@ -73,7 +75,8 @@ async fn probe_others(shared: Arc<NodeContext>) -> Result<(), NodeError> {
 /// Returns the free bytes beyond the reserve, unless that is turned off.
 fn headroom(volume: Volume, configured: Option<u64>) -> Option<u64> {
     let reserve = configured.unwrap_or(RESERVE_MIN.max(volume.size() / 10));
-    (reserve > 0).then(|| volume.available.saturating_sub(reserve.min(volume.size() / 2)))
+    let left = volume.available.saturating_sub(reserve.min(volume.size() / 2));
+    (reserve > 0).then_some(left - left % GRANULARITY)
 }
 
 fn is_full(volume: Volume) -> bool {

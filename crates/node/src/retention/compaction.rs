@@ -30,7 +30,9 @@ use super::trimmed::Trimmed;
 const INTERVAL: Duration = Duration::from_secs(1);
 /// Delay after a failure.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
-/// How often a node within its disk reserve frees obsolete tables.
+/// With less headroom, one upload can reach the disk reserve.
+const LOW_BYTES: u64 = 64 << 20;
+/// How often such a node frees obsolete tables.
 const FREEING_INTERVAL: Duration = Duration::from_secs(30);
 
 /// This process's compaction state.
@@ -50,7 +52,7 @@ struct ForcedCompaction {
     deadline: Duration,
     /// The duration of the longest compaction; `None` before the first. The last may have had little to do.
     took: Option<Duration>,
-    /// Whether the disk has reached its reserve, so that writes wait for the space of erased data.
+    /// Whether the disk is at or near its reserve, so that writes wait for the space of erased data.
     needs_space: bool,
 }
 
@@ -63,7 +65,7 @@ pub(crate) async fn compact(shared: Arc<NodeContext>, raft: RaftNode) -> Result<
     loop {
         changed.mark_unchanged();
         trimmed.rewrite(&shared).await?;
-        compaction.needs_space = shared.own_headroom() == Some(0);
+        compaction.needs_space = shared.own_headroom().is_some_and(|bytes| bytes < LOW_BYTES);
         if compaction.needs_space && Instant::now() >= freeing_due {
             free_space(&shared).await?;
             freeing_due = Instant::now() + FREEING_INTERVAL;

@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::custody::keys::BARRIER_TIMEOUT;
+use eunoe_cluster::data_dir::STATE_DIR;
 use eunoe_cluster::node_error::NodeError;
 use eunoe_core::ShardRange;
 use eunoe_core::control::Command;
 use eunoe_raft::{CompactionError, GroupHandle};
+use eunoe_store::Volume;
 use eunoe_types::{Fault, LogPosition};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -18,6 +20,8 @@ pub(super) const COMPACTION_MAX: Duration = Duration::from_secs(24 * 3_600);
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Approximate bytes of state rewritten per step.
 const STEP_BYTES: u64 = 256 << 20;
+/// A step also rewrites the tables that overlap its own, which in a small state can be all.
+const STEP_SPACE_MAX: u64 = 1 << 30;
 /// How long old tables may take to be deleted, before the rewrite that needs their space starts again.
 const RENEWAL_TIMEOUT: Duration = Duration::from_secs(600);
 /// Steps that are shorter than a snapshot share one, for at most this long.
@@ -30,6 +34,8 @@ pub(super) enum StepError {
     NoLeader,
     #[error("timed out")]
     TooLong,
+    #[error("the rewrite needs {0} free bytes; enlarge the disk")]
+    NoSpace(u64),
     #[error("a snapshot from another node is being received or has not been deleted yet")]
     Receiving,
     #[error(transparent)]
@@ -66,21 +72,50 @@ pub(super) async fn compact_group(
         None => obsolete.ranges(ShardRange::ALL, 1),
     };
     let (count, mut may_renew_at) = (ranges.len(), Instant::now());
-    for (from, to) in ranges {
-        // The snapshot retains the tables that earlier steps have replaced. Those can be as large as the state.
-        if shared.own_headroom().is_some_and(|bytes| bytes < STEP_BYTES) && may_renew_at <= Instant::now() {
-            let started = Instant::now();
-            renew_snapshot(shared, group).await?;
-            may_renew_at = Instant::now() + started.elapsed().min(RENEWAL_PAUSE_MAX);
+    for (mut from, to) in ranges {
+        // One conversation can make a range as large as the state.
+        while from < to {
+            make_space(shared, group, &mut may_renew_at).await?;
+            let (started, rewritten, to) = (Instant::now(), group.clone(), to.clone());
+            from = shared
+                .blocking(move || rewritten.rewrite(&from, &to, 2 * STEP_BYTES))
+                .await??;
+            // Leave the disk to other work for as long as the step took.
+            sleep(started.elapsed()).await;
         }
-        let (started, rewritten) = (Instant::now(), group.clone());
-        shared.blocking(move || rewritten.rewrite(&from, &to)).await??;
-        // Leave the disk to other work for as long as the step took.
-        sleep(started.elapsed()).await;
     }
     group.finish_rewrite();
     replace_snapshots(shared, group).await?;
     Ok((count, obsolete.is_all()))
+}
+
+/// Frees the tables that earlier steps have replaced, if space is short. The snapshot retains them, and they can be
+/// as large as the state. Fails if the next step might still fill the disk, which would stop the node.
+async fn make_space(
+    shared: &NodeContext,
+    group: &GroupHandle,
+    may_renew_at: &mut Instant,
+) -> Result<(), StepError> {
+    let Some(headroom) = shared.own_headroom() else {
+        return Ok(());
+    };
+    let needed = group.state_bytes()?.min(STEP_SPACE_MAX);
+    if !has_space(shared, needed).await? || (headroom < STEP_BYTES && *may_renew_at <= Instant::now()) {
+        let started = Instant::now();
+        renew_snapshot(shared, group).await?;
+        *may_renew_at = Instant::now() + started.elapsed().min(RENEWAL_PAUSE_MAX);
+    }
+    has_space(shared, needed)
+        .await?
+        .then_some(())
+        .ok_or(StepError::NoSpace(needed))
+}
+
+async fn has_space(shared: &NodeContext, bytes: u64) -> Result<bool, NodeError> {
+    let dir = shared.config.data_dir.join(STATE_DIR);
+    shared
+        .blocking(move || Volume::of(&dir).is_none_or(|it| it.available >= bytes))
+        .await
 }
 
 /// Replaces all snapshots of a group with a new one. This is needed even if no range was rewritten: the Raft

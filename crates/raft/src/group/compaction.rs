@@ -27,9 +27,9 @@ impl GroupHandle {
     }
 
     /// Rewrites the keys in `[from, to)`, so that no state file contains a value that was overwritten or
-    /// deleted before the call. Blocks.
-    pub fn rewrite(&self, from: &[u8], to: &[u8]) -> Result<(), Fault> {
-        self.inner.state.rewrite(from, to)
+    /// deleted before the call. It stops after about `bytes`, and returns the key that it reached. Blocks.
+    pub fn rewrite(&self, from: &[u8], to: &[u8], bytes: u64) -> Result<Vec<u8>, Fault> {
+        self.inner.state.rewrite(from, to, bytes)
     }
 
     /// Waits until a snapshot includes `at`, the log is purged up to it, and older files and snapshots are

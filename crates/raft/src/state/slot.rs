@@ -43,8 +43,9 @@ pub(crate) trait GroupState: Send + Sync + 'static {
     /// call. Only one rewrite at a time.
     fn start_rewrite(&self) -> ObsoleteKeys;
 
-    /// Rewrites a key range, so that no previously overwritten or deleted value remains.
-    fn rewrite(&self, from: &[u8], to: &[u8]) -> Result<(), Fault>;
+    /// Rewrites about `bytes` of a key range, so that no previously overwritten or deleted value remains. Returns the
+    /// key at which it stopped.
+    fn rewrite(&self, from: &[u8], to: &[u8], bytes: u64) -> Result<Vec<u8>, Fault>;
 
     /// Records that all keys of the last `start_rewrite` are rewritten. Otherwise the next includes them.
     fn finish_rewrite(&self);
@@ -219,10 +220,13 @@ impl<F: StateFactory> GroupState for Slot<F> {
         self.unpurged().rewriting = ObsoleteKeys::none();
     }
 
-    fn rewrite(&self, from: &[u8], to: &[u8]) -> Result<(), Fault> {
+    fn rewrite(&self, from: &[u8], to: &[u8], bytes: u64) -> Result<Vec<u8>, Fault> {
         drop(self.lock_exclusive());
         self.wait_for_compactions()?;
-        self.with_engine(|engine| engine.rewrite(from, to))
+        self.with_engine(|engine| {
+            let end = engine.step_end(from, to, bytes)?;
+            engine.rewrite(from, &end).map(|()| end)
+        })
     }
 
     fn non_live_files(&self) -> Result<Vec<PathBuf>, Fault> {

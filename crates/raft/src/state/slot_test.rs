@@ -25,8 +25,11 @@ fn write(slot: &Slot<RocksStates>, shard: u8, value: Option<&[u8]>) {
 /// Rewrites the state as a node does, and returns whether that was a full rewrite.
 fn purge(slot: &Slot<RocksStates>) -> bool {
     let obsolete = slot.start_rewrite();
-    for (from, to) in obsolete.ranges(ShardRange::ALL, 1) {
-        slot.rewrite(&from, &to).unwrap();
+    for (mut from, to) in obsolete.ranges(ShardRange::ALL, 1) {
+        // One file at a time.
+        while from < to {
+            from = slot.rewrite(&from, &to, 1).unwrap();
+        }
     }
     slot.finish_rewrite();
     let started = Instant::now();

@@ -294,6 +294,10 @@ impl StateEngine for MemState {
         self.flush()
     }
 
+    fn step_end(&self, _from: &[u8], to: &[u8], _bytes: u64) -> Result<Vec<u8>, Fault> {
+        Ok(to.to_vec())
+    }
+
     fn is_compacting(&self) -> Result<bool, Fault> {
         Ok(false)
     }

@@ -234,6 +234,23 @@ impl StateEngine for RocksState {
         self.check_background()
     }
 
+    fn step_end(&self, from: &[u8], to: &[u8], bytes: u64) -> Result<Vec<u8>, Fault> {
+        let live = self.db.live_files();
+        let live = live.map_err(|error| fault("list the files of", self.group, &error))?;
+        let mut ends = Vec::from_iter(
+            live.into_iter()
+                .filter_map(|file| Some((file.end_key?, file.size as u64))),
+        );
+        ends.retain(|(last, _)| (from..to).contains(&&last[..]));
+        ends.sort_unstable();
+        let mut total = 0;
+        let last = ends.into_iter().find(|(_, size)| {
+            total += size;
+            total >= bytes
+        });
+        Ok(last.map_or_else(|| to.to_vec(), |(last, _)| [last, vec![0]].concat()))
+    }
+
     fn is_compacting(&self) -> Result<bool, Fault> {
         let running = self.db.property_int_value(properties::NUM_RUNNING_COMPACTIONS);
         let running = running.map_err(|error| fault("inspect", self.group, &error))?;

@@ -111,6 +111,19 @@ fn it_passes_the_suites() {
     state_fault_suite(&mut TestStorage::new());
 }
 
+#[test]
+fn a_step_ends_after_the_file_that_reaches_its_size() {
+    let storage = TestStorage::new();
+    let engine = storage.states().open(A).unwrap();
+    for key in ["a", "b", "c"] {
+        put(&engine, key, &"x".repeat(100_000), b"1");
+        engine.flush().unwrap();
+    }
+    let end = |from: &[u8]| engine.step_end(from, b"z", 150_000).unwrap();
+    assert_eq!(end(b"a"), b"b\0");
+    assert_eq!(end(b"b\0"), b"z");
+}
+
 /// Returns the path, content and modification time of every file below `dir`.
 fn files(dir: &Path) -> Vec<(PathBuf, Vec<u8>, SystemTime)> {
     let mut found = Vec::new();

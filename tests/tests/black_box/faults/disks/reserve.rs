@@ -1,5 +1,6 @@
 //! One tenant's uploads fill a small disk up to its reserve.
 
+use eunoe_tests::cluster::{Cluster, Setup};
 use eunoe_tests::wait::until_true;
 
 use super::{NODE, disks, start_on};
@@ -46,4 +47,32 @@ async fn the_reserve_refuses_new_data_until_an_erasure_frees_space() {
     })
     .await;
     assert!(!cluster.log(NODE).contains("the node stops"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn a_purge_that_might_fill_the_disk_waits_for_space() {
+    let mut disks = disks([1]);
+    let cluster = Cluster::start_with(Setup {
+        nodes: 1,
+        data_groups: Some(1),
+        data: [(1, disks[&1].path())].into(),
+        ..Setup::default()
+    })
+    .await;
+    let tenant = Tenant::new(&cluster, "shop");
+    tenant.chat("anna").await;
+    tenant.chat("bert").await;
+    for _ in 0..7 {
+        tenant.run(&upload(&tenant, "bert", 16 << 20)).await;
+    }
+    let is_flushed = async || cluster.status_of(1).await.groups[1].state_bytes > 96 << 20;
+    until_true("the uploads are in the tables", is_flushed).await;
+    disks.get_mut(&1).unwrap().leave_free(40 << 20);
+    tenant.run("subject erase anna --urgent --wait destroyed").await;
+    let until_logged = async |text| until_true(text, async || cluster.log(1).contains(text)).await;
+    until_logged("free bytes; enlarge the disk").await;
+    tenant.lines("read --ref bert").await;
+    disks.get_mut(&1).unwrap().leave_free(200 << 20);
+    until_logged("files are purged of erased data").await;
 }
