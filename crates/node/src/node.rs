@@ -350,8 +350,9 @@ async fn unseal_unless_rolled_back(
     shared: Arc<NodeContext>,
     backups: Option<Arc<Backups>>,
 ) -> Result<(), NodeError> {
-    if let Some(backups) = backups {
-        rollback::wait_unless_current(&shared, &backups).await?;
+    let unsealing = unseal::keep_unsealed(Arc::clone(&shared));
+    match backups {
+        Some(backups) => rollback::watch(&shared, &backups, || shared.spawn(unsealing)).await,
+        None => unsealing.await,
     }
-    unseal::keep_unsealed(shared).await
 }

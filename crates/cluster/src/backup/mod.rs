@@ -9,6 +9,7 @@ pub mod comparison;
 mod directory;
 mod drill;
 pub mod key_export;
+pub mod listing;
 mod loading;
 pub mod parts;
 mod prune;
@@ -24,8 +25,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use eunoe_backup::{
-    BackupError, Destination, DestinationLocation, Header, ListedBackupSet, SetManifest, Source, Stored,
-    WrittenBackupSet,
+    BackupError, Destination, DestinationLocation, Header, SetManifest, Source, Stored, WrittenBackupSet,
 };
 use eunoe_core::control::{self, BackupSetKind, Command, RecordBackup, Rejection, Reply};
 use eunoe_core::placement::Site;
@@ -142,6 +142,7 @@ impl Backups {
         };
         self.check_site()?;
         let warning = self.check_directory_for_backup().await?;
+        self.check_not_rolled_back().await?;
         let data = self.save_data(written).await?;
         // In full, so that damage at the destination is not copied from one export to the next indefinitely.
         let mut last = self.last_keys.lock().await;
@@ -156,34 +157,17 @@ impl Backups {
     pub(crate) async fn export(&self) -> ApiResult<CreatedBackup> {
         self.check_site()?;
         self.check_directory_for_export().await?;
+        self.check_not_rolled_back().await?;
         let mut last = self.last_keys.lock().await;
         self.save_keys(&mut last, &AtomicU64::new(0)).await
-    }
-
-    /// Lists the realm's backup sets, data before keys, newest first.
-    pub async fn list(&self) -> ApiResult<Vec<(BackupSetKind, ListedBackupSet)>> {
-        let mut all = Vec::new();
-        for kind in BackupSetKind::ALL {
-            let found = self.destination.list(kind).await.map_err(api_error)?;
-            all.extend(found.into_iter().map(|set| (kind, set)));
-        }
-        Ok(all)
     }
 
     /// Reads what a restore could use.
     pub async fn inventory(&self) -> ApiResult<Inventory> {
         // The key trees are saved last, so they are read last. An export may be recorded meanwhile.
         let before = self.control().with_view(control::last_export)??;
-        let data = self
-            .destination
-            .list_newest(BackupSetKind::Data, INVENTORY_SETS)
-            .await;
-        let data = data.map_err(api_error)?;
-        let keys = self
-            .destination
-            .list_newest(BackupSetKind::Keys, INVENTORY_SETS)
-            .await;
-        let keys = keys.map_err(api_error)?;
+        let data = self.list_newest(BackupSetKind::Data, INVENTORY_SETS).await?;
+        let keys = self.list_newest(BackupSetKind::Keys, INVENTORY_SETS).await?;
         let epochs = Vec::from_iter(
             before
                 .map(|export| export.epoch)

@@ -3,65 +3,99 @@
 
 use std::time::Duration;
 
-use eunoe_backup::Header;
+use eunoe_backup::ListedBackupSet;
 use eunoe_core::StateView;
 use eunoe_core::control::{self, BackupSetKind};
 use eunoe_types::Fault;
 use tokio::time::{sleep, timeout};
 
 use super::{Backups, INVENTORY_SETS};
+use crate::api_error::{ApiError, ApiResult};
 use crate::context::NodeContext;
+use crate::health::HealthState;
 use crate::node_error::NodeError;
 
 /// How long a start waits for the destination, and the interval between comparisons.
 const WAIT: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The key sets that are read before each write to the destination.
+const WRITE_SETS: usize = 2;
+const BEHIND: &str = "the backup destination has key trees of a later epoch, so the cluster was rolled back";
 
-/// Waits for as long as the destination has a later epoch than the cluster. An unreadable destination does not
-/// start the wait, and does not end it.
-pub async fn wait_unless_current(shared: &NodeContext, backups: &Backups) -> Result<(), NodeError> {
-    let (control, evidence) = (backups.control(), &shared.rollback_evidence);
-    let mut sets = Vec::new();
+/// Compares the cluster with its destination until that has key trees, and none of a later epoch. It calls `unseal`
+/// the first time that it finds no rollback, also because the destination is empty or unreadable. After a later
+/// finding, the node refuses clients but keeps the root key, of which it may have the last copy.
+pub async fn watch(shared: &NodeContext, backups: &Backups, unseal: impl FnOnce()) -> Result<(), NodeError> {
+    let (mut unseal, mut sets) = (Some(unseal), Vec::new());
+    while !shared.has_genesis() {
+        sleep(POLL_INTERVAL).await;
+    }
     loop {
-        let listing = backups
-            .destination
-            .list_newest(BackupSetKind::Keys, INVENTORY_SETS);
-        match timeout(WAIT, listing).await {
-            Ok(Ok(listed)) => {
-                sets = listed
-                    .into_iter()
-                    .filter_map(|set| Some(set.manifest?.0.header))
-                    .collect()
-            }
-            Ok(Err(_)) | Err(_) => {
+        match timeout(WAIT, backups.list_newest(BackupSetKind::Keys, INVENTORY_SETS)).await {
+            Ok(Ok(listed)) => sets = listed,
+            _ if unseal.is_some() => {
                 tracing::warn!("cannot read the backup destination to check for a rollback")
             }
+            Ok(Err(_)) | Err(_) => {}
         }
-        // The barrier follows the listing, so that it covers every export in it.
-        let is_current =
-            control.with_view(|view| is_behind(view, &sets))?? && control.read_barrier(WAIT).await.is_ok();
-        if !control.with_view(|view| is_behind(view, &sets))?? {
-            evidence.set_behind_destination(false);
+        let is_behind = match backups.is_behind(&sets).await {
+            Ok(is_behind) => is_behind,
+            Err(no_quorum) => {
+                no_quorum.fault.map_or(Ok(()), Err)?;
+                sleep(POLL_INTERVAL).await;
+                continue;
+            }
+        };
+        publish(shared, is_behind);
+        if let Some(unseal) = unseal.take_if(|_| !is_behind) {
+            unseal();
+        }
+        if !is_behind && sets.iter().any(|set| set.manifest.is_some()) {
             return Ok(());
         }
-        if is_current && shared.has_genesis() && !evidence.is_behind_destination() {
-            tracing::error!(
-                "this node stays sealed: the backup destination has key trees of a later epoch, so the cluster was \
-                 rolled back and could serve erased data"
-            );
-            evidence.set_behind_destination(true);
-        }
-        sleep(if is_current { WAIT } else { WAIT / 10 }).await;
+        sleep(WAIT).await;
     }
 }
 
-fn is_behind(view: &dyn StateView, sets: &[Header]) -> Result<bool, Fault> {
-    let (Some(genesis), Some(own)) = (control::genesis(view)?, control::epoch(view)?) else {
-        // A node that has applied nothing yet must catch up first.
-        return Ok(!sets.is_empty());
-    };
-    // Earlier sets are those of a former cluster with the same configuration.
-    let is_own = |set: &&Header| {
-        (set.realm, set.incarnation) == (genesis.realm, genesis.incarnation) && set.created >= genesis.created
-    };
-    Ok(sets.iter().filter(is_own).any(|set| set.epoch > own.epoch))
+fn publish(shared: &NodeContext, is_behind: bool) {
+    if is_behind && !shared.rollback_evidence.is_behind_destination() {
+        tracing::error!("this node serves no data, which may be erased: {BEHIND}");
+    }
+    match (is_behind, shared.health.get()) {
+        (true, HealthState::Serving) => shared.health.set(HealthState::Starting(BEHIND)),
+        (false, HealthState::Starting(BEHIND)) => shared.health.set(HealthState::Serving),
+        _ => {}
+    }
+    shared.rollback_evidence.set_behind_destination(is_behind);
+}
+
+impl Backups {
+    /// A rolled-back cluster's sets would hide the evidence, and their date would cover erasures that they lack.
+    pub(super) async fn check_not_rolled_back(&self) -> ApiResult<()> {
+        let sets = self.list_newest(BackupSetKind::Keys, WRITE_SETS).await?;
+        match self.is_behind(&sets).await? {
+            true => Err(ApiError::precondition("ROLLED_BACK", BEHIND)),
+            false => Ok(()),
+        }
+    }
+
+    async fn is_behind(&self, sets: &[ListedBackupSet]) -> ApiResult<bool> {
+        let control = self.control();
+        if !control.with_view(|view| has_later_epoch(view, sets))?? {
+            return Ok(false);
+        }
+        // The barrier follows the listing, so it covers every export in that.
+        control.read_barrier(WAIT).await?;
+        Ok(control.with_view(|view| has_later_epoch(view, sets))??)
+    }
+}
+
+fn has_later_epoch(view: &dyn StateView, sets: &[ListedBackupSet]) -> Result<bool, Fault> {
+    let own = control::genesis(view)?.zip(control::epoch(view)?);
+    let mut headers = sets
+        .iter()
+        .filter_map(|set| Some(set.manifest.as_ref()?.0.header));
+    Ok(own.is_some_and(|(genesis, now)| {
+        headers.any(|set| set.incarnation == genesis.incarnation && set.epoch > now.epoch)
+    }))
 }

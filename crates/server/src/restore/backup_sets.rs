@@ -4,8 +4,10 @@ use std::cmp::Reverse;
 
 use eunoe_backup::{Destination, Header, ListedBackupSet, SetManifest, newest_if_damaged};
 use eunoe_cluster::backup::can_decrypt;
+use eunoe_cluster::backup::listing::is_of_former_cluster;
 use eunoe_cluster::config::Config;
-use eunoe_core::control::{BackupSetKind, GenesisRow};
+use eunoe_core::StateView;
+use eunoe_core::control::{self, BackupSetKind};
 
 use super::{RestoreError, RestoreOptions, kind_label};
 
@@ -49,12 +51,15 @@ impl CandidateSets {
 }
 
 /// Returns the newest data that these key trees can decrypt.
-pub(super) fn newest_of(data: Vec<Set>, keys: &Header, genesis: &GenesisRow) -> Result<Set, RestoreError> {
+pub(super) fn newest_of(data: Vec<Set>, keys: &Header, control: &dyn StateView) -> Result<Set, RestoreError> {
+    let genesis = control::genesis(control)?.ok_or(RestoreError::Damaged("it has no realm"))?;
     let newest = data.first().map(|(set, _)| set.header.name());
-    let compatible = data
-        .into_iter()
-        .find(|(set, _)| can_decrypt(keys, &set.header, genesis));
-    compatible.ok_or_else(|| RestoreError::DataNewerThanKeys(newest.unwrap_or_default()))
+    for set in data {
+        if can_decrypt(keys, &set.0.header, &genesis) && !is_of_former_cluster(control, &set)? {
+            return Ok(set);
+        }
+    }
+    Err(RestoreError::DataNewerThanKeys(newest.unwrap_or_default()))
 }
 
 /// Returns all complete backup sets of a kind, or the specified one. Only the operator may decide to skip a

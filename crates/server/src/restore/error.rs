@@ -62,6 +62,12 @@ pub enum RestoreError {
          lack keys that it needs; specify an older one with --data"
     )]
     DataNewerThanKeys(String),
+    /// A vault lacks a share that it had stored, and has an earlier one.
+    #[error(
+        "the vault of node {0} was rolled back, so a restore from it can undo DESTROYED erasures. Use the nodes' newest \
+         disks, or accept that with --keys {1} and repeat all erasures since those key trees"
+    )]
+    RolledBack(NodeId, String),
     /// A realm has one incarnation at a time.
     #[error(
         "node {0} of the old cluster is running, and a realm has one incarnation at a time. Stop it, or \

@@ -193,8 +193,7 @@ async fn prepare_node(context: &RestoreContext<'_>, sets: CandidateSets) -> Resu
         voters,
         passed_over,
     } = trees;
-    let genesis = control::genesis(&offline.view())?.ok_or(RestoreError::Damaged("it has no realm"))?;
-    let data = backup_sets::newest_of(sets.data, &keys.0.header, &genesis)?;
+    let data = backup_sets::newest_of(sets.data, &keys.0.header, &offline.view())?;
     let mut skipped_data = sets.data_names;
     skipped_data.retain(|name| *name > data.0.header.name());
     for name in &skipped_data {

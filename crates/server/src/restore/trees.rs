@@ -104,7 +104,7 @@ pub(super) async fn choose(
     sets: Vec<Set>,
 ) -> Result<SelectedKeyTrees, RestoreError> {
     let (mut refusal, mut passed_over) = (None, Vec::new());
-    let mut offered: Option<BTreeSet<u64>> = None;
+    let (mut offered, mut rolled_back) = (None::<BTreeSet<u64>>, None);
     for set in sets {
         let header = set.0.header;
         if offered
@@ -129,8 +129,13 @@ pub(super) async fn choose(
             .collect();
         let keys = control::current_share_keys(&offline.view())?;
         let needed = NeededShares::new(&root.sharing, slot, keys.as_ref());
+        // A former cluster with the same configuration has another.
+        let genesis = control::genesis(&offline.view())?;
         match sufficiency(&needed, &offers) {
             ShareSufficiency::Enough => {
+                if let Some((_, node)) = rolled_back.filter(|(of, _)| *of == genesis) {
+                    return Err(RestoreError::RolledBack(node, header.name()));
+                }
                 let voters = offline.voters()?;
                 check_majority(&voters, &nodes_with_shares(&offers), &context.options.lost)?;
                 let known = control::roots(&offline.view())?;
@@ -150,11 +155,9 @@ pub(super) async fn choose(
             }
             ShareSufficiency::Undetermined => return Err(too_few(&needed, &offers)),
             ShareSufficiency::Insufficient => {
-                tracing::warn!(
-                    name = header.name(),
-                    epoch = header.epoch,
-                    "no old-cluster node has a share that decrypts these key trees; trying older ones"
-                );
+                rolled_back = skip(&set, &root, &offers)
+                    .map(|node| (genesis, node))
+                    .or(rolled_back);
                 passed_over.push(header.name());
                 refusal.get_or_insert_with(|| too_few(&needed, &offers));
             }
@@ -163,6 +166,22 @@ pub(super) async fn choose(
         offered.get_or_insert_with(|| epochs.flatten().map(|slot| slot.epoch).collect());
     }
     Err(refusal.unwrap_or(RestoreError::NoSet(kind_label(control::BackupSetKind::Keys))))
+}
+
+/// Logs that key trees cannot be decrypted. Returns a node that had stored a share of their root, and now offers only
+/// earlier shares.
+fn skip((set, _): &Set, root: &RootRow, offers: &[Offer]) -> Option<NodeId> {
+    let (name, epoch) = (set.header.name(), set.header.epoch);
+    tracing::warn!(
+        name,
+        epoch,
+        "no old-cluster node has a share that decrypts these key trees; trying older ones"
+    );
+    let stored_by = &root.commitments.as_ref()?.stored_by;
+    offers.iter().find_map(|(node, offer)| {
+        let newest = offer.as_ref()?.iter().map(|slot| slot.epoch).max()?;
+        (newest < epoch && stored_by.contains(node)).then_some(*node)
+    })
 }
 
 /// Loads a backup set's control group state, replacing the previous one.

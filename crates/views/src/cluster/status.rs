@@ -71,6 +71,9 @@ pub fn node_json(node: &Node) -> Value {
     if node.quarantined {
         insert("quarantined", true.into());
     }
+    if node.behind_destination || node.contradicts_witness {
+        insert("found_rollback", true.into());
+    }
     if node.disk_full {
         insert("disk_full", true.into());
     }
@@ -232,6 +235,8 @@ pub fn status_text(status: &GetStatusResponse) -> String {
 pub fn node_text(node: &Node) -> String {
     let reach = if node.quarantined {
         "QUARANTINED (its disk was rolled back: replace it)"
+    } else if node.behind_destination || node.contradicts_witness {
+        "FOUND THAT THE CLUSTER WAS ROLLED BACK (see `eunoe doctor`)"
     } else if node.reachable {
         "reachable"
     } else {

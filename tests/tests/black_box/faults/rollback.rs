@@ -1,16 +1,20 @@
 //! A node returns with an earlier copy of its data directory.
 
 use std::fs;
+use std::path::Path;
 
 use eunoe_tests::cluster::{Cluster, Setup};
 use eunoe_tests::forensics::copy_dir;
 use eunoe_tests::wait::{WAIT_TIMEOUT, until_true};
 
+use super::partition::short_timeout_client;
 use super::steps::list;
 use crate::erasure::{
     SHORT_LEASE, TENANT, assert_erased, create_chat, erase, start, subject, until_full_grade,
 };
+use crate::replicas::operate;
 use crate::restore::to_directory;
+use crate::restore::world::{HandOverProcess, NewNode};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rolled_back_node_is_quarantined_until_it_is_removed() {
@@ -94,21 +98,85 @@ pub(crate) async fn until_doctor_fails(cluster: &Cluster, text: &str) {
     .await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_that_is_behind_its_backup_destination_stays_sealed() {
-    let destination = tempfile::tempdir().unwrap();
-    let mut cluster = Cluster::start_with(Setup {
+const BACKUP: &[&str] = &["cluster", "backup", "--role", "operator"];
+const BEHIND: &str = "its backup destination has a later epoch";
+
+async fn with_backup(destination: &Path) -> Cluster {
+    fs::create_dir_all(destination).unwrap();
+    let cluster = Cluster::start_with(Setup {
         nodes: 1,
-        tables: to_directory(destination.path()),
+        data_groups: Some(1),
+        tables: to_directory(destination),
         ..Setup::default()
     })
     .await;
+    cluster.cli(BACKUP).await;
+    cluster
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_that_is_behind_its_destination_stays_sealed_and_is_not_backed_up_or_restored() {
+    let destination = tempfile::tempdir().unwrap();
+    let mut cluster = with_backup(destination.path()).await;
     undo_an_erasure(&mut cluster, async |_, _| {}).await;
-    until_doctor_fails(&cluster, "its backup destination has a later epoch").await;
+    until_doctor_fails(&cluster, BEHIND).await;
     assert_eq!(cluster.status_of(1).await.nodes[0].unsealed, Some(false));
+    assert_eq!(cluster.cli_refused(BACKUP).await["reason"], "ROLLED_BACK");
+
+    cluster.stop().await;
+    let new = NewNode::configure(&cluster, 4, &[]);
+    let holder = HandOverProcess::start(&cluster, 1, &new).await;
+    let refused = new.restore(&[]).await.unwrap_err();
+    assert!(
+        refused.contains("the vault of node 1 was rolled back"),
+        "{refused}"
+    );
+    let keys = refused.split(' ').skip_while(|word| *word != "--keys").nth(1);
+    new.restore(&["--keys", keys.unwrap()]).await.unwrap();
+    holder.done().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_destination_that_is_mounted_late_ends_the_service_of_a_rolled_back_cluster() {
+    let dir = tempfile::tempdir().unwrap();
+    let [destination, away] = ["sets", "away"].map(|name| dir.path().join(name));
+    let mut cluster = with_backup(&destination).await;
+    undo_an_erasure(&mut cluster, async |_, _| {
+        fs::rename(&destination, &away).unwrap()
+    })
+    .await;
+    let client = cluster.client(TENANT).await;
+    create_chat(&client, "anna").await;
+    fs::rename(&away, &destination).unwrap();
+    until_doctor_fails(&cluster, BEHIND).await;
+    let refused = short_timeout_client(&cluster, 1).await.policies().tenants().await;
+    assert_eq!(refused.unwrap_err().reason, "NODE_SEALED");
 
     // The operator accepts the rollback.
-    fs::remove_dir_all(destination.path()).unwrap();
-    fs::create_dir(destination.path()).unwrap();
-    until_true("the node serves", async || cluster.readiness(1).await.0).await;
+    fs::rename(destination.join("keys"), &away).unwrap();
+    create_chat(&client, "bert").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_that_was_created_again_ignores_the_former_ones_backup_sets() {
+    let destination = tempfile::tempdir().unwrap();
+    let cluster = with_backup(destination.path()).await;
+    let client = cluster.client(TENANT).await;
+    create_chat(&client, "anna").await;
+    cluster.cli(BACKUP).await;
+    until_full_grade(&client, &erase(&client, subject("anna", true)).await.id).await;
+    cluster.terminate(1).await;
+    fs::remove_dir_all(cluster.data_dir(1)).unwrap();
+    fs::create_dir(cluster.data_dir(1)).unwrap();
+    fs::write(cluster.node_dir(1).join("eunoed.log"), "").unwrap();
+    let _node = cluster.start_as_child(1).await;
+    create_chat(&client, "bert").await;
+    assert_eq!(
+        operate(&cluster, "backups").await["survival"].get("data_saved_ms"),
+        Some(&serde_json::Value::Null)
+    );
+    for command in ["backup", "backups prune --keep 1", "drill restore"] {
+        operate(&cluster, command).await;
+    }
+    assert_eq!(fs::read_dir(destination.path().join("data")).unwrap().count(), 3);
 }

@@ -122,7 +122,7 @@ pub(super) async fn remove(
         if was_lost {
             let id = node.id;
             return format!(
-                "next: add and promote a node with a new id, if you have not already; destroy the disk of \
+                "next: add and promote a node with a new id, unless one has taken its place; destroy the disk of \
                  node {id}; then, once the next epoch has started and one lease period has passed, record \
                  the destruction with `eunoe cluster decommission {id} --evidence FILE --kind \
                  medium-destroyed --recorded-by \"YOUR NAME\" --role operator`"

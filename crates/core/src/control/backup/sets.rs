@@ -160,3 +160,8 @@ impl ExportRow {
 pub fn last_export(view: &dyn StateView) -> Result<Option<ExportRow>, Fault> {
     decoded(view, &ExportRow::key(), ExportRow::decode)
 }
+
+/// Returns whether the backup set with this hash of its manifest is recorded.
+pub fn has_backup(view: &dyn StateView, manifest: &[u8; 32]) -> Result<bool, Fault> {
+    Ok(view.get(&table::key(table::BACKUP, &[manifest]))?.is_some())
+}

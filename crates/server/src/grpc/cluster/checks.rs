@@ -41,7 +41,7 @@ fn nodes(status: &Status) -> Vec<Finding> {
             );
         } else if node.behind_destination {
             let cause = "its backup destination has a later epoch, so the cluster was rolled back";
-            check.fail(format!("Node {id} stays sealed: {cause}."), ROLLED_BACK);
+            check.fail(format!("Node {id} serves no data: {cause}."), ROLLED_BACK);
         } else if node.contradicts_witness {
             let cause = "a longer or a different transparency log, so the cluster was rolled back or copied";
             check.fail(
