@@ -178,6 +178,7 @@ fn members(mut status: GetStatusResponse) -> Vec<u8> {
         node.reachable = false;
         node.lease_left_ms = None;
         node.load = None;
+        node.disk_headroom_bytes = None;
         node.issuer_left_seconds = None;
     }
     (status.log_disk_bytes, status.log_syncs, status.log_records) = (0, 0, 0);
