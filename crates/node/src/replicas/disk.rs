@@ -36,7 +36,14 @@ pub(crate) async fn watch(shared: Arc<NodeContext>) -> Result<(), NodeError> {
         let volumes = shared.blocking(move || dirs.map(|dir| Volume::of(&dir))).await?;
         let volumes = volumes.into_iter().flatten();
         shared.set_disk_is_full(!config.development && volumes.clone().any(is_full));
-        let least = volumes.filter_map(|volume| headroom(volume, reserve)).min();
+        // Measuring the states lists their files, so it is skipped while any reserve is far away.
+        let stored = match volumes.clone().any(|volume| volume.available < 2 * RESERVE_MIN) {
+            true => state_bytes(&shared).await?,
+            false => 0,
+        };
+        let least = volumes
+            .filter_map(|volume| headroom(volume, reserve, stored))
+            .min();
         match (shared.own_headroom() == Some(0), least == Some(0)) {
             (false, true) => tracing::warn!("the disk has reached its reserve, so new data is refused"),
             (true, false) => tracing::info!("the disk has space for new data again"),
@@ -72,11 +79,21 @@ async fn probe_others(shared: Arc<NodeContext>) -> Result<(), NodeError> {
     Ok(())
 }
 
-/// Returns the free bytes beyond the reserve, unless that is turned off.
-fn headroom(volume: Volume, configured: Option<u64>) -> Option<u64> {
-    let reserve = configured.unwrap_or(RESERVE_MIN.max(volume.size() / 10));
-    let left = volume.available.saturating_sub(reserve.min(volume.size() / 2));
-    (reserve > 0).then_some(left - left % GRANULARITY)
+/// Returns the size of all states on this node.
+async fn state_bytes(shared: &NodeContext) -> Result<u64, NodeError> {
+    let groups = shared.groups().map(|groups| groups.local()).unwrap_or_default();
+    // A replica that has just been closed has no size.
+    let sum = move || groups.iter().filter_map(|group| group.state_bytes().ok()).sum();
+    shared.blocking(sum).await
+}
+
+/// Returns the free bytes beyond the reserve, unless that is turned off. RocksDB compacts whatever space is left, so
+/// a small reserve grows with the `stored` bytes: one copy for a compaction's output, and one that a snapshot retains.
+fn headroom(volume: Volume, configured: Option<u64>, stored: u64) -> Option<u64> {
+    let wanted = configured.unwrap_or(RESERVE_MIN.max(volume.size() / 10));
+    let reserve = wanted.max(RESERVE_MIN.min(2 * stored)).min(volume.size() / 2);
+    let left = volume.available.saturating_sub(reserve);
+    (wanted > 0).then_some(left - left % GRANULARITY)
 }
 
 fn is_full(volume: Volume) -> bool {
@@ -110,8 +127,20 @@ mod tests {
             (gib(0, 100), Some(900), Some(50)),
             (gib(100, 0), Some(0), None),
         ] {
-            let found = headroom(volume, configured.map(|it: u64| it << 30));
+            let found = headroom(volume, configured.map(|it: u64| it << 30), 0);
             assert_eq!(found, expected.map(|it: u64| it << 30), "{volume:?}");
         }
+    }
+
+    #[test]
+    fn a_small_reserve_grows_to_twice_the_states_and_at_most_two_gib() {
+        let left = |reserve: u64, stored: u64| {
+            headroom(gib(7, 3), Some(reserve << 20), stored << 20).map(|it| it >> 20)
+        };
+        assert_eq!(
+            [64, 512, 6_000].map(|stored| left(256, stored)),
+            [Some(2_816), Some(2_048), Some(1_024)]
+        );
+        assert_eq!(left(0, 512), None);
     }
 }
