@@ -43,8 +43,8 @@ async function scripted(t: TestContext, routes: (router: ConnectRouter) => void)
   return createClient(new Pool([await serve(t, routes)], "acme", resolveTimeouts(), undefined));
 }
 
-function details(reason: string, outcome: string) {
-  const info = create(ErrorInfoSchema, { reason, domain: "eunoe", metadata: { outcome } });
+function details(reason: string, outcome: string, more: Record<string, string> = {}) {
+  const info = create(ErrorInfoSchema, { reason, domain: "eunoe", metadata: { outcome, ...more } });
   const value = toBinary(ErrorInfoSchema, info);
   return [{ type: "google.rpc.ErrorInfo", typeUrl: "type.googleapis.com/google.rpc.ErrorInfo", value }];
 }
@@ -104,6 +104,19 @@ test("an unknown outcome survives later attempts, which use the request id in th
     assert.match(error.requestId ?? "", /^[0-9a-f]{32}$/);
     assert.deepEqual(ids, [error.requestId, error.requestId]);
   }
+});
+
+test("a call whose error forbids a retry is sent once", async (t) => {
+  let calls = 0;
+  const { chat } = await scripted(t, (router) =>
+    router.rpc(method.appendMessage, () => {
+      calls++;
+      const final = details("NO_QUORUM", "no_effect", { retry: "never" });
+      throw Object.assign(new ConnectError("refused", Code.Unavailable), { details: final });
+    }),
+  );
+  const error = await failure(chat.append(message));
+  assert.deepEqual([error.reason, error.retryable, calls], ["NO_QUORUM", false, 1]);
 });
 
 test("a batch resends only what is not stored, and remembers what may be", async (t) => {

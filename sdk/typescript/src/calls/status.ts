@@ -71,7 +71,8 @@ function fromParts(status: Code, message: string, details: Detail[]): EunoeError
   const fromNode = info?.domain === "eunoe";
   const outcome = outcomeOf(code, fromNode ? info.metadata.outcome : undefined);
   const isPassing = code === "UNAVAILABLE" || code === "DEADLINE_EXCEEDED" || outcome === "unknown";
-  const retryable = retryAfterMs !== undefined || (code !== "FAILED_PRECONDITION" && isPassing);
+  const isFinal = code === "FAILED_PRECONDITION" || (fromNode && info.metadata.retry === "never");
+  const retryable = retryAfterMs !== undefined || (!isFinal && isPassing);
   const reason = fromNode ? info.reason : (FOREIGN_REASONS[status] ?? code);
   // The text of a proxy could quote the request.
   const description = fromNode ? message : "the call failed without a reason from a node";
