@@ -146,6 +146,8 @@ capabilities! {
         CheckedDrains,
         /// A learner of the control group can take over a vote, and the former voter stays a member.
         VoterSwaps,
+        /// A status has its reference and the starts that consented, and a privacy link has its case.
+        PersonDetails,
     }
 }
 

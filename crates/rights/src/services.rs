@@ -48,7 +48,7 @@ impl RightsServices {
         let rights = connect!(RightsService[
             context, gate, cipher, conversations, ledger, transfers, retention, notifier, cascade, chat
         ]);
-        let desk = connect!(DeskService[context, gate, cipher, conversations, ledger, tails, chat, rights] {
+        let desk = connect!(DeskService[context, gate, cipher, conversations, ledger, tails, chat] {
             polls: Default::default(),
         });
         let erasure =

@@ -39,6 +39,10 @@ pub enum Sabotage {
     UnsettledCase,
     /// A linked visitor whose erasure is cancelled misses the decisions that were made meanwhile.
     MissedDecisions,
+    /// The keys of a reused name stay apart when its erasure is cancelled.
+    SeparateKeys,
+    /// A repeated start records its consents again.
+    RepeatedConsent,
     /// A node that gets a group back votes as if it had never had it.
     ForgottenReplica,
     /// Purge attestations stay valid when a replica moves: neither the move nor the compactions after it start a round.

@@ -65,13 +65,13 @@ impl ChatService {
         let (reader, before) = (caller.reader()?, token.map(decode).transpose()?);
         self.context.records().require(Capability::ActivityOrder).await?;
         let tenant = self.context.known_tenant(tenant).await?;
-        let (kid, permitted) = self.listed_subject(&tenant, subject, purpose).await?;
+        let (kids, permitted) = self.listed_subject(&tenant, subject, purpose).await?;
         permitted?;
         let (groups, hides_notes) = (&self.context.groups, matches!(reader, Reader::Visitor(_)));
-        let found = groups
-            .data()
-            .into_iter()
-            .map(|group| activities_in(group, kid, hides_notes));
+        let mut found = Vec::new();
+        for group in groups.data() {
+            found.extend(kids.iter().map(|kid| activities_in(group, *kid, hides_notes)));
+        }
         let mut activities = try_join_all(found).await?.concat();
         if activities.len() > CONVERSATIONS_MAX {
             let message = "the person has more than 10,000 conversations; list them by id, or use the inbox";
@@ -83,6 +83,7 @@ impl ChatService {
         }
         activities.retain(|activity| before.is_none_or(|before| *activity < before));
         activities.sort_unstable();
+        activities.dedup();
         let (mut page, mut bytes) = (Vec::new(), 0);
         while let Some(activity @ (_, id)) = activities.pop() {
             if groups.is_in_use(id.kid())?

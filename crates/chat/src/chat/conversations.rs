@@ -26,6 +26,7 @@ use crate::storage::cache::{CachedConversation, conversation_not_found};
 use crate::storage::content::Naming;
 use crate::storage::encrypted::EncryptedView;
 use crate::storage::naming::ConversationName;
+use crate::storage::reach::Reach;
 use crate::storage::rejection::rejection_error;
 use crate::storage::version::Version;
 
@@ -143,14 +144,14 @@ impl ChatService {
         caller.reader()?;
         let after = token.map(decode_conversation).transpose()?;
         let tenant = self.context.known_tenant(tenant).await?;
-        let (kid, permitted) = self.listed_subject(&tenant, subject, purpose).await?;
+        let (kids, permitted) = self.listed_subject(&tenant, subject, purpose).await?;
         if !is_permitted(permitted)? {
             return Ok((Vec::new(), None));
         }
         let (mut page, mut bytes) = (Vec::new(), 0);
         let mut cursor = after;
         for _ in 0..SCAN_MAX {
-            let Some(id) = self.next_conversation(&kid, cursor.as_ref()).await? else {
+            let Some(id) = self.next_conversation(&kids, cursor.as_ref()).await? else {
                 return Ok((page, None));
             };
             if page.len() == size {
@@ -169,20 +170,22 @@ impl ChatService {
         Ok((page, cursor.map(encode_conversation)))
     }
 
-    /// Passes all barriers. Returns the key of the person to list conversations for, and whether that is permitted.
+    /// Passes all barriers. Returns the keys of the person to list conversations for, and whether that is permitted.
     pub(super) async fn listed_subject(
         &self,
         tenant: &Tenant,
         subject: &str,
         purpose: &str,
-    ) -> ApiResult<(Kid, ApiResult<()>)> {
+    ) -> ApiResult<(Vec<Kid>, ApiResult<()>)> {
         self.context.barrier_of_all().await?;
         let rules = self.gate.rules(tenant.key().kid())?;
         rules.permit_tenant(purpose)?;
-        let kid = self.gate.find_subject(tenant, subject)?;
-        let kid = kid.ok_or_else(|| ApiError::not_found("subject", "no such subject"))?;
+        let kids = self.gate.resolve(tenant, subject, Reach::Named)?.in_use;
+        let kid = *kids
+            .first()
+            .ok_or_else(|| ApiError::not_found("subject", "no such subject"))?;
         Ok((
-            kid,
+            kids,
             self.gate
                 .permit(&rules, Some(kid), purpose, Involvement::Mentioned),
         ))
@@ -210,19 +213,19 @@ impl ChatService {
         }
     }
 
-    /// Returns the subject's smallest conversation id after `after`. The ids are spread over all data groups.
+    /// Returns the smallest conversation id of these keys after `after`. The ids are spread over all data groups.
     pub async fn next_conversation(
         &self,
-        kid: &Kid,
+        kids: &[Kid],
         after: Option<&ConversationId>,
     ) -> ApiResult<Option<ConversationId>> {
-        let (kid, after) = (*kid, after.copied());
-        let first = self
-            .context
-            .groups
-            .data()
-            .into_iter()
-            .map(|group| group.ask(ConversationIdsOf { kid, after, rows: 1 }));
+        let (after, mut first) = (after.copied(), Vec::new());
+        for group in self.context.groups.data() {
+            first.extend(
+                kids.iter()
+                    .map(|&kid| group.ask(ConversationIdsOf { kid, after, rows: 1 })),
+            );
+        }
         Ok(try_join_all(first).await?.into_iter().flatten().min())
     }
 

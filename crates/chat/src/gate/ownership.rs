@@ -101,7 +101,7 @@ impl PolicyGate {
             let joins = message.is_some() && author.is_none();
             Box::pin(self.check_before_new_keys(cached, message, joins)).await?;
             if author.is_none() && (author_owns || joins) {
-                author = Some(self.context.keys.subject(tenant, &person.subject).await?);
+                author = Some(self.current_or_new_key(tenant, &person.subject).await?);
             }
         }
         if let (Writer::Stored(..), false) = (writer, all_have_keys) {
@@ -163,9 +163,9 @@ impl PolicyGate {
         (writer, author_owns): (Writer<'_>, bool),
         about: &[&str],
     ) -> ApiResult<(Arc<Rules>, Option<Kid>, bool)> {
-        let (rules, keys) = (self.rules(cached.tenant())?, &self.context.keys);
+        let rules = self.rules(cached.tenant())?;
         let author = match writer {
-            Writer::Named(person, _) => keys.present_subject(tenant, &person.subject)?,
+            Writer::Named(person, _) => self.current_key(tenant, &person.subject)?,
             Writer::Stored(kid, _) | Writer::Rectified(kid, _) => Some(kid),
         };
         let permit = |kid, involvement| match writer {
@@ -186,7 +186,7 @@ impl PolicyGate {
         }
         let mut all_have_keys = author.is_some();
         for subject in about {
-            let kid = keys.present_subject(tenant, subject)?;
+            let kid = self.current_key(tenant, subject)?;
             all_have_keys &= kid.is_some();
             permit(kid, Involvement::Mentioned)?;
         }
@@ -228,7 +228,7 @@ impl PolicyGate {
     ) -> ApiResult<PartOwners> {
         let mut keys = Vec::from_iter(ownership.first);
         for subject in about {
-            let kid = self.context.keys.subject(tenant, subject).await?;
+            let kid = self.current_or_new_key(tenant, subject).await?;
             if !keys.contains(&kid) {
                 keys.push(kid);
             }

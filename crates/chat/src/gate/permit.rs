@@ -189,7 +189,7 @@ pub fn is_restricted(status: Option<&Status>) -> bool {
 }
 
 /// Whether any of a person's stored data may be withheld.
-pub(crate) fn withholds_any(status: &Status) -> bool {
+pub fn withholds_any(status: &Status) -> bool {
     is_restricted(Some(status))
         || status
             .purposes

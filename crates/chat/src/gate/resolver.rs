@@ -1,4 +1,7 @@
-//! Applies a tenant's reference rule, under which several spellings of a reference are one person.
+//! Turns a reference into keys (docs/design/rights.md#who-a-reference-means). It has several if the tenant's rule
+//! makes several spellings one person, or if it was reused during an erasure.
+
+#![expect(clippy::disallowed_methods, reason = "no other module may look up a name")]
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_custody::Tenant;
@@ -8,9 +11,10 @@ use eunoe_types::{Kid, limits, reference};
 use super::PolicyGate;
 use super::permit::Rules;
 use crate::storage::content::PartInput;
+use crate::storage::reach::{PersonKeys, Reach};
 
 /// Returns the other spellings under which a person may be stored, the one for new people last.
-fn other_spellings(rules: &Rules, given: &str) -> Vec<String> {
+pub(super) fn other_spellings(rules: &Rules, given: &str) -> Vec<String> {
     let mut spellings = match rules.settings.reference_rule() {
         ReferenceRule::Unspecified | ReferenceRule::Exact => return Vec::new(),
         ReferenceRule::Canonical => vec![reference::canonical(given)],
@@ -51,8 +55,8 @@ impl PolicyGate {
         about.try_for_each(|subject| self.respell(tenant, rules, "parts.about", subject))
     }
 
-    /// Returns the key under which a person's new data is stored, if they have one.
-    pub fn find_subject(&self, tenant: &Tenant, given: &str) -> ApiResult<Option<Kid>> {
+    /// Returns the key under which a person's new data is stored, if they have one. Older data may be under others.
+    pub fn current_key(&self, tenant: &Tenant, given: &str) -> ApiResult<Option<Kid>> {
         let keys = &self.context.keys;
         if let Some(kid) = keys.present_subject(tenant, given)? {
             return Ok(Some(kid));
@@ -64,12 +68,36 @@ impl PolicyGate {
         found.find_map(Result::transpose).transpose()
     }
 
-    /// Returns all keys in use under a reference and its other spellings, the one for new data first.
-    pub fn all_keys_of(&self, tenant: &Tenant, given: &str) -> ApiResult<Vec<Kid>> {
-        let mut kids = self.context.keys.subjects_in_use(tenant, given)?;
-        for spelling in other_spellings(&*self.rules(tenant.key().kid())?, given) {
-            kids.extend(self.context.keys.subjects_in_use(tenant, &spelling)?);
+    /// Like [`current_key`](Self::current_key), but creates a missing key.
+    pub async fn current_or_new_key(&self, tenant: &Tenant, given: &str) -> ApiResult<Kid> {
+        let rules = self.rules(tenant.key().kid())?;
+        if other_spellings(&rules, given).is_empty() {
+            return self.context.keys.subject(tenant, given).await;
         }
-        Ok(kids)
+        let mut stored = given.to_owned();
+        self.respell(tenant, &rules, "subject", &mut stored)?;
+        self.context.keys.subject(tenant, &stored).await
+    }
+
+    /// Returns the keys that a reference reaches, the current one first.
+    pub fn resolve(&self, tenant: &Tenant, given: &str, reach: Reach) -> ApiResult<PersonKeys> {
+        let mut named = self.context.keys.subjects(tenant, given)?;
+        for spelling in other_spellings(&*self.rules(tenant.key().kid())?, given) {
+            named.extend(self.context.keys.subjects(tenant, &spelling)?);
+        }
+        Ok(reach.of(&self.context.groups, &named)?)
+    }
+
+    /// Returns the keys of the one spelling that an erasure's ticket names, its target first. That is the current key,
+    /// or else the last one that was fenced. `given` becomes that spelling.
+    pub fn erasure_targets(&self, tenant: &Tenant, given: &mut String) -> ApiResult<Vec<Kid>> {
+        let keys = &self.context.keys;
+        // A repeated request must find the fenced key of a spelling from before the reference rule.
+        if self.current_key(tenant, given)?.is_some() || keys.known_subject(tenant, given)?.is_none() {
+            self.respell(tenant, &*self.rules(tenant.key().kid())?, "subject", given)?;
+        }
+        let (target, mut all) = (keys.known_subject(tenant, given)?, keys.subjects(tenant, given)?);
+        all.sort_by_key(|kid| Some(*kid) != target);
+        Ok(all)
     }
 }

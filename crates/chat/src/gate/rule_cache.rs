@@ -144,6 +144,7 @@ impl RuleCache {
             Some(Some(mut opened)) => {
                 // Decoding reserves space for four purposes, which is most of an entry's memory.
                 opened.value.purposes.shrink_to_fit();
+                opened.value.reference = String::new();
                 Some(Arc::new(CachedStatus {
                     status: opened.value,
                     written: opened.written,

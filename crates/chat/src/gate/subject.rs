@@ -9,6 +9,7 @@ use super::PolicyGate;
 use super::growth::Growth;
 use super::permit::Refusal;
 use crate::call::random_id;
+use crate::storage::reach::{PersonKeys, Reach};
 use crate::wire::bounded;
 
 /// Maximum bytes of a note, reason or other free text.
@@ -24,8 +25,8 @@ pub struct Subject {
     pub tenant: Kid,
     /// The reference, spelled as it is stored.
     pub reference: String,
-    /// The keys in use under the reference, the one for new data first. Empty if nothing is stored.
-    pub kids: Vec<Kid>,
+    /// The keys under the reference.
+    named: PersonKeys,
 }
 
 impl Subject {
@@ -35,14 +36,22 @@ impl Subject {
             tenant_id: tenant_id.clone(),
             tenant,
             reference: String::new(),
-            kids: vec![kid],
+            named: PersonKeys {
+                in_use: vec![kid],
+                fenced: Vec::new(),
+            },
         }
     }
 
-    /// The key for new data. Fails if nothing is stored about the person.
+    /// The key for new data, unless nothing is stored about the person.
+    pub fn current_key(&self) -> Option<Kid> {
+        self.named.in_use.first().copied()
+    }
+
+    /// Like [`current_key`](Self::current_key), but fails without one.
     pub fn kid(&self) -> ApiResult<Kid> {
-        let first = self.kids.first().copied();
-        first.ok_or_else(|| ApiError::not_found("subject", "no such subject"))
+        self.current_key()
+            .ok_or_else(|| ApiError::not_found("subject", "no such subject"))
     }
 
     /// The name of one of the person's records.
@@ -57,13 +66,24 @@ impl PolicyGate {
         bounded(field, reference, 1, limits::REFERENCE_BYTES_MAX)?;
         let kid = self.context.start_call(tenant_id).await?;
         let tenant = self.context.known_tenant(tenant_id).await?;
-        let (kids, mut reference) = (self.all_keys_of(&tenant, reference)?, reference.to_owned());
+        let (named, mut reference) = (
+            self.resolve(&tenant, reference, Reach::Named)?,
+            reference.to_owned(),
+        );
         self.respell(&tenant, &*self.rules(kid)?, field, &mut reference)?;
         Ok(Subject {
             tenant_id: tenant_id.clone(),
             tenant: kid,
             reference,
-            kids,
+            named,
+        })
+    }
+
+    /// Returns a person's keys within a reach, the current one first.
+    pub fn keys(&self, subject: &Subject, reach: Reach) -> ApiResult<PersonKeys> {
+        Ok(match reach {
+            Reach::Named => subject.named.clone(),
+            Reach::Owned | Reach::Linked => reach.of(&self.context.groups, &subject.named.all())?,
         })
     }
 
@@ -76,18 +96,19 @@ impl PolicyGate {
 
     /// Creates a person's key if they have none.
     pub async fn ensure_key(&self, subject: &mut Subject) -> ApiResult<()> {
-        if subject.kids.is_empty() {
+        if subject.current_key().is_none() {
             let tenant = self.context.known_tenant(&subject.tenant_id).await?;
             subject
-                .kids
-                .push(self.context.keys.subject(&tenant, &subject.reference).await?);
+                .named
+                .in_use
+                .push(self.current_or_new_key(&tenant, &subject.reference).await?);
         }
         Ok(())
     }
 
     /// Like [`ensure_key`](Self::ensure_key), for a call that adds data by the tenant's choice.
     pub async fn admit_key(&self, subject: &mut Subject) -> ApiResult<()> {
-        if subject.kids.is_empty() {
+        if subject.current_key().is_none() {
             self.admit(subject.tenant, Growth::Anywhere(0))?;
         }
         self.ensure_key(subject).await

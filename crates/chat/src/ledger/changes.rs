@@ -161,16 +161,14 @@ impl AccessLedger {
     /// Returns the key of the person whom a credential names. Staff get a key on their first change. Unlike a
     /// reader they get no stored reference, because an erasure must not wait for a data group.
     async fn caller_key(&self, tenant: &Tenant, caller: &Caller) -> ApiResult<Option<Kid>> {
-        let Some(mut name) = caller.name.clone().filter(|_| caller.role != Role::Recipient) else {
+        let Some(name) = caller.name.as_deref().filter(|_| caller.role != Role::Recipient) else {
             return Ok(None);
         };
-        let known = self.gate.find_subject(tenant, &name)?;
+        let known = self.gate.current_key(tenant, name)?;
         if known.is_some() || caller.role == Role::Subject {
             return Ok(known);
         }
-        let rules = self.gate.rules(tenant.key().kid())?;
-        self.gate.respell(tenant, &rules, "token", &mut name)?;
-        Ok(Some(Box::pin(self.context.keys.subject(tenant, &name)).await?))
+        Ok(Some(Box::pin(self.gate.current_or_new_key(tenant, name)).await?))
     }
 }
 

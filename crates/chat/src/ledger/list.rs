@@ -12,6 +12,7 @@ use super::AccessLedger;
 use super::entry::{is_change, is_same_access};
 use super::names::accessor;
 use crate::gate::subject::Subject;
+use crate::storage::reach::Reach;
 use crate::wire::timestamp;
 
 impl AccessLedger {
@@ -27,11 +28,12 @@ impl AccessLedger {
         let (mut entries, last) = self.summed_entries(owner, after.cloned(), size).await?;
         entries.sort_by_key(|entry| entry.first_ms);
         let tenant = self.context.known_tenant(&subject.tenant_id).await?;
+        let named = self.gate.keys(subject, Reach::Named)?.in_use;
         let (mut names, mut page) = (BTreeMap::new(), Vec::new());
         for entry in entries {
             let person = Kid::try_from(&entry.reader[..]).ok();
             let mut reader = accessor(&tenant, &entry.role, person);
-            reader.is_owner = person.is_some_and(|kid| kid == owner || subject.kids.contains(&kid));
+            reader.is_owner = person.is_some_and(|kid| kid == owner || named.contains(&kid));
             if let Some(kid) = person.filter(|_| with_names) {
                 reader.subject = match names.get(&kid) {
                     Some(name) => String::clone(name),

@@ -21,7 +21,7 @@ impl AccessLedger {
     /// Returns the key of a person who reads. Staff get a key and a stored reference on their first read, so
     /// that the ledger can name them even if they take part in no conversation.
     pub async fn reader_key(&self, tenant: &Tenant, role: Role, name: &str) -> ApiResult<Option<Kid>> {
-        let known = self.gate.find_subject(tenant, name)?;
+        let known = self.gate.current_key(tenant, name)?;
         if role == Role::Subject || known.is_some_and(|kid| self.buffer.named.get(&kid).is_some()) {
             return Ok(known);
         }
@@ -34,7 +34,7 @@ impl AccessLedger {
         let (keys, tenant_kid) = (&self.context.keys, tenant.key().kid());
         self.gate
             .respell(tenant, &*self.gate.rules(tenant_kid)?, "token", &mut subject)?;
-        let kid = keys.subject(tenant, &subject).await?;
+        let kid = self.gate.current_or_new_key(tenant, &subject).await?;
         let name = RecordName::new(Collection::Reference, kid, []);
         if self.context.records().fetch::<Reference>(&name).await?.is_none() {
             let write =

@@ -7,6 +7,7 @@ pub(crate) mod encrypted;
 pub mod held;
 pub mod naming;
 pub mod pins;
+pub mod reach;
 mod recent_rows;
 pub(crate) mod rejection;
 pub mod scan;

@@ -8,29 +8,16 @@ use eunoe_cluster::custody::keys::BARRIER_TIMEOUT;
 use eunoe_cluster::groups::Groups;
 use eunoe_core::StateView;
 use eunoe_core::control::{self, KeyState, RightsAction};
-use eunoe_types::{ConversationId, ErasureId, ErrorCode, Fault, HoldId, KeyKind, Kid, limits};
+use eunoe_types::{ConversationId, ErasureId, ErrorCode, Fault, HoldId, Kid, limits};
 
 use super::held::keys_of;
+use super::reach::Reach;
 use super::scan::Conversations;
 use super::version;
 use crate::records::propose;
 
 /// Maximum erasures that the response to a new hold names.
 const ERASURES_MAX: usize = 100;
-
-/// Returns a subject's key and the keys of its linked visitors. For any other key, returns nothing.
-pub fn people(view: &dyn StateView, kid: Kid) -> Result<Vec<Kid>, Fault> {
-    let (mut people, mut next) = (Vec::new(), vec![kid]);
-    while let Some(kid) = next.pop() {
-        let is_subject =
-            control::key_state(view, &kid)?.is_some_and(|key| key.kind == KeyKind::Subject.tag());
-        if is_subject && !people.contains(&kid) {
-            people.push(kid);
-            next.extend(control::dependents(view, &kid)?);
-        }
-    }
-    Ok(people)
-}
 
 /// Pins every key that the tenant's holds cover now. Without a hold this reads one row.
 pub async fn extend(groups: &Groups, tenant: Kid) -> ApiResult<()> {
@@ -74,7 +61,7 @@ pub async fn extend(groups: &Groups, tenant: Kid) -> ApiResult<()> {
 /// Ends the changes in flight of the conversations that a new hold on `target` covers. Returns the erasures that have
 /// fenced one of their keys, which no pin can stop.
 pub async fn settle(groups: &Groups, target: Kid) -> ApiResult<BTreeSet<ErasureId>> {
-    let people = groups.control().with_view(|view| people(view, target))??;
+    let people = Reach::Owned.of(groups, &[target])?.all();
     let (mut erasures, mut batch) = (BTreeSet::new(), Vec::new());
     if people.is_empty() {
         batch.push(ConversationId(target.0));
@@ -121,7 +108,7 @@ struct Pins<'a> {
 impl Pins<'_> {
     async fn cover(&mut self, target: Kid) -> ApiResult<()> {
         let (groups, id) = (self.groups, self.id);
-        let people = groups.control().with_view(|view| people(view, target))??;
+        let people = Reach::Owned.of(groups, &[target])?.all();
         if people.is_empty() {
             self.add(&ConversationId(target.0)).await?;
         }

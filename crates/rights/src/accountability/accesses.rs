@@ -5,6 +5,7 @@ use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::ledger::entry::ID_BYTES;
 use eunoe_chat::ledger::names::accessor;
 use eunoe_chat::page_token::{decode_cursor, encode_cursor};
+use eunoe_chat::storage::reach::Reach;
 use eunoe_chat::wire::page_size;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::record::{Collection, RecordName};
@@ -44,8 +45,8 @@ impl AccountabilityService {
             self.context.barrier_of_all().await?;
         }
         let own = match request.lookups {
-            true => subject.kids.clone(),
-            false => self.rights.own_keys(subject.tenant, &subject.kids)?,
+            true => vec![subject.tenant],
+            false => self.gate.keys(&subject, Reach::Owned)?.in_use,
         };
         let mut id = Some(id).filter(|id| !id.is_empty());
         while let Some(kid) = own.get(at).copied() {

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use eunoe_chat::call::{CallContext, random_id};
 use eunoe_chat::records::{self, retry_conflicts};
+use eunoe_chat::storage::reach::{PersonKeys, Reach};
 use eunoe_chat::storage::scan::{self, Conversations, SealedMessage};
 use eunoe_chat::storage::{held, pins};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
@@ -119,24 +120,9 @@ pub async fn remove_unkeyed(groups: &Groups, group: DataGroup<'_>, person: Kid) 
     Ok(())
 }
 
-/// Returns the keys in use of the person whom an erasure targets, and whether any of them has dependents.
-fn people_of(groups: &Groups, request: &RequestErasure, others: &[Kid]) -> Result<(Vec<Kid>, bool), Fault> {
-    groups.control().with_view(|view| {
-        let (mut people, mut has_dependents) = (Vec::new(), false);
-        for kid in [request.target]
-            .iter()
-            .chain(&request.same_name_keys)
-            .chain(others)
-        {
-            for person in pins::people(view, *kid)? {
-                has_dependents |= !control::dependents(view, &person)?.is_empty();
-                if control::is_in_use(view, person)? && !people.contains(&person) {
-                    people.push(person);
-                }
-            }
-        }
-        Ok((people, has_dependents))
-    })?
+/// Returns the keys of the person whom an erasure covers. There are none for a conversation or a tenant.
+pub(crate) fn covered(groups: &Groups, request: &RequestErasure) -> Result<PersonKeys, Fault> {
+    Reach::Owned.of(groups, &[&[request.target][..], &request.same_name_keys].concat())
 }
 
 /// The conversations that were found of a person.
@@ -262,8 +248,19 @@ impl ErasureCascade {
     ) -> ApiResult<(Reply, Option<Coverage>)> {
         let groups = &self.context.groups;
         pins::extend(groups, request.tenant).await?;
-        let (people, had_dependents) = people_of(groups, &request, others)?;
-        let (mut coverage, mut has_dependents) = (None, had_dependents);
+        let people = Reach::Owned
+            .of(
+                groups,
+                &[&[request.target], others, &request.same_name_keys].concat(),
+            )?
+            .in_use;
+        let (mut coverage, mut has_dependents) = (None, false);
+        for person in &people {
+            has_dependents |= !groups
+                .control()
+                .with_view(|view| control::dependents(view, person))??
+                .is_empty();
+        }
         if people.contains(&request.target) {
             let survey = survey(groups, &people).await?;
             if !includes_others && !survey.of_others.is_empty() {

@@ -213,7 +213,13 @@ impl DeskService {
             self.gate.rules(cached.tenant())?,
         );
         self.gate.respell(&tenant, &rules, field, &mut person.subject)?;
-        let known = self.context.keys.present_subject(&tenant, &person.subject)?;
+        let member = self
+            .gate
+            .participant(&tenant, &person.subject, &cached.id)
+            .await?;
+        let known = member
+            .map(|it| it.row.kid)
+            .or(self.gate.current_key(&tenant, &person.subject)?);
         let participants = self.chat.rows(&cached.id).await?.participants;
         match participants.iter().find(|row| Some(row.kid) == known) {
             Some(row) if row.kind != person.kind => {
@@ -235,7 +241,10 @@ impl DeskService {
         if person.kind == ParticipantKind::Visitor {
             self.gate.permit(&rules, known, purpose, Involvement::Owner)?;
         }
-        let kid = self.context.keys.subject(&tenant, &person.subject).await?;
+        let kid = match known {
+            Some(kid) => kid,
+            None => self.gate.current_or_new_key(&tenant, &person.subject).await?,
+        };
         Ok((
             kid,
             self.cipher.encrypt_participant(
@@ -281,13 +290,10 @@ impl DeskService {
         id: &ConversationId,
         subject: &str,
     ) -> ApiResult<(u32, Kid)> {
-        let kid = self
-            .gate
-            .find_subject(&*self.context.known_tenant(tenant).await?, subject)?;
-        let mut participants = (0..)
-            .zip(self.chat.rows(id).await?.participants)
-            .map(|(number, row)| (number, row.kid));
-        let found = participants.find(|(_, own)| Some(*own) == kid);
-        found.ok_or_else(|| ApiError::not_found("subject", "no such participant"))
+        let tenant = self.context.known_tenant(tenant).await?;
+        let found = self.gate.participant(&tenant, subject, id).await?;
+        found
+            .map(|it| (it.number, it.row.kid))
+            .ok_or_else(|| ApiError::not_found("subject", "no such participant"))
     }
 }

@@ -181,8 +181,9 @@ impl DeskService {
             "" => !filter.unassigned || assignee.is_none(),
             name => self
                 .gate
-                .find_subject(&tenant, name)?
-                .is_some_and(|kid| assignee.is_some_and(|it| it.1 == kid)),
+                .participant(&tenant, name, id)
+                .await?
+                .is_some_and(|own| assignee == Some((own.number, own.row.kid))),
         };
         if !has_assignee
             || !matches_state(filter.state(), rows.head.state)
@@ -193,6 +194,7 @@ impl DeskService {
         let Some(read) = self
             .admitted((&tenant, &inbox.reader), id, &filter.purpose)
             .await?
+            .filter(|read| !read.viewer().is_visitor)
         else {
             return Ok(None);
         };

@@ -3,6 +3,7 @@
 use eunoe_chat::call::caller::{Caller, Reader};
 use eunoe_chat::chat::page_size::RESPONSE_BYTES_MAX;
 use eunoe_chat::page_token::{decode_cursor, encode_cursor, invalid_token};
+use eunoe_chat::storage::reach::Reach;
 use eunoe_chat::wire::page_size;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_proto::desk::ListInboxRequest;
@@ -89,20 +90,17 @@ impl DeskService {
             position: self.watch_position(tenant, changes)?.encode(),
             ..InboxPage::default()
         };
-        let owner = match (&inbox.reader, inbox.filter.assignee.as_str()) {
-            (Reader::Tenant, "") => Some(tenant),
-            (Reader::Participant(name) | Reader::Visitor(name), _) => self
-                .gate
-                .find_subject(&*self.context.known_tenant(tenant_id).await?, name)?,
-            (Reader::Tenant, name) => self
-                .gate
-                .find_subject(&*self.context.known_tenant(tenant_id).await?, name)?,
+        let owners = match (&inbox.reader, &inbox.filter.assignee) {
+            (Reader::Tenant, name) if name.is_empty() => vec![tenant],
+            (Reader::Participant(name) | Reader::Visitor(name), _) | (Reader::Tenant, name) => {
+                self.gate
+                    .resolve(&*self.context.known_tenant(tenant_id).await?, name, Reach::Named)?
+                    .in_use
+            }
         };
-        let (Some(owner), groups) = (owner, &*self.context.groups) else {
-            return Ok(page);
-        };
+        let groups = &*self.context.groups;
         let (mut activities, mut bytes) = (
-            Activities::new(groups, owner, before.map(|(time, id, _)| (time, id))),
+            Activities::new(groups, &owners, before.map(|(time, id, _)| (time, id))),
             0,
         );
         for scanned in 1.. {

@@ -156,21 +156,16 @@ async fn refill((next, batch): &mut Batch, group: DataGroup<'_>) -> ApiResult<()
 }
 
 impl Activities {
-    pub(super) fn new(groups: &Groups, owner: Kid, before: Option<(TimeMs, ConversationId)>) -> Self {
-        let start = |_| {
-            (
-                Some(ActivityBefore {
-                    owner,
-                    before,
-                    rows: BATCH.0,
-                }),
-                Vec::new(),
-            )
-        };
-        let shards = groups.shards().ranges();
+    pub(super) fn new(groups: &Groups, owners: &[Kid], before: Option<(TimeMs, ConversationId)>) -> Self {
+        let (ranges, rows) = (groups.shards().ranges(), BATCH.0);
+        let batches = owners.iter().flat_map(|&owner| {
+            ranges
+                .iter()
+                .map(move |_| (Some(ActivityBefore { owner, before, rows }), Vec::new()))
+        });
         Self {
-            groups: shards.iter().map(start).collect(),
-            shards,
+            groups: batches.collect(),
+            shards: ranges.repeat(owners.len()),
         }
     }
 

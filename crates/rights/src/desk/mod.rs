@@ -20,8 +20,6 @@ use eunoe_chat::gate::PolicyGate;
 use eunoe_chat::ledger::AccessLedger;
 use eunoe_chat::storage::cache::ConversationCache;
 
-use crate::rights::RightsService;
-
 /// The calls of a support desk: inbox, assignment, labels, read markers and search.
 pub struct DeskService {
     pub(crate) context: Arc<CallContext>,
@@ -31,6 +29,5 @@ pub struct DeskService {
     pub(crate) ledger: Arc<AccessLedger>,
     pub(crate) tails: Arc<CallLimiter>,
     pub(crate) chat: Arc<ChatService>,
-    pub(crate) rights: Arc<RightsService>,
     pub(crate) polls: polls::Polls,
 }

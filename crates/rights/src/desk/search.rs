@@ -11,6 +11,7 @@ use eunoe_chat::chat::page_size::RESPONSE_BYTES_MAX;
 use eunoe_chat::cipher::decrypt::MessageView;
 use eunoe_chat::gate::permitted_read::PermittedRead;
 use eunoe_chat::storage::naming::ConversationName;
+use eunoe_chat::storage::reach::Reach;
 use eunoe_chat::wire::{bounded, optional_time, page_size};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{
@@ -167,24 +168,29 @@ impl Search<'_> {
             false => desk.context.barrier_of_all().await.map(|()| Vec::new())?,
         };
         let tenant = desk.desk_tenant(self.tenant_id, self.purpose).await?;
-        let owner = match name {
-            "" => Some(tenant),
-            name => desk
-                .gate
-                .find_subject(&*desk.context.known_tenant(self.tenant_id).await?, name)?,
+        let reach = if is_indexed || matches!(reader, Reader::Visitor(_)) {
+            Reach::Named
+        } else {
+            Reach::Owned
         };
-        let Some(owner) = owner else { return Ok(None) };
+        let keys = match name {
+            "" => vec![tenant],
+            name => {
+                desk.gate
+                    .resolve(&*desk.context.known_tenant(self.tenant_id).await?, name, reach)?
+                    .in_use
+            }
+        };
+        let Some(&owner) = keys.first() else {
+            return Ok(None);
+        };
         if !subject.is_empty() && !desk.may_look_up(tenant, owner, self.purpose)? {
             return Ok(None);
         }
         if is_indexed {
-            self.unopened = Some(Activities::new(&desk.context.groups, owner, None));
+            self.unopened = Some(Activities::new(&desk.context.groups, &keys, None));
             return Ok(Some((tenant, changes)));
         }
-        let keys = match reader {
-            Reader::Visitor(_) => vec![owner],
-            Reader::Tenant | Reader::Participant(_) => desk.rights.own_keys(tenant, &[owner])?,
-        };
         for kid in keys {
             for group in desk.context.groups.data() {
                 let mut after = None;

@@ -300,17 +300,9 @@ impl Watch {
         }
         // An agent learns only of conversations in which they took part as staff.
         if let Reader::Participant(name) | Reader::Visitor(name) = &self.inbox.reader {
-            let own = desk
-                .gate
-                .find_subject(&*desk.context.known_tenant(&self.inbox.tenant_id).await?, name)?;
-            if desk
-                .chat
-                .rows(&id)
-                .await?
-                .participants
-                .iter()
-                .all(|row| Some(row.kid) != own || row.kind == ParticipantKind::Visitor)
-            {
+            let tenant = desk.context.known_tenant(&self.inbox.tenant_id).await?;
+            let own = desk.gate.participant(&tenant, name, &id).await?;
+            if own.is_none_or(|own| own.row.kind == ParticipantKind::Visitor) {
                 return Ok(());
             }
         }

@@ -1,6 +1,7 @@
 //! Erases a person for a case.
 
 use eunoe_chat::call::caller::Caller;
+use eunoe_chat::storage::reach::Reach;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
 use eunoe_proto::rights::{CaseStep, CaseStepKind};
@@ -24,27 +25,16 @@ impl RequestService {
                 "must be empty unless the target is a person",
             ));
         };
-        let mut subject = self.gate.subject(tenant, "subject", reference).await?;
+        let subject = self.gate.subject(tenant, "subject", reference).await?;
         self.context
             .records()
             .require(Capability::SubjectRequests)
             .await?;
-        let is_repeated = subject.kids.is_empty();
-        if is_repeated {
-            // The first attempt has fenced the keys.
-            subject.kids = self
-                .context
-                .keys
-                .subjects(&*self.context.known_tenant(tenant).await?, &subject.reference)?;
-        }
+        let own = self.gate.keys(&subject, Reach::Owned)?.in_use;
         self.rights.require_identity(&subject, case_id)?;
         // The case itself gives any reference a key, whose receipt would suggest that a wrong address was erased.
-        if !is_repeated
-            && !self
-                .stored_data(&self.rights.own_keys(subject.tenant, &subject.kids)?)
-                .await?
-                .1
-        {
+        // A repeated request finds only fenced keys.
+        if !own.is_empty() && !self.stored_data(&own).await?.1 {
             let message =
                 "nothing is stored about this person, so there is nothing to erase; check the reference";
             return Err(ApiError::precondition("NOTHING_STORED", message));

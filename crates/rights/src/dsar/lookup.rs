@@ -8,6 +8,7 @@ use eunoe_chat::call::rows::Rows;
 use eunoe_chat::gate::permitted::Permitted;
 use eunoe_chat::ledger::buffer::Object;
 use eunoe_chat::page_token::{data_lists, decode_cursor, encode_cursor, list_of};
+use eunoe_chat::storage::reach;
 use eunoe_chat::wire::required;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::Capability;
@@ -64,7 +65,7 @@ impl RequestService {
         let mut subjects = Vec::new();
         for (kid, mut person) in found {
             if person.subject.is_empty() {
-                person.subject = self.ledger.reference_of(kid).await?;
+                person.subject = self.rights.reference_of(kid).await?;
             }
             if !person.subject.is_empty() && self.context.groups.is_in_use(kid)? {
                 subjects.push(person);
@@ -79,12 +80,11 @@ impl RequestService {
     /// Returns the entry of the person who has a key, unless it is erased.
     pub(super) fn entry<'a>(
         &self,
-        tenant: Kid,
         kid: Kid,
         found: &'a mut Found,
     ) -> ApiResult<Option<&'a mut FoundSubject>> {
         Ok(match self.context.groups.is_in_use(kid)? {
-            true => Some(found.entry(self.rights.person_of(tenant, kid)?).or_default()),
+            true => Some(found.entry(reach::owner(&self.context.groups, kid)?).or_default()),
             false => None,
         })
     }
@@ -96,11 +96,11 @@ impl RequestService {
             .filter(|it| it.len() <= limits::REFERENCE_BYTES_MAX)
         {
             let subject = self.gate.subject(tenant, "query", spelling).await?;
-            let Some(kid) = subject.kids.first().copied() else {
+            let Some(kid) = subject.current_key() else {
                 continue;
             };
-            let is_person = self.rights.person_of(subject.tenant, kid)? == kid;
-            if let Some(entry) = self.entry(subject.tenant, kid, found)? {
+            let is_person = reach::owner(&self.context.groups, kid)? == kid;
+            if let Some(entry) = self.entry(kid, found)? {
                 entry.by_reference = true;
                 if is_person {
                     entry.subject = subject.reference;
@@ -141,7 +141,7 @@ impl RequestService {
                 let name = Permitted::for_lookup(name);
                 let stored = self.context.records().open_permitted::<Attribute>(&name, row)?;
                 if let Some(attribute) = stored.map(|it| it.value).filter(|it| address.is(&it.value))
-                    && let Some(entry) = self.entry(tenant, name.owner, found)?
+                    && let Some(entry) = self.entry(name.owner, found)?
                     && !entry.attributes.contains(&attribute.name)
                 {
                     entry.attributes.push(attribute.name);

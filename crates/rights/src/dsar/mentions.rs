@@ -102,7 +102,7 @@ impl RequestService {
                         }
                         spent += BATCH_COST;
                         tokio::task::coop::consume_budget().await;
-                        let Some(last) = self.scan_batch(tenant, address, (&id, after), found).await? else {
+                        let Some(last) = self.scan_batch(address, (&id, after), found).await? else {
                             break;
                         };
                         (spent, after) = (spent + last.0.saturating_sub(after.0), last);
@@ -121,7 +121,6 @@ impl RequestService {
     /// Scans the messages after one, and returns the last of the batch.
     async fn scan_batch(
         &self,
-        tenant: Kid,
         address: &Address,
         (id, after): (&ConversationId, Seq),
         found: &mut Found,
@@ -145,7 +144,7 @@ impl RequestService {
             };
             // Staff may write before any visitor has joined.
             if kid != id.kid()
-                && let Some(entry) = self.entry(tenant, kid, found)?
+                && let Some(entry) = self.entry(kid, found)?
             {
                 entry.own_messages += u64::from(is_own);
                 entry.staff_messages += u64::from(!is_own);

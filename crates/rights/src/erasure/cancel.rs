@@ -7,7 +7,7 @@ use eunoe_core::control::{
 };
 use eunoe_core::{Capability, StateView};
 use eunoe_crypto::KeyKind;
-use eunoe_types::{ErasureId, ErrorCode, Fault, TenantId, TimeMs};
+use eunoe_types::{ErasureId, ErrorCode, Fault, Kid, TenantId, TimeMs};
 
 use super::ErasureService;
 use super::request::{ErasureView, erasure_not_found, erasure_rejection};
@@ -46,7 +46,7 @@ impl ErasureService {
     ) -> ApiResult<ErasureView> {
         self.context.quota.take(tenant, 1)?;
         for _ in 0..ATTEMPTS {
-            let reply = match self.propose_cancellation(tenant, id, by).await {
+            let (reply, people) = match self.propose_cancellation(tenant, id, by).await {
                 Err(error) if error.code == ErrorCode::NotFound && by.is_dpo => {
                     let request = Box::pin(self.rights.cancel_deferred(tenant, id))
                         .await?
@@ -69,7 +69,7 @@ impl ErasureService {
                     let view =
                         view.ok_or_else(|| ApiError::internal("an erasure is missing from the state"))?;
                     self.rights
-                        .finish_reinstatement(&view.row)
+                        .finish_reinstatement(view.row.tenant, &people)
                         .await
                         .map_err(ApiError::after_the_effect)?;
                     return Ok(view);
@@ -126,13 +126,13 @@ impl ErasureService {
         })
     }
 
-    /// Proposes the cancellation, unless the tenant's name has been reused.
+    /// Proposes the cancellation, unless the tenant's name has been reused. Also returns the keys to reinstate.
     async fn propose_cancellation(
         &self,
         tenant: &TenantId,
         id: &ErasureId,
         by: &ErasureCanceller,
-    ) -> ApiResult<Reply> {
+    ) -> ApiResult<(Reply, Vec<Kid>)> {
         self.context.keys.barrier().await?;
         let newest_tenant = self
             .context
@@ -173,12 +173,12 @@ impl ErasureService {
         });
         // Release the keys first: waiting for a quorum may take a long time.
         drop(keys);
-        Box::pin(self.rights.prepare_reinstatement(tenant, id, &erasure)).await?;
+        let people = Box::pin(self.rights.prepare_reinstatement(tenant, id, &erasure)).await?;
         let reply = self
             .context
             .groups
             .propose_control(command.encode().into())
             .await?;
-        Ok(Reply::decode(&reply).map_err(Fault::from)?)
+        Ok((Reply::decode(&reply).map_err(Fault::from)?, people))
     }
 }

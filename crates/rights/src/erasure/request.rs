@@ -3,6 +3,7 @@
 
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::call::requester::RequesterIdentity;
+use eunoe_chat::storage::reach::Reach;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control::{Command, ErasureRow, ErasureState, Rejection, Reply, RequestErasure};
 use eunoe_custody::Tenant;
@@ -113,19 +114,18 @@ impl ErasureService {
         let tenant = self.context.known_tenant(tenant_id).await?;
         // Resolve the name against current state: another node may have assigned it a new key.
         self.context.keys.barrier().await?;
-        let other_spellings = self.respell_target(&tenant, &mut request.target)?;
-        let id = self.erasure_id(&tenant, &request)?;
+        let (mut same_name_keys, other_spellings) = self.keys_of_name(&tenant, &mut request.target)?;
+        let id = self.erasure_id(&tenant, &request, &same_name_keys)?;
         let target = match self.context.erasure_row(&id)? {
             Some(existing) if !self.has_target(&tenant, &existing, &request.target)? => {
                 return Err(erasure_rejection(Rejection::RequestIdReused));
             }
             Some(existing) => existing.target,
             None if !request.may_start => return Err(may_not_start()),
-            None => self.target(&tenant, &request.target).await?,
+            None => self.target(&tenant, &request.target, &same_name_keys).await?,
         };
         // Once the key is erased, there is nothing left for a second person to confirm.
         let requester = self.requester(target, &id, &request.person)?.unwrap_or_default();
-        let mut same_name_keys = self.keys_of_name(&tenant, &request.target)?;
         same_name_keys.retain(|kid| *kid != target);
         let command = RequestErasure {
             id,
@@ -305,38 +305,27 @@ impl ErasureService {
         })
     }
 
-    /// Returns all keys with the name of an erasure's target.
-    fn keys_of_name(&self, tenant: &Tenant, target: &ErasureTarget) -> ApiResult<Vec<Kid>> {
-        match target {
-            // Include fenced keys, so that the erasure that fenced one cannot be cancelled while this one is
-            // in effect.
-            ErasureTarget::Subject(subject) => self.context.keys.subjects(tenant, subject),
-            ErasureTarget::Tenant => self.context.keys.tenants_in_use(tenant.id()),
-            ErasureTarget::Conversation(_) => Ok(Vec::new()),
-        }
-    }
-
-    /// Replaces a person's reference with its stored spelling, and returns their keys under all spellings.
-    fn respell_target(&self, tenant: &Tenant, target: &mut ErasureTarget) -> ApiResult<Vec<Kid>> {
-        let ErasureTarget::Subject(subject) = target else {
-            return Ok(Vec::new());
-        };
-        let in_use = self.gate.all_keys_of(tenant, subject)?;
-        // A repeated request must find the fenced key of a spelling from before the reference rule.
-        if !in_use.is_empty() || self.context.keys.known_subject(tenant, subject)?.is_none() {
-            self.gate
-                .respell(tenant, &*self.gate.rules(tenant.key().kid())?, "subject", subject)?;
-        }
-        Ok(in_use)
+    /// Gives an erasure's target its stored spelling. Returns the keys of that name, and those in use under any spelling.
+    fn keys_of_name(&self, tenant: &Tenant, target: &mut ErasureTarget) -> ApiResult<(Vec<Kid>, Vec<Kid>)> {
+        Ok(match target {
+            ErasureTarget::Subject(subject) => {
+                let in_use = self.gate.resolve(tenant, subject, Reach::Named)?.in_use;
+                // They include fenced keys, so that the erasure that fenced one cannot be cancelled while
+                // this one is in effect.
+                (self.gate.erasure_targets(tenant, subject)?, in_use)
+            }
+            ErasureTarget::Tenant => (self.context.keys.tenants_in_use(tenant.id())?, Vec::new()),
+            ErasureTarget::Conversation(_) => Default::default(),
+        })
     }
 
     /// Returns the key of the erasure's target.
-    async fn target(&self, tenant: &Tenant, target: &ErasureTarget) -> ApiResult<Kid> {
+    async fn target(&self, tenant: &Tenant, target: &ErasureTarget, named: &[Kid]) -> ApiResult<Kid> {
         match target {
-            ErasureTarget::Subject(subject) => {
-                let kid = self.context.keys.known_subject(tenant, subject)?;
-                kid.ok_or_else(|| ApiError::not_found("subject", "no such subject"))
-            }
+            ErasureTarget::Subject(_) => named
+                .first()
+                .copied()
+                .ok_or_else(|| ApiError::not_found("subject", "no such subject")),
             ErasureTarget::Conversation(name) => {
                 let field = match name {
                     ConversationName::Id(_) => "conversation_id",

@@ -17,32 +17,34 @@ use super::request::{ErasureRequest, ErasureTarget};
 
 impl ErasureService {
     /// Returns the id of the requested erasure. The same request id yields the same erasure id.
-    pub(crate) fn erasure_id(&self, tenant: &Tenant, request: &ErasureRequest) -> ApiResult<ErasureId> {
+    pub(crate) fn erasure_id(
+        &self,
+        tenant: &Tenant,
+        request: &ErasureRequest,
+        named: &[Kid],
+    ) -> ApiResult<ErasureId> {
         match (request.request_id.as_str(), &request.target) {
             ("", _) => Ok(ErasureId(random_id()?)),
-            (request_id, ErasureTarget::Subject(subject)) if request.own_ids => {
-                self.own_erasure(tenant, subject, request_id)
-            }
+            (request_id, ErasureTarget::Subject(_)) if request.own_ids => self.own_erasure(named, request_id),
             (request_id, _) => Ok(ErasureId(tenant.lookup().message_id(request_id.as_bytes()).0)),
         }
     }
 
     /// Returns the id for a person who requests their own erasure, derived from the key to be erased. An
     /// erasure that has started is found while its key exists, even if the name has since been reused.
-    fn own_erasure(&self, tenant: &Tenant, subject: &str, request_id: &str) -> ApiResult<ErasureId> {
+    fn own_erasure(&self, named: &[Kid], request_id: &str) -> ApiResult<ErasureId> {
         let id_for = |kid| {
             let key = self.requester_key(kid)?;
             Ok::<_, ApiError>(key.map(|key| key.own_erasure(request_id.as_bytes())))
         };
-        for kid in self.context.keys.subjects(tenant, subject)? {
+        for kid in named.iter().copied() {
             if let Some(id) = id_for(kid)?
                 && self.context.erasure_row(&id)?.is_some()
             {
                 return Ok(id);
             }
         }
-        let kid = self.context.keys.known_subject(tenant, subject)?;
-        let id = kid.map(id_for).transpose()?.flatten();
+        let id = named.first().copied().map(id_for).transpose()?.flatten();
         id.ok_or_else(|| ApiError::not_found("subject", "no such subject"))
     }
 

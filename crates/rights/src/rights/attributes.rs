@@ -1,12 +1,15 @@
 //! Stores and returns a visitor's attributes. Each is a record under the person's key, the purpose key if
 //! there is one, and the day key of the purpose's retention class.
 
+use std::cmp::Reverse;
+
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::gate::growth::Growth;
 use eunoe_chat::gate::permit::{self, Involvement};
 use eunoe_chat::gate::subject::{Subject, TEXT_BYTES_MAX};
 use eunoe_chat::ledger::buffer::Object;
-use eunoe_chat::wire::bounded;
+use eunoe_chat::storage::reach::Reach;
+use eunoe_chat::wire::{bounded, stored_time};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
@@ -68,6 +71,18 @@ fn minimised(purpose: &Purpose, given: &Attribute) -> ApiResult<Attribute> {
     Ok(attribute)
 }
 
+fn all_minimised(purpose: &Purpose, given: &[Attribute]) -> ApiResult<Vec<Attribute>> {
+    let mut attributes: Vec<Attribute> = Vec::new();
+    for (at, given) in given.iter().enumerate() {
+        let attribute = match attributes.iter().any(|earlier| earlier.name == given.name) {
+            true => Err(ApiError::invalid("name", "must not be named twice")),
+            false => minimised(purpose, given),
+        };
+        attributes.push(attribute.map_err(|error| error.within(&format!("attributes[{at}]")))?);
+    }
+    Ok(attributes)
+}
+
 impl RightsService {
     /// Stores attributes, all or none.
     pub async fn set_attributes(
@@ -96,20 +111,9 @@ impl RightsService {
         source: Option<&str>,
     ) -> ApiResult<Vec<Attribute>> {
         let rules = self.gate.rules(subject.tenant)?;
-        self.gate.permit(
-            &rules,
-            subject.kids.first().copied(),
-            &purpose.name,
-            Involvement::Owner,
-        )?;
-        let mut attributes: Vec<Attribute> = Vec::new();
-        for (at, given) in given.iter().enumerate() {
-            let attribute = match attributes.iter().any(|earlier| earlier.name == given.name) {
-                true => Err(ApiError::invalid("name", "must not be named twice")),
-                false => minimised(purpose, given),
-            };
-            attributes.push(attribute.map_err(|error| error.within(&format!("attributes[{at}]")))?);
-        }
+        self.gate
+            .permit(&rules, subject.current_key(), &purpose.name, Involvement::Owner)?;
+        let mut attributes = all_minimised(purpose, given)?;
         let bytes = attributes.iter().map(|attribute| attribute.value.len()).sum();
         if bytes > 0 {
             self.gate.admit(subject.tenant, Growth::Anywhere(bytes))?;
@@ -141,6 +145,20 @@ impl RightsService {
                 .await?,
         );
         self.context.records().write_data(writes).await?;
+        // The person's other keys must not keep a value that this call replaces.
+        for kid in self.gate.keys(&subject, Reach::Named)?.in_use.into_iter().skip(1) {
+            let delete = |it: &Attribute| {
+                RecordWrite::delete(
+                    RecordName::new(Collection::Attribute, kid, attribute_id(&purpose.name, &it.name)),
+                    Expected::Any,
+                )
+            };
+            self.context
+                .records()
+                .write_data(attributes.iter().map(delete).collect())
+                .await
+                .map_err(ApiError::after_the_effect)?;
+        }
         attributes.retain(|attribute| !attribute.value.is_empty());
         Ok(attributes)
     }
@@ -178,20 +196,30 @@ impl RightsService {
             .ledger
             .visit(tenant, caller, Object::Attributes, &purpose.name)
             .await?;
-        self.context
-            .records()
-            .barriers(&subject.record(Collection::Attribute, [])?)
-            .await?;
-        let attributes = self
-            .permitted_attributes(subject.tenant, subject.kid()?, &purpose)
-            .await?;
-        if let Some(visit) = visit.filter(|_| !attributes.is_empty()) {
-            self.ledger.note_reads(&visit, [subject.kid()?], &[purpose.name]);
+        let mut attributes = Vec::new();
+        for kid in self.gate.keys(&subject, Reach::Named)?.in_use {
+            self.context
+                .records()
+                .barriers(&RecordName::new(Collection::Attribute, kid, []))
+                .await?;
+            let own = match self.permitted_attributes(subject.tenant, kid, &purpose).await {
+                Err(error) if permit::Refusal::caused(&error) && Some(kid) != subject.current_key() => {
+                    continue;
+                }
+                own => own?,
+            };
+            if let Some(visit) = visit.as_ref().filter(|_| !own.is_empty()) {
+                self.ledger
+                    .note_reads(visit, [kid], std::slice::from_ref(&purpose.name));
+            }
+            attributes.extend(own);
         }
+        attributes.sort_by_key(|it| (it.name.clone(), Reverse(stored_time(it.time))));
+        attributes.dedup_by(|older, newer| older.name == newer.name);
         Ok(GetAttributesResponse { attributes })
     }
 
-    /// Returns a person's attributes for a purpose , if the policy check passes.
+    /// Returns a person's attributes for a purpose, if the policy check passes.
     pub(crate) async fn permitted_attributes(
         &self,
         tenant: Kid,

@@ -104,7 +104,7 @@ impl RightsService {
             return Err(not_based_on_consent());
         }
         subject.kid().map_err(|_| not_shown())?;
-        let mut family = self.family(subject.tenant, &subject.kids)?;
+        let mut family = self.family_of(&subject)?;
         let shown = self
             .shown(&family.kids(), &request.notice, request.notice_version)
             .await?;
@@ -190,7 +190,7 @@ impl RightsService {
         caller: &Caller,
     ) -> ApiResult<(PurposeDecision, Cleanup)> {
         let subject = self.gate.known_subject(tenant, &request.subject).await?;
-        let family = self.family(subject.tenant, &subject.kids)?;
+        let family = self.family_of(&subject)?;
         let purpose = self.gate.declared_or_removed(subject.tenant, &request.purpose)?;
         if !is_based_on_consent(&purpose) {
             return Err(not_based_on_consent());

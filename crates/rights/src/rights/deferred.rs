@@ -4,7 +4,6 @@ use eunoe_chat::call::random_id;
 use eunoe_chat::page_token::{decode_token, encode_token};
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::held::is_held;
-use eunoe_chat::storage::pins;
 use eunoe_chat::storage::scan::Participations;
 use eunoe_chat::wire::timestamp;
 use eunoe_cluster::api_error::ApiResult;
@@ -18,7 +17,7 @@ use eunoe_types::{ErasureId, Fault, Kid, TenantId};
 
 use super::RightsService;
 use super::family::{Family, job_name};
-use crate::cascade::survey;
+use crate::cascade::{covered, survey};
 
 /// Number of jobs per page. With 1,000 holds for each erasure, a page stays below 4 MiB.
 const PAGE: usize = 100;
@@ -73,38 +72,38 @@ impl RightsService {
     async fn try_defer(&self, request: &RequestErasure, is_own: bool) -> ApiResult<Option<Family>> {
         self.context.keys.barrier().await?;
         let (tenant, target) = (request.tenant, request.target);
-        let people = self
-            .context
-            .groups
-            .control()
-            .with_view(|view| pins::people(view, target))??;
+        let people = covered(&self.context.groups, request)?.in_use;
         let earlier = self.context.records().get::<Job>(&job_name(tenant, target))?;
         let earlier = earlier.map(|job| job.value).unwrap_or_default();
         let request = &merge(&earlier, request, is_own)?;
         let erasure = Command::RequestErasure(request.clone()).encode();
-        // A conversation has no status, so its family only carries the job.
-        let mut family = self.family(
-            tenant,
-            &[&[target][..], &people, &request.same_name_keys].concat(),
-        )?;
-        family.members.retain(|it| {
-            it.kid == target || people.contains(&it.kid) || request.same_name_keys.contains(&it.kid)
-        });
-        for member in &mut family.members {
-            member.status.erasure_deferred = !people.is_empty();
-            let job = self.job_write(tenant, member.kid, |job| {
+        let job = |kid| {
+            self.job_write(tenant, kid, |job| {
                 // Nothing is removed ahead of an erasure that must stay cancellable for a while.
                 job.remove_unheld = request.hold_s == 0 && !people.is_empty();
-                if member.kid == target {
+                if kid == target {
                     job.erasure = erasure.clone().into();
                     job.requested_by_person |= is_own;
                     job.lifted_ms = 0;
                 }
-            });
-            family.batch.writes.push(job?);
+            })
+        };
+        if people.is_empty() {
+            self.context
+                .records()
+                .write_binding(tenant, vec![job(target)?])
+                .await?;
+            self.context.keys.barrier().await?;
+            return Ok(None);
+        }
+        let mut family = self.family(tenant, &people)?;
+        family.members.retain(|it| people.contains(&it.kid));
+        for member in &mut family.members {
+            member.status.erasure_deferred = true;
+            family.batch.writes.push(job(member.kid)?);
         }
         self.commit(&family, false).await?;
-        Ok((!people.is_empty()).then_some(family))
+        Ok(Some(family))
     }
 
     /// Starts a job's erasure, and returns whether neither a hold nor the need for a decision prevents it.
@@ -127,7 +126,10 @@ impl RightsService {
 
     /// Returns whether an erasure would destroy more than its requester meant, so that only a DPO can start it.
     async fn needs_decision(&self, job: &Job, request: &RequestErasure) -> ApiResult<bool> {
-        let (groups, people) = (&self.context.groups, self.people_of(request)?);
+        let (groups, people) = (
+            &self.context.groups,
+            covered(&self.context.groups, request)?.in_use,
+        );
         if !Box::pin(survey(groups, &people)).await?.of_others.is_empty() {
             return Ok(true);
         }
@@ -171,7 +173,7 @@ impl RightsService {
             .into_iter()
             .filter(|(job, _)| job.lifted_ms == 0)
         {
-            let people = self.people_of(&request)?;
+            let people = covered(&self.context.groups, &request)?.in_use;
             if !self.may_lift(tenant, &people).await? {
                 still_restricted.extend(people);
                 continue;
@@ -242,11 +244,11 @@ impl RightsService {
         let (page, last) = self.deferred_page(tenant, after.as_ref())?;
         let mut erasures = Vec::new();
         for (job, request) in page {
-            let is_person = !self.people_of(&request)?.is_empty();
+            let is_person = !covered(&self.context.groups, &request)?.in_use.is_empty();
             erasures.push(DeferredErasure {
                 id: request.id.to_string(),
                 subject: match is_person {
-                    true => self.ledger.reference_of(request.target).await?,
+                    true => self.reference_of(request.target).await?,
                     false => String::new(),
                 },
                 conversation_id: if is_person {
@@ -300,16 +302,6 @@ impl RightsService {
         })?
     }
 
-    /// Returns the keys of the person whom an erasure covers, with their linked visitors. None for a conversation.
-    fn people_of(&self, request: &RequestErasure) -> Result<Vec<Kid>, Fault> {
-        let people = self
-            .context
-            .groups
-            .control()
-            .with_view(|view| pins::people(view, request.target))??;
-        Ok([&people[..], &request.same_name_keys].concat())
-    }
-
     /// Returns the deferred erasures of a person's keys.
     fn deferred_of(&self, family: &Family) -> ApiResult<Vec<(Job, RequestErasure)>> {
         let mut found = Vec::new();
@@ -330,7 +322,7 @@ impl RightsService {
         let mut kids = Vec::new();
         for (job, request) in self.deferred_of(family)? {
             if job.lifted_ms == 0 && except != Some(&request.id) {
-                kids.extend(self.people_of(&request)?);
+                kids.extend(covered(&self.context.groups, &request)?.in_use);
             }
         }
         Ok(kids)
@@ -360,7 +352,14 @@ impl RightsService {
                 (None, last) => after = last,
             }
         };
-        let mut family = self.family(tenant, &[&[request.target][..], &request.same_name_keys].concat())?;
+        let people = covered(&self.context.groups, &request)?.in_use;
+        if people.is_empty() {
+            let write = self.job_write(tenant, request.target, |job| *job = Job::default())?;
+            self.context.records().write_binding(tenant, vec![write]).await?;
+            self.context.keys.barrier().await?;
+            return Ok(Some(request));
+        }
+        let mut family = self.family(tenant, &people)?;
         // A linked visitor may have asked for their own erasure too.
         let still_deferred = self.restricted_by_deferral(&family, Some(id))?;
         for member in &mut family.members {

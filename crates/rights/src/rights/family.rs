@@ -2,9 +2,12 @@
 //! each, in one command, so that the policy check needs one lookup.
 
 use eunoe_chat::gate::permit::{self, purpose_of};
+use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::records::{self, unchanged};
+use eunoe_chat::storage::reach::Reach;
 use eunoe_chat::wire::stored_time;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::Capability;
 use eunoe_core::control::{self, RightsAction, WriteRecords};
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite, Written};
 use eunoe_proto::record::{Job, PurposeStatus, Status};
@@ -13,10 +16,15 @@ use eunoe_types::{Fault, Kid, TenantId, TimeMs};
 
 use super::RightsService;
 
+/// Number of starts that a status remembers for each purpose.
+const STARTS_MAX: usize = 16;
+
 /// One key of a person.
 pub(super) struct Member {
     pub(super) kid: Kid,
     pub(super) status: Status,
+    /// Its reference, if that is known.
+    reference: String,
     /// The status as it was read.
     stored: Status,
     expected: Expected,
@@ -84,6 +92,30 @@ impl Member {
         entry.decision = Some(decision);
     }
 
+    /// Remembers a start that came with a consent to a purpose.
+    pub(super) fn note_start(&mut self, purpose: &str, start: u64) {
+        let mut entries = self.status.purposes.iter_mut();
+        if let Some(entry) = entries.find(|it| purpose_of(it) == purpose && !it.starts.contains(&start)) {
+            entry.starts.insert(0, start);
+            entry.starts.truncate(STARTS_MAX);
+        }
+    }
+
+    /// Returns the status to store. It has the reference only while another key of that name would be bound by it.
+    fn to_store(&self, has_details: bool) -> Status {
+        let mut status = self.status.clone();
+        let binds = permit::withholds_any(&status)
+            || !status.person.is_empty()
+            || !status.visitors.is_empty()
+            || !status.review_case_id.is_empty();
+        status.reference = if has_details && binds {
+            self.reference.clone()
+        } else {
+            String::new()
+        };
+        status
+    }
+
     /// Whether a purpose has ended since the status was read.
     fn needs_cleanup(&self) -> bool {
         let last_end = |entry: &PurposeStatus| (permit::ends(permit::state(entry)), entry.ended_log_size);
@@ -101,6 +133,17 @@ impl Family {
     /// The key that the caller named.
     pub(super) fn first(&self) -> &Member {
         &self.members[0]
+    }
+
+    /// Gives the current key of a person its reference.
+    pub(super) fn name(&mut self, subject: &Subject) {
+        for member in self
+            .members
+            .iter_mut()
+            .filter(|it| Some(it.kid) == subject.current_key())
+        {
+            member.reference.clone_from(&subject.reference);
+        }
     }
 
     /// The key of the known person: the first one's, unless that is a linked visitor.
@@ -183,36 +226,32 @@ pub(super) fn job_name(tenant: Kid, kid: Kid) -> RecordName {
 }
 
 impl RightsService {
+    /// Like [`family`](Self::family), for the person whom a call names.
+    pub(super) fn family_of(&self, subject: &Subject) -> ApiResult<Family> {
+        let mut family = self.family(subject.tenant, &self.gate.keys(subject, Reach::Named)?.in_use)?;
+        family.name(subject);
+        Ok(family)
+    }
+
     /// Reads the statuses of these keys and of the keys that are linked to them, from this node's state.
     /// Fails if the first key is not in use.
     pub(super) fn family(&self, tenant: Kid, kids: &[Kid]) -> ApiResult<Family> {
-        let (mut kids, mut members) = (kids.to_vec(), Vec::<Member>::new());
-        let mut at = 0;
-        while let Some(kid) = kids.get(at).copied() {
-            at += 1;
-            let is_in_use = self.context.groups.is_in_use(kid)?;
-            if !is_in_use && members.is_empty() {
-                break;
-            }
-            if !is_in_use || members.iter().any(|member| member.kid == kid) {
-                continue;
-            }
+        let (groups, mut members) = (&self.context.groups, Vec::new());
+        let linked = Reach::Linked.of(groups, kids)?.in_use;
+        if linked.is_empty() || linked.first() != kids.first() {
+            return Err(ApiError::erased());
+        }
+        for kid in linked {
             let read = self
                 .context
                 .records()
                 .get::<Status>(&RecordName::new(Collection::Status, kid, []))?;
             let (expected, written) = (unchanged(read.as_ref()), read.as_ref().map(|read| read.written));
             let status = read.map(|read| read.value).unwrap_or_default();
-            for linked in status
-                .visitors
-                .iter()
-                .chain([&status.person])
-                .filter(|kid| !kid.is_empty())
-            {
-                kids.push(stored_kid(linked)?);
-            }
+
             members.push(Member {
                 kid,
+                reference: status.reference.clone(),
                 stored: status.clone(),
                 status,
                 expected,
@@ -220,9 +259,6 @@ impl RightsService {
                 log_size: 0,
                 now: stored_time(self.context.now()),
             });
-        }
-        if members.is_empty() {
-            return Err(ApiError::erased());
         }
         // This comes last, so that it counts the fence of every key that was skipped.
         let log_size = self.context.groups.control().with_view(control::event_count)??;
@@ -288,6 +324,7 @@ impl RightsService {
     /// have stored them without waiting.
     pub(super) async fn commit(&self, family: &Family, urgent: bool) -> ApiResult<()> {
         let (tenant, mut batch) = (family.tenant, family.batch.clone());
+        let has_details = self.context.records().supports(Capability::PersonDetails).await?;
         for member in family
             .members
             .iter()
@@ -298,7 +335,7 @@ impl RightsService {
                 name,
                 &[tenant],
                 member.expected,
-                &member.status,
+                &member.to_store(has_details),
             )?);
             if member.needs_cleanup() {
                 batch
@@ -312,7 +349,7 @@ impl RightsService {
                 .status_notifications(tenant, &changes.collect::<Vec<_>>())?,
         );
         let is_binding = batch.is_binding;
-        if !batch.writes.is_empty() {
+        if !batch.writes.is_empty() || !batch.adoptions.is_empty() {
             records::propose(&self.context.groups, tenant, RightsAction::Write(batch)).await?;
         }
         if is_binding {
@@ -324,20 +361,16 @@ impl RightsService {
         Ok(())
     }
 
-    /// Returns a person's own keys and those of their linked visitors. A visitor's do not include the person's.
-    pub(crate) fn own_keys(&self, tenant: Kid, kids: &[Kid]) -> ApiResult<Vec<Kid>> {
-        let members = self.family(tenant, kids)?.members.into_iter();
-        let is_visitor = |it: &Member| kids.iter().any(|kid| it.status.person[..] == kid.0);
-        Ok(kids
-            .iter()
-            .copied()
-            .chain(members.filter(is_visitor).map(|it| it.kid))
-            .collect())
-    }
-
-    /// Returns the key of the person whom a visitor is linked to, or else the key itself.
-    pub(crate) fn person_of(&self, tenant: Kid, kid: Kid) -> ApiResult<Kid> {
-        Ok(self.family(tenant, &[kid])?.person())
+    /// Returns the reference of a key in use, without a barrier. Empty if none is stored.
+    pub(crate) async fn reference_of(&self, kid: Kid) -> ApiResult<String> {
+        let status = self
+            .context
+            .records()
+            .get::<Status>(&RecordName::new(Collection::Status, kid, []))?;
+        match status.filter(|it| !it.value.reference.is_empty()) {
+            Some(status) => Ok(status.value.reference),
+            None => self.ledger.reference_of(kid).await,
+        }
     }
 
     /// Returns the status of a key as the API reports it.

@@ -5,8 +5,9 @@ use eunoe_chat::gate::permit::{self, Involvement};
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::pins;
+use eunoe_chat::storage::reach::Reach;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_proto::record::{ChangeKind, Settings};
+use eunoe_proto::record::{ChangeKind, Settings, Status};
 use eunoe_proto::rights::{
     LinkSubjectRequest, LinkSubjectResponse, PurposeDecision, PurposeState, SubjectStatus,
 };
@@ -96,12 +97,16 @@ impl RightsService {
         let anonymous = visitor
             .kid()
             .map_err(|_| ApiError::not_found("visitor", "no such subject"))?;
-        if visitor.reference == person.reference || person.kids.contains(&anonymous) {
+        let named = |who: &Subject| self.gate.keys(who, Reach::Named).map(|keys| keys.in_use);
+        if visitor.reference == person.reference || named(&person)?.contains(&anonymous) {
             return Err(ApiError::invalid("person", "must differ from the visitor"));
         }
-        let own = self.family(visitor.tenant, &[anonymous])?.first().status.clone();
-        let is_retry = person.kids.iter().any(|kid| own.person[..] == kid.0);
-        if !is_retry && (!own.person.is_empty() || !own.visitors.is_empty()) {
+        let (visitors, own) = (named(&visitor)?, self.family_of(&visitor)?);
+        let is_retry = named(&person)?.contains(&own.person());
+        let mut statuses = own.members.iter().map(|it| &it.status);
+        let has_links =
+            |it: &Status| !it.person.is_empty() || it.visitors.iter().any(|kid| self.is_fenced(kid));
+        if !is_retry && statuses.any(has_links) {
             return Err(already_linked(
                 "visitor",
                 "the visitor is linked to another person, or has visitors",
@@ -111,9 +116,19 @@ impl RightsService {
             self.permit_link(&visitor, &person)?;
         }
         self.gate.ensure_key(&mut person).await?;
-        let known = person.kid()?;
-        let mut family = self.family(person.tenant, &[&person.kids[..], &visitor.kids].concat())?;
-        if !family.first().status.person.is_empty() {
+        let (known, others) = (person.kid()?, named(&person)?);
+        let mut family = self.family(person.tenant, &[&others[..], &visitors].concat())?;
+        family.name(&person);
+        family.name(&visitor);
+        family
+            .batch
+            .adoptions
+            .extend(others[1..].iter().map(|other| (known, *other)));
+        if family
+            .members
+            .iter()
+            .any(|it| others.contains(&it.kid) && !it.status.person.is_empty())
+        {
             return Err(already_linked(
                 "person",
                 "the person is a visitor of another person",
@@ -122,29 +137,40 @@ impl RightsService {
         for member in family
             .members
             .iter_mut()
-            .filter(|member| visitor.kids.contains(&member.kid))
+            .filter(|member| visitors.contains(&member.kid) && member.status.person.is_empty())
         {
             member.status.person = known.0.to_vec().into();
             family.batch.adoptions.push((known, member.kid));
         }
         self.list_visitors(&mut family)?;
-        let made = decisions_of(&family, &visitor.kids);
-        merge(
-            &mut family,
-            &self.gate.rules(person.tenant)?.settings,
-            self.context.now(),
-        );
-        Box::pin(self.share_evidence(tenant, &family, &made)).await?;
+        Box::pin(self.share_decisions(tenant, &mut family, &visitors)).await?;
         self.ledger
             .note_status_change(&person, caller, ChangeKind::Status, "", family.kids())
             .await?;
-        self.create_purpose_keys(tenant, &mut family).await?;
+
         let status = self.commit_and_report(&family).await?;
         pins::extend(&self.context.groups, person.tenant)
             .await
             .map_err(ApiError::after_the_effect)?;
         self.clean_now(&family).await?;
         Ok(status)
+    }
+
+    /// Binds all members by the strictest decisions. The first gets the evidence of those that `joining` have made.
+    pub(super) async fn share_decisions(
+        &self,
+        tenant: &TenantId,
+        family: &mut Family,
+        joining: &[Kid],
+    ) -> ApiResult<()> {
+        let (made, rules) = (decisions_of(family, joining), self.gate.rules(family.tenant)?);
+        merge(family, &rules.settings, self.context.now());
+        self.share_evidence(tenant, family, &made).await?;
+        self.create_purpose_keys(tenant, family).await
+    }
+
+    fn is_fenced(&self, kid: &[u8]) -> bool {
+        stored_kid(kid).is_ok_and(|kid| self.context.keys.is_fenced(&kid))
     }
 
     /// Lists a person's visitors in their status. The person is the first member.
@@ -164,7 +190,7 @@ impl RightsService {
         }
         // A visitor who is only fenced stays listed, because the erasure may be cancelled.
         let listed = &mut family.members[0].status.visitors;
-        listed.retain(|kid| stored_kid(kid).is_ok_and(|kid| self.context.keys.is_fenced(&kid)));
+        listed.retain(|kid| self.is_fenced(kid));
         listed.extend(visitors);
         Ok(())
     }
@@ -181,7 +207,7 @@ impl RightsService {
         for purpose in purposes.filter(|purpose| purpose.linking) {
             let permit = |who: &Subject, involvement| {
                 self.gate
-                    .permit(&rules, who.kids.first().copied(), &purpose.name, involvement)
+                    .permit(&rules, who.current_key(), &purpose.name, involvement)
             };
             verdict = permit(visitor, Involvement::Mentioned)
                 .and_then(|()| permit(person, Involvement::Mentioned))

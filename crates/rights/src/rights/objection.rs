@@ -60,9 +60,9 @@ impl RightsService {
     ) -> ApiResult<(PurposeDecision, Cleanup)> {
         let subject = self.gate.known_subject(tenant, &request.subject).await?;
         let purpose = self.gate.declared_or_removed(subject.tenant, &request.purpose)?;
-        self.settle_closed(tenant, self.family(subject.tenant, &subject.kids)?)
+        self.settle_closed(tenant, self.family_of(&subject)?)
             .await?;
-        let mut family = self.family(subject.tenant, &subject.kids)?;
+        let mut family = self.family_of(&subject)?;
         let known = strictest(&family, &purpose.name);
         let has_ended = family
             .members
@@ -122,7 +122,7 @@ impl RightsService {
     ) -> ApiResult<(PurposeDecision, Cleanup)> {
         let subject = self.gate.known_subject(tenant, &request.subject).await?;
         let purpose = self.gate.declared_or_removed(subject.tenant, &request.purpose)?;
-        let mut family = self.family(subject.tenant, &subject.kids)?;
+        let mut family = self.family_of(&subject)?;
         let own = strictest(&family, &purpose.name);
         if !request.resume {
             // The person's own decision must not become one that the platform can reverse.

@@ -1,9 +1,11 @@
 //! Brings a person's status up to date when their erasure is cancelled. Nothing can be written under a fenced key,
-//! so it has missed closed cases and the decisions for a linked person.
+//! so it has missed closed cases, the decisions for a linked person, and the reuse of its reference.
 
 use eunoe_chat::gate::permit;
 use eunoe_chat::records::{Opened, retry_conflicts};
+use eunoe_chat::storage::reach::Reach;
 use eunoe_cluster::api_error::ApiResult;
+use eunoe_core::StateView;
 use eunoe_core::control::{self, ErasureRow, ErasureState};
 use eunoe_crypto::KeyKind;
 use eunoe_proto::record::{Job, Reinstatement, Status};
@@ -14,7 +16,7 @@ use prost_types::Timestamp;
 
 use super::RightsService;
 use super::deferred::deferred_request;
-use super::family::{Member, job_name, strictness};
+use super::family::{Family, Member, job_name, strictness};
 
 /// Gives a visitor what has been decided for their person since the fence with this index.
 fn follow(visitor: &mut Member, person: &Status, fence_leaf: u64, now: Option<Timestamp>) {
@@ -56,18 +58,35 @@ fn follow(visitor: &mut Member, person: &Status, fence_leaf: u64, now: Option<Ti
     }
 }
 
+/// Returns the target of an erasure, and its other keys of people that none of its keys has adopted.
+fn topmost_people(view: &dyn StateView, id: &ErasureId, erasure: &ErasureRow) -> Result<Vec<Kid>, Fault> {
+    let (keys, mut people) = (
+        control::keys_of_erasure(view, id, usize::MAX)?,
+        vec![erasure.target],
+    );
+    for kid in keys.iter().filter(|kid| **kid != erasure.target) {
+        let is_person = control::key_state(view, kid)?
+            .is_some_and(|key| (key.kind, key.parent) == (erasure.kind, Some(erasure.tenant)));
+        if is_person && !control::adopters(view, kid)?.iter().any(|it| keys.contains(it)) {
+            people.push(*kid);
+        }
+    }
+    Ok(people)
+}
+
 impl RightsService {
-    /// Stores the work that must follow the cancellation of an erasure, so that no failure can lose it.
+    /// Stores the work that must follow the cancellation of an erasure, so that no failure can lose it. Returns the
+    /// keys that have such work.
     pub(crate) async fn prepare_reinstatement(
         &self,
         tenant: &TenantId,
         id: &ErasureId,
         erasure: &ErasureRow,
-    ) -> ApiResult<()> {
+    ) -> ApiResult<Vec<Kid>> {
         let groups = &self.context.groups;
         let is_person = erasure.kind == KeyKind::Subject.tag() && erasure.state == ErasureState::Fenced;
         if !is_person || !groups.is_in_use(erasure.tenant)? || !self.gate.rules(erasure.tenant)?.is_active {
-            return Ok(());
+            return Ok(vec![erasure.target]);
         }
         let fence_leaf = groups
             .control()
@@ -76,7 +95,10 @@ impl RightsService {
             tenant: tenant.as_str().to_owned(),
             fence_leaf: fence_leaf.unwrap_or(u64::MAX),
         };
-        self.change_job(erasure.tenant, erasure.target, &|job| {
+        let people = groups
+            .control()
+            .with_view(|view| topmost_people(view, id, erasure))??;
+        let change = |job: &mut Job| {
             // It was deferred, and the job that started it has not been deleted yet.
             if deferred_request(job).is_ok_and(|request| request.is_some_and(|it| it.id == *id)) {
                 *job = Job {
@@ -85,8 +107,11 @@ impl RightsService {
                 };
             }
             job.reinstatement = Some(reinstatement.clone());
-        })
-        .await
+        };
+        for kid in &people {
+            self.change_job(erasure.tenant, *kid, &change).await?;
+        }
+        Ok(people)
     }
 
     async fn change_job(&self, tenant: Kid, kid: Kid, change: &(dyn Fn(&mut Job) + Sync)) -> ApiResult<()> {
@@ -116,7 +141,10 @@ impl RightsService {
                     key.is_none_or(|key| matches!(key.state, control::KeyState::Erased { .. }))
                 }));
             }
-            retry_conflicts(|| self.reconcile(tenant, kid, work)).await?;
+            let tenant_id =
+                TenantId::new(&work.tenant).map_err(|_| Fault::broken("a job's tenant is malformed"))?;
+            retry_conflicts(|| self.reconcile((&tenant_id, tenant), kid, work)).await?;
+            Box::pin(self.join_reused_names((&tenant_id, tenant), kid)).await?;
             // Another cancellation may have replaced the work meanwhile.
             self.change_job(tenant, kid, &|job| {
                 drop(job.reinstatement.take_if(|it| it == work))
@@ -126,16 +154,20 @@ impl RightsService {
         }
     }
 
-    /// Completes the reinstatement of a key for the caller who cancelled its erasure.
-    pub(crate) async fn finish_reinstatement(&self, erasure: &ErasureRow) -> ApiResult<()> {
-        Box::pin(self.job_after_reinstatement(erasure.tenant, erasure.target))
-            .await
-            .map(drop)
+    /// Completes the reinstatement of keys for the caller who cancelled their erasure.
+    pub(crate) async fn finish_reinstatement(&self, tenant: Kid, kids: &[Kid]) -> ApiResult<()> {
+        for kid in kids {
+            Box::pin(self.job_after_reinstatement(tenant, *kid)).await?;
+        }
+        Ok(())
     }
 
-    async fn reconcile(&self, tenant: Kid, kid: Kid, work: &Reinstatement) -> ApiResult<()> {
-        let tenant_id =
-            TenantId::new(&work.tenant).map_err(|_| Fault::broken("a job's tenant is malformed"))?;
+    async fn reconcile(
+        &self,
+        (tenant_id, tenant): (&TenantId, Kid),
+        kid: Kid,
+        work: &Reinstatement,
+    ) -> ApiResult<()> {
         self.context.keys.barrier().await?;
         let mut family = self.family(tenant, &[kid])?;
         let person = family
@@ -153,10 +185,66 @@ impl RightsService {
                 self.context.now(),
             );
         }
-        let deferred = self.restricted_by_deferral(&family, None)?;
+        self.mark_deferred(&mut family)?;
+        self.settle_closed(tenant_id, family).await
+    }
+
+    fn mark_deferred(&self, family: &mut Family) -> ApiResult<()> {
+        let deferred = self.restricted_by_deferral(family, None)?;
         for member in &mut family.members {
             member.status.erasure_deferred = deferred.contains(&member.kid);
         }
-        self.settle_closed(&tenant_id, family).await
+        Ok(())
+    }
+
+    /// Joins a reinstated person and their visitors with the keys that their references got meanwhile.
+    async fn join_reused_names(&self, tenant: (&TenantId, Kid), kid: Kid) -> ApiResult<()> {
+        self.context.barrier_of_all().await?;
+        for old in Reach::Owned.of(&self.context.groups, &[kid])?.in_use {
+            let reference = self.reference_of(old).await?;
+            if reference.is_empty() || sabotage::is(Sabotage::SeparateKeys) {
+                continue;
+            }
+            let named = self.gate.resolve(
+                &*self.context.known_tenant(tenant.0).await?,
+                &reference,
+                Reach::Named,
+            )?;
+            for new in named.in_use.into_iter().filter(|new| *new != old) {
+                retry_conflicts(|| self.join(tenant, [old, new])).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes two keys of one name one person, as a link does. They stay apart if one is a linked visitor and the other has
+    /// links of its own, because a shared browser does not make two people one.
+    async fn join(&self, (tenant_id, tenant): (&TenantId, Kid), mut keys: [Kid; 2]) -> ApiResult<()> {
+        self.context.keys.barrier().await?;
+        if self.family(tenant, &keys[1..])?.person() != keys[1] {
+            keys.reverse();
+        }
+        let ([own, other], groups) = (keys, &self.context.groups);
+        let (person, links) = (
+            self.family(tenant, &[own])?.person(),
+            Reach::Linked.of(groups, &[other])?.all(),
+        );
+        if !links.contains(&own) {
+            if person != own && links.len() > 1 {
+                return Ok(());
+            }
+            let mut family = self.family(tenant, &[person, other])?;
+            family.batch.adoptions.push((person, other));
+            if let ([known, visitor, ..], true) = (&mut family.members[..], person != own) {
+                known.status.visitors.push(visitor.kid.0.to_vec().into());
+                visitor.status.person = person.0.to_vec().into();
+            }
+            Box::pin(self.share_decisions(tenant_id, &mut family, &[other])).await?;
+            self.commit(&family, false).await?;
+        }
+        // A deferred erasure covers what its target has adopted.
+        let mut family = self.family(tenant, &keys)?;
+        self.mark_deferred(&mut family)?;
+        self.commit(&family, false).await
     }
 }

@@ -2,6 +2,7 @@
 
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::records::retry_conflicts;
+use eunoe_chat::storage::reach::Reach;
 use eunoe_chat::wire::stored_time;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::record::{Collection, Expected};
@@ -48,9 +49,9 @@ impl RightsService {
         caller: &Caller,
     ) -> ApiResult<SubjectStatus> {
         let subject = self.gate.known_subject(tenant, &request.subject).await?;
-        let mut family = self.family(subject.tenant, &subject.kids)?;
-        let action = self.case_action(subject.tenant, &request.case_id, Some(&family.kids()))?;
-        family.batch.writes.extend(action);
+        let mut family = self.family_of(&subject)?;
+        let case = self.case_of(&subject, Reach::Linked, &request.case_id)?;
+        family.batch.writes.extend(self.action_writes(&case)?);
         self.ledger
             .note_status_change(&subject, caller, ChangeKind::Status, "", family.kids())
             .await?;
@@ -87,7 +88,7 @@ impl RightsService {
         caller: &Caller,
     ) -> ApiResult<SubjectStatus> {
         let subject = self.gate.known_subject(tenant, reference).await?;
-        let mut family = self.family(subject.tenant, &subject.kids)?;
+        let mut family = self.family_of(&subject)?;
         if let Some(mut restriction) = family.first().status.restriction {
             self.ledger
                 .note_status_change(&subject, caller, ChangeKind::Status, "", family.kids())

@@ -55,12 +55,8 @@ impl RightsService {
             .id_for(tenant, Collection::AutomatedDecision, &request.request_id)
             .await?;
         let (rules, records) = (self.gate.rules(subject.tenant)?, self.context.records());
-        self.gate.permit(
-            &rules,
-            subject.kids.first().copied(),
-            &purpose.name,
-            Involvement::Owner,
-        )?;
+        self.gate
+            .permit(&rules, subject.current_key(), &purpose.name, Involvement::Owner)?;
         self.gate.admit_key(&mut subject).await?;
         let name = subject.record(Collection::AutomatedDecision, id)?;
         records.barriers(&name).await?;
@@ -107,9 +103,8 @@ impl RightsService {
 
     async fn try_request_review(&self, tenant: &TenantId, request: &RequestReviewRequest) -> ApiResult<Case> {
         let subject = self.gate.known_subject(tenant, &request.subject).await?;
-        self.settle_closed(tenant, self.family(subject.tenant, &subject.kids)?)
-            .await?;
-        let mut family = self.family(subject.tenant, &subject.kids)?;
+        self.settle_closed(tenant, self.family_of(&subject)?).await?;
+        let mut family = self.family_of(&subject)?;
         let case = match family.first().status.review_case_id.as_str() {
             "" => {
                 let case = Case {

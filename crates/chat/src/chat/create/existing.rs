@@ -9,8 +9,9 @@ use eunoe_types::{ConversationId, Kid};
 
 use super::{NewConversation, differs};
 use crate::chat::ChatService;
-use crate::gate::permit::{Involvement, Refusal};
+use crate::gate::permit::{Involvement, Refusal, Rules};
 use crate::storage::naming::Person;
+use crate::storage::reach::Reach;
 
 /// What this node's state has of a conversation to create.
 pub(super) struct Found {
@@ -122,7 +123,7 @@ impl ChatService {
                     "must not be named twice",
                 ));
             }
-            kids.push(keys.present_subject(tenant, subject)?);
+            kids.push(self.gate.current_key(tenant, subject)?);
         }
         let is_support = new.profile == Profile::Support;
         let visitor = new.first_visitor();
@@ -136,10 +137,38 @@ impl ChatService {
             Some(_) if is_support && parent == kids[first] => {}
             // An earlier release made the first participant the principal, whatever their role.
             Some(_) if is_support && parent == kids[0] => first = 0,
+            Some(kid)
+                if is_support
+                    && self
+                        .gate
+                        .resolve(tenant, &new.participants[first].subject, Reach::Named)?
+                        .in_use
+                        .contains(&kid) =>
+            {
+                kids[first] = parent
+            }
             Some(_) => return Err(differs()),
         }
-        let mut permitted = Vec::with_capacity(new.purposes.len());
-        for (at, purpose) in new.purposes.iter().enumerate().filter(|_| rules.is_active) {
+        let served = (is_support && (visitor.is_some() || !is_own_principal)).then(|| kids[first]);
+        self.permit_purposes(&rules, &new.purposes, served, granted)?;
+        Ok(Found {
+            id,
+            first,
+            kids,
+            is_own_principal,
+        })
+    }
+
+    /// Checks the purposes of a creation. `served` is set if it is about a person, who may have no key yet.
+    fn permit_purposes(
+        &self,
+        rules: &Rules,
+        purposes: &[String],
+        served: Option<Option<Kid>>,
+        granted: Option<&Status>,
+    ) -> ApiResult<()> {
+        let mut permitted = Vec::with_capacity(purposes.len());
+        for (at, purpose) in purposes.iter().enumerate().filter(|_| rules.is_active) {
             let field = |error: ApiError| ApiError {
                 field: error.field.as_ref().map(|_| format!("purposes[{at}]")),
                 ..error
@@ -147,25 +176,19 @@ impl ChatService {
             rules
                 .permit_tenant(purpose)
                 .map_err(|refusal| field(refusal.into()))?;
-            if is_support && (visitor.is_some() || !is_own_principal) {
-                permitted.push(match kids[first] {
+            permitted.extend(served.map(|kid| {
+                match kid {
                     None => rules
                         .permit(granted, purpose, Involvement::Owner)
                         .map_err(ApiError::from),
-                    known => self.gate.permit(&rules, known, purpose, Involvement::Owner),
-                });
-            }
+                    known => self.gate.permit(rules, known, purpose, Involvement::Owner),
+                }
+            }));
         }
         // One permitted purpose is enough: the person may consent to another during the chat.
         permitted
             .into_iter()
             .reduce(|first, next| first.or_else(|error| next.map_err(|_| error)))
-            .transpose()?;
-        Ok(Found {
-            id,
-            first,
-            kids,
-            is_own_principal,
-        })
+            .unwrap_or(Ok(()))
     }
 }

@@ -100,6 +100,14 @@ fn differs() -> ApiError {
 }
 
 impl NewConversation {
+    /// The name under which a repeated creation finds it.
+    pub fn name(&self) -> Vec<u8> {
+        match self.external_ref.as_str() {
+            "" => by_request_id(&self.request_id),
+            reference => by_external_ref(reference),
+        }
+    }
+
     fn growth(&self) -> Growth {
         let people = self
             .participants
@@ -159,10 +167,7 @@ impl ChatService {
             .retention_class(&tenant, &new.retention_class)
             .await?;
         let origin = Box::pin(self.new_origin(&tenant, &new.origin)).await?;
-        let name = match new.external_ref.as_str() {
-            "" => by_request_id(&new.request_id),
-            reference => by_external_ref(reference),
-        };
+        let name = new.name();
         // The search for an origin has passed the barrier too.
         let is_current = granted.is_some() || origin.is_some();
         let found = self
@@ -219,8 +224,9 @@ impl ChatService {
             return Err(differs());
         }
         let others = new.participants.iter().skip(usize::from(principal.is_some()));
-        let others =
-            futures::future::try_join_all(others.map(|person| keys.subject(&tenant, &person.subject)));
+        let others = futures::future::try_join_all(
+            others.map(|person| self.gate.current_or_new_key(&tenant, &person.subject)),
+        );
         let kids = principal.into_iter().chain(others.await?).collect();
         Ok(CreationKeys { id, principal, kids })
     }
@@ -244,11 +250,11 @@ impl ChatService {
             let is_taken = keys
                 .known_conversation(tenant, name)?
                 .is_some_and(|id| !keys.is_fenced(&id.kid()));
-            if is_taken && keys.present_subject(tenant, subject)?.is_none() {
+            if is_taken && self.gate.current_key(tenant, subject)?.is_none() {
                 return Err(differs());
             }
         }
-        let kid = keys.subject(tenant, subject).await?;
+        let kid = self.gate.current_or_new_key(tenant, subject).await?;
         Ok((kid, keys.conversation(tenant, Some(kid), name).await?))
     }
 

@@ -7,7 +7,7 @@ use eunoe_core::data::{
 use eunoe_crypto::{EditAad, MessageAad};
 use eunoe_custody::{Conversation, Tenant};
 use eunoe_proto::record::ChangeKind;
-use eunoe_types::{ConversationId, ErrorCode, Fault, MessageId, Seq, TenantId, TimeMs, limits};
+use eunoe_types::{ConversationId, ErrorCode, Fault, Kid, MessageId, Seq, TenantId, TimeMs, limits};
 
 use super::about;
 use super::target::EditTarget;
@@ -25,6 +25,7 @@ use crate::storage::cache::CachedConversation;
 use crate::storage::content::PartInput;
 use crate::storage::held;
 use crate::storage::naming::{ConversationName, Person};
+use crate::storage::reach::Reach;
 use crate::storage::rejection::rejection_error;
 use crate::storage::version::Version;
 
@@ -56,6 +57,8 @@ pub struct Revision {
     pub drops_about: bool,
     /// How many numbers are masked in the parts.
     pub masked: u32,
+    /// The keys of the person whose case asks for it. The message must be theirs, or about them.
+    pub case_of: Option<Vec<Kid>>,
 }
 
 /// Acknowledges that an edit is durable and in effect.
@@ -96,6 +99,7 @@ impl ChatService {
             parts: input.parts.clone(),
             drops_about: input.drops_about,
             masked: 0,
+            case_of: None,
         };
         self.revise(tenant, caller, name, message, purpose, revision)
             .await
@@ -127,9 +131,7 @@ impl ChatService {
             if let Some(applied_edit) = self.applied_edit(&cached.id, &target, &id, &input).await? {
                 return Ok(applied_edit);
             }
-            let version = self
-                .may_edit(&tenant, &cached, &target, input.author.as_ref())
-                .await?;
+            let version = self.may_edit(&tenant, &cached, &target, &input).await?;
             let (sections, attachments) = self
                 .encrypt_edit(&tenant, &cached, &keys, &target, &input)
                 .await?;
@@ -307,12 +309,37 @@ impl ChatService {
         })
     }
 
+    /// Fails if a revision is for the case of a person whom the message does not concern.
+    fn check_case(
+        &self,
+        tenant: &Tenant,
+        cached: &CachedConversation,
+        target: &EditTarget,
+        input: &Revision,
+    ) -> ApiResult<()> {
+        let Some(case_of) = &input.case_of else {
+            return Ok(());
+        };
+        let mut people = target.owners();
+        people.extend(cached.served().into_iter().chain([target.author]));
+        for reference in input.parts.iter().flat_map(|part| &part.about) {
+            people.extend(self.gate.resolve(tenant, reference, Reach::Named)?.in_use);
+        }
+        match people.iter().any(|kid| case_of.contains(kid)) {
+            true => Ok(()),
+            false => Err(ApiError::not_found(
+                "case_id",
+                "no person of this message has such a case",
+            )),
+        }
+    }
+
     async fn may_edit(
         &self,
         tenant: &Tenant,
         cached: &CachedConversation,
         edit_target: &EditTarget,
-        author: Option<&Person>,
+        input: &Revision,
     ) -> ApiResult<Version> {
         if let RevisionState::Redacted { .. } = edit_target.row.revision_state {
             return Err(rejection_error(&data::Rejection::MessageRedacted));
@@ -334,11 +361,13 @@ impl ChatService {
                 }
             }
         }
-        // There are several if an erasure was cancelled after the name was reused.
-        let authors = author
-            .map(|author| self.gate.all_keys_of(tenant, &author.subject))
+        self.check_case(tenant, cached, edit_target, input)?;
+        let authors = input
+            .author
+            .as_ref()
+            .map(|author| self.gate.resolve(tenant, &author.subject, Reach::Named))
             .transpose()?;
-        if authors.is_some_and(|authors| !authors.contains(&edit_target.author)) {
+        if authors.is_some_and(|authors| !authors.in_use.contains(&edit_target.author)) {
             return Err(ApiError {
                 field: Some("author.subject".into()),
                 ..ApiError::new(

@@ -24,6 +24,7 @@ use crate::gate::permit;
 use crate::gate::permitted_read::PermittedRead;
 use crate::gate::rule_cache::RuleCache;
 use crate::storage::cache::CachedConversation;
+use crate::storage::reach::Reach;
 
 /// Delay after which the caller should resume an ended stream.
 const RESUME_AFTER_MS: u64 = 10;
@@ -73,6 +74,8 @@ pub(super) struct Watched {
     chat: Arc<ChatService>,
     pub(super) read: PermittedRead,
     keys: Arc<KnownKeys>,
+    /// The control group's applied index at the start.
+    since: u64,
 }
 
 /// Watches the keys of one conversation for a download.
@@ -118,7 +121,16 @@ impl Watched {
         keys: Arc<KnownKeys>,
     ) -> ApiResult<(Self, Checked)> {
         let checked = Checked::now(&chat.hub, &chat.context.groups, &chat.gate.cache)?;
-        Ok((Self { chat, read, keys }, checked))
+        let since = chat.context.control_index();
+        Ok((
+            Self {
+                chat,
+                read,
+                keys,
+                since,
+            },
+            checked,
+        ))
     }
 
     /// Returns the query for the conversation's keys that are not known yet.
@@ -198,6 +210,9 @@ impl Watched {
         }
         checked.rule_change = last;
         self.check_purpose()?;
+        if self.has_new_link()? {
+            return Err(policy_changed());
+        }
         if last.saturating_sub(before) > LOOKUPS_MAX as u64 && !self.any_key_withholds(0)? {
             return Ok(());
         }
@@ -210,13 +225,32 @@ impl Watched {
             None => self.withheld_after(0)?,
         };
         match is_affected {
-            true => Err(resumable(ApiError::new(
-                ErrorCode::Aborted,
-                "POLICY_CHANGED",
-                "part of the conversation is withheld now; resume from the last position",
-            ))),
+            true => Err(policy_changed()),
             false => Ok(()),
         }
+    }
+
+    /// Returns whether two people of the conversation may have been linked since the start. A member of staff may then
+    /// have become its visitor, who sees no notes.
+    fn has_new_link(&self) -> ApiResult<bool> {
+        let viewer = self.read.viewer();
+        if viewer.member.is_none() || viewer.is_visitor {
+            return Ok(false);
+        }
+        let rules = self.chat.gate.rules(self.conversation().tenant())?;
+        for kid in self.keys.kids() {
+            let status = self.chat.gate.status(&rules, kid)?;
+            if status.is_some_and(|it| it.written.index > self.since && !it.status.person.is_empty()) {
+                let linked = Reach::Linked.of(&self.chat.context.groups, &[kid])?.in_use;
+                if linked
+                    .iter()
+                    .any(|other| *other != kid && self.keys.may_use(other))
+                {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
     }
 
     /// Returns whether any of these keys has a status, or a policy, that withholds data and was written after a
@@ -359,4 +393,9 @@ fn resumable(error: ApiError) -> ApiError {
         retry: Retry::AfterMs(RESUME_AFTER_MS),
         ..error
     }
+}
+
+fn policy_changed() -> ApiError {
+    let message = "part of the conversation is withheld now; resume from the last position";
+    resumable(ApiError::new(ErrorCode::Aborted, "POLICY_CHANGED", message))
 }

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control;
-use eunoe_core::data::{DeskOf, ParticipantByKey};
 use eunoe_custody::Tenant;
 use eunoe_types::{ConversationId, TenantId};
 
@@ -45,25 +44,15 @@ impl ChatService {
         self.relay(id, TypingNotice { participant, active })
     }
 
-    /// Returns a person's number in a conversation , unless they were removed.
+    /// Returns a person's number in a conversation, unless they were removed.
     async fn current_participant(
         &self,
         tenant: &Tenant,
         id: &ConversationId,
         person: &Person,
     ) -> ApiResult<Option<u32>> {
-        let Some(kid) = self.gate.find_subject(tenant, &person.subject)? else {
-            return Ok(None);
-        };
-        let (participant, desk) = self
-            .context
-            .groups
-            .of(id)
-            .ask((ParticipantByKey(*id, kid), DeskOf(*id)))
-            .await?;
-        Ok(participant
-            .map(|(number, _)| number)
-            .filter(|it| !desk.removed.contains(it)))
+        let found = self.gate.participant(tenant, &person.subject, id).await?;
+        Ok(found.filter(|it| !it.is_removed).map(|it| it.number))
     }
 
     fn relay(&self, id: &ConversationId, notice: TypingNotice) -> ApiResult<()> {

@@ -184,12 +184,6 @@ impl Keys {
         )
     }
 
-    /// Returns all keys in use for a subject's name. There are several if an erasure was cancelled after the
-    /// name was reused.
-    pub fn subjects_in_use(&self, tenant: &Tenant, subject: &str) -> ApiResult<Vec<Kid>> {
-        self.lookup(|keys, view| keys.subjects_in_use(view, tenant, subject))
-    }
-
     /// Returns all keys for a subject's name, including fenced ones.
     pub fn subjects(&self, tenant: &Tenant, subject: &str) -> ApiResult<Vec<Kid>> {
         self.lookup(|keys, view| keys.subjects(view, tenant, subject))
@@ -336,6 +330,7 @@ impl Keys {
         Box::pin(self.find_or_create(name)).await
     }
 
+    #[expect(clippy::disallowed_methods, reason = "the resolver has chosen the spelling")]
     async fn find_or_create(&self, name: &Name<'_>) -> ApiResult<Kid> {
         let stripe = &self.stripes[name.stripe()];
         let _guard = match stripe.try_lock() {

@@ -4,6 +4,7 @@ use eunoe_chat::gate::permit::is_based_on_consent;
 use eunoe_chat::gate::subject::{ID_BYTES, TEXT_BYTES_MAX};
 use eunoe_chat::page_token::{decode_token, encode_token};
 use eunoe_chat::records::retry_conflicts;
+use eunoe_chat::storage::reach::Reach;
 use eunoe_chat::wire::{self, bounded, page_size, stored_time, timestamp};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
@@ -65,10 +66,7 @@ impl RightsService {
             .await?;
         // The case creates a key for any reference, which would hide a wrong one from later calls.
         let subject = self.gate.subject(tenant, "subject", &request.subject).await?;
-        let people = match subject.kids.is_empty() {
-            true => Vec::new(),
-            false => self.own_keys(subject.tenant, &subject.kids)?,
-        };
+        let people = self.gate.keys(&subject, Reach::Owned)?.in_use;
         let coverage = Box::pin(survey(&self.context.groups, &people)).await?.coverage;
         let case = retry_conflicts(|| self.try_open_case(tenant, id, &request)).await?;
         Ok(OpenCaseResponse {
@@ -85,7 +83,12 @@ impl RightsService {
     ) -> ApiResult<Case> {
         let mut subject = self.gate.subject(tenant, "subject", &request.subject).await?;
         if let Some(known) = self.read_case(subject.tenant, id)? {
-            let is_same_person = known.case.subject.is_empty() || subject.kids.contains(&known.subject);
+            let is_same_person = known.case.subject.is_empty()
+                || self
+                    .gate
+                    .keys(&subject, Reach::Named)?
+                    .in_use
+                    .contains(&known.subject);
             let is_retry = is_same_person && known.case.kind == request.kind;
             return is_retry
                 .then_some(known.case)
@@ -160,6 +163,13 @@ impl RightsService {
             TEXT_BYTES_MAX,
         )?;
         let case = retry_conflicts(|| self.try_close_case(tenant, &request, person.as_deref())).await?;
+        if request.outcome() == CaseOutcome::Refused {
+            // Nodes verify the case's privacy links without a barrier.
+            self.context
+                .propagate_fences()
+                .await
+                .map_err(ApiError::after_the_effect)?;
+        }
         Ok(CloseCaseResponse { case: Some(case) })
     }
 

@@ -8,4 +8,4 @@ pub mod deadline;
 mod expiry;
 mod settle;
 mod steps;
-mod store;
+pub(super) mod store;

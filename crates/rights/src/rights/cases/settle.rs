@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use eunoe_chat::gate::subject::Subject;
+use eunoe_chat::storage::reach::Reach;
 use eunoe_chat::wire::id16;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::record::{Collection, RecordWrite};
@@ -91,10 +92,7 @@ impl RightsService {
             return Ok(Vec::new());
         }
         if !case.subject.is_empty() {
-            let spellings = self
-                .gate
-                .all_keys_of(&*self.context.known_tenant(tenant_id).await?, &case.subject)?;
-            return Ok([&[stored.subject][..], &spellings].concat());
+            return self.keys_of_case(tenant_id, stored, Reach::Named).await;
         }
         // The links of an erased visitor are erased too, but the person still waits.
         let (mut statuses, mut kids) = (

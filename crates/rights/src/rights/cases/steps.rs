@@ -3,6 +3,7 @@
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::records::retry_conflicts;
+use eunoe_chat::storage::reach::Reach;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
 use eunoe_proto::record::{CaseSteps, StoredStep};
@@ -113,13 +114,8 @@ impl RightsService {
 
     /// Fails unless this is an open case of the person, and its requester's identity is confirmed.
     pub(crate) fn require_identity(&self, subject: &Subject, case_id: &str) -> ApiResult<()> {
+        self.case_of(subject, Reach::Named, case_id)?;
         let stored = self.named_case(subject.tenant, case_id)?;
-        if !subject.kids.contains(&stored.subject) {
-            return Err(ApiError::not_found("case_id", "no such case"));
-        }
-        if stored.case.close_time.is_some() {
-            return Err(case_closed());
-        }
         match steps_of(&stored)?
             .iter()
             .any(|it| kind(it) == CaseStepKind::IdentityConfirmed)

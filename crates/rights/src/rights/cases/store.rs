@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::records::unchanged;
+use eunoe_chat::storage::reach::Reach;
 use eunoe_chat::wire::{id16, stored_time, timestamp};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
@@ -29,6 +30,12 @@ pub(super) struct StoredCase {
     deadline: Option<RecordName>,
 }
 
+/// The open case that a call names, if any, after the check that it is a case of the call's person.
+pub(in crate::rights) struct CaseOf {
+    tenant: Kid,
+    id: Option<[u8; 16]>,
+}
+
 /// Splits a case into what survives the person's erasure and what does not.
 fn split(mut case: Case) -> (Case, Case) {
     let text = Case {
@@ -48,6 +55,18 @@ pub(super) fn reviewer_name(subject: Kid, id: [u8; 16]) -> RecordName {
 }
 
 impl StoredCase {
+    fn if_open(&self) -> ApiResult<CaseOf> {
+        let case = CaseOf {
+            tenant: self.tenant,
+            id: Some(self.id),
+        };
+        self.case
+            .close_time
+            .is_none()
+            .then_some(case)
+            .ok_or_else(case_closed)
+    }
+
     fn listed_as(&self) -> Option<RecordName> {
         let is_open = self.case.close_time.is_none();
         is_open.then(|| deadline_name(self.tenant, stored_time(self.case.due_time), &self.id))
@@ -211,10 +230,17 @@ impl RightsService {
     /// Returns a case for a caller who named `subject`. A linked person's reference and texts are left out.
     pub(in crate::rights) fn case_seen_by(&self, subject: &Subject, id: &str) -> ApiResult<Case> {
         let stored = self.named_case(subject.tenant, id)?;
-        Ok(match subject.kids.contains(&stored.subject) {
-            true => stored.case,
-            false => split(stored.case).0,
-        })
+        Ok(
+            match self
+                .gate
+                .keys(subject, Reach::Named)?
+                .in_use
+                .contains(&stored.subject)
+            {
+                true => stored.case,
+                false => split(stored.case).0,
+            },
+        )
     }
 
     /// Returns the case whose id is that of another record. There is none for the record of a reviewer.
@@ -223,38 +249,82 @@ impl RightsService {
         Ok(stored.map(|stored| stored.case))
     }
 
-    /// Returns the writes that record in an open case that a call takes effect now. There are none if `id` is
-    /// empty. If `of` is given, the case must concern one of those keys.
-    pub(in crate::rights) fn case_action(
+    /// Returns the keys in use that the person of a case reaches.
+    pub(super) async fn keys_of_case(
         &self,
-        tenant: Kid,
-        id: &str,
-        of: Option<&[Kid]>,
-    ) -> ApiResult<Vec<RecordWrite>> {
-        if id.is_empty() {
-            return Ok(Vec::new());
+        tenant: &TenantId,
+        stored: &StoredCase,
+        reach: Reach,
+    ) -> ApiResult<Vec<Kid>> {
+        let mut named = vec![stored.subject];
+        if !stored.case.subject.is_empty() {
+            named.extend(
+                self.gate
+                    .resolve(
+                        &*self.context.known_tenant(tenant).await?,
+                        &stored.case.subject,
+                        Reach::Named,
+                    )?
+                    .in_use,
+            );
         }
-        let mut stored = self.named_case(tenant, id)?;
-        if of.is_some_and(|kids| !kids.contains(&stored.subject)) {
+        Ok(reach.of(&self.context.groups, &named)?.in_use)
+    }
+
+    /// Fails unless `id` is empty, or is an open case of a person within a reach.
+    pub(in crate::rights) fn case_of(&self, subject: &Subject, reach: Reach, id: &str) -> ApiResult<CaseOf> {
+        let tenant = subject.tenant;
+        if id.is_empty() {
+            return Ok(CaseOf { tenant, id: None });
+        }
+        let (stored, keys) = (self.named_case(tenant, id)?, self.gate.keys(subject, reach)?);
+        // Once the reference is reused, a fenced key may be another person's.
+        let keys = if subject.current_key().is_some() {
+            keys.in_use
+        } else {
+            keys.all()
+        };
+        if !keys.contains(&stored.subject) {
             return Err(ApiError::not_found("case_id", "no such case"));
         }
-        if stored.case.close_time.is_some() {
-            return Err(case_closed());
+        stored.if_open()
+    }
+
+    /// Like [`case_of`](Self::case_of), for a call that names no person. It must concern one of the returned keys.
+    pub(in crate::rights) async fn case_with_keys(
+        &self,
+        (tenant_id, tenant): (&TenantId, Kid),
+        id: &str,
+    ) -> ApiResult<(CaseOf, Option<Vec<Kid>>)> {
+        if id.is_empty() {
+            return Ok((CaseOf { tenant, id: None }, None));
         }
+        let stored = self.named_case(tenant, id)?;
+        Ok((
+            stored.if_open()?,
+            Some(self.keys_of_case(tenant_id, &stored, Reach::Owned).await?),
+        ))
+    }
+
+    /// Returns the writes that record in a case that a call takes effect now, unless it was closed while the call ran.
+    pub(in crate::rights) fn action_writes(&self, case: &CaseOf) -> ApiResult<Vec<RecordWrite>> {
+        let stored = case.id.map_or(Ok(None), |id| self.read_case(case.tenant, id))?;
+        let Some(mut stored) = stored.filter(|it| it.case.close_time.is_none()) else {
+            return Ok(Vec::new());
+        };
         stored.case.action_time = self.context.now();
         self.case_writes(&stored)
     }
 
     /// Records in a case that a call has taken effect.
-    pub(in crate::rights) async fn note_action(&self, tenant: Kid, id: &str) -> ApiResult<()> {
-        if id.is_empty() {
+    pub(in crate::rights) async fn note_action(&self, case: &CaseOf) -> ApiResult<()> {
+        if case.id.is_none() {
             return Ok(());
         }
         self.context.keys.barrier().await?;
-        match self.case_action(tenant, id, None) {
-            // The case was closed while the call ran.
-            Err(error) if error.reason == case_closed().reason => Ok(()),
-            writes => self.context.records().write_control(tenant, writes?).await,
+        match self.action_writes(case)? {
+            writes if writes.is_empty() => Ok(()),
+            writes => self.context.records().write_control(case.tenant, writes).await,
         }
     }
 }

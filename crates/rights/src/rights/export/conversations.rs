@@ -9,6 +9,7 @@ use eunoe_chat::gate::permit;
 use eunoe_chat::gate::permitted::Permitted;
 use eunoe_chat::storage::attachment::stored;
 use eunoe_chat::storage::content::PartContent;
+use eunoe_chat::storage::reach::Reach;
 use eunoe_chat::storage::scan;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{self, ConversationRow, MessageRow, ParticipantKind, ParticipantRow};
@@ -39,11 +40,11 @@ impl Export {
     pub(super) async fn send_conversations(&mut self) -> ApiResult<()> {
         let mut after = None;
         loop {
-            let mut next = None;
-            for kid in self.own.iter() {
-                let first = self.rights.chat.next_conversation(kid, after.as_ref()).await?;
-                next = next.into_iter().chain(first).min();
-            }
+            let next = self
+                .rights
+                .chat
+                .next_conversation(&self.own, after.as_ref())
+                .await?;
             let Some(id) = next else { return Ok(()) };
             self.rights.context.keys.barrier().await?;
             if self.rights.context.keys.key(id.kid())?.is_some() {
@@ -243,7 +244,8 @@ impl Export {
                 about.push(
                     self.rights
                         .gate
-                        .all_keys_of(&tenant, reference)?
+                        .resolve(&tenant, reference, Reach::Named)?
+                        .in_use
                         .iter()
                         .any(|kid| scope.own.contains(kid)),
                 );

@@ -9,6 +9,7 @@ use eunoe_chat::gate::permit::{Refusal, Rules};
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::ledger::buffer::Object;
 use eunoe_chat::records::retry_conflicts;
+use eunoe_chat::storage::reach::Reach;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::Viewer;
 use eunoe_proto::policy::LegalBasis;
@@ -19,6 +20,7 @@ use futures::stream::{self, BoxStream, StreamExt as _};
 use tokio::sync::mpsc;
 
 use crate::rights::RightsService;
+use crate::rights::cases::store::CaseOf;
 
 /// Number of items that wait for a slow caller.
 const BUFFER: usize = 8;
@@ -47,6 +49,7 @@ pub(super) struct Export {
     /// Who asks. A visitor's own token gets no private note.
     pub(super) viewer: Viewer,
     pub(super) summary: ExportSummary,
+    case: CaseOf,
     out: mpsc::Sender<Keyed>,
 }
 
@@ -85,8 +88,11 @@ impl RightsService {
             return Err(Refusal::RestoreUnconfirmed.into());
         }
         self.context.barrier_of_all().await?;
-        let own = self.own_keys(subject.tenant, &subject.kids)?;
-        self.case_action(subject.tenant, &request.case_id, Some(&own))?;
+        let own = self.gate.keys(&subject, Reach::Owned)?.in_use;
+        if own.is_empty() {
+            return Err(ApiError::erased());
+        }
+        let case = self.case_of(&subject, Reach::Owned, &request.case_id)?;
         if let Some(visit) = self.ledger.visit(tenant, caller, Object::Export, "").await? {
             self.ledger.store_reads(&[(visit, own.clone())]).await?;
         }
@@ -103,6 +109,7 @@ impl RightsService {
                 Reader::Participant(_) | Reader::Visitor(_) => Viewer::SUBJECT,
             },
             summary: ExportSummary::default(),
+            case,
             out,
         };
         tokio::spawn(export.run(request.case_id, caller.clone()));
@@ -156,7 +163,7 @@ impl Export {
         self.send_record(Item::Header(header)).await?;
         self.send_records().await?;
         self.send_conversations().await?;
-        retry_conflicts(|| rights.note_action(tenant, case_id)).await?;
+        retry_conflicts(|| rights.note_action(&self.case)).await?;
         rights
             .note_step(&self.subject.tenant_id, case_id, caller, CaseStepKind::Exported)
             .await?;

@@ -3,6 +3,7 @@
 use eunoe_chat::records::propose;
 use eunoe_chat::storage::naming::ConversationName;
 use eunoe_chat::storage::pins;
+use eunoe_chat::storage::reach::Reach;
 use eunoe_chat::wire::{self, bounded, id16, stored_time, timestamp};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control::{self, HoldRow, RightsAction, WriteRecords};
@@ -88,25 +89,18 @@ impl RightsService {
         let name = match target {
             Some(Target::Subject(reference)) => {
                 let subject = self.gate.subject(tenant_id, "subject", &reference).await?;
-                let tenant = self.context.known_tenant(tenant_id).await?;
-                if subject.kids.is_empty()
-                    && self
-                        .context
-                        .keys
-                        .known_subject(&tenant, &subject.reference)?
-                        .is_some()
-                {
+                let named = self.gate.keys(&subject, Reach::Named)?;
+                if named.in_use.is_empty() && !named.fenced.is_empty() {
                     return Err(ApiError::precondition(
                         "ERASED",
                         "the person is being erased; cancel that erasure first",
                     ));
                 }
-                drop(tenant);
                 let kid = subject.kid()?;
-                if subject.kids.len() > 1 {
+                if named.in_use.len() > 1 {
                     // The hold finds the person's other keys as it finds linked visitors.
                     let batch = WriteRecords {
-                        adoptions: subject.kids[1..].iter().map(|other| (kid, *other)).collect(),
+                        adoptions: named.in_use[1..].iter().map(|other| (kid, *other)).collect(),
                         ..WriteRecords::default()
                     };
                     propose(&self.context.groups, subject.tenant, RightsAction::Write(batch)).await?;

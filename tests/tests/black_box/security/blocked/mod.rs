@@ -4,6 +4,7 @@
 
 mod calls;
 mod person;
+mod references;
 mod requests;
 mod states;
 
@@ -100,7 +101,8 @@ async fn no_rpc_serves_blocked_data_as_json() {
     call_in_every_state(Protocol::Json).await;
 }
 
-async fn call_in_every_state(protocol: Protocol) {
+/// Starts a node. The directory has its issuer's keys.
+async fn start(protocol: Protocol) -> (Cluster, Node, tempfile::TempDir) {
     let keys = tempfile::tempdir().unwrap();
     let (issuer, table) = Issuer::publish(&keys.path().join("jwks.json"));
     let cluster = Cluster::start_with(Setup {
@@ -128,6 +130,11 @@ async fn call_in_every_state(protocol: Protocol) {
         .filter(|it| !WITHOUT_PERSONAL_DATA.contains(&it.package_name()));
     let methods = services.flat_map(|service| service.methods().collect::<Vec<_>>());
     let node = Node::new(&address, protocol, issuer, methods.collect());
+    (cluster, node, keys)
+}
+
+async fn call_in_every_state(protocol: Protocol) {
+    let (_cluster, node, _keys) = start(protocol).await;
     for name in NAMING
         .into_iter()
         .chain(SERVING)

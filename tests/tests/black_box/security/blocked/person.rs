@@ -120,13 +120,17 @@ impl<'a> Person<'a> {
         person
     }
 
-    async fn with_data(node: &'a Node, state: State, number: usize) -> Self {
-        let mut person = Self {
+    pub(super) fn without_data(node: &'a Node, state: State, number: usize) -> Self {
+        Self {
             node,
             state,
             number,
             ids: Vec::new(),
-        };
+        }
+    }
+
+    pub(super) async fn with_data(node: &'a Node, state: State, number: usize) -> Self {
+        let mut person = Self::without_data(node, state, number);
         person.run("PutProcessingPolicy", &[]).await;
         person.run("RecordNoticeShown", &[]).await;
         if state == State::Withdrawn {
