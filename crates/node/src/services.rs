@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use eunoe_chat::call::CallContext;
 use eunoe_chat::chat::ChatService;
+use eunoe_chat::gate::PolicyGate;
 use eunoe_chat::ledger::AccessLedger;
 use eunoe_chat::retention_rules::RetentionService;
 use eunoe_chat::services::{ChatServices, ServiceState};
@@ -23,6 +24,8 @@ use eunoe_rights::services::RightsServices;
 /// The services of one node. Clones share them.
 #[derive(Clone)]
 pub struct Services {
+    /// Resolves references.
+    pub gate: Arc<PolicyGate>,
     /// Retention rules.
     pub retention: Arc<RetentionService>,
     /// Tenants' usage and quotas.
@@ -52,6 +55,7 @@ impl Services {
             chat.start_tasks(shared);
         }
         Self {
+            gate: chat.gate,
             retention: chat.retention,
             usage: chat.usage,
             chat: chat.chat,

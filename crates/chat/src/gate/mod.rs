@@ -10,6 +10,7 @@ pub mod permitted;
 pub mod permitted_read;
 mod reads;
 mod resolver;
+mod revocation;
 pub mod rule_cache;
 pub mod subject;
 mod withholding;

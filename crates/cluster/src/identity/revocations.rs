@@ -115,25 +115,19 @@ impl Revocations {
 
     /// Completes when a key is revoked.
     pub fn until_key(&self, key: SpkiHash) -> BoxFuture<'static, ()> {
-        self.until(move |revoked| revoked.has_key(&key).then_some(()))
-    }
-
-    /// Calls `find` now and after each change, and completes with its first result.
-    pub fn until<T: Send + 'static>(
-        &self,
-        find: impl Fn(&Revoked) -> Option<T> + Send + 'static,
-    ) -> BoxFuture<'static, T> {
-        let sender = Arc::clone(&self.0);
+        let revocations = self.clone();
         async move {
-            let mut revoked = sender.subscribe();
-            loop {
-                let found = find(&revoked.borrow_and_update());
-                if let Some(found) = found {
-                    return found;
-                }
-                let _sender_is_alive = revoked.changed().await;
-            }
+            let _sender_is_alive = revocations
+                .watch()
+                .wait_for(|revoked| revoked.has_key(&key))
+                .await
+                .is_ok();
         }
         .boxed()
+    }
+
+    /// Returns a receiver that is notified of each later change.
+    pub fn watch(&self) -> watch::Receiver<Revoked> {
+        self.0.subscribe()
     }
 }

@@ -1,7 +1,8 @@
 //! The tokens of privacy links (docs/adr/0036-requests-in-the-console.md).
 //!
 //! A token is `el1.TENANT.` and then, in base64: a MAC under the tenant's key, the person's key id, the times of issue
-//! and expiry, and the person's reference in an envelope under their key.
+//! and expiry, and the person's reference in an envelope under their key. The id of the link's case may follow the
+//! reference.
 
 use std::sync::Arc;
 
@@ -9,12 +10,12 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::call::keyed::keyed;
-use eunoe_chat::wire::{stored_time, timestamp};
+use eunoe_chat::wire::{id16, stored_time, timestamp};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::env::SystemEntropy;
 use eunoe_core::Capability;
 use eunoe_crypto::{ContentKey, KeyRefs, RecordAad, SecretBytes, open, seal};
-use eunoe_proto::rights::{CaseStepKind, CreatePrivacyLinkRequest, CreatePrivacyLinkResponse};
+use eunoe_proto::rights::{CaseOutcome, CaseStepKind, CreatePrivacyLinkRequest, CreatePrivacyLinkResponse};
 use eunoe_types::{Decoder, ErrorCode, Kid, Retry, Role, TenantId, TimeMs};
 
 use super::RequestService;
@@ -23,6 +24,8 @@ use super::RequestService;
 pub const PREFIX: &str = "el1.";
 /// Separates the MAC and the envelope from all other uses of their keys.
 const LABEL: &str = "privacy link";
+/// Ends the reference in an envelope with a case. No text contains this byte.
+const CASE_FOLLOWS: u8 = 0xff;
 /// Maximum bytes of a token.
 const TOKEN_BYTES_MAX: usize = 1_024;
 /// The default lifetime in seconds, and the longest that a person can give their own link.
@@ -88,11 +91,16 @@ impl RequestService {
             .records()
             .require(Capability::SubjectRequests)
             .await?;
+        let mut content = subject.reference.clone().into_bytes();
         if !request.case_id.is_empty() {
             self.rights.require_identity(&subject, &request.case_id)?;
             self.rights
                 .note_step(tenant_id, &request.case_id, caller, CaseStepKind::LinkCreated)
                 .await?;
+            if self.context.records().supports(Capability::PersonDetails).await? {
+                content.push(CASE_FOLLOWS);
+                content.extend(id16("case_id", &request.case_id)?);
+            }
         }
         let (tenant, kid) = (self.context.known_tenant(tenant_id).await?, subject.kid()?);
         let ttl = Some(request.ttl_seconds)
@@ -101,12 +109,7 @@ impl RequestService {
         let issued = stored_time(self.context.now());
         let until = TimeMs(issued.0 + u64::from(ttl) * 1_000);
         let key = self.link_key(subject.tenant, kid)?.ok_or_else(ApiError::erased)?;
-        let envelope = seal(
-            &key,
-            &self.link_aad(until)?,
-            subject.reference.as_bytes(),
-            &mut SystemEntropy,
-        );
+        let envelope = seal(&key, &self.link_aad(until)?, &content, &mut SystemEntropy);
         let envelope = envelope.map_err(|_| ApiError::internal("failed to encrypt a link"))?;
         let signed = [
             &kid.0[..],
@@ -163,8 +166,8 @@ impl RequestService {
         }
         let subject = match self.link_key(tenant.key().kid(), kid)? {
             Some(key) => {
-                let reference = open(&key, &self.link_aad(until)?, fields.rest()).map_err(|_| not_valid())?;
-                Some(String::from_utf8_lossy(reference.expose()).into_owned())
+                let content = open(&key, &self.link_aad(until)?, fields.rest()).map_err(|_| not_valid())?;
+                Some(self.unless_refused(tenant.key().kid(), content.expose())?)
             }
             None => None,
         };
@@ -174,6 +177,25 @@ impl RequestService {
             issued,
             until,
         })
+    }
+
+    /// Returns the reference in a link's envelope, unless its case was refused. A deleted case may have been.
+    fn unless_refused(&self, tenant: Kid, content: &[u8]) -> ApiResult<String> {
+        let mut parts = content.splitn(2, |byte| *byte == CASE_FOLLOWS);
+        let reference = String::from_utf8_lossy(parts.next().unwrap_or_default()).into_owned();
+        if let Some(id) = parts.next()
+            && self
+                .rights
+                .case_with_id(tenant, id)?
+                .is_none_or(|case| case.outcome() == CaseOutcome::Refused)
+        {
+            return Err(ApiError::new(
+                ErrorCode::Unauthenticated,
+                "TOKEN_REVOKED",
+                "the privacy link has ended with its case",
+            ));
+        }
+        Ok(reference)
     }
 
     /// Returns the key of a link's envelope, unless the person is fenced or erased.

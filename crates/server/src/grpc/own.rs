@@ -55,7 +55,12 @@ pub(super) async fn create<T, F: Future<Output = ApiResult<T>>>(
             .fold(error, |error, parent| error.within(parent))
     })?;
     match writer {
-        Some(writer) => Box::pin(chat.create_own(&writer, (new, caller.agent.clone()), create)).await,
+        Some(writer) => {
+            let agent = chat
+                .agent_of_token(&writer, caller.agent.as_deref(), caller.issued)
+                .await?;
+            Box::pin(chat.create_own(&writer, (new, agent), create)).await
+        }
         None => create(new).await,
     }
 }

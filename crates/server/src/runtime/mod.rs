@@ -15,6 +15,7 @@ mod watchdog;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
+use eunoe_chat::gate::PolicyGate;
 use eunoe_cluster::backup::Backups;
 use eunoe_cluster::config::Config;
 use eunoe_cluster::custody::seal_check;
@@ -259,12 +260,14 @@ fn signal_fault(error: std::io::Error) -> NodeError {
 /// Builds the dependencies of the cluster service.
 fn cluster_context(
     core: &Node,
+    people: &Arc<PolicyGate>,
     log: &SegmentLog,
     backups: Option<Arc<Backups>>,
 ) -> Result<ClusterContext, NodeError> {
     let shared = &core.shared;
     let (for_vaults, for_approval) = (Arc::clone(shared), Arc::clone(shared));
     Ok(ClusterContext {
+        people: Arc::clone(people),
         shared: Arc::clone(shared),
         groups: shared.groups()?,
         peers: shared.peers.clone(),

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use eunoe_chat::gate::PolicyGate;
 use eunoe_cluster::backup::{Backups, comparison, key_export};
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::env;
@@ -217,12 +218,15 @@ fn with_accountability(routes: Routes, service: Accountability) -> Routes {
         .add_service(ReportServiceServer::new(service).max_decoding_message_size(REQUEST_BYTES_MAX))
 }
 
-fn gate(core: &Node, network: &NetworkStack) -> Gate {
+fn gate(core: &Node, network: &NetworkStack, people: Arc<PolicyGate>) -> Gate {
     let shared = &core.shared;
     let revocations = shared.directory.revocations().clone();
     let (health, readers) = (shared.health.clone(), core.readers.clone());
-    Gate::new(network.issuer.clone(), grpc::roles, health, readers)
-        .refusing(RevokedCallers::new(revocations, Arc::clone(&shared.keyring)))
+    Gate::new(network.issuer.clone(), grpc::roles, health, readers).refusing(RevokedCallers::new(
+        revocations,
+        Arc::clone(&shared.keyring),
+        people,
+    ))
 }
 
 /// Opens the client listener and builds its services.
@@ -255,8 +259,8 @@ async fn client_service(
     let chat = ChatServiceServer::new(Chat::new(node.chat, shared.faults.clone()))
         .max_decoding_message_size(REQUEST_BYTES_MAX)
         .max_encoding_message_size(2 * REQUEST_BYTES_MAX);
-    let cluster = ClusterServiceServer::new(Cluster::new(super::cluster_context(core, log, backups)?))
-        .max_decoding_message_size(REQUEST_BYTES_MAX);
+    let cluster = Cluster::new(super::cluster_context(core, &node.gate, log, backups)?);
+    let cluster = ClusterServiceServer::new(cluster).max_decoding_message_size(REQUEST_BYTES_MAX);
     let audit = AuditServiceServer::new(Audits::new(audit, shared.faults.clone()))
         .max_decoding_message_size(REQUEST_BYTES_MAX);
     let reflection_v1 = reflection().build_v1().map_err(|_| NodeError::Panicked)?;
@@ -273,7 +277,7 @@ async fn client_service(
     let (revocations, tokens) = (shared.directory.revocations(), network.issuer.is_some());
     let acceptor = Acceptor::clients(&network.material, revocations, tokens, handshakes)?;
     let listener = listen(shared.config.listen.client).await?;
-    let gate = gate(core, network).with_links(node.requests);
+    let gate = gate(core, network, node.gate).with_links(node.requests);
     let services = with_accountability(with_rights(Routes::new(health), rights), accountability)
         .add_service(reflection_v1)
         .add_service(reflection_v1alpha)

@@ -12,6 +12,7 @@ mod export;
 mod finding;
 mod gate;
 mod holds;
+mod identity;
 mod linking;
 mod masking;
 mod policy;
@@ -73,6 +74,7 @@ async fn a_request_is_answered_from_start_to_end() {
         ("finding", finding::scenarios(&cluster)),
         ("answering", answering::scenarios(&cluster)),
         ("privacy link", privacy_link::scenarios(&cluster)),
+        ("identity", identity::scenarios(&cluster)),
     ])
     .await;
 }

@@ -32,7 +32,7 @@ async fn link(client: &Client, case_id: &str, ttl_seconds: u32) -> Result<String
 }
 
 /// Returns whom a token stands for, when it is sent with a DPO's certificate.
-async fn holder(tenant: &Tenant<'_>, token: &str) -> Result<String, String> {
+pub(super) async fn holder(tenant: &Tenant<'_>, token: &str) -> Result<String, String> {
     let mut context = tenant.cluster.context("dpo", tenant.name, None);
     context.token = Some(Token::Text(token.to_owned()));
     let described = connect(context)
@@ -129,4 +129,14 @@ async fn a_dpo_needs_a_confirmed_case(cluster: &Cluster) {
         shop.run(&format!("case show {case}")).await["steps"][2]["kind"],
         "LINK_CREATED"
     );
+    let (of_case, own) = (
+        link(&dpo, &case, 0).await.unwrap(),
+        link(&shop.client_of("subject", "anna").await, "", 0)
+            .await
+            .unwrap(),
+    );
+    shop.run(&format!("case close {case} --outcome refused --ground forged"))
+        .await;
+    assert_eq!(holder(&shop, &of_case).await.unwrap_err(), "TOKEN_REVOKED");
+    assert_eq!(holder(&shop, &own).await.unwrap(), "anna");
 }

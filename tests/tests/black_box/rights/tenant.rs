@@ -82,7 +82,7 @@ text = "We record the pages that you visit if you agree."
 "#;
 
 /// Keeps concurrent scenarios from running `eunoe dev` in one directory at the same time.
-static DEV: Mutex<()> = Mutex::const_new(());
+pub(super) static DEV: Mutex<()> = Mutex::const_new(());
 
 pub(crate) async fn until_upgraded(cluster: &Cluster) {
     for node in cluster.nodes() {

@@ -6,11 +6,13 @@ pub(crate) mod allowance;
 use std::sync::Arc;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::control::DEFAULT_CLASS;
+use eunoe_core::control::{self, DEFAULT_CLASS};
 use eunoe_core::data::{
     self, ConversationState, DeskAction, NewParticipant, Operation, ParticipantKind, Profile, Reply, Viewer,
 };
-use eunoe_types::{ConversationId, ErrorCode, Outcome, Role, Seq, TenantId, TimeMs, content_type};
+use eunoe_types::{
+    ConversationId, ErrorCode, KeyKind, Outcome, RequesterMac, Role, Seq, TenantId, TimeMs, content_type,
+};
 
 use super::conversations::reply_error;
 use super::create::by_request_id;
@@ -20,6 +22,9 @@ use crate::storage::cache::conversation_not_found;
 use crate::storage::content::PartContent;
 use crate::storage::naming::{ConversationName, Person};
 use allowance::{Allowance, Kind};
+
+/// Maximum erasures that are compared with the time of a token.
+const ERASURES_MAX: usize = 256;
 
 /// A person whose tenant lets them write, for one call.
 pub struct OwnWriter {
@@ -190,6 +195,35 @@ impl ChatService {
         let (id, viewer) = self.place_of(writer, name, purpose).await?;
         refuse_set(&[("assignee", viewer.is_visitor)])?;
         Ok(ConversationName::Id(id))
+    }
+
+    /// Returns the agent whom a token names, unless they may have been erased since it was issued. Nothing
+    /// distinguishes an erased reference from a new one, so the erasure of any person counts.
+    pub async fn agent_of_token(
+        &self,
+        writer: &OwnWriter,
+        agent: Option<&str>,
+        issued: Option<TimeMs>,
+    ) -> ApiResult<Option<String>> {
+        let Some(agent) = agent else { return Ok(None) };
+        self.context.keys.barrier().await?;
+        let tenant = self.context.known_tenant(&writer.tenant).await?;
+        if self.gate.current_key(&tenant, agent)?.is_some() {
+            return Ok(Some(agent.to_owned()));
+        }
+        let mut later = self
+            .context
+            .groups
+            .control()
+            .with_view(|view| control::erasures_of(view, &tenant.key().kid(), None, ERASURES_MAX))??;
+        later.retain(|(_, row)| issued <= Some(row.requested));
+        let may_be_erased = later.len() == ERASURES_MAX
+            || later.iter().any(|(_, row)| {
+                row.kind == KeyKind::Subject.tag()
+                    && row.requester != RequesterMac::default()
+                    && row.state.cancelled().is_none()
+            });
+        Ok((!may_be_erased).then(|| agent.to_owned()))
     }
 
     /// Checks a visitor's new conversation, adds the agent that their token names, and passes it to `create`.

@@ -19,6 +19,7 @@ mod tls_key;
 
 use std::sync::Arc;
 
+use eunoe_chat::gate::PolicyGate;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::backup::Backups;
 use eunoe_cluster::context::NodeContext;
@@ -63,6 +64,8 @@ pub struct ClusterContext {
     pub realm: Realm,
     /// The revocations that this node enforces.
     pub revocations: Revocations,
+    /// Resolves the subjects of tokens.
+    pub people: Arc<PolicyGate>,
     /// The keys that this node holds.
     pub keyring: Arc<Keyring>,
     /// Fails if the root could not currently be reconstructed from the vaults.

@@ -87,9 +87,19 @@ impl Cluster {
             ));
         }
         self.prepare_revocation().await?;
-        let subject = self.context.keyring.unsealed()?.token_subject(&subject);
-        self.propose(&Command::Revocation(RevocationCommand::Tokens(subject, new)))
-            .await?;
+        let revoke = async |name: &str| {
+            let hash = self.context.keyring.unsealed()?.token_subject(name);
+            self.propose(&Command::Revocation(RevocationCommand::Tokens(hash, new)))
+                .await?;
+            ApiResult::Ok(hash)
+        };
+        let others = self.context.people.names_to_revoke(&subject).await?;
+        let subject = revoke(&subject).await?;
+        for name in others {
+            revoke(&name)
+                .await
+                .map_err(|error| error.partial("some of the person's tokens are revoked"))?;
+        }
         let stored = self
             .control()
             .with_view(|view| control::revoked_subject(view, &subject))??;
