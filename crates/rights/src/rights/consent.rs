@@ -9,14 +9,16 @@ use eunoe_chat::gate::permit::{self, is_based_on_consent};
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::page_token::{decode_token, encode_token};
 use eunoe_chat::records::retry_conflicts;
+use eunoe_chat::storage::reach::Reach;
 use eunoe_chat::wire::{bounded, page_size};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::record::Collection;
+use eunoe_core::record::{Collection, RecordName};
 use eunoe_proto::record::ChangeKind;
 use eunoe_proto::rights::{
     Cleanup, ConsentMethod, ListConsentsRequest, ListConsentsResponse, PurposeDecision, PurposeState,
     RecordConsentRequest, RecordConsentResponse, WithdrawConsentRequest, WithdrawConsentResponse,
 };
+use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{ErrorCode, TenantId, limits};
 
 use super::RightsService;
@@ -77,6 +79,49 @@ pub(super) fn check_retired_keys(family: &Family, purpose: &str) -> ApiResult<()
     ))
 }
 
+/// An anonymous browser may be shared, and must not reverse what its person has decided.
+fn check_not_reversed_by_visitor(family: &Family, purpose: &str) -> ApiResult<()> {
+    let own = family.first();
+    if own.status.person.is_empty() || !permit::blocks(own.state(purpose)) {
+        return Ok(());
+    }
+    let message = "the purpose has ended for the linked person, who must consent under their own reference";
+    Err(ApiError::precondition("ALREADY_LINKED", message))
+}
+
+fn is_same(a: &PurposeDecision, b: &PurposeDecision) -> bool {
+    (a.state, &a.notice, a.notice_version, a.method) == (b.state, &b.notice, b.notice_version, b.method)
+}
+
+/// The start of a conversation that comes with a consent. A page repeats it whenever it loads.
+#[derive(Clone, Copy)]
+pub(super) struct Start {
+    /// Identifies it also after its conversation has ended. `None` until every node keeps that.
+    pub(super) id: Option<u64>,
+    /// Whether its conversation exists.
+    pub(super) is_stored: bool,
+}
+
+impl Start {
+    /// Returns the person's decision, if they have one and the start is repeated. Without a decision, the first
+    /// attempt has failed.
+    fn repeated_decision(self, family: &Family, purpose: &str) -> Option<PurposeDecision> {
+        let mut known = family
+            .members
+            .iter()
+            .filter_map(|it| it.entry(purpose))
+            .flat_map(|it| &it.starts);
+        let is_repeated = (self.is_stored || known.any(|id| Some(*id) == self.id))
+            && !sabotage::is(Sabotage::RepeatedConsent);
+        family
+            .first()
+            .entry(purpose)
+            .filter(|_| is_repeated)?
+            .decision
+            .clone()
+    }
+}
+
 impl RightsService {
     /// Records a consent.
     pub async fn record_consent(
@@ -87,17 +132,18 @@ impl RightsService {
     ) -> ApiResult<RecordConsentResponse> {
         check_choice(request.method(), request.preselected, &request.evidence)?;
         bounded("notice", &request.notice, 1, limits::PURPOSE_BYTES_MAX)?;
-        let decision = retry_conflicts(|| self.try_record_consent(tenant, &request, caller)).await?;
+        let decision = retry_conflicts(|| self.try_record_consent(tenant, &request, caller, None)).await?;
         Ok(RecordConsentResponse {
             decision: Some(decision),
         })
     }
 
-    async fn try_record_consent(
+    pub(super) async fn try_record_consent(
         &self,
         tenant: &TenantId,
         request: &RecordConsentRequest,
         caller: &Caller,
+        start: Option<Start>,
     ) -> ApiResult<PurposeDecision> {
         let subject = self.gate.subject(tenant, "subject", &request.subject).await?;
         if !is_based_on_consent(&self.gate.declared(subject.tenant, &request.purpose)?) {
@@ -126,35 +172,29 @@ impl RightsService {
         if is_paused(&decision) {
             return Err(not_shown());
         }
-        let is_retry = |known: &PurposeDecision| {
-            !family.decisions(&request.purpose).any(is_paused)
-                && (known.state, &known.notice, known.notice_version, known.method)
-                    == (
-                        decision.state,
-                        &decision.notice,
-                        decision.notice_version,
-                        decision.method,
-                    )
+        let note_start = |family: &mut Family| {
+            if let Some(id) = start.and_then(|start| start.id) {
+                family.members[0].note_start(&request.purpose, id);
+            }
         };
-        if let Some(known) = family.decision(&request.purpose).filter(is_retry) {
+        // A node that has not applied a consent passes a barrier before it refuses, and a restore may lose one.
+        family.batch.is_binding = false;
+        let repeated = start.and_then(|start| start.repeated_decision(&family, &request.purpose));
+        let same = family
+            .decision(&request.purpose)
+            .filter(|known| is_same(known, &decision) && !family.decisions(&request.purpose).any(is_paused));
+        if let Some(known) = repeated.or(same) {
+            note_start(&mut family);
+            self.commit(&family, false).await?;
             return Ok(known);
         }
-        let own = family.first();
-        if !own.status.person.is_empty()
-            && own
-                .entry(&request.purpose)
-                .is_some_and(|it| permit::blocks(permit::state(it)))
-        {
-            // An anonymous browser may be shared, and must not reverse what the person has decided.
-            let message =
-                "the purpose has ended for the linked person, who must consent under their own reference";
-            return Err(ApiError::precondition("ALREADY_LINKED", message));
-        }
+        check_not_reversed_by_visitor(&family, &request.purpose)?;
         check_retired_keys(&family, &request.purpose)?;
         self.gate
             .admit(subject.tenant, Growth::Anywhere(decision.evidence.len()))?;
         self.note_decision(&subject, caller, &family, &decision).await?;
         family.decide(&decision);
+        note_start(&mut family);
         let person = family.person();
         // None of these permits anything before the status is stored.
         tokio::try_join!(
@@ -162,9 +202,6 @@ impl RightsService {
             self.keep_notice(subject.tenant, person, &shown),
             self.create_purpose_keys(tenant, &mut family)
         )?;
-        // A node that has not applied a consent passes a barrier before it refuses, and a restore may lose
-        // one.
-        family.batch.is_binding = false;
         self.commit(&family, false).await?;
         Ok(decision)
     }
@@ -259,15 +296,28 @@ impl RightsService {
         let subject = self.gate.known_subject(tenant, &request.subject).await?;
         let prefix = subject.record(Collection::Decision, [])?;
         let after = decode_token(&prefix, DECISION_ID_BYTES, &request.page_token)?;
-        self.context.records().barriers(&prefix).await?;
-        let (page, last) = self
-            .context
-            .records()
-            .fetch_page::<PurposeDecision>(&prefix, after.as_ref(), size)
-            .await?;
+        let (records, mut page) = (self.context.records(), Vec::new());
+        for owner in self.gate.keys(&subject, Reach::Named)?.in_use {
+            let own = |name: &RecordName| RecordName {
+                owner,
+                ..name.clone()
+            };
+            let (prefix, after) = (own(&prefix), after.as_ref().map(own));
+            records.barriers(&prefix).await?;
+            page.extend(
+                records
+                    .fetch_page::<PurposeDecision>(&prefix, after.as_ref(), size)
+                    .await?
+                    .0,
+            );
+        }
+        // An id starts with the time, and a copy keeps it.
+        page.sort_by(|a, b| a.name.id.cmp(&b.name.id));
+        page.dedup_by(|a, b| a.name.id == b.name.id);
+        page.truncate(size);
         Ok(ListConsentsResponse {
             decisions: self.subject_status(subject.tenant, subject.kid()?)?.decisions,
-            next_page_token: encode_token(last.as_ref().filter(|_| page.len() == size)),
+            next_page_token: encode_token(page.get(size - 1).map(|last| &last.name)),
             history: page.into_iter().map(|decision| decision.value).collect(),
         })
     }

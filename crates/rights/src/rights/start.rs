@@ -4,12 +4,14 @@
 //! which must follow its evidence. Any other case takes the separate calls, in their order.
 
 use eunoe_chat::call::caller::Caller;
+use eunoe_chat::call::keyed::keyed;
 use eunoe_chat::chat::create::Creation;
 use eunoe_chat::chat::{ConversationView, NewConversation};
 use eunoe_chat::gate::permit::{self, is_based_on_consent};
 use eunoe_chat::gate::subject::Subject;
-use eunoe_chat::records::is_conflict;
+use eunoe_chat::records::{is_conflict, retry_conflicts};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::Capability;
 use eunoe_core::record::{Expected, RecordWrite};
 use eunoe_proto::record::{PurposeStatus, Status};
 use eunoe_proto::rights::{
@@ -19,7 +21,7 @@ use eunoe_proto::rights::{
 use eunoe_types::{Kid, Outcome, TenantId, limits};
 
 use super::RightsService;
-use super::consent::{check_choice, not_based_on_consent, not_shown};
+use super::consent::{Start, check_choice, not_based_on_consent, not_shown};
 use super::family::grant_name;
 use super::notices::shown_name;
 
@@ -37,6 +39,7 @@ pub struct Started {
 
 /// A notice and consents that the policy accepts.
 struct Choice {
+    start: Start,
     shown: NoticeShown,
     decisions: Vec<PurposeDecision>,
 }
@@ -82,7 +85,7 @@ impl RightsService {
             check_choice(request.method(), request.preselected, &request.evidence)?;
         }
         let tenant = self.context.start_call(tenant_id).await?;
-        let choice = self.choice(tenant, request)?;
+        let choice = self.choice(tenant, request, self.start_of(tenant_id, &new).await?)?;
         let granted = choice.status();
         let checked = Box::pin(self.chat.check_creation(tenant_id, new.clone(), Some(&granted))).await;
         let is_consented = new
@@ -112,8 +115,22 @@ impl RightsService {
         started.map_err(|error| if has_effect { incomplete(error) } else { error })
     }
 
+    async fn start_of(&self, tenant: &TenantId, new: &NewConversation) -> ApiResult<Start> {
+        let has_details = self.context.records().supports(Capability::PersonDetails).await?;
+        let (tenant, name) = (self.context.known_tenant(tenant).await?, new.name());
+        let hash = keyed(&tenant, "start", &[&name]);
+        Ok(Start {
+            id: hash
+                .first_chunk()
+                .copied()
+                .map(u64::from_be_bytes)
+                .filter(|_| has_details),
+            is_stored: self.context.keys.known_conversation(&tenant, &name)?.is_some(),
+        })
+    }
+
     /// Checks the notice and the consents against the policy.
-    fn choice(&self, tenant: Kid, request: &StartConversationRequest) -> ApiResult<Choice> {
+    fn choice(&self, tenant: Kid, request: &StartConversationRequest, start: Start) -> ApiResult<Choice> {
         let (purposes, field) = (&request.consented_purposes, "consented_purposes");
         let is_repeated = |(at, name): (usize, &String)| purposes[..at].contains(name);
         if purposes.len() > limits::PURPOSES_MAX || purposes.iter().enumerate().any(is_repeated) {
@@ -151,7 +168,11 @@ impl RightsService {
             time,
             purposes: notice.purposes,
         };
-        Ok(Choice { shown, decisions })
+        Ok(Choice {
+            start,
+            shown,
+            decisions,
+        })
     }
 
     /// Returns `None` if another call has given the person a status meanwhile.
@@ -185,6 +206,9 @@ impl RightsService {
         for decision in &choice.decisions {
             self.note_decision(&subject, caller, &family, decision).await?;
             family.decide(decision);
+            if let Some(id) = choice.start.id {
+                family.members[0].note_start(&decision.purpose, id);
+            }
         }
         self.create_purpose_keys(tenant_id, &mut family).await?;
         creation.records = self.choice_records(&subject, choice).await?;
@@ -246,8 +270,10 @@ impl RightsService {
                 evidence: decision.evidence,
                 ..RecordConsentRequest::default()
             };
-            let recorded = Box::pin(self.record_consent(tenant_id, consent, caller)).await;
-            decisions.extend(recorded.map_err(incomplete)?.decision);
+            let recorded =
+                retry_conflicts(|| self.try_record_consent(tenant_id, &consent, caller, Some(choice.start)))
+                    .await;
+            decisions.push(recorded.map_err(incomplete)?);
         }
         let created = Box::pin(self.chat.create_conversation(tenant_id, caller, new)).await;
         let (conversation, created) = created.map_err(|error| incomplete(error.within("conversation")))?;
