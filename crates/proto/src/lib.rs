@@ -25,6 +25,15 @@ pub mod erasure {
 /// Package `eunoe.policy.v1`.
 pub mod policy {
     tonic::include_proto!("eunoe.policy.v1");
+
+    impl Purpose {
+        /// Whether a person has a right to object to it: GDPR Art. 21(1) and (2). An objection to a purpose that is
+        /// based on consent withdraws that.
+        pub fn admits_objection(&self) -> bool {
+            use LegalBasis::{Consent, LegitimateInterests, PublicTask};
+            self.marketing || matches!(self.basis(), Consent | PublicTask | LegitimateInterests)
+        }
+    }
 }
 
 /// Package `eunoe.accountability.v1`.

@@ -29,14 +29,13 @@ fn state(purpose: &Purpose, status: &SubjectStatus) -> PurposeState {
     decision.map_or(PurposeState::Unspecified, |decision| decision.state())
 }
 
-/// GDPR Art. 21(1) gives a right to object only to a public task or a legitimate interest.
 fn choice(purpose: &Purpose, status: &SubjectStatus) -> Option<Choice> {
     match (purpose.basis(), state(purpose, status)) {
         (LegalBasis::Consent, PurposeState::Consented) => Some(Choice::Withdraw),
-        (
-            LegalBasis::PublicTask | LegalBasis::LegitimateInterests,
-            PurposeState::Unspecified | PurposeState::Active,
-        ) => Some(Choice::Object),
+        (LegalBasis::Consent, _) => None,
+        (_, PurposeState::Unspecified | PurposeState::Active) if purpose.admits_objection() => {
+            Some(Choice::Object)
+        }
         _ => None,
     }
 }

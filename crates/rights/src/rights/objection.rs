@@ -30,6 +30,15 @@ fn strictest(family: &Family, purpose: &str) -> Option<PurposeDecision> {
         .cloned()
 }
 
+fn no_right_to_object() -> ApiError {
+    let message =
+        "the purpose's legal basis gives no right to object; ask the controller, or request a restriction";
+    ApiError {
+        field: Some("purpose".into()),
+        ..ApiError::precondition("NO_RIGHT_TO_OBJECT", message)
+    }
+}
+
 fn not_completed() -> ApiError {
     let message = "only a completed purpose can start again; after an upheld objection, a dpo can start it under the \
                    person's own reference";
@@ -60,8 +69,15 @@ impl RightsService {
     ) -> ApiResult<(PurposeDecision, Cleanup)> {
         let subject = self.gate.known_subject(tenant, &request.subject).await?;
         let purpose = self.gate.declared_or_removed(subject.tenant, &request.purpose)?;
-        self.settle_closed(tenant, self.family_of(&subject)?)
-            .await?;
+        if caller.role == Role::Subject && !purpose.admits_objection() {
+            // If the purpose is blocked already, the call has nothing to change.
+            let known = self
+                .family_of(&subject)?
+                .decision(&purpose.name)
+                .filter(|it| permit::blocks(it.state()));
+            return Ok((known.ok_or_else(no_right_to_object)?, Cleanup::default()));
+        }
+        self.settle_closed(tenant, self.family_of(&subject)?).await?;
         let mut family = self.family_of(&subject)?;
         let known = strictest(&family, &purpose.name);
         let has_ended = family
