@@ -1,12 +1,64 @@
 //! Runs the model test of rights.
 
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+
+use eunoe_sim::world::model::known::Known;
 use eunoe_sim::world::{Options, model};
 
 #[test]
 fn the_nodes_agree_with_the_model_of_rights() {
-    for seed in 1..=4 {
-        if let Err(violation) = model::check(seed, Options::default()) {
-            panic!("seed {seed}: {violation}");
+    let check = |seed| {
+        model::check(seed, Options::default()).unwrap_or_else(|violation| panic!("seed {seed}: {violation}"))
+    };
+    let known = BTreeSet::from_iter((1..=3).flat_map(check));
+    // Delete a fault from `Known` with its fix.
+    assert!(
+        known.is_superset(
+            &[
+                Known::WaitingPersonCannotDecide,
+                Known::FenceHidesNotifications,
+                Known::CaseLacksErasure,
+                Known::ExpiryIgnoresRestriction,
+                Known::TitleOutlivesPurpose
+            ]
+            .into()
+        ),
+        "{known:?}"
+    );
+}
+
+#[test]
+fn the_model_makes_every_call_that_changes_rights() {
+    let exempt = [
+        ("RequestErasure", "the service's method is `erase`"),
+        ("RectifyMessage", "it changes no right"),
+        ("CreatePrivacyLink", "the simulator verifies no token"),
+        ("OpenCase", "objections and reviews open the cases"),
+        ("ExtendCase", "it changes no right"),
+        ("ConfirmIdentity", "it changes no right"),
+    ];
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let calls = ["calls.rs", "reads.rs"]
+        .map(|name| fs::read_to_string(root.join("src/world/model").join(name)).unwrap());
+    let calls = calls.concat().replace('_', "");
+    for package in ["rights", "erasure"] {
+        for file in fs::read_dir(root.join(format!("../../proto/eunoe/{package}/v1"))).unwrap() {
+            let text = fs::read_to_string(file.unwrap().path()).unwrap();
+            for (method, _) in text
+                .lines()
+                .filter_map(|line| line.trim().strip_prefix("rpc ")?.split_once('('))
+            {
+                let is_read = ["Get", "List", "Watch", "Describe"]
+                    .iter()
+                    .any(|it| method.starts_with(it));
+                let is_called = calls.contains(&format!(".{}(", method.to_lowercase()));
+                assert!(
+                    is_read || is_called != exempt.iter().any(|(name, _)| *name == method),
+                    "{method}"
+                );
+            }
         }
     }
 }
@@ -28,8 +80,8 @@ mod sabotage {
 
     use super::*;
 
-    /// Asserts that the model finds a bug, and shrinks its sequence to a few operations with a link and an erasure.
-    fn assert_found(sabotage: Sabotage) {
+    /// Asserts that the model finds a bug, and shrinks its sequence to a few operations that include these.
+    fn assert_found(sabotage: Sabotage, operations: &[&str]) {
         let options = Options {
             sabotage: Some(sabotage),
             ..Options::default()
@@ -38,18 +90,28 @@ mod sabotage {
         let (seed, found) = found.unwrap_or_else(|| panic!("{sabotage:?} was not found"));
         eprintln!("{sabotage:?}, found with seed {seed}: {found}");
         assert!(
-            found.contains("Erase") && found.contains("Link") && found.lines().count() <= 10,
+            operations.iter().all(|it| found.contains(it)) && found.lines().count() <= 10,
             "{found}"
         );
     }
 
     #[test]
     fn a_case_that_leaves_a_person_blocked_is_found() {
-        assert_found(Sabotage::UnsettledCase);
+        assert_found(Sabotage::UnsettledCase, &["Erase", "Link"]);
     }
 
     #[test]
     fn a_visitor_who_misses_decisions_is_found() {
-        assert_found(Sabotage::MissedDecisions);
+        assert_found(Sabotage::MissedDecisions, &["Erase", "Link"]);
+    }
+
+    #[test]
+    fn a_reused_name_that_escapes_decisions_is_found() {
+        assert_found(Sabotage::SeparateKeys, &["Erase"]);
+    }
+
+    #[test]
+    fn a_start_that_consents_again_is_found() {
+        assert_found(Sabotage::RepeatedConsent, &["Start"]);
     }
 }

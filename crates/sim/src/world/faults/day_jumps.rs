@@ -25,7 +25,7 @@ use crate::world::{Shape, World};
 
 /// How far clocks jump: further than the retention period, and than the time for which nodes batch before a
 /// purge.
-const DAYS_MS: i64 = 15 * 86_400_000;
+pub(crate) const DAYS_MS: i64 = 15 * 86_400_000;
 /// How long only one clock is ahead.
 const ONE_AHEAD_FOR: std::ops::Range<Micros> = 300 * MS..2_000 * MS;
 /// How long all clocks are wrong.
@@ -147,7 +147,7 @@ impl World {
     }
 
     /// Confirms the time as an operator, unless that has taken effect. The nodes take turns.
-    fn confirm_days(&self) {
+    pub(crate) fn confirm_days(&self) {
         let stored = self.control(control::newest_time).unwrap_or_default();
         if stored.after_days(CONFIRMED_WITHIN_DAYS) >= self.clocks.common_time() {
             return;

@@ -2,33 +2,32 @@
 
 use eunoe_chat::call::requester::RequesterIdentity;
 use eunoe_chat::chat::{
-    Caller, ConversationName, MaybeErased, MessageInput, NewConversation, PageRequest, PageStart,
-    PartContent, PartInput, Person,
+    Caller, ConversationName, MessageInput, NewConversation, PartContent, PartInput, Person,
 };
 use eunoe_chat::wire::timestamp;
-use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::control::DEFAULT_CLASS;
 use eunoe_core::data::{ParticipantKind, Profile};
 use eunoe_node::services::Services;
-use eunoe_proto::desk;
 use eunoe_proto::policy::{self, LegalBasis};
-use eunoe_proto::rights::{self, CaseOutcome, DeferredErasure, place_hold_request};
+use eunoe_proto::rights::{self, CaseOutcome, place_hold_request};
+use eunoe_proto::{accountability, desk};
 use eunoe_rights::erasure::cancel::ErasureCanceller;
-use eunoe_rights::erasure::request::{ErasureRequest, ErasureTarget, ErasureViewer};
+use eunoe_rights::erasure::request::{ErasureRequest, ErasureTarget};
 use eunoe_types::{ConversationId, ErasureId, Role, TenantId, TimeMs};
 
-use super::expected::Served;
-use super::ops::{Chat, Op, Outcome, Purpose, Who};
+use super::ops::{By, Chat, Op, Outcome, Purpose, Step, Wait, Who};
 
-const PLATFORM: &Caller = &Caller::PLATFORM;
-const DPO: &Caller = &Caller {
+pub(super) const PLATFORM: &Caller = &Caller::PLATFORM;
+pub(super) const DPO: &Caller = &Caller {
     role: Role::Dpo,
     name: None,
     country: None,
 };
 /// The name of the notice that covers the purpose `Offers`.
 const NOTICE: &str = "notice";
-/// Longer than any sequence takes.
+/// The recipient of all purposes.
+pub(super) const RECIPIENT: &str = "crm";
 const DAY_S: u32 = 86_400;
 
 /// Creates a request from some of its fields.
@@ -38,7 +37,26 @@ macro_rules! request {
     };
 }
 
-fn reference(who: Who) -> String {
+pub(super) use request;
+
+pub(super) fn caller(by: By, who: Who) -> Caller {
+    match by {
+        By::Platform => PLATFORM.clone(),
+        By::Dpo => DPO.clone(),
+        By::Person => Caller {
+            role: Role::Subject,
+            name: Some(reference(who)),
+            country: None,
+        },
+    }
+}
+
+/// Returns the identifying attribute of a person of the model.
+pub(super) fn address(person: usize) -> String {
+    format!("{person}@example.org")
+}
+
+pub(super) fn reference(who: Who) -> String {
     format!("person-{who}")
 }
 
@@ -49,23 +67,41 @@ fn person(who: Who, kind: ParticipantKind) -> Person {
     }
 }
 
-fn name(purpose: Purpose) -> String {
+pub(super) fn name(purpose: Purpose) -> String {
     format!("{purpose:?}").to_lowercase()
 }
 
-fn dpo() -> RequesterIdentity {
+fn requester(by: By) -> RequesterIdentity {
     RequesterIdentity {
-        name: "dpo".to_owned(),
+        name: format!("{by:?}"),
         by_token: false,
     }
 }
 
-fn erasure_id(id: &str) -> ErasureId {
+pub(super) fn erasure_id(id: &str) -> ErasureId {
     ErasureId(
         u128::from_str_radix(id, 16)
             .expect("an id that a node returned")
             .to_be_bytes(),
     )
+}
+
+fn conversation(chat: Chat, text: &str) -> NewConversation {
+    let opener = chat.opener.map(|who| person(who, ParticipantKind::Agent));
+    let listed = Purpose::ALL
+        .into_iter()
+        .filter(|it| chat.lists_all || *it == chat.purpose);
+    NewConversation {
+        time: None,
+        profile: Profile::Support,
+        external_ref: text.to_owned(),
+        request_id: String::new(),
+        title: "First title".to_owned(),
+        participants: vec![opener.unwrap_or_else(|| person(chat.who, ParticipantKind::Visitor))],
+        purposes: listed.map(name).collect(),
+        retention_class: DEFAULT_CLASS.into(),
+        origin: Vec::new(),
+    }
 }
 
 /// One tenant on one node.
@@ -81,6 +117,9 @@ impl Calls {
         let declare = |name: String, basis: LegalBasis| {
             request!(policy::Purpose {
                 linking: name == "accounts",
+                attributes: vec!["email".into()],
+                identifying: vec!["email".into()],
+                recipients: Vec::from_iter((name != "accounts").then(|| RECIPIENT.into())),
                 name,
                 description: description.into(),
                 basis: basis.into(),
@@ -99,6 +138,12 @@ impl Calls {
                 declare(name(Purpose::Offers), LegalBasis::Consent),
                 declare("accounts".into(), LegalBasis::Contract),
             ],
+            recipients: vec![request!(policy::Recipient {
+                name: RECIPIENT.into(),
+                description: "Customers".into(),
+                country: "DE".into()
+            })],
+            expiry: Some(request!(policy::Expiry { idle_days: 1 })),
             notices: vec![request!(policy::Notice {
                 name: NOTICE.into(),
                 purposes: vec![name(Purpose::Offers)],
@@ -112,55 +157,49 @@ impl Calls {
     }
 
     /// Performs an operation on what `id` names, and returns the id of what it concerns.
-    pub(super) async fn perform(&self, op: Op, id: String) -> ApiResult<String> {
+    pub(super) async fn perform(&self, (by, op): Step, id: String) -> ApiResult<String> {
         let (service, tenant) = (&self.services.rights, &self.tenant);
-        let subject = op.people().first().copied().map(reference).unwrap_or_default();
+        let who = op.people().first().copied().unwrap_or_default();
+        let (subject, anyone) = (reference(who), &caller(by, who));
+        let (staff, front_end) = (
+            if by == By::Dpo { DPO } else { PLATFORM },
+            if by == By::Dpo { PLATFORM } else { anyone },
+        );
         match op {
             Op::Write(chat) => Box::pin(self.write(chat, &id)).await?,
-            Op::Consent(_) => Box::pin(self.consent(subject)).await?,
+            Op::Consent(_) => Box::pin(self.consent(subject, front_end)).await?,
+            Op::Start(..) => Box::pin(self.start(who, &id, front_end)).await?,
             Op::Withdraw(_) => {
-                let request = request!(rights::WithdrawConsentRequest {
-                    subject,
-                    purpose: name(Purpose::Offers)
-                });
-                Box::pin(service.withdraw_consent(tenant, request, PLATFORM)).await?;
+                let purpose = name(Purpose::Offers);
+                let request = request!(rights::WithdrawConsentRequest { subject, purpose });
+                Box::pin(service.withdraw_consent(tenant, request, anyone)).await?;
             }
             Op::Object(_, purpose) => {
-                let request = request!(rights::ObjectToPurposeRequest {
-                    subject,
-                    purpose: name(purpose)
-                });
-                let objection = Box::pin(service.object_to_purpose(tenant, request, PLATFORM)).await?;
+                let purpose = name(purpose);
+                let request = request!(rights::ObjectToPurposeRequest { subject, purpose });
+                let objection = Box::pin(service.object_to_purpose(tenant, request, anyone)).await?;
                 return Ok(objection.decision.unwrap_or_default().case_id);
             }
             Op::Review(_) => {
-                let review = Box::pin(
-                    service.request_review(tenant, request!(rights::RequestReviewRequest { subject })),
-                )
-                .await?;
+                let request = request!(rights::RequestReviewRequest { subject });
+                let review = Box::pin(service.request_review(tenant, request)).await?;
                 return Ok(review.case.unwrap_or_default().id);
             }
             Op::Close(_, outcome) => Box::pin(self.close(id.clone(), outcome)).await?,
-            Op::Complete(_, purpose) => Box::pin(self.complete(subject, purpose, false, PLATFORM)).await?,
-            Op::Resume { purpose, by_dpo, .. } => {
-                Box::pin(self.complete(subject, purpose, true, if by_dpo { DPO } else { PLATFORM })).await?
-            }
+            Op::Complete(_, purpose) => Box::pin(self.complete(subject, purpose, false, staff)).await?,
+            Op::Resume(_, purpose) => Box::pin(self.complete(subject, purpose, true, staff)).await?,
             Op::Restrict(_) => {
                 let request = request!(rights::RestrictSubjectRequest { subject });
-                Box::pin(service.restrict_subject(tenant, request, DPO)).await?;
+                Box::pin(service.restrict_subject(tenant, request, anyone)).await?;
             }
             Op::Lift(_) => {
-                let request = request!(rights::LiftRestrictionRequest {
-                    subject,
-                    informed: true
-                });
-                Box::pin(service.lift_restriction(tenant, request, DPO)).await?;
+                let informed = true;
+                let request = request!(rights::LiftRestrictionRequest { subject, informed });
+                Box::pin(service.lift_restriction(tenant, request, staff)).await?;
             }
             Op::Link { person, .. } => {
-                let request = request!(rights::LinkSubjectRequest {
-                    visitor: subject,
-                    person: reference(person)
-                });
+                let (visitor, person) = (subject, reference(person));
+                let request = request!(rights::LinkSubjectRequest { visitor, person });
                 Box::pin(service.link_subject(tenant, request, PLATFORM)).await?;
             }
             Op::Widen => Box::pin(self.put_policy(&id)).await?,
@@ -169,10 +208,54 @@ impl Calls {
                 let request = request!(rights::ReleaseHoldRequest { hold_id: id.clone() });
                 Box::pin(service.release_hold(tenant, request)).await?;
             }
-            Op::Erase { is_final, .. } => return Box::pin(self.erase(subject, is_final)).await,
+            Op::Erase(_, wait) => return Box::pin(self.erase((by, who), wait, id)).await,
             Op::Cancel(_) => Box::pin(self.cancel(&id)).await?,
+            Op::Repeat | Op::Pull | Op::Days => {}
         }
         Ok(id)
+    }
+
+    /// Stores a new person with their address, and returns their handle.
+    pub(super) async fn register(&self, who: Who, person: usize) -> ApiResult<String> {
+        let attributes = vec![request!(rights::Attribute {
+            name: "email".into(),
+            value: address(person)
+        })];
+        let request = request!(rights::SetAttributesRequest {
+            subject: reference(who),
+            purpose: "accounts".into(),
+            attributes
+        });
+        Box::pin(
+            self.services
+                .rights
+                .set_attributes(&self.tenant, request, PLATFORM),
+        )
+        .await?;
+        let request = request!(accountability::GetHandlesRequest {
+            subject: reference(who)
+        });
+        Ok(self
+            .services
+            .accountability
+            .get_handles(&self.tenant, request)
+            .await?
+            .handles[RECIPIENT]
+            .clone())
+    }
+
+    async fn start(&self, who: Who, id: &str, by: &Caller) -> ApiResult<()> {
+        let request = request!(rights::StartConversationRequest {
+            notice: NOTICE.into(),
+            consented_purposes: vec![name(Purpose::Offers)],
+            method: rights::ConsentMethod::Checkbox.into()
+        });
+        let new = conversation(Chat::of(who, Purpose::Offers, false), id);
+        self.services
+            .rights
+            .start_conversation(&self.tenant, by, new, &request)
+            .await
+            .map(drop)
     }
 
     async fn complete(&self, subject: String, purpose: Purpose, resume: bool, by: &Caller) -> ApiResult<()> {
@@ -191,7 +274,7 @@ impl Calls {
     async fn cancel(&self, id: &str) -> ApiResult<()> {
         let by = ErasureCanceller {
             is_dpo: true,
-            person: dpo(),
+            person: requester(By::Dpo),
         };
         self.services
             .erasure
@@ -200,7 +283,7 @@ impl Calls {
             .map(drop)
     }
 
-    async fn consent(&self, subject: String) -> ApiResult<()> {
+    async fn consent(&self, subject: String, by: &Caller) -> ApiResult<()> {
         let shown = request!(rights::RecordNoticeShownRequest {
             subject: subject.clone(),
             notice: NOTICE.into()
@@ -218,7 +301,7 @@ impl Calls {
         });
         self.services
             .rights
-            .record_consent(&self.tenant, request, PLATFORM)
+            .record_consent(&self.tenant, request, by)
             .await
             .map(drop)
     }
@@ -236,7 +319,7 @@ impl Calls {
         });
         self.services
             .rights
-            .close_case(&self.tenant, request, Some(dpo().name))
+            .close_case(&self.tenant, request, Some(requester(By::Dpo).name))
             .await
             .map(drop)
     }
@@ -257,67 +340,38 @@ impl Calls {
             .id)
     }
 
-    /// Requests an erasure, and returns its id also if it is deferred.
-    async fn erase(&self, subject: String, is_final: bool) -> ApiResult<String> {
+    /// Requests an erasure, and returns its id also if it is deferred. `known` is that of an earlier deferral.
+    async fn erase(&self, (by, who): (By, Who), wait: Wait, known: String) -> ApiResult<String> {
         let before = self.deferred().await?;
         let request = ErasureRequest {
-            target: ErasureTarget::Subject(subject),
+            target: ErasureTarget::Subject(reference(who)),
             request_id: String::new(),
             reason: 1,
-            urgent: false,
-            hold_s: if is_final { 0 } else { DAY_S },
+            urgent: true,
+            hold_s: if wait == Wait::None { 0 } else { 30 * DAY_S },
             nonce: None,
             includes_others: false,
             may_start: true,
-            own_ids: false,
-            person: dpo(),
+            own_ids: by == By::Person,
+            person: requester(by),
         };
-        match Box::pin(self.services.erasure.erase(&self.tenant, DPO, request)).await {
+        match Box::pin(
+            self.services
+                .erasure
+                .erase(&self.tenant, &caller(by, who), request),
+        )
+        .await
+        {
             Err(error) if error.reason == "LEGAL_HOLD" => {
                 let new = self
                     .deferred()
                     .await?
                     .into_iter()
                     .find(|it| before.iter().all(|old| old.id != it.id));
-                new.map(|it| it.id)
-                    .ok_or_else(|| ApiError::internal("a deferred erasure is not listed"))
+                Ok(new.map_or(known, |it| it.id))
             }
             result => Ok(result?.view.id.to_string()),
         }
-    }
-
-    pub(super) async fn deferred(&self) -> ApiResult<Vec<DeferredErasure>> {
-        let listed = self
-            .services
-            .rights
-            .list_deferred_erasures(&self.tenant, Default::default());
-        Ok(Box::pin(listed).await?.erasures)
-    }
-
-    pub(super) async fn has_started(&self, id: &str) -> ApiResult<bool> {
-        match self
-            .services
-            .erasure
-            .erasure(Some(&self.tenant), &erasure_id(id), &ErasureViewer::Any)
-            .await
-        {
-            Err(error) if error.reason == "NOT_FOUND" => Ok(false),
-            result => result.map(|_| true),
-        }
-    }
-
-    /// Returns whether a person's own erasure is deferred without restricting them.
-    pub(super) async fn is_lifted(&self, who: Who) -> ApiResult<bool> {
-        let request = request!(rights::GetSubjectRequest {
-            subject: reference(who)
-        });
-        let status = self
-            .services
-            .rights
-            .get_subject(&self.tenant, request)
-            .await?
-            .status;
-        Ok(status.unwrap_or_default().erasure_pending)
     }
 
     /// Records an automated decision, which an open review prevents.
@@ -338,23 +392,9 @@ impl Calls {
             .map(drop)
     }
 
-    /// Creates a conversation with the reference and title `text`.
+    /// Creates a conversation with the reference `text`.
     pub(super) async fn create(&self, chat: Chat, text: &str) -> ApiResult<ConversationId> {
-        let opener = chat.opener.map(|who| person(who, ParticipantKind::Agent));
-        let listed = Purpose::ALL
-            .into_iter()
-            .filter(|it| chat.lists_all || *it == chat.purpose);
-        let new = NewConversation {
-            time: None,
-            profile: Profile::Support,
-            external_ref: text.to_owned(),
-            request_id: String::new(),
-            title: text.to_owned(),
-            participants: vec![opener.unwrap_or_else(|| person(chat.who, ParticipantKind::Visitor))],
-            purposes: listed.map(name).collect(),
-            retention_class: DEFAULT_CLASS.into(),
-            origin: Vec::new(),
-        };
+        let new = conversation(chat, text);
         let (view, _) = Box::pin(
             self.services
                 .chat
@@ -395,7 +435,8 @@ impl Calls {
         let (target, change) = (
             ConversationName::Id(id),
             request!(desk::UpdateConversationRequest {
-                add_labels: vec![text.to_owned()]
+                add_labels: vec![text.to_owned()],
+                title: chat.renames.then(|| text.to_owned())
             }),
         );
         Box::pin(self.services.desk.update_conversation(
@@ -405,48 +446,5 @@ impl Calls {
         ))
         .await
         .map(drop)
-    }
-
-    /// Returns where reads of the conversation with the reference `text` return that text.
-    pub(super) async fn read(&self, text: &str, purpose: Purpose) -> ApiResult<Served> {
-        let request = PageRequest {
-            backward: false,
-            start: PageStart::End,
-            size: 1,
-        };
-        let chat = ConversationName::ExternalRef(text.to_owned());
-        let page = self
-            .services
-            .chat
-            .messages(&self.tenant, PLATFORM, &chat, &name(purpose), request)
-            .await?;
-        let mut parts = page.messages.iter().flat_map(|message| &message.parts);
-        let message = parts.any(
-            |part| matches!(&part.content, MaybeErased::Ok(PartContent::Text(served)) if served == text),
-        );
-        let view = Box::pin(self.services.chat.get_conversation(
-            &self.tenant,
-            PLATFORM,
-            &chat,
-            &name(purpose),
-        ))
-        .await?;
-        Ok(Served {
-            message,
-            label: view.desk.details.labels == [text],
-            title: matches!(view.naming, MaybeErased::Ok(naming) if naming.title == text),
-        })
-    }
-
-    /// Returns whether a person's history has the consent that is in force for them.
-    pub(super) async fn has_evidence(&self, who: Who) -> ApiResult<bool> {
-        let request = request!(rights::ListConsentsRequest {
-            subject: reference(who)
-        });
-        let listed = self.services.rights.list_consents(&self.tenant, request).await?;
-        Ok(listed
-            .decisions
-            .iter()
-            .any(|it| it.state() == rights::PurposeState::Consented && listed.history.contains(it)))
     }
 }

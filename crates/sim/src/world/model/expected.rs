@@ -1,12 +1,16 @@
 //! The model: who may see and write what, after the operations that have succeeded. It knows no keys, jobs or nodes.
 
-use super::ops::{Chat, Op, Outcome, PEOPLE, Purpose, Who};
+use super::erasures::Erasure;
+use super::ops::{By, Chat, Op, Outcome, Purpose, Step};
+use super::people::{Id, Person};
 
 /// The state of a purpose for a person, apart from open objections.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-enum State {
+pub(super) enum State {
     #[default]
     Open,
+    /// Open again, after an end or an objection.
+    Resumed,
     Consented,
     /// Consented before the purpose changed.
     Paused,
@@ -16,29 +20,21 @@ enum State {
     Refused,
 }
 
-#[derive(Clone, Copy, Default)]
-struct Person {
-    /// For a linked visitor: their person.
-    link: Option<Who>,
-    is_restricted: bool,
-    purposes: [State; 3],
-}
-
-/// An erasure that has not been cancelled.
-pub(super) struct Erasure {
+/// An open case.
+pub(super) struct Case {
     pub(super) id: String,
-    pub(super) who: Who,
-    pub(super) is_final: bool,
-    pub(super) has_started: bool,
-    /// Whether the restriction that comes with a deferral was lifted.
-    pub(super) is_lifted: bool,
-    /// The number of messages when it was requested.
-    pub(super) messages: usize,
+    pub(super) person: Id,
+    /// The purpose of an objection. A review has none.
+    pub(super) purpose: Option<Purpose>,
+    /// Whether an objection waits for its outcome. Otherwise it was upheld.
+    pub(super) is_pending: bool,
 }
 
 /// A message that was acknowledged.
 pub(super) struct Message {
     pub(super) chat: Chat,
+    pub(super) person: Id,
+    pub(super) about: Option<Id>,
     /// The reference of its conversation, which is also its text.
     pub(super) name: String,
     /// Whether its purpose has ended for one of its people. It is then never served again.
@@ -46,7 +42,11 @@ pub(super) struct Message {
     /// Whether its purpose has ended for its conversation's person.
     has_label_ended: bool,
     /// Whether none of its conversation's purposes was left at some time.
-    has_title_ended: bool,
+    has_conversation_ended: bool,
+    /// Whether it was removed ahead of a deferred erasure, unless a hold kept it.
+    pub(super) may_be_removed: bool,
+    /// Whether its conversation was closed as idle. `None` if a hold or a restriction of another person may keep it.
+    is_closed: Option<bool>,
 }
 
 /// What a read returns of a chat.
@@ -54,241 +54,199 @@ pub(super) struct Message {
 pub(super) struct Served {
     pub(super) message: bool,
     pub(super) label: bool,
+    /// The title that was set for the message's purpose.
     pub(super) title: bool,
+    /// The reference of the conversation.
+    pub(super) reference: bool,
+    pub(super) is_closed: bool,
 }
 
 #[derive(Default)]
 pub(super) struct Model {
-    people: [Person; PEOPLE],
-    /// The case, person and purpose of each objection that waits for its outcome.
-    objections: Vec<(String, Who, Purpose)>,
-    pub(super) cases: Vec<String>,
+    pub(super) people: Vec<Person>,
+    pub(super) cases: Vec<Case>,
     /// A repeated objection names its case also after that was closed.
     closed_cases: Vec<String>,
-    pub(super) holds: Vec<String>,
+    pub(super) holds: Vec<(String, Id)>,
     pub(super) erasures: Vec<Erasure>,
     pub(super) messages: Vec<Message>,
     /// Set by a hold, an erasure or a link, after which the model does not describe when a conversation ends.
-    has_unknown_ends: bool,
+    pub(super) has_unknown_ends: bool,
+    /// Whether a purpose was started again, which replaces the decision that upheld an objection.
+    pub(super) has_resumed: bool,
+    /// Whether one reference names the visitors of two people. The model does not describe calls under it.
+    pub(super) has_shared_reference: bool,
 }
 
 impl Model {
-    fn person_of(&self, who: Who) -> Who {
-        self.people[who].link.unwrap_or(who)
+    pub(super) fn state(&self, id: Id, purpose: Purpose) -> State {
+        self.people[id].purposes[purpose as usize]
     }
 
-    /// Returns all references of one person. A decision binds each, also while it is being erased.
-    pub(super) fn family(&self, who: Who) -> Vec<Who> {
-        (0..PEOPLE)
-            .filter(|other| self.person_of(*other) == self.person_of(who))
-            .collect()
+    pub(super) fn has_ended(&self, id: Id, purpose: Purpose) -> bool {
+        matches!(self.state(id, purpose), State::Completed | State::Refused)
     }
 
-    /// Returns the erasures that cover someone: their own, and their person's.
-    pub(super) fn erasures_of(&self, who: Who) -> impl Iterator<Item = &Erasure> {
-        self.erasures
-            .iter()
-            .filter(move |it| it.who == who || it.who == self.person_of(who))
-    }
-
-    pub(super) fn is_erased(&self, who: Who) -> bool {
-        self.erasures_of(who).any(|it| it.has_started)
-    }
-
-    fn is_blocked(&self, who: Who) -> bool {
-        self.people[who].is_restricted || self.erasures_of(who).any(|it| it.has_started || !it.is_lifted)
-    }
-
-    fn state(&self, who: Who, purpose: Purpose) -> State {
-        self.people[who].purposes[purpose as usize]
-    }
-
-    fn has_ended(&self, who: Who, purpose: Purpose) -> bool {
-        matches!(self.state(who, purpose), State::Completed | State::Refused)
-    }
-
-    /// Returns the states of the references of a person that are not being erased.
-    fn states(&self, who: Who, purpose: Purpose) -> Vec<State> {
-        let present = self.family(who).into_iter().filter(|it| !self.is_erased(*it));
+    /// Returns the states of those in a family who are not fenced.
+    pub(super) fn states(&self, id: Id, purpose: Purpose) -> Vec<State> {
+        let present = self.family(id).into_iter().filter(|it| self.is_in_use(*it));
         present.map(|it| self.state(it, purpose)).collect()
     }
 
-    fn open_objections(&self, who: Who, purpose: Purpose) -> usize {
-        let is_theirs = |(_, by, to): &&(String, Who, Purpose)| {
-            self.person_of(*by) == self.person_of(who) && *to == purpose
+    pub(super) fn open_objections(&self, id: Id, purpose: Purpose) -> usize {
+        let is_theirs = |it: &&Case| {
+            it.is_pending && it.purpose == Some(purpose) && self.root(it.person) == self.root(id)
         };
-        self.objections.iter().filter(is_theirs).count()
+        self.cases.iter().filter(is_theirs).count()
+    }
+
+    /// Whether a purpose has ended for a person, or waits for the outcome of an objection.
+    pub(super) fn is_stopped(&self, id: Id, purpose: Purpose) -> bool {
+        self.has_ended(id, purpose) || self.open_objections(id, purpose) > 0
     }
 
     /// Whether data about someone may be processed for a purpose.
-    fn permits(&self, who: Who, purpose: Purpose) -> bool {
-        !self.is_blocked(who) && !self.has_ended(who, purpose) && self.open_objections(who, purpose) == 0
+    pub(super) fn permits(&self, id: Id, purpose: Purpose) -> bool {
+        self.is_in_use(id) && !self.is_restricted(id) && !self.is_stopped(id, purpose)
     }
 
     /// Whether someone's own data may be processed for a purpose.
-    pub(super) fn permits_owner(&self, who: Who, purpose: Purpose) -> bool {
-        self.permits(who, purpose)
-            && (purpose != Purpose::Offers || self.state(who, purpose) == State::Consented)
-    }
-
-    /// Whether the message of a chat may be written or read for a purpose.
-    pub(super) fn permits_chat(&self, chat: &Chat, purpose: Purpose) -> bool {
-        self.permits_owner(chat.who, purpose) && chat.about.is_none_or(|who| self.permits(who, purpose))
+    pub(super) fn permits_owner(&self, id: Id, purpose: Purpose) -> bool {
+        self.permits(id, purpose)
+            && (purpose != Purpose::Offers || self.state(id, purpose) == State::Consented)
     }
 
     /// Returns what a read for a purpose must return. What the model does not describe is as `actual`.
     pub(super) fn serves(&self, message: &Message, purpose: Purpose, actual: Served) -> Served {
-        let (chat, is_readable) = (&message.chat, self.permits_owner(message.chat.who, purpose));
-        let is_unopposed = |who| self.open_objections(who, chat.purpose) == 0;
-        let is_in_force = self.state(chat.who, chat.purpose) != State::Paused;
+        let (person, stored_for) = (message.person, message.chat.purpose);
+        let is_readable =
+            self.permits_owner(person, purpose) && (!message.may_be_removed || actual.reference);
+        let is_unopposed = |id| self.open_objections(id, stored_for) == 0;
+        let label = is_readable
+            && self.state(person, stored_for) != State::Paused
+            && !message.has_label_ended
+            && is_unopposed(person);
+        let reference = is_readable
+            && match self.has_unknown_ends && message.has_label_ended {
+                true => actual.reference,
+                false => !message.has_conversation_ended,
+            };
         Served {
-            message: is_in_force
+            message: label
                 && !message.has_ended
-                && is_unopposed(chat.who)
-                && chat.about.is_none_or(is_unopposed)
-                && self.permits_chat(chat, purpose),
-            label: is_readable && is_in_force && !message.has_label_ended && is_unopposed(chat.who),
-            title: is_readable
-                && if self.has_unknown_ends && message.has_label_ended {
-                    actual.title
-                } else {
-                    !message.has_title_ended
-                },
+                && message
+                    .about
+                    .is_none_or(|id| is_unopposed(id) && self.permits(id, purpose)),
+            label,
+            title: label && message.chat.renames,
+            reference,
+            is_closed: reference && message.is_closed.unwrap_or(actual.is_closed),
         }
     }
 
-    /// Whether a consent is in force under someone's own reference, and not only through a link to a person.
-    pub(super) fn has_own_consent(&self, who: Who) -> bool {
-        self.person_of(who) == who
-            && !self.is_erased(who)
-            && self.state(who, Purpose::Offers) == State::Consented
-    }
-
-    /// Whether the model describes an operation now. If not, it is skipped.
-    pub(super) fn describes(&self, op: Op) -> bool {
-        // The name of an erased person would create a new one.
-        if op.people().into_iter().any(|who| self.is_erased(who)) {
-            return false;
-        }
-        if let Op::Erase { who, .. } = op {
-            // A status names one objection, so of two that were linked, each needs its own key.
-            let has_two_objections = Purpose::ALL
-                .iter()
-                .any(|purpose| self.open_objections(who, *purpose) > 1);
-            return !has_two_objections && self.erasures.iter().all(|it| it.who != who);
-        }
-        !matches!(op, Op::Write(Chat { opener: Some(opener), .. }) if self.is_blocked(opener))
-    }
-
-    /// Changes the state of a purpose for all references of a person.
-    fn change(&mut self, who: Who, purpose: Purpose, change: impl Fn(State) -> State) {
-        for who in self.family(who) {
-            let state = &mut self.people[who].purposes[purpose as usize];
-            *state = change(*state);
+    /// Changes the state of a purpose for a family.
+    pub(super) fn change(&mut self, id: Id, purpose: Purpose, state: State) {
+        for id in self.family(id) {
+            self.people[id].purposes[purpose as usize] = state;
         }
     }
 
-    fn end(&mut self, who: Who, purpose: Purpose, state: State) {
-        self.change(who, purpose, |_| state);
-        let family = self.family(who);
-        self.objections
-            .retain(|(_, by, to)| !(family.contains(by) && *to == purpose));
+    pub(super) fn restrict(&mut self, id: Id, is_restricted: bool) {
+        for id in self.family(id) {
+            self.people[id].is_restricted = is_restricted;
+        }
+    }
+
+    pub(super) fn end(&mut self, id: Id, purpose: Purpose, state: State) {
+        self.change(id, purpose, state);
+        for at in 0..self.cases.len() {
+            self.cases[at].is_pending &=
+                self.cases[at].purpose != Some(purpose) || self.root(self.cases[at].person) != self.root(id);
+        }
+        let family = self.family(id);
         for message in self.messages.iter_mut().filter(|it| it.chat.purpose == purpose) {
-            message.has_label_ended |= family.contains(&message.chat.who);
+            message.has_label_ended |= family.contains(&message.person);
             message.has_ended |=
-                message.has_label_ended || message.chat.about.is_some_and(|it| family.contains(&it));
+                message.has_label_ended || message.about.is_some_and(|it| family.contains(&it));
         }
         let is_left = |purpose: Purpose| {
-            !self.has_ended(who, purpose)
-                && (purpose != Purpose::Offers || self.state(who, purpose) != State::Open)
+            !self.has_ended(id, purpose)
+                && (purpose != Purpose::Offers || self.state(id, purpose) != State::Open)
         };
         let is_any_left = Purpose::ALL.into_iter().any(is_left);
         for message in self
             .messages
             .iter_mut()
-            .filter(|it| it.chat.who == who && it.has_label_ended)
+            .filter(|it| it.person == id && it.has_label_ended)
         {
-            message.has_title_ended |= !(message.chat.lists_all && is_any_left);
+            message.has_conversation_ended |= !(message.chat.lists_all && is_any_left);
         }
     }
 
-    /// An open objection takes the place of a completion under another reference.
-    fn reopen_completed(&mut self, who: Who, purpose: Purpose) {
-        self.change(who, purpose, |state| {
-            if state == State::Completed {
-                State::Open
-            } else {
-                state
-            }
-        });
+    fn open_case(&mut self, id: &str, person: Id, purpose: Option<Purpose>, is_pending: bool) {
+        if !self
+            .cases
+            .iter()
+            .map(|it| &it.id)
+            .chain(&self.closed_cases)
+            .any(|it| it == id)
+        {
+            self.cases.push(Case {
+                id: id.to_owned(),
+                person,
+                purpose,
+                is_pending,
+            });
+        }
     }
 
-    fn object(&mut self, who: Who, purpose: Purpose, case: &str) {
+    fn object(&mut self, id: Id, purpose: Purpose, case: &str) {
         let has_ended = self
-            .states(who, purpose)
+            .states(id, purpose)
             .iter()
             .all(|it| matches!(it, State::Completed | State::Refused));
         if has_ended || purpose == Purpose::Offers {
-            self.end(who, purpose, State::Refused);
-        } else if self.open_objections(who, purpose) == 0 {
-            self.reopen_completed(who, purpose);
-            self.objections.push((case.to_owned(), who, purpose));
+            self.end(id, purpose, State::Refused);
+            self.open_case(case, id, Some(purpose), false);
+        } else if self.open_objections(id, purpose) == 0 {
+            // An open objection takes the place of a completion under another reference.
+            self.change(id, purpose, State::Open);
+            self.open_case(case, id, Some(purpose), true);
         }
     }
 
     fn close(&mut self, case: &str, outcome: Outcome) {
-        self.cases.retain(|it| it != case);
         self.closed_cases.push(case.to_owned());
-        if let Some(at) = self.objections.iter().position(|(id, _, _)| id == case) {
-            let (_, who, purpose) = self.objections.remove(at);
-            if outcome == Outcome::Fulfilled {
-                self.end(who, purpose, State::Refused);
+        let closed = self.cases.extract_if(.., |it| it.id == case).next();
+        if let Some(Case {
+            person,
+            purpose: Some(purpose),
+            is_pending: true,
+            ..
+        }) = closed
+        {
+            match outcome {
+                Outcome::Fulfilled => self.end(person, purpose, State::Refused),
+                Outcome::Refused | Outcome::Withdrawn => self.change(person, purpose, State::Resumed),
             }
         }
     }
 
-    /// The stricter of the two people's own decisions wins.
-    fn link(&mut self, visitor: Who, person: Who) {
-        self.people[visitor].link = Some(person);
-        for purpose in Purpose::ALL {
-            let states = self.states(person, purpose);
-            if states.contains(&State::Refused) {
-                self.end(person, purpose, State::Refused);
-            } else if self.open_objections(person, purpose) > 0 {
-                self.reopen_completed(person, purpose);
-            } else if let Some(consent) = [State::Consented, State::Paused]
-                .into_iter()
-                .find(|it| states.contains(it))
-            {
-                // A visitor who is being erased learns of it only through the person.
-                let reaches_all = self.state(person, purpose) != State::Completed;
-                for who in self.family(person) {
-                    if matches!(self.state(who, purpose), State::Open | State::Paused)
-                        && (reaches_all || !self.is_erased(who))
-                    {
-                        self.people[who].purposes[purpose as usize] = consent;
-                    }
-                }
-            }
-        }
-    }
-
-    fn consent(&mut self, who: Who) {
-        let is_repeated = self
-            .states(who, Purpose::Offers)
+    fn consent(&mut self, id: Id) {
+        if self
+            .states(id, Purpose::Offers)
             .iter()
-            .all(|it| *it == State::Consented);
-        // A visitor cannot reverse what has ended.
-        if !is_repeated && (self.person_of(who) == who || !self.has_ended(who, Purpose::Offers)) {
-            self.change(who, Purpose::Offers, |_| State::Consented);
+            .any(|it| *it != State::Consented)
+        {
+            self.change(id, Purpose::Offers, State::Consented);
         }
     }
 
-    fn complete(&mut self, who: Who, purpose: Purpose) {
+    fn complete(&mut self, id: Id, purpose: Purpose) {
         let is_refused =
-            self.open_objections(who, purpose) > 0 || self.states(who, purpose).contains(&State::Refused);
+            self.open_objections(id, purpose) > 0 || self.states(id, purpose).contains(&State::Refused);
         self.end(
-            who,
+            id,
             purpose,
             if is_refused {
                 State::Refused
@@ -298,72 +256,71 @@ impl Model {
         );
     }
 
-    fn pause_consents(&mut self) {
-        for state in self
-            .people
-            .iter_mut()
-            .flat_map(|it| &mut it.purposes)
-            .filter(|it| **it == State::Consented)
+    fn resume(&mut self, id: Id, purpose: Purpose) {
+        if self
+            .states(id, purpose)
+            .iter()
+            .any(|it| matches!(it, State::Completed | State::Refused))
         {
-            *state = State::Paused;
+            self.has_resumed = true;
+            self.change(id, purpose, State::Resumed);
         }
     }
 
-    fn resume(&mut self, who: Who, purpose: Purpose, by_dpo: bool) {
-        let states = self.states(who, purpose);
-        let may_resume = match states.contains(&State::Refused) {
-            true => by_dpo && self.person_of(who) == who,
-            false => states.contains(&State::Completed),
-        };
-        if may_resume && purpose != Purpose::Offers {
-            self.change(who, purpose, |_| State::Open);
+    fn let_days_pass(&mut self) {
+        for at in 0..self.messages.len() {
+            let Message {
+                person, about, chat, ..
+            } = self.messages[at];
+            let is_kept = !self.is_in_use(person) || self.is_restricted(person);
+            let is_known = self.holds.is_empty() && about.is_none() && chat.opener.is_none();
+            self.messages[at].is_closed = (is_kept || is_known).then_some(!is_kept);
         }
     }
 
     /// Applies an operation that has succeeded. `id` names what it created, closed, released or cancelled.
-    pub(super) fn apply(&mut self, op: Op, id: &str) {
+    pub(super) fn apply(&mut self, (by, op): Step, id: &str) {
+        let people = Vec::from_iter(op.people().into_iter().filter_map(|who| self.current(who)));
+        let person = people.first().copied().unwrap_or_default();
         match op {
             Op::Write(chat) => self.messages.push(Message {
                 chat,
+                person,
+                about: chat.about.map(|_| people[1]),
                 name: id.to_owned(),
                 has_ended: false,
                 has_label_ended: false,
-                has_title_ended: false,
+                has_conversation_ended: false,
+                may_be_removed: false,
+                is_closed: Some(false),
             }),
-            Op::Consent(who) => self.consent(who),
-            Op::Withdraw(who) => self.end(who, Purpose::Offers, State::Refused),
-            Op::Object(who, purpose) => self.object(who, purpose, id),
-            Op::Review(_) => {}
-            Op::Widen => self.pause_consents(),
+            Op::Consent(_) => self.consent(person),
+            Op::Start(_, request) if !self.people[person].starts.contains(&request) => {
+                self.people[person].starts.push(request);
+                self.consent(person);
+            }
+            Op::Withdraw(_) => self.end(person, Purpose::Offers, State::Refused),
+            Op::Object(_, Purpose::Support) if by == By::Person => {}
+            Op::Object(_, purpose) => self.object(person, purpose, id),
+            Op::Review(_) => self.open_case(id, person, None, false),
+            Op::Widen => {
+                let states = self.people.iter_mut().flat_map(|it| &mut it.purposes);
+                states
+                    .filter(|it| **it == State::Consented)
+                    .for_each(|it| *it = State::Paused);
+            }
             Op::Close(_, outcome) => self.close(id, outcome),
-            Op::Complete(who, purpose) => self.complete(who, purpose),
-            Op::Resume { who, purpose, by_dpo } => self.resume(who, purpose, by_dpo),
-            Op::Restrict(who) | Op::Lift(who) => {
-                for who in self.family(who) {
-                    self.people[who].is_restricted = matches!(op, Op::Restrict(_));
-                }
-            }
-            Op::Link { visitor, person } => self.link(visitor, person),
-            Op::Hold(_) => self.holds.push(id.to_owned()),
-            Op::Release(_) => self.holds.retain(|it| it != id),
-            Op::Erase { who, is_final } => {
-                let (id, messages) = (id.to_owned(), self.messages.len());
-                self.erasures.push(Erasure {
-                    id,
-                    who,
-                    is_final,
-                    has_started: false,
-                    is_lifted: false,
-                    messages,
-                });
-            }
-            Op::Cancel(_) => self.erasures.retain(|it| it.id != id),
+            Op::Complete(_, purpose) => self.complete(person, purpose),
+            Op::Resume(_, purpose) => self.resume(person, purpose),
+            Op::Restrict(_) => self.restrict(person, true),
+            Op::Lift(_) => self.restrict(person, false),
+            Op::Link { visitor, .. } => self.link(visitor, people[1]),
+            Op::Hold(_) => self.holds.push((id.to_owned(), person)),
+            Op::Release(_) => self.holds.retain(|(hold, _)| hold != id),
+            Op::Cancel(_) => self.cancel(id),
+            Op::Days => self.let_days_pass(),
+            Op::Start(..) | Op::Erase(..) | Op::Repeat | Op::Pull => {}
         }
-        self.has_unknown_ends |= matches!(op, Op::Hold(_) | Op::Erase { .. } | Op::Link { .. });
-        if matches!(op, Op::Object(..) | Op::Review(_))
-            && !self.cases.iter().chain(&self.closed_cases).any(|it| it == id)
-        {
-            self.cases.push(id.to_owned());
-        }
+        self.has_unknown_ends |= matches!(op, Op::Hold(_) | Op::Erase(..) | Op::Link { .. });
     }
 }

@@ -24,6 +24,7 @@ const QUESTION: Chat = Chat {
     about: None,
     opener: Some(1),
     lists_all: true,
+    renames: false,
 };
 /// That agent's message, for a purpose that needs the visitor's consent.
 const OFFER: Chat = Chat {

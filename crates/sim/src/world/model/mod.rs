@@ -3,20 +3,32 @@
 //! able to end every blocked state.
 
 mod calls;
+mod compare;
+mod erasures;
 mod expected;
+pub mod known;
 pub mod late_key;
 mod ops;
+mod people;
+mod reads;
+mod refusals;
 mod sequence;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use eunoe_types::TenantId;
 use futures::FutureExt as _;
 use futures::future::join_all;
+use tokio_util::sync::CancellationToken;
 
 use super::World;
+use super::faults::day_jumps::DAYS_MS;
 use super::faults::nemesis::MS;
 use super::net::Micros;
 use super::run::{BOOTSTRAP_MAX, Options, on_own_thread};
-use ops::Op;
+use known::Known;
+use ops::Step;
 use sequence::{Sequence, Violation};
 
 /// Number of sequences of a seed. They run concurrently, each in its own tenant.
@@ -25,21 +37,23 @@ const SEQUENCES: usize = 16;
 const LENGTH: usize = 36;
 /// All sequences of a batch must end within this time.
 const BATCH_MAX: Micros = 600_000 * MS;
+/// Seconds in which the nodes confirm a new day and close the idle conversations.
+const EXPIRY_S: u32 = 10;
 /// The review of a hold is due after more days than any simulation lasts.
 const REVIEW_DAYS: u32 = 1_000;
 
 /// A sequence that ends with a violation.
 struct Failure {
-    ops: Vec<Op>,
+    ops: Vec<Step>,
     violation: Violation,
 }
 
-/// Runs the sequences of a seed.
+/// Runs the sequences of a seed, and returns the known faults that they met.
 ///
 /// # Errors
 ///
 /// A violation, and a sequence that leads to one and from which no single operation can be deleted.
-pub fn check(seed: u64, options: Options) -> Result<(), String> {
+pub fn check(seed: u64, options: Options) -> Result<BTreeSet<Known>, String> {
     let options = Options {
         wide: false,
         ..options
@@ -48,7 +62,7 @@ pub fn check(seed: u64, options: Options) -> Result<(), String> {
 }
 
 impl World {
-    fn check_model(mut self) -> Result<(), String> {
+    fn check_model(mut self) -> Result<BTreeSet<Known>, String> {
         self.bootstrap();
         if !self.run_until(BOOTSTRAP_MAX, World::all_serve) {
             return Err("the realm did not bootstrap".to_owned());
@@ -56,8 +70,9 @@ impl World {
         let sequences = (0..SEQUENCES)
             .map(|_| ops::sequence(&mut self.random, LENGTH))
             .collect();
-        let Some(mut failure) = self.shortest_failure(sequences)? else {
-            return Ok(());
+        let mut failure = match self.run_batch(sequences)? {
+            Ok(known) => return Ok(known),
+            Err(failure) => failure,
         };
         // Delete runs of operations, and shorter runs once that no longer keeps the violation.
         let mut run = 8;
@@ -69,9 +84,9 @@ impl World {
                 ]
                 .concat()
             };
-            match self.shortest_failure((0..failure.ops.len()).step_by(run).map(without).collect())? {
-                Some(shorter) => failure = shorter,
-                None => run /= 2,
+            match self.run_batch((0..failure.ops.len()).step_by(run).map(without).collect())? {
+                Err(shorter) => failure = shorter,
+                Ok(_) => run /= 2,
             }
         }
         let lines: Vec<String> = failure.ops.iter().map(|op| format!("\n    {op:?}")).collect();
@@ -91,28 +106,46 @@ impl World {
             review: self.clocks.common_time().after_days(REVIEW_DAYS),
             model: expected::Model::default(),
             count: number,
+            recipient: Default::default(),
+            known: BTreeSet::new(),
+            days: Default::default(),
         }
     }
 
-    /// Runs sequences concurrently, and returns the one that fails after the fewest operations.
-    fn shortest_failure(&mut self, sequences: Vec<Vec<Op>>) -> Result<Option<Failure>, String> {
-        let runs = sequences.into_iter().enumerate().map(|(number, mut ops)| {
-            let sequence = self.sequence(number);
+    /// Runs sequences concurrently. Returns the known faults that they met, or the shortest failure.
+    fn run_batch(&mut self, sequences: Vec<Vec<Step>>) -> Result<Result<BTreeSet<Known>, Failure>, String> {
+        let (running, passed) = (Arc::new(()), CancellationToken::new());
+        let runs = sequences.into_iter().enumerate().map(|(number, ops)| {
+            let sequence = Sequence {
+                days: (Some(Arc::clone(&running)), passed.clone()),
+                ..self.sequence(number)
+            };
             async move {
-                let (length, violation) = Box::pin(sequence.run(&ops)).await.err()?;
-                ops.truncate(length);
-                Some(Failure { ops, violation })
+                let result = Box::pin(sequence.run(&ops)).await;
+                result.map_err(|(length, violation)| Failure {
+                    ops: ops[..length].to_vec(),
+                    violation,
+                })
             }
         });
         let batch = self.clients.spawn(join_all(runs.collect::<Vec<_>>()));
+        self.run_until(BATCH_MAX, |_| Arc::strong_count(&running) == 1);
+        if !self.run_until_finished(MS, &batch) {
+            self.clocks.advance_all(DAYS_MS);
+            for _ in 0..EXPIRY_S {
+                self.confirm_days();
+                self.run_for(1_000 * MS);
+            }
+            passed.cancel();
+        }
         self.run_until_finished(BATCH_MAX, &batch);
-        let failures = batch
+        let mut results = batch
             .now_or_never()
             .ok_or("the sequences did not end")?
             .map_err(|error| error.to_string())?;
-        Ok(failures
+        results.sort_by_key(|result| result.as_ref().err().map(|failure| failure.ops.len()));
+        Ok(results
             .into_iter()
-            .flatten()
-            .min_by_key(|failure| failure.ops.len()))
+            .try_fold(BTreeSet::new(), |all, known| Ok(&all | &known?)))
     }
 }

@@ -6,8 +6,28 @@ use rand::rngs::SmallRng;
 /// Number of people in a sequence.
 pub(super) const PEOPLE: usize = 4;
 
-/// A person's number.
+/// The number of a reference.
 pub(super) type Who = usize;
+
+/// Who makes a call, and the reads after it. A call that the role may not make is the platform's or the DPO's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum By {
+    Platform,
+    Dpo,
+    Person,
+}
+
+/// An operation with its caller.
+pub(super) type Step = (By, Op);
+
+/// How long an erasure can be cancelled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Wait {
+    None,
+
+    /// Longer than any sequence takes.
+    Month,
+}
 
 /// A purpose of the policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,6 +63,8 @@ pub(super) struct Chat {
     pub(super) opener: Option<Who>,
     /// Whether the conversation lists every purpose.
     pub(super) lists_all: bool,
+    /// Whether its title is then changed, which a hold would refuse.
+    pub(super) renames: bool,
 }
 
 /// A call. A number selects one of the open cases, holds or erasures, modulo their count.
@@ -50,16 +72,14 @@ pub(super) struct Chat {
 pub(super) enum Op {
     Write(Chat),
     Consent(Who),
+    /// Starts a conversation with a consent, under one of two request ids.
+    Start(Who, bool),
     Withdraw(Who),
     Object(Who, Purpose),
     Review(Who),
     Close(usize, Outcome),
     Complete(Who, Purpose),
-    Resume {
-        who: Who,
-        purpose: Purpose,
-        by_dpo: bool,
-    },
+    Resume(Who, Purpose),
     Restrict(Who),
     Lift(Who),
     Link {
@@ -68,14 +88,16 @@ pub(super) enum Op {
     },
     Hold(Who),
     Release(usize),
-    /// A final erasure has no period in which it can be cancelled.
-    Erase {
-        who: Who,
-        is_final: bool,
-    },
+    Erase(Who, Wait),
     Cancel(usize),
     /// Changes the purpose that is based on consent.
     Widen,
+    /// Makes the previous call again.
+    Repeat,
+    /// The recipient pulls and acknowledges its notifications.
+    Pull,
+    /// Lets two weeks pass, once all sequences have come this far.
+    Days,
 }
 
 impl Op {
@@ -92,33 +114,72 @@ impl Op {
             | Self::Object(who, _)
             | Self::Review(who)
             | Self::Complete(who, _)
-            | Self::Resume { who, .. }
+            | Self::Resume(who, _)
+            | Self::Start(who, _)
             | Self::Restrict(who)
             | Self::Lift(who)
             | Self::Hold(who)
-            | Self::Erase { who, .. } => vec![who],
-            Self::Close(..) | Self::Release(_) | Self::Cancel(_) | Self::Widen => Vec::new(),
+            | Self::Erase(who, _) => vec![who],
+            Self::Close(..)
+            | Self::Release(_)
+            | Self::Cancel(_)
+            | Self::Widen
+            | Self::Repeat
+            | Self::Pull
+            | Self::Days => Vec::new(),
+        }
+    }
+
+    /// Returns those who get a key if they have none.
+    pub(super) fn stores(self) -> Vec<Who> {
+        if let Self::Link { person, .. } = self {
+            return vec![person];
+        }
+        match matches!(self, Self::Write(_) | Self::Consent(_) | Self::Start(..)) {
+            true => self.people(),
+            false => Vec::new(),
+        }
+    }
+
+    /// Whether making the call again must change nothing.
+    pub(super) fn is_idempotent(self) -> bool {
+        !matches!(self, Self::Write(_) | Self::Hold(_)) && !self.people().is_empty()
+    }
+}
+
+impl Chat {
+    /// A conversation that concerns one person.
+    pub(super) fn of(who: Who, purpose: Purpose, lists_all: bool) -> Self {
+        Self {
+            who,
+            purpose,
+            about: None,
+            opener: None,
+            lists_all,
+            renames: true,
         }
     }
 }
 
 /// Returns a random sequence. It starts with a conversation for each person, and favours one purpose, so that
 /// its operations meet.
-pub(super) fn sequence(random: &mut SmallRng, length: usize) -> Vec<Op> {
+pub(super) fn sequence(random: &mut SmallRng, length: usize) -> Vec<Step> {
     let favourite = Purpose::ALL[random.random_range(0..3)];
-    let first = |who| {
-        Op::Write(Chat {
-            who,
-            purpose: Purpose::Support,
-            about: None,
-            opener: None,
-            lists_all: true,
-        })
-    };
-    (0..PEOPLE)
-        .map(first)
-        .chain((0..length).map(|_| operation(random, favourite)))
-        .collect()
+    let mut steps = Vec::from_iter(
+        (0..PEOPLE).map(|who| (By::Platform, Op::Write(Chat::of(who, Purpose::Support, true)))),
+    );
+    for at in 0..length {
+        let by = [By::Platform, By::Dpo, By::Person][random.random_range(0..3)];
+        steps.push((
+            by,
+            if at == length * 2 / 3 {
+                Op::Days
+            } else {
+                operation(random, favourite)
+            },
+        ));
+    }
+    steps
 }
 
 fn operation(random: &mut SmallRng, favourite: Purpose) -> Op {
@@ -128,16 +189,17 @@ fn operation(random: &mut SmallRng, favourite: Purpose) -> Op {
         .get(random.random_range(0..8))
         .copied()
         .unwrap_or(favourite);
-    match random.random_range(0..41) {
+    match random.random_range(0..52) {
         0..=6 => Op::Write(Chat {
             who,
             purpose,
             about: random.random_ratio(1, 4).then_some(other),
             opener: random.random_ratio(1, 5).then_some(third),
             lists_all: random.random(),
+            renames: true,
         }),
         7..=9 => Op::Consent(who),
-        10 => Op::Withdraw(who),
+        10 | 46 => Op::Withdraw(who),
         11..=13 => Op::Object(who, purpose),
         14 => Op::Review(who),
         15..=17 => Op::Close(
@@ -145,12 +207,8 @@ fn operation(random: &mut SmallRng, favourite: Purpose) -> Op {
             [Outcome::Fulfilled, Outcome::Refused, Outcome::Withdrawn][random.random_range(0..3)],
         ),
         18..=19 => Op::Complete(who, purpose),
-        20..=22 => Op::Resume {
-            who,
-            purpose,
-            by_dpo: random.random(),
-        },
-        23 => Op::Restrict(who),
+        20..=22 => Op::Resume(who, purpose),
+        23 | 47 => Op::Restrict(who),
         24..=26 => Op::Lift(who),
         27..=30 => Op::Link {
             visitor: who.max(other),
@@ -158,11 +216,11 @@ fn operation(random: &mut SmallRng, favourite: Purpose) -> Op {
         },
         31 => Op::Hold(who),
         32..=33 => Op::Release(number),
-        34..=36 => Op::Erase {
-            who,
-            is_final: random.random_ratio(1, 4),
-        },
+        34..=36 | 48 => Op::Erase(who, if number == 0 { Wait::None } else { Wait::Month }),
         37 => Op::Widen,
+        38..=40 => Op::Start(who, random.random_ratio(1, 4)),
+        41..=42 => Op::Repeat,
+        43..=44 => Op::Pull,
         _ => Op::Cancel(number),
     }
 }

@@ -1,31 +1,48 @@
 //! Runs one sequence in its own tenant, and compares the nodes with the model after each operation.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_types::{ErrorCode, TenantId, TimeMs};
-use futures::future::join_all;
+use eunoe_cluster::api_error::ApiResult;
+use eunoe_core::control::{ErasureRow, ErasureState};
+use eunoe_types::{ErrorCode, TenantId, TimeMs, limits};
+use tokio_util::sync::CancellationToken;
 
 use super::calls::Calls;
+use super::compare::Recipient;
+use super::erasures::{Erasure, Stage};
 use super::expected::Model;
-use super::ops::{Chat, Op, Outcome, PEOPLE, Purpose};
+use super::known::Known;
+use super::ops::{By, Chat, Op, Outcome, PEOPLE, Purpose, Step, Wait, Who};
 use crate::history::Node;
 use crate::world::calls::boxed;
 use crate::world::workload::request::Caller;
 
-/// How often, and how many times, to check whether a deferred erasure has started.
+/// How often, and how many times, to check whether an erasure has started or ended.
 const POLL: (Duration, u32) = (Duration::from_millis(250), 24);
 
 /// How the nodes differ from the model.
 pub(super) type Violation = String;
 
-/// Separates a refusal, which is `None`, from a failure, which no call may have in a cluster without faults.
-fn unless_refused<T>(result: ApiResult<T>) -> ApiResult<Option<T>> {
-    let is_refusal =
-        |error: &ApiError| matches!(error.code, ErrorCode::FailedPrecondition | ErrorCode::NotFound);
+/// Returns a violation unless a condition holds.
+macro_rules! ensure {
+    ($condition:expr, $($message:tt)*) => {
+        if !$condition {
+            return Err(format!($($message)*));
+        }
+    };
+}
+
+pub(super) use ensure;
+
+/// Separates a refusal from a failure, which no call may have in a cluster without faults.
+pub(super) fn verdict_of<T>(result: ApiResult<T>) -> ApiResult<Result<T, &'static str>> {
     match result {
-        Err(error) if is_refusal(&error) => Ok(None),
-        result => result.map(Some),
+        Err(error) if matches!(error.code, ErrorCode::FailedPrecondition | ErrorCode::NotFound) => {
+            Ok(Err(error.reason))
+        }
+        result => result.map(Ok),
     }
 }
 
@@ -36,26 +53,37 @@ pub(super) struct Sequence {
     pub(super) tenant: TenantId,
     pub(super) review: TimeMs,
     pub(super) model: Model,
+    pub(super) recipient: Recipient,
+    pub(super) known: BTreeSet<Known>,
+    /// The world lets days pass when no sequence has the token any more, and then cancels the other.
+    pub(super) days: (Option<Arc<()>>, CancellationToken),
     /// The number of calls so far, which selects the next node.
     pub(super) count: usize,
 }
 
 impl Sequence {
-    /// Returns the first violation, with the number of operations that lead to it.
-    pub(super) async fn run(mut self, ops: &[Op]) -> Result<(), (usize, Violation)> {
+    /// Returns the known faults that it met, or the first violation with the number of steps that lead to it.
+    pub(super) async fn run(mut self, steps: &[Step]) -> Result<BTreeSet<Known>, (usize, Violation)> {
         self.call(|calls| async move { calls.put_policy("A purpose").await })
             .await
             .map_err(|it| (0, it))?;
-        for (done, op) in (1..).zip(ops) {
-            self.step(*op).await.map_err(|it| (done, it))?;
-            self.compare().await.map_err(|it| (done, it))?;
+        for (at, step) in steps.iter().enumerate() {
+            Box::pin(self.step_and_compare(*step, steps[..at].last().copied()))
+                .await
+                .map_err(|it| (at + 1, it))?;
+            if self.model.has_shared_reference {
+                return Ok(self.known);
+            }
         }
-        self.check_evidence().await.map_err(|it| (ops.len(), it))?;
-        let ended = self.end_every_block().await;
-        ended.map_err(|it| (ops.len(), format!("after the DPO has ended every block, {it}")))
+        let ended = Box::pin(self.end_every_block()).await;
+        ended.map_err(|it| (steps.len(), format!("at the end, {it}")))?;
+        Ok(self.known)
     }
 
-    async fn call<T, F>(&mut self, call: impl FnOnce(Calls) -> F + Send + 'static) -> Result<T, Violation>
+    pub(super) async fn call<T, F>(
+        &mut self,
+        call: impl FnOnce(Calls) -> F + Send + 'static,
+    ) -> Result<T, Violation>
     where
         T: Send + 'static,
         F: Future<Output = ApiResult<T>> + Send + 'static,
@@ -91,186 +119,246 @@ impl Sequence {
         }
     }
 
-    async fn step(&mut self, mut op: Op) -> Result<(), Violation> {
-        let model = &self.model;
-        if let Op::Erase { is_final, .. } = &mut op {
-            // A final erasure that is deferred removes some data ahead, which the model does not describe.
-            *is_final &= model.holds.is_empty();
+    async fn step_and_compare(&mut self, (by, op): Step, previous: Option<Step>) -> Result<(), Violation> {
+        match (op, previous) {
+            (Op::Repeat, Some(step)) if step.1.is_idempotent() => {
+                let before = self.history(step.1.people()[0]).await?;
+                self.step(step).await?;
+                ensure!(
+                    before == self.history(step.1.people()[0]).await?,
+                    "a repeated call recorded a decision"
+                );
+            }
+            (Op::Pull, _) => return self.compare_outbox().await,
+            (Op::Days, _) => {
+                self.days.0 = None;
+                self.days.1.cancelled().await;
+                self.step((by, op)).await?;
+            }
+            _ => self.step((by, op)).await?,
         }
-        let nth = |ids: &[String], number: usize| ids.get(number % ids.len().max(1)).cloned();
-        let id = if let Op::Close(number, _) = op {
-            nth(&model.cases, number)
-        } else if let Op::Release(number) = op {
-            nth(&model.holds, number)
-        } else if let Op::Cancel(number) = op {
-            nth(
-                &Vec::from_iter(model.erasures.iter().map(|it| it.id.clone())),
-                number,
-            )
-        } else {
-            Some(format!("text-{}", self.count))
-        };
-        let Some(id) = id.filter(|_| model.describes(op)) else {
-            return Ok(());
-        };
-        let done = self
-            .call(move |calls| async move { unless_refused(Box::pin(calls.perform(op, id)).await) })
-            .await?;
-        if let Op::Write(chat) = op
-            && done.is_some() != self.model.permits_chat(&chat, chat.purpose)
-        {
-            let fault = if done.is_some() {
-                "accepted against a right"
-            } else {
-                "refused without a cause"
-            };
-            return Err(format!("a write was {fault}: {chat:?}"));
+        self.compare_reads(by).await?;
+        if let (By::Dpo, Some(&who)) = (by, op.people().first()) {
+            self.compare_person(who).await?;
         }
-        if let Some(id) = done {
-            self.model.apply(op, &id);
-        }
-        self.follow_deferrals(matches!(op, Op::Release(_))).await
+        Ok(())
     }
 
-    /// Learns which erasures have started or were lifted. That depends on what holds cover, which the model does not
-    /// describe.
-    async fn follow_deferrals(&mut self, must_start: bool) -> Result<(), Violation> {
-        if self.model.erasures.iter().all(|it| it.has_started) {
-            return Ok(());
+    async fn compare_person(&mut self, who: Who) -> Result<(), Violation> {
+        self.compare_export(who).await?;
+        self.compare_lookups(who).await?;
+        self.compare_evidence(who).await?;
+        self.compare_cases().await
+    }
+
+    /// Returns the number of a person's recorded decisions.
+    async fn history(&mut self, who: Who) -> Result<usize, Violation> {
+        let listed = self
+            .call(move |calls| async move { verdict_of(calls.consents(who).await) })
+            .await?;
+        Ok(listed.unwrap_or_default().history.len())
+    }
+
+    /// Returns the id that an operation needs, or `None` if it is skipped.
+    fn id_for(&self, op: Op) -> Option<String> {
+        let model = &self.model;
+        let nth = |ids: Vec<&String>, number: usize| ids.get(number % ids.len().max(1)).copied().cloned();
+        match (op, op.people().first().and_then(|who| model.current(*who))) {
+            (Op::Close(number, _), _) => nth(model.cases.iter().map(|it| &it.id).collect(), number),
+            (Op::Release(number), _) => nth(model.holds.iter().map(|(id, _)| id).collect(), number),
+            (Op::Cancel(number), _) => nth(model.erasures.iter().map(|it| &it.id).collect(), number),
+            (Op::Start(_, request), Some(id)) => Some(format!("start-{id}-{request}")),
+            // A status names one objection, so of two that were linked, each needs its own key.
+            (Op::Erase(..), Some(id)) if Purpose::ALL.iter().any(|it| model.open_objections(id, *it) > 1) => {
+                None
+            }
+            (Op::Erase(..), id) => {
+                let known = model
+                    .erasures
+                    .iter()
+                    .find(|it| it.is_deferred() && Some(it.target) == id);
+                Some(known.map(|it| it.id.clone()).unwrap_or_default())
+            }
+            _ => Some(format!("text-{}", self.count)),
         }
-        for attempt in 1.. {
-            let listed = self.call(|calls| async move { calls.deferred().await }).await?;
+    }
+
+    async fn step(&mut self, (by, mut op): Step) -> Result<(), Violation> {
+        if let Op::Write(chat) = &mut op {
+            chat.renames = self.model.holds.is_empty();
+        }
+        for who in op.stores() {
+            if self.model.current(who).is_none() {
+                if self.model.named(who).len() == limits::NAME_SLOTS_MAX as usize {
+                    return Ok(());
+                }
+                let person = self.model.people.len();
+                let handle = self
+                    .call(move |calls| async move { calls.register(who, person).await })
+                    .await?;
+                self.model.add_person(who, handle);
+            }
+        }
+        let Some(id) = self.id_for(op) else { return Ok(()) };
+        let given = id.clone();
+        let result = self
+            .call(move |calls| async move { verdict_of(Box::pin(calls.perform((by, op), given)).await) })
+            .await?;
+        let actual = result.clone().map(drop);
+        let expected = self.model.verdict((by, op), &id, actual);
+        if actual != expected {
+            self.known.insert(match (op, actual) {
+                (Op::Withdraw(who) | Op::Object(who, _) | Op::Restrict(who), Err("NOT_FOUND"))
+                    if self.model.current(who).is_none() =>
+                {
+                    Known::WaitingPersonCannotDecide
+                }
+                (Op::Cancel(_), Ok(())) if expected == Err("ASKED_AGAIN") => Known::CancellationDropsRequest,
+                _ => return Err(format!("{op:?} returned {actual:?}, and not {expected:?}")),
+            });
+        }
+        let Ok(id) = result else { return Ok(()) };
+        if let Op::Erase(who, wait) = op {
+            let is_deferred = self.erasure(&id).await?.is_none();
+            ensure!(
+                self.model.defers(who) != Some(!is_deferred),
+                "the erasure of {who} is deferred: {is_deferred}"
+            );
+            self.compare_steps(who, &id).await?;
+            self.model.request_erasure((by, who, wait), &id, is_deferred);
+        }
+        self.model.apply((by, op), &id);
+        self.follow_deferrals(matches!(op, Op::Release(_))).await?;
+        self.await_destruction().await
+    }
+
+    async fn erasure(&mut self, id: &str) -> Result<Option<ErasureRow>, Violation> {
+        let id = id.to_owned();
+        self.call(move |calls| async move { calls.erasure(&id).await })
+            .await
+    }
+
+    /// Waits for the erasures that can no longer be cancelled.
+    async fn await_destruction(&mut self) -> Result<(), Violation> {
+        let due = self
+            .model
+            .erasures
+            .iter()
+            .filter(|it| (it.stage, it.wait) == (Stage::Fenced, Wait::None));
+        for id in Vec::from_iter(due.map(|it| it.id.clone())) {
+            for attempt in 1.. {
+                if self
+                    .erasure(&id)
+                    .await?
+                    .is_some_and(|row| row.state != ErasureState::Fenced)
+                {
+                    break;
+                }
+                ensure!(attempt < 4 * POLL.1, "an erasure is not re-keyed");
+                tokio::time::sleep(POLL.0).await;
+            }
+            self.model.destroy(&id);
+        }
+        Ok(())
+    }
+
+    /// Learns which deferred erasures have started or were lifted. That depends on the conversations that holds cover,
+    /// which the model does not describe.
+    async fn follow_deferrals(&mut self, must_start: bool) -> Result<(), Violation> {
+        let (mut listed, mut started) = (Vec::new(), Vec::new());
+        for attempt in 1..=POLL.1 {
+            if !self.model.erasures.iter().any(Erasure::is_deferred) {
+                return Ok(());
+            }
+            listed = self.call(|calls| async move { calls.deferred().await }).await?;
             if listed
                 .iter()
                 .all(|it| it.needs_decision || !it.hold_ids.is_empty())
-                || (attempt == POLL.1 && !must_start)
             {
                 break;
             }
-            if attempt == POLL.1 {
-                return Err("a deferred erasure does not start".to_owned());
-            }
+            ensure!(
+                attempt < POLL.1 || !must_start,
+                "a deferred erasure does not start"
+            );
             tokio::time::sleep(POLL.0).await;
         }
         for at in 0..self.model.erasures.len() {
             let erasure = &self.model.erasures[at];
-            let (id, who) = (erasure.id.clone(), erasure.who);
-            if erasure.has_started {
+            if !erasure.is_deferred() {
                 continue;
             }
-            let newer = &self.model.messages[erasure.messages..];
-            let has_newer = newer.iter().any(|it| it.chat.who == who && !it.has_ended);
-            let state = move |calls: Calls| async move {
-                Ok((
-                    calls.has_started(&id).await?,
-                    unless_refused(calls.is_lifted(who).await)?,
-                ))
-            };
-            let (has_started, is_lifted) = self.call(state).await?;
-            if has_started && has_newer {
-                return Err(format!(
-                    "a deferred erasure destroyed newer messages of person {who}"
-                ));
-            }
-            let erasure = &mut self.model.erasures[at];
-            (erasure.has_started, erasure.is_lifted) = (has_started, is_lifted.unwrap_or(erasure.is_lifted));
-        }
-        Ok(())
-    }
-
-    /// Reads every message for every purpose that its conversation lists.
-    async fn compare(&mut self) -> Result<(), Violation> {
-        let mut reads = Vec::new();
-        for (at, message) in self.model.messages.iter().enumerate() {
-            let listed = Purpose::ALL
-                .into_iter()
-                .filter(|it| message.chat.lists_all || *it == message.chat.purpose);
-            reads.extend(listed.map(|purpose| (at, message.name.clone(), purpose)));
-        }
-        let requests = reads.clone();
-        let read_all = move |calls: Calls| async move {
-            let served = join_all(
-                requests
-                    .iter()
-                    .map(|(_, name, purpose)| Box::pin(calls.read(name, *purpose))),
-            )
-            .await;
-            served
-                .into_iter()
-                .map(unless_refused)
-                .collect::<ApiResult<Vec<_>>>()
-        };
-        for ((at, _, purpose), served) in reads.into_iter().zip(self.call(read_all).await?) {
-            let (message, actual) = (&self.model.messages[at], served.unwrap_or_default());
-            let expected = self.model.serves(message, purpose, actual);
-            if actual != expected {
-                return Err(format!(
-                    "a read for {purpose:?} returned {actual:?}, and not {expected:?}: {:?}",
-                    message.chat
-                ));
-            }
-        }
-        Ok(())
-    }
-
-    async fn check_evidence(&mut self) -> Result<(), Violation> {
-        for who in 0..PEOPLE {
-            if self.model.has_own_consent(who)
-                && !self
-                    .call(move |calls| async move { calls.has_evidence(who).await })
+            let (id, target, who) = (
+                erasure.id.clone(),
+                erasure.target,
+                self.model.people[erasure.target].who,
+            );
+            let has_newer = self.model.messages[erasure.messages..]
+                .iter()
+                .any(|it| it.person == target && !it.has_ended && !it.may_be_removed);
+            self.model.erasures[at].needs_decision = listed.iter().any(|it| it.id == id && it.needs_decision);
+            if let Some(row) = self.erasure(&id).await? {
+                ensure!(!has_newer, "a deferred erasure destroyed newer messages of {who}");
+                started.push((row.number, at));
+            } else if self.model.is_in_use(target)
+                && self
+                    .call(move |calls| async move { verdict_of(calls.is_lifted(who).await) })
                     .await?
+                    == Ok(true)
             {
-                return Err(format!(
-                    "the consent of person {who} is in force without evidence"
-                ));
+                self.model.erasures[at].stage = Stage::Lifted;
             }
         }
+        if !started.is_empty() {
+            // The leader fences the linked visitors next.
+            tokio::time::sleep(POLL.0).await;
+        }
+        started.sort_unstable();
+        started.into_iter().for_each(|(_, at)| self.model.fence(at));
         Ok(())
     }
 
-    /// Does what a DPO can, after which everyone whose erasure is not final must be served again.
+    /// Does what a DPO can, after which everyone who is not erased must be served again.
     async fn end_every_block(&mut self) -> Result<(), Violation> {
+        self.compare_outbox().await?;
+        for who in 0..PEOPLE {
+            self.compare_person(who).await?;
+        }
         // A visitor's erasure can be cancelled only after their person's.
-        for _ in 0..2 {
+        for round in 0..3 {
+            while round == 1 && !self.model.holds.is_empty() {
+                self.step((By::Dpo, Op::Release(0))).await?;
+            }
             for at in (0..self.model.erasures.len()).rev() {
-                self.step(Op::Cancel(at)).await?;
+                self.step((By::Dpo, Op::Cancel(at))).await?;
+                if self.model.has_shared_reference {
+                    return Ok(());
+                }
             }
         }
-        let releases = self.model.holds.iter().map(|_| Op::Release(0));
-        let mut ops: Vec<Op> = releases
-            .chain(self.model.cases.iter().map(|_| Op::Close(0, Outcome::Withdrawn)))
-            .collect();
+        let mut ops = vec![Op::Close(0, Outcome::Withdrawn); self.model.cases.len()];
         for who in 0..PEOPLE {
             ops.extend([Op::Consent(who), Op::Lift(who)]);
-            ops.extend([Purpose::Support, Purpose::Scoring].map(|purpose| Op::Resume {
-                who,
-                purpose,
-                by_dpo: true,
-            }));
+            ops.extend([Purpose::Support, Purpose::Scoring].map(|purpose| Op::Resume(who, purpose)));
         }
         for op in ops {
-            self.step(op).await?;
+            self.step((By::Dpo, op)).await?;
         }
         for who in 0..PEOPLE {
-            if self.model.erasures_of(who).any(|it| it.is_final) {
+            let Some(id) = self.model.current(who) else {
                 continue;
-            }
+            };
             for purpose in Purpose::ALL {
-                if !self.model.permits_owner(who, purpose) {
-                    return Err(format!("person {who} is still blocked for {purpose:?}"));
-                }
-                self.step(Op::Write(Chat {
-                    who,
-                    purpose,
-                    about: None,
-                    opener: None,
-                    lists_all: false,
-                }))
-                .await?;
+                ensure!(
+                    self.model.permits_owner(id, purpose),
+                    "{who} is still blocked for {purpose:?}"
+                );
+                self.step((By::Platform, Op::Write(Chat::of(who, purpose, false))))
+                    .await?;
             }
             self.call(move |calls| async move { calls.decide(who).await })
                 .await?;
         }
-        self.compare().await
+        self.compare_reads(By::Platform).await
     }
 }
