@@ -88,8 +88,7 @@ pub struct ChatServices {
 
 impl ChatServices {
     /// Creates the services, without starting their tasks.
-    pub fn new(context: CallContext, state: ServiceState, limits: &Limits) -> Self {
-        let context = Arc::new(context);
+    pub fn new(context: Arc<CallContext>, state: ServiceState, limits: &Limits) -> Self {
         let gate = connect!(PolicyGate[context] { cache: state.rules, unreported: Default::default() });
         let cipher = connect!(Cipher[context, gate]);
         let conversations = connect!(ConversationCache[context] {

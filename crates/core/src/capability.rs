@@ -148,6 +148,8 @@ capabilities! {
         VoterSwaps,
         /// A status has its reference and the starts that consented, and a privacy link has its case.
         PersonDetails,
+        /// No request for an erasure is dropped or delayed by another, and a fenced person can still decide.
+        WaitingErasures,
     }
 }
 

@@ -1,7 +1,7 @@
 //! A node without its listeners: groups, keys and their background tasks, over any storage engines,
 //! transports and clocks. `eunoed` adds the listeners; the simulator runs it directly.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use eunoe_chat::call::CallContext;
@@ -98,6 +98,8 @@ pub struct Node {
     pub rollbacks: Arc<Rollbacks>,
     /// The state of its services.
     pub service_state: ServiceState,
+    /// What its services use, once it has them.
+    context: Arc<OnceLock<Weak<CallContext>>>,
     backups: BackupHandle,
     control_machine: Arc<dyn Machine>,
     replicas: LocalReplicas,
@@ -156,6 +158,7 @@ impl Node {
             raft,
             readers,
             service_state,
+            context: Arc::default(),
             backups,
             rollbacks: parts.rollbacks,
             control_machine: parts.machines.0,
@@ -266,7 +269,10 @@ impl Node {
         shared.spawn(keeper::keep_time(Arc::clone(shared)));
         shared.spawn(driver::drive(Arc::clone(shared)));
         shared.spawn(first_share_keys::record(Arc::clone(shared)));
-        shared.spawn(expiry::expire_periodically(Arc::clone(shared)));
+        shared.spawn(expiry::expire_periodically(
+            Arc::clone(shared),
+            Arc::clone(&self.context),
+        ));
         shared.spawn(purge::purge(Arc::clone(shared)));
         shared.spawn(upload_gc::drop_stale_uploads(Arc::clone(shared)));
         unseal::wait_first_unseal(shared).await;
@@ -310,7 +316,8 @@ impl Node {
     pub fn services(&self, stopping: CancellationToken) -> Result<Services, NodeError> {
         let (shared, groups) = (&self.shared, self.shared.groups()?);
         let keys = Keys::new(Arc::clone(&shared.keyring), Arc::clone(&groups), &self.tasks);
-        let context = CallContext::new(shared, groups, keys, stopping);
+        let context = Arc::new(CallContext::new(shared, groups, keys, stopping));
+        self.context.get_or_init(|| Arc::downgrade(&context));
         Ok(Services::start(shared, context, self.service_state.clone()))
     }
 

@@ -47,7 +47,7 @@ pub struct Services {
 
 impl Services {
     /// Creates the services and, except on a recovery holder, starts their background tasks.
-    pub(crate) fn start(shared: &NodeContext, context: CallContext, state: ServiceState) -> Self {
+    pub(crate) fn start(shared: &NodeContext, context: Arc<CallContext>, state: ServiceState) -> Self {
         let chat = ChatServices::new(context, state, &shared.config.limits);
         let rights = RightsServices::new(&chat);
         if !shared.config.recovery {

@@ -4,6 +4,7 @@
 
 pub mod accountability;
 pub mod cascade;
+pub mod clearance;
 pub mod desk;
 pub mod dsar;
 pub mod erasure;

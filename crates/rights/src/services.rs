@@ -44,15 +44,14 @@ impl RightsServices {
             chat,
         } = handles;
         let notifier = connect!(Notifier[context, gate, conversations]);
-        let cascade = connect!(ErasureCascade[context, notifier]);
+        let cascade = connect!(ErasureCascade[context]);
         let rights = connect!(RightsService[
             context, gate, cipher, conversations, ledger, transfers, retention, notifier, cascade, chat
         ]);
         let desk = connect!(DeskService[context, gate, cipher, conversations, ledger, tails, chat] {
             polls: Default::default(),
         });
-        let erasure =
-            connect!(ErasureService[context, gate, conversations, ledger, notifier, cascade, rights]);
+        let erasure = connect!(ErasureService[context, gate, conversations, ledger, notifier, rights]);
         let requests = connect!(RequestService[context, gate, cipher, ledger, rights, desk, erasure]);
         let accountability = connect!(AccountabilityService[
             context, gate, ledger, retention, notifier, rights

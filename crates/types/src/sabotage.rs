@@ -43,6 +43,8 @@ pub enum Sabotage {
     SeparateKeys,
     /// A repeated start records its consents again.
     RepeatedConsent,
+    /// The clearance lets a restricted person's data expire.
+    IgnoredRestriction,
     /// A node that gets a group back votes as if it had never had it.
     ForgottenReplica,
     /// Purge attestations stay valid when a replica moves: neither the move nor the compactions after it start a round.

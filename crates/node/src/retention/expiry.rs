@@ -5,22 +5,24 @@
 //!
 //! All nodes scan, so that each can report what is overdue if the leader does nothing.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
-use eunoe_chat::storage::pins;
+use eunoe_chat::call::CallContext;
+use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::context::NodeContext;
 use eunoe_cluster::custody::keys::BARRIER_TIMEOUT;
-use eunoe_cluster::env::SystemEntropy;
-use eunoe_cluster::groups::{DataGroup, QueryError};
+use eunoe_cluster::groups::{DataGroup, Groups, QueryError};
 use eunoe_cluster::node_error::NodeError;
 use eunoe_cluster::time_sync::keeper;
 use eunoe_core::StateView;
 use eunoe_core::control::{self, BucketKey, Command, Expire, KeyState, KeyToExpire};
 use eunoe_core::data::{self, ClosedConversation};
-use eunoe_crypto::Entropy as _;
 use eunoe_raft::GroupHandle;
-use eunoe_types::{ConversationId, ErasureId, Fault, Kid, NodeId, RetentionClass, TimeMs, limits};
+use eunoe_rights::clearance::{Cause, Clearance, Obstacle};
+use eunoe_types::{ConversationId, Fault, Kid, NodeId, RetentionClass, TimeMs, limits};
+use futures::future::try_join_all;
 use tokio::time::sleep;
 
 /// Interval between rounds. Expiry has a granularity of one day.
@@ -60,14 +62,24 @@ struct Round {
     now: TimeMs,
     /// How long the most overdue key has been waiting for its fence.
     overdue_ms: u64,
+    /// Reads statuses, once the node serves calls.
+    context: Option<Arc<CallContext>>,
+    /// The expired keys that a restriction keeps, each with its tenant and one such person.
+    kept: BTreeMap<Kid, (Kid, Kid)>,
 }
 
 /// Scans for as long as the node runs.
-pub(crate) async fn expire_periodically(shared: Arc<NodeContext>) -> Result<(), NodeError> {
+pub(crate) async fn expire_periodically(
+    shared: Arc<NodeContext>,
+    context: Arc<OnceLock<Weak<CallContext>>>,
+) -> Result<(), NodeError> {
+    let mut kept = BTreeMap::new();
     loop {
         if shared.has_genesis() {
             let mut round = Round::start(&shared).await?;
+            (round.context, round.kept) = (context.get().and_then(Weak::upgrade), kept);
             round.run(&shared).await?;
+            kept = round.kept;
             shared.set_overdue(round.overdue_ms);
         }
         sleep(ROUND_INTERVAL).await;
@@ -81,6 +93,8 @@ impl Round {
             clocks: Vec::new(),
             now: groups.clock().expiry_time(),
             overdue_ms: 0,
+            context: None,
+            kept: BTreeMap::new(),
         };
         if groups.control().leadership().is_leader {
             let clocks = keeper::read_clocks(&groups, &shared.peers).await?;
@@ -95,6 +109,12 @@ impl Round {
 
     async fn run(&mut self, shared: &Arc<NodeContext>) -> Result<(), NodeError> {
         let groups = shared.groups()?;
+        let records = self.context.as_ref().map(|it| it.records());
+        self.kept.retain(|_, (tenant, person)| {
+            Clearance::new(&groups, records, *tenant)
+                .is_restricted(*person)
+                .unwrap_or(true)
+        });
         let newest_time = groups.control().with_view(control::newest_time)??;
         let is_old = self.now.0.saturating_sub(newest_time.0) >= STORE_INTERVAL_MS;
         if is_old || newest_time.day() < self.now.day() {
@@ -144,19 +164,43 @@ impl Round {
         Ok(())
     }
 
-    /// Pins what the tenant's legal holds cover, and returns whether the other expired keys may be proposed.
-    async fn protect_held(&self, shared: &Arc<NodeContext>, tenant: Kid) -> Result<bool, NodeError> {
-        if self.clocks.is_empty() {
-            return Ok(false);
+    /// Returns the expired keys that have a clearance. Only the leader gets any.
+    async fn clear(
+        &mut self,
+        groups: &Groups,
+        tenant: Kid,
+        expired: &[Option<ExpiredKey>],
+    ) -> ApiResult<Vec<KeyToExpire>> {
+        let (mut keys, records) = (Vec::new(), self.context.as_ref().map(|it| it.records()));
+        let has_day = expired.iter().flatten().any(|(_, closed)| closed.is_none());
+        if has_day
+            && groups
+                .control()
+                .with_view(|view| control::rights(view, &tenant))??
+                .is_some()
+        {
+            // A restricted person's data may be in any group.
+            try_join_all(
+                groups
+                    .data()
+                    .into_iter()
+                    .map(|group| group.barrier(BARRIER_TIMEOUT)),
+            )
+            .await?;
         }
-        let Err(error) = pins::extend(&*shared.groups()?, tenant).await else {
-            return Ok(true);
-        };
-        tracing::warn!(
-            reason = error.reason,
-            "failed to pin the keys of legal holds; retrying"
-        );
-        error.fault.map_or(Ok(false), |fault| Err(fault.into()))
+        let mut clearance = Clearance::new(groups, records, tenant);
+        for (target, closed) in expired.iter().flatten().copied() {
+            let verdict = match self.clocks.is_empty() {
+                true => Err(clearance.obstacle(Cause::Retention, target).await?),
+                false => clearance.clear(Cause::Retention, target).await?.map_err(Some),
+            };
+            match verdict {
+                Ok(cleared) => keys.push(cleared.expire(closed)?),
+                Err(Some(Obstacle::Restriction(person))) => drop(self.kept.insert(target, (tenant, person))),
+                Err(_) => {}
+            }
+        }
+        Ok(keys)
     }
 
     /// Erases the expired items of one class, oldest first.
@@ -174,16 +218,13 @@ impl Round {
             if let Source::Closed(group) = source {
                 forget_reopened(*group, &mut expired_keys).await?;
             }
-            if expired_keys.iter().any(Option::is_some) && self.protect_held(shared, class.0).await? {
-                let expired = expired_keys.iter().flatten().map(|(target, closed)| {
-                    Ok(KeyToExpire {
-                        id: ErasureId(random_id()?),
-                        target: *target,
-                        closed: *closed,
-                    })
-                });
-                let keys = expired.collect::<Result<_, Fault>>()?;
-                self.propose(shared, keys).await?;
+            match Box::pin(self.clear(&*shared.groups()?, class.0, &expired_keys)).await {
+                Ok(keys) if keys.is_empty() => {}
+                Ok(keys) => self.propose(shared, keys).await?,
+                Err(error) => {
+                    tracing::warn!(reason = error.reason, "failed to check expired keys; retrying");
+                    error.fault.map_or(Ok(()), Err)?;
+                }
             }
             if page.len() < PAGE || expired_keys.len() < page.len() {
                 return Ok(());
@@ -215,7 +256,8 @@ impl Round {
             };
             let key = control::key_state(view, &target)?;
             let is_in_use = key.is_some_and(|key| key.state == KeyState::Active)
-                // What a legal hold keeps, or may have kept before a restore, is not overdue.
+                // What a hold or a restriction keeps, or may have kept before a restore, is not overdue.
+&& !self.kept.contains_key(&target)
                 && !control::is_pinned(view, &target)?
                 && control::unconfirmed_since(view, &tenant)?.is_none();
             if is_in_use {
@@ -289,11 +331,4 @@ impl Source<'_> {
             }
         }
     }
-}
-
-fn random_id() -> Result<[u8; 16], Fault> {
-    let mut id = [0; 16];
-    let filled = SystemEntropy.fill(&mut id);
-    filled.map_err(|_| Fault::broken("the entropy source failed"))?;
-    Ok(id)
 }

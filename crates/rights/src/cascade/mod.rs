@@ -9,24 +9,23 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use eunoe_chat::call::{CallContext, random_id};
-use eunoe_chat::records::{self, retry_conflicts};
+use eunoe_chat::call::CallContext;
+use eunoe_chat::records::{self};
+use eunoe_chat::storage::held;
 use eunoe_chat::storage::reach::{PersonKeys, Reach};
 use eunoe_chat::storage::scan::{self, Conversations, SealedMessage};
-use eunoe_chat::storage::{held, pins};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_cluster::groups::{DataGroup, Groups};
-use eunoe_core::control::{self, Command, Rejection, Reply, RequestErasure, RightsAction, WriteRecords};
+use eunoe_core::control::{self, Command, RequestErasure, RightsAction, WriteRecords};
 use eunoe_core::data::{
     ConversationRow, FirstVisitor, ParticipantByKey, ParticipantKind, ParticipantsOf, Profile,
 };
 use eunoe_core::record::{Collection, Expected, RecordName};
-use eunoe_proto::erasure::ErasureReason;
 use eunoe_proto::record::ErasureNote;
-use eunoe_types::{ConversationId, ErasureId, ErrorCode, Fault, Kid, RequesterMac, limits};
+use eunoe_types::{ConversationId, ErasureId, ErrorCode, Fault, Kid, limits};
 use futures::future::try_join_all;
 
-use crate::notifier::Notifier;
+use crate::clearance::{Cause, Clearance};
 
 /// How long an erasure waits for the data groups. A fence needs only the control group, so it then continues
 /// with the state of any replica, or without the group. The purge catches up with what it missed.
@@ -70,37 +69,6 @@ fn lacks_key(person: Kid, message: &SealedMessage<'_>) -> Result<bool, Fault> {
     Ok(message.author.kid == person && message.keys.iter().any(|refs| !refs.contains(person)))
 }
 
-/// Fences a key on the cluster's own initiative, and returns the erasure. `None` if a legal hold pins the
-/// key.
-pub(crate) async fn erase_unasked(
-    groups: &Groups,
-    tenant: Kid,
-    target: Kid,
-    reason: ErasureReason,
-    urgent: bool,
-) -> ApiResult<Option<ErasureId>> {
-    let command = Command::RequestErasure(RequestErasure {
-        id: ErasureId(random_id()?),
-        target,
-        tenant,
-        requester: RequesterMac::default(),
-        two_people: false,
-        reason: reason as u8,
-        urgent,
-        hold_s: 0,
-        same_name_keys: Vec::new(),
-        nonce: None,
-        time: groups.clock().start_of_wait(),
-    });
-    let reply = groups.propose_control(command.encode().into()).await?;
-    match Reply::decode(&reply).map_err(Fault::from)? {
-        Reply::Erasure { id, .. } => Ok(Some(id)),
-        Reply::Rejected(Rejection::Held) => Ok(None),
-        // The key was erased meanwhile, which the caller's next attempt sees.
-        Reply::Rejected(_) | Reply::Done | Reply::Keys(_) => Err(ApiError::erased()),
-    }
-}
-
 /// Removes what an erased visitor's key did not encrypt in one group, unless a legal hold keeps it.
 pub async fn remove_unkeyed(groups: &Groups, group: DataGroup<'_>, person: Kid) -> ApiResult<()> {
     let mut conversations = Conversations::within(groups, group.shards(), person);
@@ -110,7 +78,9 @@ pub async fn remove_unkeyed(groups: &Groups, group: DataGroup<'_>, person: Kid) 
             Some(_) if held::is_held(groups, row.tenant, &id).await? => {}
             // The erasure missed it, during an upgrade or without a majority of this group.
             Some(Place::First) => {
-                erase_unasked(groups, row.tenant, id.kid(), ErasureReason::SubjectRequest, false).await?;
+                Clearance::new(groups, None, row.tenant)
+                    .erase(Cause::Remainder, id.kid(), false)
+                    .await?;
             }
             Some(Place::Second) => {
                 scan::redact(groups, row.tenant, &id, &|message| lacks_key(person, message)).await?;
@@ -230,63 +200,36 @@ async fn has_other_visitor(groups: &Groups, id: &ConversationId, people: &[Kid])
     Ok(false)
 }
 
-/// Starts an erasure with everything that it covers.
+/// Makes an erasure reach everything that it covers.
 pub(crate) struct ErasureCascade {
     pub(crate) context: Arc<CallContext>,
-    pub(crate) notifier: Arc<Notifier>,
 }
 
 impl ErasureCascade {
-    /// Proposes an erasure with its whole scope. `others` are keys of the same person under other spellings.
-    /// If the reply names an erasure, everything that it covers is unreadable once the fences have
-    /// propagated. It fails if that includes conversations about other people, unless `includes_others` is set.
-    pub(crate) async fn start_erasure(
+    /// Makes the target of a person's erasure adopt all that it must cover, and returns what was found. `others` are
+    /// keys of the same person under other spellings. It fails if that includes conversations about other people, unless
+    /// `includes_others` is set.
+    pub(crate) async fn prepare(
         &self,
-        request: RequestErasure,
+        request: &RequestErasure,
+        people: &[Kid],
         others: &[Kid],
         includes_others: bool,
-    ) -> ApiResult<(Reply, Option<Coverage>)> {
-        let groups = &self.context.groups;
-        pins::extend(groups, request.tenant).await?;
-        let people = Reach::Owned
-            .of(
-                groups,
-                &[&[request.target], others, &request.same_name_keys].concat(),
-            )?
-            .in_use;
-        let (mut coverage, mut has_dependents) = (None, false);
-        for person in &people {
-            has_dependents |= !groups
-                .control()
-                .with_view(|view| control::dependents(view, person))??
-                .is_empty();
+    ) -> ApiResult<Option<Coverage>> {
+        if !people.contains(&request.target) {
+            return Ok(None);
         }
-        if people.contains(&request.target) {
-            let survey = survey(groups, &people).await?;
-            if !includes_others && !survey.of_others.is_empty() {
-                return Err(conversations_of_others(&survey.of_others));
-            }
-            coverage = survey.coverage;
-            has_dependents |= self.widen(&request, survey, others).await?;
+        let survey = survey(&self.context.groups, people).await?;
+        if !includes_others && !survey.of_others.is_empty() {
+            return Err(conversations_of_others(&survey.of_others));
         }
-        Box::pin(retry_conflicts(|| {
-            self.notifier.prepare_erasure_notifications(&request, &people)
-        }))
-        .await?;
-        let reply = groups
-            .propose_control(Command::RequestErasure(request).encode().into())
-            .await?;
-        let reply = Reply::decode(&reply).map_err(Fault::from)?;
-        if let (true, Reply::Erasure { id, .. }) = (has_dependents, &reply) {
-            self.fence_all(id).await.map_err(ApiError::after_the_effect)?;
-        }
-        let is_new = matches!(reply, Reply::Erasure { created: true, .. });
-        Ok((reply, coverage.filter(|_| is_new)))
+        let coverage = survey.coverage;
+        self.widen(request, survey, others).await?;
+        Ok(coverage)
     }
 
     /// Makes the target adopt what its erasure must cover, and records the messages that it will redact.
-    /// Returns whether the target has adopted anything.
-    async fn widen(&self, request: &RequestErasure, survey: Survey, others: &[Kid]) -> ApiResult<bool> {
+    async fn widen(&self, request: &RequestErasure, survey: Survey, others: &[Kid]) -> ApiResult<()> {
         let (groups, target) = (&*self.context.groups, request.target);
         let is_other_name = |kid: &&Kid| **kid != target && !request.same_name_keys.contains(kid);
         let mut adoptions: Vec<(Kid, Kid)> = others
@@ -302,7 +245,7 @@ impl ErasureCascade {
         if (adoptions.is_empty() && note.redacted_messages == 0)
             || !self.context.records().are_supported().await?
         {
-            return Ok(false);
+            return Ok(());
         }
         for adoptions in adoptions.chunks(limits::PIN_KEYS_MAX) {
             let batch = WriteRecords {
@@ -322,12 +265,24 @@ impl ErasureCascade {
                 .write_control(request.tenant, vec![write])
                 .await?;
         }
-        Ok(!adoptions.is_empty())
+        self.context.keys.barrier().await.map(drop)
     }
 
     /// Fences all keys of an erasure now. The leader would do so shortly, but a dependent is readable until
     /// then.
-    async fn fence_all(&self, id: &ErasureId) -> ApiResult<()> {
+    pub(crate) async fn fence_all(&self, id: &ErasureId, people: &[Kid]) -> ApiResult<()> {
+        let mut has_dependents = false;
+        for person in people {
+            has_dependents |= !self
+                .context
+                .groups
+                .control()
+                .with_view(|view| control::dependents(view, person))??
+                .is_empty();
+        }
+        if !has_dependents {
+            return Ok(());
+        }
         loop {
             self.context.keys.barrier().await?;
             if self

@@ -18,7 +18,8 @@ use eunoe_core::control;
 use eunoe_core::data::{
     self, ConversationState, DeskAction, NewParticipant, Operation, ParticipantKind, Reply,
 };
-use eunoe_proto::record::ChangeKind;
+use eunoe_core::record::{Collection, Expected, RecordName};
+use eunoe_proto::record::{ChangeKind, Unused};
 use eunoe_types::{ConversationId, Kid, TenantId, TimeMs, limits};
 
 use super::DeskService;
@@ -137,6 +138,25 @@ impl DeskService {
             return Err(already_expired(
                 "the conversation's retention period after closing has ended",
             ));
+        }
+        if self.gate.rules(cached.tenant())?.settings.policy.is_some() {
+            // Its idle period starts again.
+            let (records, name) = (
+                self.context.records(),
+                RecordName::new(Collection::Unused, cached.id.kid(), []),
+            );
+            let mark = Unused {
+                since_ms: now.0,
+                activity: 0,
+            };
+            records
+                .write_data(vec![records.put(
+                    name,
+                    &[cached.tenant()],
+                    Expected::Any,
+                    &mark,
+                )?])
+                .await?;
         }
         self.changed(target, caller, &cached, DeskAction::Reopen(closed))
             .await

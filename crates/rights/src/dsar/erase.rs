@@ -5,13 +5,13 @@ use eunoe_chat::storage::reach::Reach;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
 use eunoe_proto::rights::{CaseStep, CaseStepKind};
-use eunoe_types::{Outcome, TenantId};
+use eunoe_types::TenantId;
 
 use super::RequestService;
 use crate::erasure::request::{ErasureRequest, ErasureResponse, ErasureTarget};
 
 impl RequestService {
-    /// Requests the erasure of a case's person, and records it in the case even if it is deferred.
+    /// Requests the erasure of a case's person, whose identity must be confirmed.
     pub async fn erase_for_case(
         &self,
         tenant: &TenantId,
@@ -39,24 +39,18 @@ impl RequestService {
                 "nothing is stored about this person, so there is nothing to erase; check the reference";
             return Err(ApiError::precondition("NOTHING_STORED", message));
         }
-        let result = Box::pin(self.erasure.erase(tenant, caller, request)).await;
-        let noted = async {
-            let id = match &result {
-                Ok(response) => Some(response.view.id),
-                Err(error) if error.outcome == Outcome::Partial => {
-                    self.rights.deferred_id(subject.tenant, subject.kid()?)?
-                }
-                Err(_) => None,
-            };
-            let Some(id) = id else { return Ok(()) };
+        let response = Box::pin(self.erasure.erase(tenant, caller, request)).await?;
+        if !response.created {
+            // An earlier release may have started it without a step.
             let step = CaseStep {
                 kind: CaseStepKind::ErasureRequested.into(),
-                erasure_id: id.to_string(),
+                erasure_id: response.view.id.to_string(),
                 ..CaseStep::default()
             };
-            self.rights.store_step(tenant, case_id, caller, step).await
-        };
-        Box::pin(noted).await.map_err(ApiError::after_the_effect)?;
-        result
+            Box::pin(self.rights.store_step(tenant, case_id, caller, step))
+                .await
+                .map_err(ApiError::after_the_effect)?;
+        }
+        Ok(response)
     }
 }

@@ -18,7 +18,7 @@ use eunoe_types::{Kid, TenantId, limits};
 
 use super::RequestService;
 use super::address::Address;
-use crate::rights::attributes::attribute_id;
+use crate::rights::attributes::identifying_ids;
 
 /// Maximum bytes of a query.
 const QUERY_BYTES_MAX: usize = 256;
@@ -74,6 +74,7 @@ impl RequestService {
         Ok(FindSubjectsResponse {
             subjects,
             next_page_token,
+            ..Default::default()
         })
     }
 
@@ -122,11 +123,7 @@ impl RequestService {
         let (_, owner) = decode_cursor(token, |group, kid| {
             group < data_lists(groups) && kid.len() == size_of::<Kid>()
         })?;
-        let rules = self.gate.rules(tenant)?;
-        let purposes = rules.settings.policy.iter().flat_map(|policy| &policy.purposes);
-        let ids = Vec::from_iter(
-            purposes.flat_map(|it| it.identifying.iter().map(|name| attribute_id(&it.name, name))),
-        );
+        let ids = identifying_ids(&*self.gate.rules(tenant)?);
         self.context.barrier_of_all().await?;
         if ids.is_empty() {
             return Ok(String::new());

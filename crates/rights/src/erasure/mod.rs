@@ -13,7 +13,6 @@ use eunoe_chat::gate::PolicyGate;
 use eunoe_chat::ledger::AccessLedger;
 use eunoe_chat::storage::cache::ConversationCache;
 
-use crate::cascade::ErasureCascade;
 use crate::notifier::Notifier;
 use crate::rights::RightsService;
 
@@ -24,6 +23,5 @@ pub struct ErasureService {
     pub(crate) conversations: Arc<ConversationCache>,
     pub(crate) ledger: Arc<AccessLedger>,
     pub(crate) notifier: Arc<Notifier>,
-    pub(crate) cascade: Arc<ErasureCascade>,
     pub(crate) rights: Arc<RightsService>,
 }

@@ -5,7 +5,7 @@ use eunoe_chat::call::caller::Caller;
 use eunoe_chat::call::requester::RequesterIdentity;
 use eunoe_chat::storage::reach::Reach;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::control::{Command, ErasureRow, ErasureState, Rejection, Reply, RequestErasure};
+use eunoe_core::control::{ErasureRow, Rejection, Reply, RequestErasure};
 use eunoe_custody::Tenant;
 use eunoe_evidence::{Ticket, nonce_commitment};
 use eunoe_proto::record::ChangeKind;
@@ -14,6 +14,8 @@ use tokio::time::Instant;
 
 use super::ErasureService;
 pub use crate::cascade::Coverage;
+use crate::clearance::{Cause, Obstacle, outage};
+use crate::rights::erasing::{Order, Started};
 use eunoe_chat::gate::permit::Refusal;
 use eunoe_chat::records::conflict;
 use eunoe_chat::storage::held::legal_hold;
@@ -114,42 +116,17 @@ impl ErasureService {
         let tenant = self.context.known_tenant(tenant_id).await?;
         // Resolve the name against current state: another node may have assigned it a new key.
         self.context.keys.barrier().await?;
-        let (mut same_name_keys, other_spellings) = self.keys_of_name(&tenant, &mut request.target)?;
-        let id = self.erasure_id(&tenant, &request, &same_name_keys)?;
-        let target = match self.context.erasure_row(&id)? {
-            Some(existing) if !self.has_target(&tenant, &existing, &request.target)? => {
-                return Err(erasure_rejection(Rejection::RequestIdReused));
-            }
-            Some(existing) => existing.target,
-            None if !request.may_start => return Err(may_not_start()),
-            None => self.target(&tenant, &request.target, &same_name_keys).await?,
-        };
-        // Once the key is erased, there is nothing left for a second person to confirm.
-        let requester = self.requester(target, &id, &request.person)?.unwrap_or_default();
-        same_name_keys.retain(|kid| *kid != target);
-        let command = RequestErasure {
-            id,
-            target,
-            tenant: tenant.key().kid(),
-            requester,
-            two_people: matches!(request.target, ErasureTarget::Tenant),
-            reason: request.reason,
-            urgent: request.urgent,
-            hold_s: request.hold_s,
-            same_name_keys,
-            nonce: request.nonce.map(|nonce| nonce_commitment(&id.0, &nonce)),
-            time: self.context.groups.clock().start_of_wait(),
-        };
+        let order = Box::pin(self.order(&tenant, (tenant_id, caller), &mut request)).await?;
+        let target = order.request.target;
         let opening = self.commitment_opening(&tenant, &request.target, target)?;
         // Release the keys first: waiting for a quorum may take a long time.
         drop(tenant);
         Box::pin(self.note_request(tenant_id, caller, &request.target, target)).await?;
-        Box::pin(self.defer_if_unconfirmed(&command, request.own_ids)).await?;
-        let (reply, coverage) = Box::pin(self.start_or_join(&command, &other_spellings, &request)).await?;
+        let (reply, coverage) = match Box::pin(self.start_or_join(&order, &request.person)).await? {
+            Ok(started) => started,
+            Err(obstacle) => return Err(Box::pin(self.defer(&order, obstacle)).await),
+        };
         match reply {
-            Reply::Rejected(Rejection::Held) if !command.two_people => {
-                Err(Box::pin(self.defer(&command, request.own_ids)).await)
-            }
             Reply::Erasure { id, created } => {
                 let view = self.confirm_fence(&id, started).await?;
                 let ticket = opening.and_then(|opening| opening.ticket(&id));
@@ -166,6 +143,56 @@ impl ErasureService {
         }
     }
 
+    /// Resolves a request. Its target becomes the stored spelling.
+    async fn order<'a>(
+        &self,
+        tenant: &Tenant,
+        by: (&'a TenantId, &'a Caller),
+        request: &mut ErasureRequest,
+    ) -> ApiResult<Order<'a>> {
+        let (mut same_name_keys, spellings) = self.keys_of_name(tenant, &mut request.target)?;
+        let id = self.erasure_id(tenant, request, &same_name_keys)?;
+        let (id, target) = match self.context.erasure_row(&id)? {
+            Some(existing) if !self.has_target(tenant, &existing, &request.target)? => {
+                return Err(erasure_rejection(Rejection::RequestIdReused));
+            }
+            Some(existing) if existing.state.cancelled().is_some() => return Err(cancelled()),
+            Some(existing) => (id, existing.target),
+            None if !request.may_start => return Err(may_not_start()),
+            None => {
+                let target = self.target(tenant, &request.target, &same_name_keys).await?;
+                // Tickets and cases name a deferred erasure, so it keeps its id.
+                (
+                    self.rights.deferred_id(tenant.key().kid(), target)?.unwrap_or(id),
+                    target,
+                )
+            }
+        };
+        same_name_keys.retain(|kid| *kid != target);
+        let two_people = matches!(request.target, ErasureTarget::Tenant);
+        let command = RequestErasure {
+            id,
+            target,
+            tenant: tenant.key().kid(),
+            // Once the key is erased, there is nothing left for a second person to confirm.
+            requester: self.requester(target, &id, &request.person)?.unwrap_or_default(),
+            two_people,
+            reason: request.reason,
+            urgent: request.urgent,
+            hold_s: request.hold_s,
+            same_name_keys,
+            nonce: request.nonce.map(|nonce| nonce_commitment(&id.0, &nonce)),
+            time: self.context.groups.clock().start_of_wait(),
+        };
+        let cause = if two_people { Cause::Tenant } else { Cause::Request };
+        self.rights.with_deferred(Order {
+            spellings,
+            includes_others: request.includes_others,
+            by: Some(by),
+            ..Order::new(cause, command)
+        })
+    }
+
     /// Waits until every node enforces an erasure's fence, and returns the erasure unless it was cancelled.
     async fn confirm_fence(&self, id: &ErasureId, started: Instant) -> ApiResult<ErasureView> {
         self.context
@@ -176,48 +203,37 @@ impl ErasureService {
         let view = self.erasure_view(id)?;
         let view = view.ok_or_else(|| ApiError::internal("an erasure is missing from the state"))?;
         if view.row.state.cancelled().is_some() {
-            let message = "the erasure with this request id was cancelled; a new one needs a new request id";
-            return Err(ApiError::precondition("CANCELLED", message));
+            return Err(cancelled());
         }
         Ok(view)
     }
 
-    /// Starts an erasure. If another requester has already started one of the same person, this joins it, so that
-    /// their request can neither delay nor cancel this one.
-    async fn start_or_join(
-        &self,
-        command: &RequestErasure,
-        other_spellings: &[Kid],
-        request: &ErasureRequest,
-    ) -> ApiResult<(Reply, Option<Coverage>)> {
+    /// Starts an erasure. If another one has already fenced the data, this joins it, so that it can neither delay nor
+    /// cancel this request.
+    async fn start_or_join(&self, order: &Order<'_>, person: &RequesterIdentity) -> ApiResult<Started> {
+        let request = &order.request;
         for _ in 0..JOIN_ATTEMPTS {
-            let result = self
-                .cascade
-                .start_erasure(command.clone(), other_spellings, request.includes_others)
-                .await?;
-            let Reply::Erasure { id, created: false } = result.0 else {
-                return Ok(result);
+            let started = Box::pin(self.rights.start_erasure(order)).await?;
+            let Ok((Reply::Erasure { id, created: false }, _)) = started else {
+                return Ok(started);
             };
-            if id == command.id {
-                return Ok(result);
+            if id == request.id {
+                return Ok(started);
             }
             // This node may not have applied the other request yet.
-            if self.context.erasure_row(&id)?.is_none() {
-                self.context.keys.barrier().await?;
-            }
-            let requester = self
-                .requester(command.target, &id, &request.person)?
-                .unwrap_or_default();
-            let joining = RequestErasure {
-                id,
-                requester,
-                ..command.clone()
-            };
-            let row = self.context.erasure_row(&id)?;
-            if row.as_ref().is_some_and(|row| row.is_joined_by(&joining)) {
-                let proposal = Command::RequestErasure(joining).encode();
-                self.context.groups.propose_control(proposal.into()).await?;
-                self.context.keys.barrier().await?;
+            self.context.keys.barrier().await?;
+            if let Some(row) = self
+                .context
+                .erasure_row(&id)?
+                .filter(|row| row.target != row.tenant)
+            {
+                let is_whole = row.target == request.target || request.same_name_keys.contains(&row.target);
+                let is_repeated = is_whole && self.requester(row.target, &id, person)? == Some(row.requester);
+                // A request for a part must not end the hold of the whole.
+                if !is_repeated && (is_whole || row.hold_s == 0) {
+                    self.rights.join_erasure(id, request).await?;
+                }
+                Box::pin(self.rights.hasten_parts(id, request)).await?;
             }
             // Otherwise the other requester cancelled first, and this request starts its own erasure.
             if self
@@ -225,7 +241,7 @@ impl ErasureService {
                 .erasure_row(&id)?
                 .is_none_or(|row| row.state.cancelled().is_none())
             {
-                return Ok(result);
+                return Ok(started);
             }
         }
         Err(conflict())
@@ -265,44 +281,40 @@ impl ErasureService {
         }
     }
 
-    /// Defers an erasure that a legal hold prevents, and returns the error for the caller: OK would mean
-    /// FENCED.
-    async fn defer(&self, request: &RequestErasure, is_own: bool) -> ApiError {
-        let message =
-            "a legal hold keeps this data; the erasure is recorded and starts when the last hold is released";
+    /// Defers an erasure, unless it is the tenant's, and returns the error for the caller: OK would mean FENCED.
+    async fn defer(&self, order: &Order<'_>, obstacle: Obstacle) -> ApiError {
+        let (refused, deferred) = match obstacle {
+            Obstacle::Hold => {
+                let message = "a legal hold keeps this data; the erasure is recorded and starts when the last hold is released";
+                (erasure_rejection(Rejection::Held), legal_hold(message))
+            }
+            Obstacle::Restore => {
+                let message = "a restore is not confirmed; the erasure is recorded and starts when the tenant's DPO confirms it";
+                (
+                    Refusal::RestoreUnconfirmed.into(),
+                    ApiError::precondition("RESTORE_UNCONFIRMED", message),
+                )
+            }
+            Obstacle::Outage => {
+                let message = "a data group did not respond; the erasure is recorded and starts when the legal holds can be checked";
+                (outage(), ApiError::unavailable("NO_QUORUM", message))
+            }
+            Obstacle::Restriction(_) | Obstacle::OpenRight => {
+                return ApiError::internal("a request waits for a right");
+            }
+        };
+        if order.cause == Cause::Tenant {
+            return refused;
+        }
         let deferred = ApiError {
             outcome: Outcome::Partial,
-            ..legal_hold(message)
+            ..deferred
         };
         self.rights
-            .defer_erasure(request, is_own)
+            .defer_erasure(order, obstacle)
             .await
             .err()
             .unwrap_or(deferred)
-    }
-
-    /// Fails while a restore is unconfirmed, because it may have lost a hold. The erasure is deferred as under a
-    /// hold, unless it is the tenant's.
-    async fn defer_if_unconfirmed(&self, request: &RequestErasure, is_own: bool) -> ApiResult<()> {
-        let is_new = self
-            .context
-            .erasure_row(&request.id)?
-            .is_none_or(|row| row.state == ErasureState::Requested);
-        if !(is_new
-            && self.gate.awaits_confirmation(request.tenant)?
-            && self.context.groups.is_in_use(request.target)?)
-        {
-            return Ok(());
-        }
-        if request.two_people {
-            return Err(Refusal::RestoreUnconfirmed.into());
-        }
-        self.rights.defer_erasure(request, is_own).await?;
-        let message = "a restore is not confirmed; the erasure is recorded and starts when the tenant's DPO confirms it";
-        Err(ApiError {
-            outcome: Outcome::Partial,
-            ..ApiError::precondition("RESTORE_UNCONFIRMED", message)
-        })
     }
 
     /// Gives an erasure's target its stored spelling. Returns the keys of that name, and those in use under any spelling.
@@ -345,6 +357,11 @@ impl ErasureService {
             ErasureTarget::Tenant => Ok(tenant.key().kid()),
         }
     }
+}
+
+fn cancelled() -> ApiError {
+    let message = "the erasure with this request id was cancelled; a new one needs a new request id";
+    ApiError::precondition("CANCELLED", message)
 }
 
 fn may_not_start() -> ApiError {

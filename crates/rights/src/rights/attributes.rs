@@ -30,6 +30,14 @@ pub(crate) fn attribute_id(purpose: &str, name: &str) -> Vec<u8> {
     [purpose.as_bytes(), &[0], name.as_bytes()].concat()
 }
 
+/// Returns the ids of the attributes that a lookup compares.
+pub(crate) fn identifying_ids(rules: &permit::Rules) -> Vec<Vec<u8>> {
+    let purposes = rules.settings.policy.iter().flat_map(|policy| &policy.purposes);
+    purposes
+        .flat_map(|it| it.identifying.iter().map(|name| attribute_id(&it.name, name)))
+        .collect()
+}
+
 /// Checks the number of attributes in a call.
 pub(crate) fn check_count(count: usize) -> ApiResult<()> {
     match (1..=ATTRIBUTES_MAX).contains(&count) {

@@ -13,16 +13,15 @@ use eunoe_cluster::groups::Groups;
 use eunoe_core::control::KeyState;
 use eunoe_core::data::{ParticipantKind, ParticipantsOf, Profile};
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
-use eunoe_proto::erasure::ErasureReason;
 use eunoe_proto::record::{Job, Status};
 use eunoe_proto::rights::Cleanup;
-use eunoe_types::{ConversationId, ErasureId, Fault, KeyRefs, Kid};
+use eunoe_types::{ConversationId, Fault, KeyRefs, Kid};
 
 use super::RightsService;
 use super::family::{Family, job_name, stored_kid};
 use super::inventory::Owner;
 use super::obsolete::Sweep;
-use crate::cascade::erase_unasked;
+use crate::clearance::{Cause, Clearance};
 
 /// How long a call waits for its cleanup. The control group's leader completes the rest.
 const WAIT_MAX: Duration = Duration::from_secs(5);
@@ -73,7 +72,7 @@ impl RightsService {
             return Ok(());
         };
         let now = self.context.groups.clock().date_or_own();
-        if now.0.abs_diff(job.value.cleaned_ms) < SECOND_PASS_MS {
+        if now.0.abs_diff(job.value.cleaned_ms) < SECOND_PASS_MS || self.context.keys.is_fenced(&kid) {
             return Ok(());
         }
         if self.gate.awaits_confirmation(tenant)? {
@@ -126,24 +125,23 @@ impl RightsService {
 
     /// Removes what must go of a person's data, and returns whether a hold kept none of it.
     async fn clean_person(&self, target: Target<'_>, cleanup: &mut Cleanup) -> ApiResult<bool> {
-        let Some(status) =
-            self.context
-                .records()
-                .get::<Status>(&RecordName::new(Collection::Status, target.kid, []))?
-        else {
+        let (records, name) = (
+            self.context.records(),
+            RecordName::new(Collection::Status, target.kid, []),
+        );
+        let Some(status) = records.get::<Status>(&name)?.map(|it| it.value) else {
             return Ok(true);
         };
-        let (status, groups, rules) = (
-            status.value,
-            &self.context.groups,
-            self.gate.rules(target.tenant)?,
-        );
-        let mut is_clean = self.erase_retired_keys(target, &status, cleanup).await?;
+        let (groups, rules) = (records.groups, self.gate.rules(target.tenant)?);
+        let mut clearance = Clearance::of(records, target.tenant);
+        let mut is_clean = self
+            .erase_retired_keys(&mut clearance, target, &status, cleanup)
+            .await?;
         let sweep = Sweep {
             owner: (Owner::Person, target.kid),
             status: &status,
             purposes: &[],
-            all_attributes: target.job.remove_unheld,
+            ahead_of_erasure: target.job.remove_unheld.then_some(&rules),
         };
         is_clean &= self.delete_obsolete(sweep, cleanup).await?;
         let mut conversations = Conversations::of(groups, target.kid);
@@ -167,7 +165,9 @@ impl RightsService {
             if held::is_held(groups, target.tenant, &id).await? {
                 is_clean &= !has_obsolete;
             } else if must_go {
-                let erasure = self.erase_key(target, id.kid()).await?;
+                let erasure = clearance
+                    .erase(Cause::PurposeEnded, id.kid(), target.job.urgent)
+                    .await?;
                 cleanup.erased_conversations += u64::from(erasure.is_some());
                 is_clean &= erasure.is_some();
             } else {
@@ -189,6 +189,7 @@ impl RightsService {
     /// Fences a person's retired purpose keys, and returns whether a hold kept none of them.
     async fn erase_retired_keys(
         &self,
+        clearance: &mut Clearance<'_>,
         target: Target<'_>,
         status: &Status,
         cleanup: &mut Cleanup,
@@ -197,7 +198,10 @@ impl RightsService {
         for key in status.purposes.iter().flat_map(|entry| &entry.retired_keys) {
             let kid = stored_kid(key)?;
             if !matches!(self.key_state(kid)?, Some(KeyState::Erased { .. })) {
-                let Some(erasure) = self.erase_key(target, kid).await? else {
+                let Some(erasure) = clearance
+                    .erase(Cause::PurposeEnded, kid, target.job.urgent)
+                    .await?
+                else {
                     is_clean = false;
                     continue;
                 };
@@ -222,19 +226,6 @@ impl RightsService {
         }
         family.batch.is_binding = false;
         self.commit(&family, false).await
-    }
-
-    /// Fences a key whose purposes have ended, and returns the erasure. `None` if a hold pins the key.
-    async fn erase_key(&self, target: Target<'_>, kid: Kid) -> ApiResult<Option<ErasureId>> {
-        let reason = ErasureReason::PurposeEnded;
-        erase_unasked(
-            &self.context.groups,
-            target.tenant,
-            kid,
-            reason,
-            target.job.urgent,
-        )
-        .await
     }
 
     /// Redacts a person's messages of ended purposes that no purpose key encrypts.

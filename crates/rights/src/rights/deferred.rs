@@ -1,12 +1,12 @@
-//! Erasures that a legal hold prevents. Each is stored in the job of its target until it starts or is cancelled.
+//! Erasures that lack a clearance. Each is stored in the job of its target until it starts or is cancelled.
 
 use eunoe_chat::call::random_id;
 use eunoe_chat::page_token::{decode_token, encode_token};
-use eunoe_chat::records::retry_conflicts;
+use eunoe_chat::records::{conflict, retry_conflicts};
 use eunoe_chat::storage::held::is_held;
 use eunoe_chat::storage::scan::Participations;
 use eunoe_chat::wire::timestamp;
-use eunoe_cluster::api_error::ApiResult;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
 use eunoe_core::control::{self, Command, Rejection, Reply, RequestErasure};
 use eunoe_core::data::HeadOf;
@@ -16,8 +16,10 @@ use eunoe_proto::rights::{DeferredErasure, ListDeferredErasuresRequest, ListDefe
 use eunoe_types::{ErasureId, Fault, Kid, TenantId};
 
 use super::RightsService;
+use super::erasing::Order;
 use super::family::{Family, job_name};
 use crate::cascade::{covered, survey};
+use crate::clearance::{Cause, Obstacle, outage};
 
 /// Number of jobs per page. With 1,000 holds for each erasure, a page stays below 4 MiB.
 const PAGE: usize = 100;
@@ -33,57 +35,99 @@ pub(super) fn deferred_request(job: &Job) -> Result<Option<RequestErasure>, Faul
     }
 }
 
-/// Combines a request with the one that a job already has. The erasure is no later than either asked for, and
-/// no other caller becomes the requester of a person's own, because a requester can cancel.
-fn merge(job: &Job, new: &RequestErasure, is_own: bool) -> Result<RequestErasure, Fault> {
-    let Some(old) = deferred_request(job)? else {
-        return Ok(new.clone());
-    };
-    Ok(RequestErasure {
-        hold_s: old.hold_s.min(new.hold_s),
-        urgent: old.urgent || new.urgent,
-        time: old.time,
-        same_name_keys: new.same_name_keys.clone(),
-        ..if job.requested_by_person && !is_own {
-            old
-        } else {
-            new.clone()
-        }
-    })
+/// Combines an order with the erasure that a job already has, by the rule for fenced ones: it is no later than either
+/// asked for, and a second requester makes it final. A person becomes the requester of their own, so that they see it.
+fn merge<'a>(job: &Job, order: &Order<'a>) -> Result<Order<'a>, Fault> {
+    let (mut merged, new) = (order.clone(), &order.request);
+    if let Some(old) = deferred_request(job)? {
+        merged.is_joined |= job.is_joined || old.requester != new.requester;
+        let is_same_id = old.id == new.id;
+        merged.request = RequestErasure {
+            hold_s: old.hold_s.min(new.hold_s),
+            urgent: old.urgent || new.urgent,
+            same_name_keys: new.same_name_keys.clone(),
+            requester: if is_same_id && order.is_by_person() {
+                new.requester
+            } else {
+                old.requester
+            },
+            nonce: old.nonce.or(new.nonce.filter(|_| is_same_id)),
+            ..old
+        };
+    }
+    Ok(merged)
+}
+
+/// The error for a cancellation that would drop another caller's request.
+pub(super) fn asked_again() -> ApiError {
+    ApiError::precondition("ASKED_AGAIN", "a second caller has requested this erasure too")
 }
 
 impl RightsService {
-    /// Stores an erasure that a hold prevents as a job, and restricts the person meanwhile. `is_own` states
-    /// whether the person requests it themselves.
-    pub(crate) async fn defer_erasure(&self, request: &RequestErasure, is_own: bool) -> ApiResult<()> {
-        let is_own = is_own
-            && self
-                .context
-                .records()
-                .supports(Capability::DeferralDetails)
-                .await?;
-        let family = retry_conflicts(|| self.try_defer(request, is_own)).await?;
-        if let Some(family) = family {
+    /// Returns the job of a key, without an erasure that has started.
+    fn pending_job(&self, tenant: Kid, kid: Kid) -> ApiResult<Job> {
+        let job = self
+            .context
+            .records()
+            .get::<Job>(&job_name(tenant, kid))?
+            .map(|job| job.value)
+            .unwrap_or_default();
+        Ok(match deferred_request(&job)? {
+            Some(request) if self.context.erasure_row(&request.id)?.is_none() => job,
+            Some(_) | None => Job::default(),
+        })
+    }
+
+    /// Combines an order with its target's deferred erasure, so that both start as one.
+    pub(crate) fn with_deferred<'a>(&self, order: Order<'a>) -> ApiResult<Order<'a>> {
+        let RequestErasure {
+            id,
+            tenant,
+            target,
+            time,
+            ..
+        } = order.request;
+        if self.deferred_id(tenant, target)? != Some(id) {
+            return Ok(order);
+        }
+        let mut merged = merge(&self.pending_job(tenant, target)?, &order)?;
+        merged.request.time = time;
+        Ok(merged)
+    }
+
+    /// Stores an erasure as a job, and restricts the person meanwhile.
+    pub(crate) async fn defer_erasure(&self, order: &Order<'_>, obstacle: Obstacle) -> ApiResult<()> {
+        // An outage is short, and the removal would have to wait for it too.
+        let removes = obstacle != Obstacle::Outage;
+        let family = retry_conflicts(|| self.try_defer(order, removes)).await?;
+        if let Some(family) = family.filter(|_| removes) {
             self.clean_now(&family).await?;
         }
         Ok(())
     }
 
-    async fn try_defer(&self, request: &RequestErasure, is_own: bool) -> ApiResult<Option<Family>> {
+    async fn try_defer(&self, order: &Order<'_>, removes: bool) -> ApiResult<Option<Family>> {
+        let (records, tenant, target) = (self.context.records(), order.request.tenant, order.request.target);
+        let is_own = order.is_by_person() && records.supports(Capability::DeferralDetails).await?;
+        let may_join = records.supports(Capability::WaitingErasures).await?;
         self.context.keys.barrier().await?;
-        let (tenant, target) = (request.tenant, request.target);
-        let people = covered(&self.context.groups, request)?.in_use;
-        let earlier = self.context.records().get::<Job>(&job_name(tenant, target))?;
-        let earlier = earlier.map(|job| job.value).unwrap_or_default();
-        let request = &merge(&earlier, request, is_own)?;
+        let people = covered(&self.context.groups, &order.request)?.in_use;
+        let earlier = self.pending_job(tenant, target)?;
+        let order = merge(&earlier, order)?;
+        self.note_erasure(&order, &people).await?;
+        if self.pending_job(tenant, target)? != earlier {
+            return Err(conflict());
+        }
+        let request = &order.request;
         let erasure = Command::RequestErasure(request.clone()).encode();
         let job = |kid| {
             self.job_write(tenant, kid, |job| {
                 // Nothing is removed ahead of an erasure that must stay cancellable for a while.
-                job.remove_unheld = request.hold_s == 0 && !people.is_empty();
+                job.remove_unheld = removes && request.hold_s == 0 && !people.is_empty();
                 if kid == target {
                     job.erasure = erasure.clone().into();
                     job.requested_by_person |= is_own;
+                    job.is_joined = order.is_joined && may_join;
                     job.lifted_ms = 0;
                 }
             })
@@ -115,13 +159,20 @@ impl RightsService {
             return Ok(false);
         }
         request.time = self.context.groups.clock().start_of_wait();
-        let (mut reply, _) = self.cascade.start_erasure(request.clone(), &[], false).await?;
-        if reply == Reply::Rejected(Rejection::RequestIdReused) {
+        let mut order = Order {
+            is_joined: job.is_joined,
+            ..Order::new(Cause::Request, request)
+        };
+        let mut started = Box::pin(self.start_erasure(&order)).await?;
+        if matches!(started, Ok((Reply::Rejected(Rejection::RequestIdReused), _))) {
             // Another erasure took the id meanwhile. The commitment to the nonce is bound to that id.
-            (request.id, request.nonce) = (ErasureId(random_id()?), None);
-            (reply, _) = self.cascade.start_erasure(request, &[], false).await?;
+            (order.request.id, order.request.nonce) = (ErasureId(random_id()?), None);
+            started = Box::pin(self.start_erasure(&order)).await?;
         }
-        Ok(reply != Reply::Rejected(Rejection::Held))
+        match started {
+            Err(Obstacle::Outage) => Err(outage()),
+            started => Ok(started.is_ok()),
+        }
     }
 
     /// Returns whether an erasure would destroy more than its requester meant, so that only a DPO can start it.
@@ -222,8 +273,7 @@ impl RightsService {
 
     /// Returns the id of a key's deferred erasure, from this node's state.
     pub(crate) fn deferred_id(&self, tenant: Kid, kid: Kid) -> ApiResult<Option<ErasureId>> {
-        let job = self.context.records().get::<Job>(&job_name(tenant, kid))?;
-        Ok(deferred_request(&job.map(|job| job.value).unwrap_or_default())?.map(|request| request.id))
+        Ok(deferred_request(&self.pending_job(tenant, kid)?)?.map(|request| request.id))
     }
 
     /// Returns whether a key has a deferred erasure whose restriction was lifted.
@@ -260,6 +310,7 @@ impl RightsService {
                 hold_ids: self.holds_against(&request)?,
                 awaits_confirmation: self.gate.awaits_confirmation(tenant)?,
                 needs_decision: is_person && self.needs_decision(&job, &request).await?,
+                ..Default::default()
             });
         }
         Ok(ListDeferredErasuresResponse {
@@ -347,6 +398,11 @@ impl RightsService {
         let request = loop {
             let (page, last) = self.deferred_page(tenant, after.as_ref())?;
             match (page.into_iter().find(|(_, request)| request.id == *id), last) {
+                (Some((job, request)), _)
+                    if job.is_joined && !Box::pin(self.needs_decision(&job, &request)).await? =>
+                {
+                    return Err(asked_again());
+                }
                 (Some((_, request)), _) => break request,
                 (None, None) => return Ok(None),
                 (None, last) => after = last,

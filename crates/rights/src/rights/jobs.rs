@@ -1,7 +1,7 @@
 //! The background work for rights. The control group's leader completes the jobs that calls left, and the
 //! releases of holds, and runs the passes of expiry. It acts on stored state, so a crash or a new leader loses nothing.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use super::{RightsService, expiry};
 
 /// Interval between rounds.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// Number of rounds between checks of the day keys that holds pin.
+/// Number of rounds between checks of the day keys that holds and restrictions keep.
 const HOLD_ROUNDS: u64 = 10;
 /// Number of rounds between attempts of a blocked job, whose obstacle may also have expired.
 const RETRY_ROUNDS: u64 = 3_600;
@@ -145,12 +145,7 @@ impl Runner {
         for (tenant, id, _) in holds.iter().filter(|(_, _, hold)| hold.is_released) {
             rights.finish_release(*tenant, *id).await?;
         }
-        let tenants: BTreeSet<_> = holds.iter().map(|(tenant, _, _)| *tenant).collect();
-        let mut done = Done::new();
-        for tenant in tenants {
-            done.extend(expired_days::remove_unheld(rights.context.records(), tenant, &self.days).await?);
-        }
-        self.days = done;
+        self.days = Box::pin(expired_days::remove_unkept(rights.context.records(), &self.days)).await?;
         Ok(())
     }
 }

@@ -8,6 +8,7 @@ pub mod cases;
 mod cleanup;
 mod consent;
 mod deferred;
+pub(crate) mod erasing;
 mod evidence;
 mod expiry;
 pub mod export;

@@ -1,6 +1,7 @@
 //! Deletes the records of purposes that have ended, in every collection that [declares](super::inventory) one.
 
 use eunoe_chat::gate::permit;
+use eunoe_chat::gate::permit::Rules;
 use eunoe_chat::gate::permitted::Permitted;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::control;
@@ -10,6 +11,7 @@ use eunoe_proto::rights::{AutomatedDecision, Cleanup};
 use eunoe_types::{Kid, limits};
 
 use super::RightsService;
+use super::attributes::identifying_ids;
 use super::inventory::{self, End, NamedBy, Owner, Purpose};
 
 /// The records of one person, or of one of their conversations.
@@ -20,8 +22,8 @@ pub(super) struct Sweep<'a> {
     pub(super) status: &'a Status,
     /// The purposes of the conversation.
     pub(super) purposes: &'a [String],
-    /// Whether all attributes go, ahead of a deferred erasure.
-    pub(super) all_attributes: bool,
+    /// Set ahead of a deferred erasure. All attributes then go, except those by which a lookup finds the person.
+    pub(super) ahead_of_erasure: Option<&'a Rules>,
 }
 
 impl RightsService {
@@ -48,7 +50,10 @@ impl RightsService {
                 after = Some(last.clone());
                 let (is_attribute, mut writes) = (collection == Collection::Attribute, Vec::new());
                 for (name, row) in page {
-                    if (is_attribute && sweep.all_attributes)
+                    if (is_attribute
+                        && sweep
+                            .ahead_of_erasure
+                            .is_some_and(|rules| !identifying_ids(rules).contains(&name.id)))
                         || self.is_obsolete(sweep, named_by, (&name, &row)).await?
                     {
                         writes.push(RecordWrite::delete(name, Expected::Version(row.sealed.version)));

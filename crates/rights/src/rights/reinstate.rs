@@ -15,7 +15,7 @@ use eunoe_types::{ErasureId, Fault, Kid, TenantId};
 use prost_types::Timestamp;
 
 use super::RightsService;
-use super::deferred::deferred_request;
+use super::deferred::{asked_again, deferred_request};
 use super::family::{Family, Member, job_name, strictness};
 
 /// Gives a visitor what has been decided for their person since the fence with this index.
@@ -84,6 +84,16 @@ impl RightsService {
         erasure: &ErasureRow,
     ) -> ApiResult<Vec<Kid>> {
         let groups = &self.context.groups;
+        // The erasure of two requesters becomes final one command after its start.
+        let job = self
+            .context
+            .records()
+            .get::<Job>(&job_name(erasure.tenant, erasure.target))?;
+        if let Some(job) = job.filter(|it| it.value.is_joined)
+            && deferred_request(&job.value)?.is_some_and(|it| it.id == *id)
+        {
+            return Err(asked_again());
+        }
         let is_person = erasure.kind == KeyKind::Subject.tag() && erasure.state == ErasureState::Fenced;
         if !is_person || !groups.is_in_use(erasure.tenant)? || !self.gate.rules(erasure.tenant)?.is_active {
             return Ok(vec![erasure.target]);
@@ -94,6 +104,7 @@ impl RightsService {
         let reinstatement = Reinstatement {
             tenant: tenant.as_str().to_owned(),
             fence_leaf: fence_leaf.unwrap_or(u64::MAX),
+            ..Reinstatement::default()
         };
         let people = groups
             .control()

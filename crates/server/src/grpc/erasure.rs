@@ -67,6 +67,7 @@ impl Erasures {
                 .unwrap_or_default(),
             conversations: requested.coverage.map(|it| it.conversations),
             shared_conversations: requested.coverage.map_or(0, |it| it.shared),
+            ..Default::default()
         })
     }
 

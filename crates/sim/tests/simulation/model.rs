@@ -19,8 +19,6 @@ fn the_nodes_agree_with_the_model_of_rights() {
             &[
                 Known::WaitingPersonCannotDecide,
                 Known::FenceHidesNotifications,
-                Known::CaseLacksErasure,
-                Known::ExpiryIgnoresRestriction,
                 Known::TitleOutlivesPurpose
             ]
             .into()
@@ -108,6 +106,11 @@ mod sabotage {
     #[test]
     fn a_reused_name_that_escapes_decisions_is_found() {
         assert_found(Sabotage::SeparateKeys, &["Erase"]);
+    }
+
+    #[test]
+    fn a_clearance_that_ignores_a_restriction_is_found() {
+        assert_found(Sabotage::IgnoredRestriction, &["Days"]);
     }
 
     #[test]

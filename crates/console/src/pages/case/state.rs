@@ -69,7 +69,7 @@ impl State {
     }
 }
 
-/// A later request gives a deferred erasure another id, so only the person's status shows whether it is pending.
+/// A deferred erasure has no row, so only the person's status shows whether it is pending.
 fn not_started(person: &DescribeSubjectResponse) -> Progress {
     match person
         .status

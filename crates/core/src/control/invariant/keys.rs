@@ -213,13 +213,18 @@ pub(super) fn superseded(
     key: &[u8],
     value: &[u8],
 ) -> Result<(), Unchecked> {
-    let later = ErasureId::try_from(value).map_err(|_| DecodeError::Truncated)?;
     let earlier = erasure_row(view, &ErasureId(part(key, 0)?))?;
     let is_fenced = earlier.is_some_and(|row| row.state == ErasureState::Fenced);
-    pass.expect(
-        is_fenced && erasure_row(view, &later)?.is_some(),
-        Rule::ErasureStates,
-    );
+    if value.is_empty() {
+        return Err(DecodeError::Truncated.into());
+    }
+    for later in value.chunks(size_of::<ErasureId>()) {
+        let later = ErasureId::try_from(later).map_err(|_| DecodeError::Truncated)?;
+        pass.expect(
+            is_fenced && erasure_row(view, &later)?.is_some(),
+            Rule::ErasureStates,
+        );
+    }
     Ok(())
 }
 

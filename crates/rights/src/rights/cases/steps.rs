@@ -1,9 +1,12 @@
 //! Who did what for a case. A step stores its actor's key id, so the name ends with the actor's erasure.
 
+use std::time::Duration;
+
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::reach::Reach;
+use eunoe_chat::wire::id16;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
 use eunoe_proto::record::{CaseSteps, StoredStep};
@@ -15,10 +18,14 @@ use eunoe_types::{Fault, Kid, Role, TenantId};
 use prost::Message as _;
 
 use super::store::{StoredCase, case_closed};
+use crate::clearance::obstacles::open_cases;
 use crate::rights::RightsService;
 
 /// The number of steps after which a new one replaces the last of its kind.
 const STEPS_MAX: usize = 64;
+
+/// How long a step waits for the data group that stores its actor's name. An erasure must not depend on that.
+const ACTOR_TIMEOUT: Duration = Duration::from_secs(2);
 
 fn steps_of(stored: &StoredCase) -> Result<Vec<StoredStep>, Fault> {
     let decoded = CaseSteps::decode(&stored.steps[..])
@@ -39,7 +46,7 @@ fn add(steps: &mut Vec<StoredStep>, new: StoredStep) -> bool {
     let erasure = |it: &StoredStep| it.step.as_ref().map(|step| step.erasure_id.clone());
     let is_once = !matches!(
         kind(&new),
-        K::Exported | K::Restricted | K::Rectified | K::LinkCreated
+        K::Exported | K::Restricted | K::Rectified | K::LinkCreated | K::ConsentWithdrawn
     );
     if is_once
         && steps
@@ -151,7 +158,7 @@ impl RightsService {
             .map_err(ApiError::after_the_effect)
     }
 
-    /// Stores a step with its time and actor.
+    /// Stores a step of one case.
     pub(crate) async fn store_step(
         &self,
         tenant_id: &TenantId,
@@ -159,37 +166,98 @@ impl RightsService {
         caller: &Caller,
         step: CaseStep,
     ) -> ApiResult<()> {
+        let tenant = self.context.known_tenant(tenant_id).await?.key().kid();
+        self.store_steps(
+            tenant,
+            &[id16("case_id", case_id)?],
+            Some((tenant_id, caller)),
+            step,
+        )
+        .await
+    }
+
+    /// Stores a step of all open cases of these people.
+    pub(in crate::rights) async fn note_in_cases(
+        &self,
+        tenant: Kid,
+        people: &[Kid],
+        by: Option<(&TenantId, &Caller)>,
+        step: CaseStep,
+    ) -> ApiResult<()> {
+        self.store_steps(
+            tenant,
+            &open_cases(self.context.records(), tenant, people)?,
+            by,
+            step,
+        )
+        .await
+    }
+
+    /// Stores a step with its time and actor.
+    async fn store_steps(
+        &self,
+        tenant: Kid,
+        cases: &[[u8; 16]],
+        by: Option<(&TenantId, &Caller)>,
+        step: CaseStep,
+    ) -> ApiResult<()> {
         let records = self.context.records();
-        if !records.supports(Capability::CaseDetails).await? {
+        if cases.is_empty() || !records.supports(Capability::CaseDetails).await? {
             return Ok(());
         }
-        let tenant = self.context.known_tenant(tenant_id).await?;
-        let actor = match caller.name.as_deref().filter(|_| caller.role != Role::Subject) {
-            Some(name) => self.ledger.reader_key(&tenant, caller.role, name).await?,
-            None => None,
-        };
+        let role = by.map_or("", |(_, caller)| caller.role.name()).to_owned();
         let new = StoredStep {
             step: Some(CaseStep {
                 time: self.context.now(),
-                role: caller.role.name().to_owned(),
+                role,
                 ..step
             }),
-            actor: actor.map(|kid| kid.0.to_vec()).unwrap_or_default().into(),
+            actor: self
+                .actor(by)
+                .await?
+                .map(|kid| kid.0.to_vec())
+                .unwrap_or_default()
+                .into(),
         };
-        let kid = tenant.key().kid();
-        // Release the keys first: waiting for a quorum may take a long time.
-        drop(tenant);
-        retry_conflicts(|| async {
-            self.context.keys.barrier().await?;
-            let mut stored = self.named_case(kid, case_id)?;
-            let mut steps = steps_of(&stored)?;
-            if !add(&mut steps, new.clone()) {
-                return Ok(());
-            }
-            stored.steps = CaseSteps { steps }.encode_to_vec().into();
-            records.write_control(kid, vec![self.facts_write(&stored)?]).await
-        })
-        .await
+        for id in cases {
+            retry_conflicts(|| async {
+                self.context.keys.barrier().await?;
+                let Some(mut stored) = self.read_case(tenant, *id)? else {
+                    return Ok(());
+                };
+                let mut steps = steps_of(&stored)?;
+                if !add(&mut steps, new.clone()) {
+                    return Ok(());
+                }
+                stored.steps = CaseSteps { steps }.encode_to_vec().into();
+                records
+                    .write_control(tenant, vec![self.facts_write(&stored)?])
+                    .await
+            })
+            .await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the key of a caller who is a member of staff.
+    async fn actor(&self, by: Option<(&TenantId, &Caller)>) -> ApiResult<Option<Kid>> {
+        let Some((
+            tenant,
+            Caller {
+                role,
+                name: Some(name),
+                ..
+            },
+        )) = by.filter(|(_, it)| it.role != Role::Subject)
+        else {
+            return Ok(None);
+        };
+        let tenant = self.context.known_tenant(tenant).await?;
+        match tokio::time::timeout(ACTOR_TIMEOUT, self.ledger.reader_key(&tenant, *role, name)).await {
+            Ok(Err(error)) if error.fault.is_some() => Err(error),
+            Ok(Ok(kid)) => Ok(kid),
+            Ok(Err(_)) | Err(_) => self.gate.current_key(&tenant, name),
+        }
     }
 }
 

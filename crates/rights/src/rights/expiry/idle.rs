@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use eunoe_chat::storage::held::is_held;
 use eunoe_chat::storage::version::Version;
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::data::{
-    ConversationOf, ConversationRow, ConversationState, HeadOf, HeadRow, HeadsAfter, Operation,
-};
+use eunoe_core::data::{ConversationOf, ConversationRow, ConversationState, HeadOf, HeadRow, HeadsAfter};
+use eunoe_core::record::{Collection, RecordName};
+use eunoe_proto::record::Unused;
 use eunoe_types::{ConversationId, Kid, Seq, TimeMs};
 use futures::future::join_all;
 
 use super::{PAGE, has_passed, unless_fault};
+use crate::clearance::{Cause, Clearance};
 use crate::rights::RightsService;
 
 /// Number of idle conversations that are collected before they are closed.
@@ -49,7 +49,7 @@ impl RightsService {
         self.close_all(found, now).await
     }
 
-    /// Returns whether a conversation is open, idle since the message `seq`, and neither erased nor held.
+    /// Returns whether a conversation is open, idle since the message `seq` and its last reopening, and not erased.
     async fn is_idle(
         &self,
         (id, seq): (ConversationId, Seq),
@@ -62,9 +62,16 @@ impl RightsService {
         let Some((head, row)) = head.zip(row) else {
             return Ok(false);
         };
-        Ok(has_passed(head.last_time, days(row.tenant)?, now)
-            && groups.is_in_use(id.kid())?
-            && !is_held(groups, row.tenant, &id).await?)
+        let days = days(row.tenant)?;
+        if !has_passed(head.last_time, days, now) || !groups.is_in_use(id.kid())? {
+            return Ok(false);
+        }
+        let reopened = self
+            .context
+            .records()
+            .fetch::<Unused>(&RecordName::new(Collection::Unused, id.kid(), []))
+            .await?;
+        Ok(reopened.is_none_or(|it| has_passed(TimeMs(it.value.since_ms), days, now)))
     }
 
     async fn close_all(&self, found: Vec<(ConversationId, Seq)>, now: TimeMs) -> ApiResult<()> {
@@ -91,14 +98,20 @@ impl RightsService {
             .of(id)
             .ask((HeadOf(*id), ConversationOf(*id)))
             .await?;
+        let Some(tenant) = rows.1.as_ref().map(|row| row.tenant) else {
+            return Ok(());
+        };
         let days = |tenant| Ok(self.expiry_at(tenant, now)?.idle_days);
         if !self.is_idle((*id, seq), rows, now, days).await? {
             return Ok(());
         }
-        let close = Operation::Close {
-            conversation: *id,
-            time: self.context.groups.clock().date()?,
+        let Ok(cleared) = Clearance::of(self.context.records(), tenant)
+            .clear(Cause::Idle, id.kid())
+            .await?
+        else {
+            return Ok(());
         };
+        let close = cleared.close(self.context.groups.clock().date()?);
         self.chat.execute(id, version.encode(close)).await.map(drop)
     }
 }

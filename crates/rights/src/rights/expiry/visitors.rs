@@ -1,23 +1,22 @@
 //! Erases people who have had no conversation and no other activity for a period. A pass marks them, and a later
 //! one erases those whose records have not changed since.
 
-use eunoe_chat::gate::permit;
-use eunoe_chat::storage::pins;
 use eunoe_chat::storage::scan::Conversations;
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::control;
+use eunoe_core::control::{self, CancelErasure, Command, Reply, RequestErasure};
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_crypto::KeyKind;
-use eunoe_proto::erasure::ErasureReason;
-use eunoe_proto::record::{Job, Reference, Status, Unused};
-use eunoe_proto::rights::{Case, PurposeState};
-use eunoe_types::{Kid, TimeMs};
+use eunoe_proto::record::Unused;
+use eunoe_types::{ErasureId, Kid, TimeMs};
 
 use super::{PAGE, has_passed, unless_fault};
-use crate::cascade::erase_unasked;
+use crate::clearance::{Cause, Clearance};
 use crate::rights::RightsService;
-use crate::rights::family::{job_name, stored_kid};
+use crate::rights::erasing::Order;
 use crate::rights::inventory::{self, Owner, Purpose};
+
+/// Seconds for which the erasure of an unused person can be cancelled.
+const RECHECK_S: u32 = 30;
 
 impl RightsService {
     /// Marks or erases each of a tenant's people.
@@ -50,10 +49,16 @@ impl RightsService {
             self.context.records(),
             RecordName::new(Collection::Unused, kid, []),
         );
-        let write = match (
-            self.activity_if_unused(tenant, kid).await?,
-            records.fetch::<Unused>(&name).await?,
-        ) {
+        let mut activity = self.activity(kid).await?;
+        if activity.is_some()
+            && Clearance::of(records, tenant)
+                .obstacle(Cause::UnusedVisitor, kid)
+                .await?
+                .is_some()
+        {
+            activity = None;
+        }
+        let write = match (activity, records.fetch::<Unused>(&name).await?) {
             (None, None) => return Ok(()),
             (None, Some(_)) => RecordWrite::delete(name, Expected::Any),
             (Some(activity), Some(mark)) if mark.value.activity == activity => {
@@ -79,17 +84,59 @@ impl RightsService {
         ) {
             return Ok(());
         }
-        pins::extend(groups, tenant).await?;
-        // The person may have returned since the batch was read.
-        self.context.barrier_of_all().await?;
-        if self.activity_if_unused(tenant, kid).await? == Some(mark.activity) {
-            erase_unasked(groups, tenant, kid, ErasureReason::PurposeEnded, false).await?;
+        let has_returned = async || {
+            self.context.barrier_of_all().await?;
+            ApiResult::Ok(self.activity(kid).await? != Some(mark.activity))
+        };
+        let log_size = groups.control().with_view(control::event_count)??;
+        if has_returned().await? {
+            return Ok(());
+        }
+        let request = Clearance::of(self.context.records(), tenant).own_request(Cause::UnusedVisitor, kid)?;
+        let order = Order::new(
+            Cause::UnusedVisitor,
+            RequestErasure {
+                hold_s: RECHECK_S,
+                ..request
+            },
+        );
+        let Ok((Reply::Erasure { id, created: true }, _)) = Box::pin(self.start_erasure(&order)).await?
+        else {
+            return Ok(());
+        };
+        // Only the fence keeps the person from returning, so the check is repeated after it.
+        if has_returned().await.unwrap_or(true) || self.has_conversation_key(&id, log_size)? {
+            let cancel = CancelErasure {
+                id,
+                newest_tenant: None,
+                time: groups.clock().date_or_own(),
+            };
+            groups
+                .propose_control(Command::CancelErasure(cancel).encode().into())
+                .await?;
         }
         Ok(())
     }
 
-    /// Returns a digest of a person's records, unless they have a conversation or must be kept for another reason.
-    async fn activity_if_unused(&self, tenant: Kid, kid: Kid) -> ApiResult<Option<u64>> {
+    /// Whether an erasure has fenced a new conversation. Its key exists before its rows.
+    fn has_conversation_key(&self, id: &ErasureId, since_leaf: u64) -> ApiResult<bool> {
+        let groups = &self.context.groups;
+        for kid in groups
+            .control()
+            .with_view(|view| control::keys_of_erasure(view, id, PAGE))??
+        {
+            if groups
+                .key_state(&kid)?
+                .is_some_and(|key| key.kind == KeyKind::Conv.tag() && key.created_leaf >= since_leaf)
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Returns a digest of a person's records, unless they have a conversation.
+    async fn activity(&self, kid: Kid) -> ApiResult<Option<u64>> {
         let (groups, records) = (&self.context.groups, self.context.records());
         let mut conversations = Conversations::of(groups, kid);
         while let Some((id, _)) = conversations.next().await? {
@@ -98,9 +145,7 @@ impl RightsService {
                 return Ok(None);
             }
         }
-        if self.must_keep(tenant, kid).await? {
-            return Ok(None);
-        }
+
         let mut digest = 0;
         // Being read is no activity.
         let own = inventory::owned_by(Owner::Person)
@@ -120,38 +165,6 @@ impl RightsService {
             }
         }
         Ok(Some(digest))
-    }
-
-    /// Whether erasing a person would end a right, a case, a hold or a link, or lose a name in the access ledger.
-    async fn must_keep(&self, tenant: Kid, kid: Kid) -> ApiResult<bool> {
-        let records = self.context.records();
-        let status = records
-            .get::<Status>(&RecordName::new(Collection::Status, kid, []))?
-            .map(|it| it.value)
-            .unwrap_or_default();
-        let mut states = status.purposes.iter().map(permit::state);
-        let mut must_keep = permit::is_restricted(Some(&status))
-            || !status.review_case_id.is_empty()
-            || states.any(|state| matches!(state, PurposeState::Objected | PurposeState::ObjectionUpheld))
-            || self
-                .context
-                .groups
-                .control()
-                .with_view(|view| control::is_pinned(view, &kid))??
-            || records.get::<Job>(&job_name(tenant, kid))?.is_some()
-            || records
-                .fetch::<Reference>(&RecordName::new(Collection::Reference, kid, []))
-                .await?
-                .is_some();
-        for visitor in &status.visitors {
-            must_keep |= !self.is_erased(stored_kid(visitor)?)?;
-        }
-        for text in records.all::<Case>(&RecordName::new(Collection::CaseText, kid, []))? {
-            must_keep |= self
-                .case_with_id(tenant, &text.name.id)?
-                .is_some_and(|case| case.close_time.is_none());
-        }
-        Ok(must_keep)
     }
 
     fn is_erased(&self, kid: Kid) -> ApiResult<bool> {

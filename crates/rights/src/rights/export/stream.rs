@@ -14,7 +14,7 @@ use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::Viewer;
 use eunoe_proto::policy::LegalBasis;
 use eunoe_proto::rights::export_subject_response::Item;
-use eunoe_proto::rights::{CaseStepKind, ExportHeader, ExportSubjectRequest, ExportSummary};
+use eunoe_proto::rights::{CaseStep, CaseStepKind, ExportHeader, ExportSubjectRequest, ExportSummary};
 use eunoe_types::{ErrorCode, Kid, Role, TenantId};
 use futures::stream::{self, BoxStream, StreamExt as _};
 use tokio::sync::mpsc;
@@ -112,7 +112,7 @@ impl RightsService {
             case,
             out,
         };
-        tokio::spawn(export.run(request.case_id, caller.clone()));
+        tokio::spawn(export.run(caller.clone()));
         let state = Some((Arc::clone(self), items, permit));
         let guarded = stream::unfold(state, move |state| {
             let own = Arc::clone(&own);
@@ -134,10 +134,10 @@ impl RightsService {
 }
 
 impl Export {
-    async fn run(mut self, case_id: String, caller: Caller) {
+    async fn run(mut self, caller: Caller) {
         let stopping = self.rights.context.stopping.clone();
         let result = stopping
-            .run_until_cancelled(Box::pin(self.produce(&case_id, &caller)))
+            .run_until_cancelled(Box::pin(self.produce(&caller)))
             .await;
         if let Err(error) = result.unwrap_or_else(|| Err(ApiError::stopping())) {
             let error = if error.reason == ApiError::erased().reason {
@@ -150,7 +150,7 @@ impl Export {
         }
     }
 
-    async fn produce(&mut self, case_id: &str, caller: &Caller) -> ApiResult<()> {
+    async fn produce(&mut self, caller: &Caller) -> ApiResult<()> {
         let (rights, tenant) = (Arc::clone(&self.rights), self.subject.tenant);
         let policy = self.rules.settings.policy.clone().unwrap_or_default();
         let header = ExportHeader {
@@ -164,8 +164,11 @@ impl Export {
         self.send_records().await?;
         self.send_conversations().await?;
         retry_conflicts(|| rights.note_action(&self.case)).await?;
-        rights
-            .note_step(&self.subject.tenant_id, case_id, caller, CaseStepKind::Exported)
+        let step = CaseStep {
+            kind: CaseStepKind::Exported.into(),
+            ..CaseStep::default()
+        };
+        Box::pin(rights.note_in_cases(tenant, &self.own, Some((&self.subject.tenant_id, caller)), step))
             .await?;
         // The summary claims that the export is complete, so every acknowledged erasure must be known.
         rights.context.keys.barrier().await?;

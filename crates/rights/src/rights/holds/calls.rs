@@ -78,6 +78,7 @@ impl RightsService {
             ApiResult::Ok(PlaceHoldResponse {
                 hold: Some(self.hold_view(id, &stored.unwrap_or(hold))?),
                 erasure_ids: erasures.iter().map(ToString::to_string).collect(),
+                ..Default::default()
             })
         };
         pinned.await.map_err(ApiError::after_the_effect)

@@ -1,27 +1,32 @@
-//! Removes what has expired under a day key that a legal hold pins. A day key is shared by a whole retention
-//! class, so it outlives its period, and the content that is not held is redacted instead.
+//! Removes what has expired under a day key that a legal hold or a restriction keeps. A day key is shared by a whole
+//! retention class, so it outlives its period, and the content that is not kept is redacted instead.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use eunoe_chat::records::Records;
+use eunoe_chat::storage::held;
 use eunoe_chat::storage::scan::{self, Conversations, SealedMessage};
-use eunoe_chat::storage::{held, pins};
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::data::VersionsUnderKey;
+use eunoe_core::data::{Profile, VersionsUnderKey};
 use eunoe_core::record::{Expected, RecordWrite};
 use eunoe_core::{StateView, control};
-use eunoe_types::{Fault, Kid, limits};
+use eunoe_types::{Fault, Kid, RetentionClass, limits};
 
-/// The day keys that need no more work, each with the number of holds that its tenant had released by then.
-pub(crate) type Done = BTreeSet<(Kid, u64)>;
+use crate::clearance::{Cause, Clearance, Obstacle};
 
-/// Returns a tenant's pinned day keys whose period has ended, with the number of holds that it has released.
-fn expired_pins(view: &dyn StateView, tenant: &Kid) -> Result<Vec<(Kid, u64)>, Fault> {
+/// The day keys that need no more work, each with the number of holds that its tenant had released by then, and
+/// with the restricted people whose data is left.
+pub(crate) type Done = BTreeMap<(Kid, u64), BTreeSet<Kid>>;
+
+/// Returns a tenant's day keys in use whose period has ended, with the number of holds that it has released.
+fn expired_keys(view: &dyn StateView, tenant: &Kid) -> Result<Vec<(Kid, u64)>, Fault> {
     let mut found = Vec::new();
     if control::unconfirmed_since(view, tenant)?.is_some() {
         return Ok(found);
     }
-    let releases = control::rights(view, tenant)?.map_or(0, |row| row.releases);
+    let Some(releases) = control::rights(view, tenant)?.map(|row| row.releases) else {
+        return Ok(found);
+    };
     'classes: for (class, _, _) in control::retentions(view, tenant)? {
         let mut after = None;
         loop {
@@ -30,7 +35,7 @@ fn expired_pins(view: &dyn StateView, tenant: &Kid) -> Result<Vec<(Kid, u64)>, F
                 if !control::is_day_expired(view, tenant, key.bucket)? {
                     continue 'classes;
                 }
-                if control::is_pinned(view, &key.kid)? {
+                if control::is_in_use(view, key.kid)? {
                     found.push((key.kid, releases));
                 }
             }
@@ -43,49 +48,75 @@ fn expired_pins(view: &dyn StateView, tenant: &Kid) -> Result<Vec<(Kid, u64)>, F
     Ok(found)
 }
 
-/// Removes a tenant's expired content that is not held, and returns the day keys that are now done.
-pub(crate) async fn remove_unheld(
-    records: Records<'_>,
-    tenant: Kid,
-    done: &Done,
-) -> ApiResult<Vec<(Kid, u64)>> {
-    let groups = records.groups;
-    let expired = groups.control().with_view(|view| expired_pins(view, &tenant))??;
-    if expired.iter().all(|day| done.contains(day)) {
-        return Ok(expired);
-    }
-    pins::extend(groups, tenant).await?;
-    for (day, _) in expired.iter().filter(|day| !done.contains(day)) {
-        let is_of_day = |message: &SealedMessage<'_>| Ok(message.keys.iter().any(|refs| refs.contains(*day)));
-        let mut conversations = Conversations::of(groups, *day);
-        while let Some((id, _)) = conversations.next().await? {
-            let is_in_use = groups.is_in_use(id.kid())?;
-            if is_in_use && !held::is_held(groups, tenant, &id).await? {
-                scan::redact(groups, tenant, &id, &is_of_day).await?;
+/// Removes the expired content that nothing keeps, under the day keys that are kept. Returns those keys.
+pub(crate) async fn remove_unkept(records: Records<'_>, before: &Done) -> ApiResult<Done> {
+    let (control, mut done, mut after) = (records.groups.control(), Done::new(), None);
+    while let Some((tenant, _)) = control.with_view(|view| control::next_bucket_class(view, after))?? {
+        after = Some((tenant, RetentionClass(limits::RETENTION_CLASSES_MAX - 1)));
+        let mut clearance = Clearance::of(records, tenant);
+        for key @ (day, _) in control.with_view(|view| expired_keys(view, &tenant))?? {
+            let is_restricted = |kid: &Kid| clearance.is_restricted(*kid).unwrap_or(true);
+            if let Some(people) = before.get(&key).filter(|people| people.iter().all(is_restricted)) {
+                done.insert(key, people.clone());
+            } else if let Err(Obstacle::Hold | Obstacle::Restriction(_)) =
+                clearance.clear(Cause::Retention, day).await?
+            {
+                let mut people = redact_messages(records, tenant, day).await?;
+                people.extend(delete_records(records, &clearance, day).await?);
+                done.insert(key, people);
             }
         }
-        delete_attributes(records, day).await?;
+        tokio::task::coop::consume_budget().await;
     }
-    Ok(expired)
+    Ok(done)
 }
 
-/// Deletes the records under a day key. A hold covers no attributes.
-async fn delete_attributes(records: Records<'_>, day: &Kid) -> ApiResult<()> {
+/// Redacts the messages of a day, and returns the restricted people whose messages are left.
+async fn redact_messages(records: Records<'_>, tenant: Kid, day: Kid) -> ApiResult<BTreeSet<Kid>> {
+    let (groups, mut people) = (records.groups, BTreeSet::new());
+    let mut conversations = Conversations::of(groups, day);
+    while let Some((id, row)) = conversations.next().await? {
+        if !groups.is_in_use(id.kid())? || held::is_held(groups, tenant, &id).await? {
+            continue;
+        }
+        let restricted = Clearance::of(records, tenant).restricted_in(id, day).await?;
+        people.extend(&restricted);
+        if row.profile == Profile::Support
+            && !restricted.is_empty()
+            && restricted.contains(&scan::served_person(groups, &id, row.principal).await?)
+        {
+            continue;
+        }
+        let must_go = |message: &SealedMessage<'_>| {
+            let needs = |kid: &Kid| message.keys.iter().any(|refs| refs.contains(*kid));
+            Ok(needs(&day) && !restricted.iter().any(needs) && !restricted.contains(&message.author.kid))
+        };
+        scan::redact(groups, tenant, &id, &must_go).await?;
+    }
+    Ok(people)
+}
+
+/// Deletes the records of a day, and returns the restricted people whose attributes are left. A hold covers none.
+async fn delete_records(records: Records<'_>, clearance: &Clearance<'_>, day: Kid) -> ApiResult<Vec<Kid>> {
+    let mut people = Vec::new();
     for group in records.groups.data() {
         let mut after = None;
         loop {
-            let page = group.ask(VersionsUnderKey { kid: *day, after }).await?;
+            let (page, mut writes) = (group.ask(VersionsUnderKey { kid: day, after }).await?, Vec::new());
             after = page.last().map(|(name, _)| name.clone());
-            let delete = |(name, version): (_, Option<u64>)| {
-                Some(RecordWrite::delete(name, Expected::Version(version?)))
-            };
-            records
-                .write_data(page.into_iter().filter_map(delete).collect())
-                .await?;
+            for (name, version) in page {
+                match clearance.keeps_record(&name)? {
+                    true => people.push(name.owner),
+                    false => {
+                        writes.extend(version.map(|it| RecordWrite::delete(name, Expected::Version(it))))
+                    }
+                }
+            }
+            records.write_data(writes).await?;
             if after.is_none() {
                 break;
             }
         }
     }
-    Ok(())
+    Ok(people)
 }

@@ -52,9 +52,7 @@ impl Sequence {
             if !expected.title && std::mem::take(&mut actual.title) {
                 self.known.insert(Known::TitleOutlivesPurpose);
             }
-            if !expected.is_closed && std::mem::take(&mut actual.is_closed) {
-                self.known.insert(Known::ExpiryIgnoresRestriction);
-            }
+
             ensure!(
                 actual == expected,
                 "a read for {purpose:?} returned {actual:?}, and not {expected:?}: {:?}",
@@ -107,10 +105,7 @@ impl Sequence {
                     .is_in_use(id)
                     .then(|| reference(model.people[model.root(id)].who)),
             );
-            if found.len() < expected.len() && model.people[id].was_cleared {
-                self.known.insert(Known::LookupMissesDeferredPerson);
-                continue;
-            }
+
             ensure!(
                 found == expected,
                 "a lookup found {found:?}, and not {expected:?}"
@@ -140,9 +135,10 @@ impl Sequence {
             let steps = self
                 .call(move |calls| async move { calls.steps(case).await })
                 .await?;
-            if steps.iter().all(|step| step.erasure_id != erasure) {
-                self.known.insert(Known::CaseLacksErasure);
-            }
+            ensure!(
+                steps.iter().any(|step| step.erasure_id == erasure),
+                "an open case lacks the erasure of {who}"
+            );
         }
         Ok(())
     }

@@ -2,7 +2,7 @@
 
 use super::expected::Model;
 use super::ops::{By, Wait, Who};
-use super::people::Id;
+use super::people::{Id, Person};
 
 /// How far an erasure has come.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -25,10 +25,9 @@ pub(super) struct Erasure {
     requester: By,
     /// Whether a second caller has requested it.
     pub(super) is_joined: bool,
-    /// Whether it was deferred then.
-    pub(super) was_joined_early: bool,
+
     pub(super) needs_decision: bool,
-    /// The later erasures that cover one of its people.
+    /// The other erasures that cover one of its people.
     later: Vec<String>,
     /// The number of messages when it was requested.
     pub(super) messages: usize,
@@ -67,58 +66,78 @@ impl Model {
             .then_some(true)
     }
 
+    /// Returns the erasure of their owner that has fenced one of the people with a reference.
+    fn donor(&self, person: Id) -> Option<&Erasure> {
+        let Person { fence, who, .. } = &self.people[person];
+        self.erasure(fence.as_ref()?)
+            .filter(|it| self.people[it.target].who != *who)
+    }
+
     /// Notes a request, which the nodes have answered with the erasure `id`.
-    pub(super) fn request_erasure(&mut self, (by, who, wait): (By, Who, Wait), id: &str, is_deferred: bool) {
+    pub(super) fn request_erasure(
+        &mut self,
+        (by, who, wait): (By, Who, Wait),
+        id: &str,
+        is_deferred: bool,
+    ) -> Result<(), &'static str> {
         let (named, messages) = (self.named(who), self.messages.len());
-        let Some(target) = self.current(who) else {
-            for known in self
-                .erasures
-                .iter_mut()
-                .filter(|it| it.id == id && named.contains(&it.target) && it.requester != by)
-            {
-                (known.is_joined, known.wait) = (true, known.wait.min(wait));
+        let at = match self.erasures.iter().position(|it| it.id == id) {
+            Some(at) if named.contains(&self.erasures[at].target) => at,
+            Some(_) => return Err("a visitor's request depends on their person's erasure"),
+            None => {
+                let target = self
+                    .current(who)
+                    .or(named.iter().copied().find(|it| self.donor(*it).is_some()));
+                let target = target.filter(|id| !self.erasures.iter().any(|it| it.target == *id));
+                self.erasures.push(Erasure {
+                    id: id.to_owned(),
+                    target: target.ok_or("a second request has its own erasure")?,
+                    named: Vec::new(),
+                    wait,
+                    stage: Stage::Deferred,
+                    requester: by,
+                    is_joined: false,
+                    needs_decision: false,
+                    later: Vec::new(),
+                    messages,
+                });
+                self.erasures.len() - 1
             }
-            return;
         };
-        let mut new = Erasure {
-            id: id.to_owned(),
-            target,
-            named,
-            wait,
-            stage: Stage::Deferred,
-            requester: by,
-            is_joined: false,
-            was_joined_early: false,
-            needs_decision: false,
-            later: Vec::new(),
-            messages,
-        };
-        if let Some(at) = self
-            .erasures
-            .iter()
-            .position(|it| is_deferred && it.is_deferred() && it.target == target)
-        {
-            let old = self.erasures.remove(at);
-            (new.wait, new.was_joined_early) =
-                (old.wait.min(wait), old.was_joined_early || old.requester != by);
-            new.requester = if old.requester == By::Person {
-                By::Person
-            } else {
-                by
-            };
+        let erasure = &mut self.erasures[at];
+        if erasure.requester != by || erasure.is_deferred() {
+            erasure.wait = erasure.wait.min(wait);
         }
-        if is_deferred && new.wait == Wait::None {
-            for id in self.owned(&new.named) {
-                self.people[id].was_cleared = true;
-                self.messages
-                    .iter_mut()
-                    .filter(|it| it.person == id)
-                    .for_each(|it| it.may_be_removed = true);
-            }
+        erasure.is_joined |= erasure.requester != by;
+        erasure.named = named;
+        if !erasure.is_deferred() {
+            self.hasten_parts(at);
+            return Ok(());
         }
-        self.erasures.push(new);
+        (erasure.stage, erasure.messages) = (Stage::Deferred, messages);
+        if by == By::Person {
+            erasure.requester = by;
+        }
         if !is_deferred {
-            self.fence(self.erasures.len() - 1);
+            self.fence(at);
+        } else if erasure.wait == Wait::None {
+            let covered = self.owned(&self.erasures[at].named);
+            self.messages
+                .iter_mut()
+                .for_each(|it| it.may_be_removed |= covered.contains(&it.person));
+        }
+        Ok(())
+    }
+
+    /// No erasure of a visitor or of an earlier person of the name delays one.
+    fn hasten_parts(&mut self, at: usize) {
+        let (covered, wait) = (self.owned(&self.erasures[at].named), self.erasures[at].wait);
+        for part in self
+            .erasures
+            .iter_mut()
+            .filter(|it| it.stage == Stage::Fenced && covered.contains(&it.target))
+        {
+            part.wait = part.wait.min(wait);
         }
     }
 
@@ -126,7 +145,9 @@ impl Model {
     pub(super) fn fence(&mut self, at: usize) {
         let (id, named) = (self.erasures[at].id.clone(), self.erasures[at].named.clone());
         self.erasures[at].stage = Stage::Fenced;
+        let donors = Vec::from_iter(named.iter().filter_map(|it| Some(self.donor(*it)?.id.clone())));
         for person in self.owned(&named) {
+            self.people[person].fence.take_if(|it| donors.contains(it));
             let fence = self.people[person].fence.get_or_insert(id.clone());
             for earlier in self
                 .erasures
@@ -136,6 +157,8 @@ impl Model {
                 earlier.later.push(id.clone());
             }
         }
+        self.erasures[at].later = donors;
+        self.hasten_parts(at);
     }
 
     /// Ends an erasure whose keys are destroyed.

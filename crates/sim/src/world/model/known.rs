@@ -7,14 +7,6 @@ pub enum Known {
     WaitingPersonCannotDecide,
     /// A recipient is not notified to stop while the person's erasure is waiting.
     FenceHidesNotifications,
-    /// A cancellation drops the second request for a deferred erasure, or the third for a reused reference.
-    CancellationDropsRequest,
-    /// A lookup misses a person whose erasure is or was deferred.
-    LookupMissesDeferredPerson,
-    /// An open case does not list its person's erasure.
-    CaseLacksErasure,
-    /// The conversation of a restricted person is closed as idle.
-    ExpiryIgnoresRestriction,
     /// A changed title is served after the end of the purpose for which it was set.
     TitleOutlivesPurpose,
 }

@@ -23,8 +23,6 @@ pub(super) struct Person {
     /// The erasure that has fenced them.
     pub(super) fence: Option<String>,
     pub(super) is_destroyed: bool,
-    /// Whether data was removed ahead of a deferred erasure.
-    pub(super) was_cleared: bool,
 }
 
 impl Model {

@@ -133,7 +133,7 @@ impl Model {
             erasure.is_deferred() && !self.is_in_use(erasure.target),
             "NOT_FOUND",
         )?;
-        let is_joined = erasure.is_joined || (erasure.was_joined_early && !erasure.needs_decision);
+        let is_joined = erasure.is_joined && !(erasure.is_deferred() && erasure.needs_decision);
         refuse_if(is_joined || self.is_superseded(erasure), "ASKED_AGAIN")
     }
 }

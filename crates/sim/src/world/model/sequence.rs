@@ -213,7 +213,7 @@ impl Sequence {
                 {
                     Known::WaitingPersonCannotDecide
                 }
-                (Op::Cancel(_), Ok(())) if expected == Err("ASKED_AGAIN") => Known::CancellationDropsRequest,
+
                 _ => return Err(format!("{op:?} returned {actual:?}, and not {expected:?}")),
             });
         }
@@ -225,7 +225,7 @@ impl Sequence {
                 "the erasure of {who} is deferred: {is_deferred}"
             );
             self.compare_steps(who, &id).await?;
-            self.model.request_erasure((by, who, wait), &id, is_deferred);
+            self.model.request_erasure((by, who, wait), &id, is_deferred)?;
         }
         self.model.apply((by, op), &id);
         self.follow_deferrals(matches!(op, Op::Release(_))).await?;

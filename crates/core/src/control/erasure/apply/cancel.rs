@@ -55,7 +55,9 @@ pub(crate) fn cancel(txn: &mut Txn<'_>, at: LogPosition, request: &CancelErasure
         {
             return Ok(Err(Rejection::TenantCreated));
         }
-        ErasureState::Fenced if is_superseded(txn, &request.id)? => return Ok(Err(Rejection::Superseded)),
+        ErasureState::Fenced if !superseding(txn, &request.id)?.is_empty() => {
+            return Ok(Err(Rejection::Superseded));
+        }
         ErasureState::Fenced => {}
     }
     clear_superseded(txn, &request.id)?;
@@ -86,22 +88,47 @@ pub(super) fn mark_superseded(
     (later, kind): (&ErasureId, u8),
 ) -> Result<(), Fault> {
     let is_same_name = earlier != later && erasure(txn, earlier)?.is_some_and(|row| row.kind == kind);
-    // The recorded erasure stays in effect at least as long as any later one.
-    if Capability::SupersededErasures.is_enabled(txn)? && is_same_name && !is_superseded(txn, earlier)? {
-        txn.put(superseded_key(earlier), later.0.to_vec());
+    if !is_same_name || !Capability::SupersededErasures.is_enabled(txn)? {
+        return Ok(());
     }
+    supersede(txn, earlier, later)
+}
+
+/// Keeps the erasure `id` from being cancelled while the erasure `by` is in effect.
+pub(super) fn supersede(txn: &mut Txn<'_>, id: &ErasureId, by: &ErasureId) -> Result<(), Fault> {
+    let mut all = superseding(txn, id)?;
+    for known in &all {
+        // One that can no longer be cancelled makes the others irrelevant, which limits the list.
+        let is_final =
+            known == id || erasure(txn, known)?.is_some_and(|row| row.state != ErasureState::Fenced);
+        if known == by || is_final || !Capability::WaitingErasures.is_enabled(txn)? {
+            return Ok(());
+        }
+    }
+    all.push(*by);
+    txn.put(
+        superseded_key(id),
+        all.iter().flat_map(|it| it.0).collect::<Vec<_>>(),
+    );
     Ok(())
 }
 
-/// Whether a later erasure of the same name is in effect.
-fn is_superseded(txn: &Txn<'_>, id: &ErasureId) -> Result<bool, Fault> {
-    let Some(later) = txn.get(&superseded_key(id))? else {
-        return Ok(false);
-    };
-    let later = ErasureId::try_from(&later[..])
-        .map_err(|_| Fault::broken("the later erasure of a name is malformed"))?;
-    // An erasure that is still being applied has no row yet.
-    Ok(erasure(txn, &later)?.is_none_or(|row| row.state.cancelled().is_none()))
+/// Returns the erasures in effect that keep one from being cancelled.
+pub(super) fn superseding(txn: &Txn<'_>, id: &ErasureId) -> Result<Vec<ErasureId>, Fault> {
+    let mut all = Vec::new();
+    for later in txn
+        .get(&superseded_key(id))?
+        .unwrap_or_default()
+        .chunks(size_of::<ErasureId>())
+    {
+        let later = ErasureId::try_from(later)
+            .map_err(|_| Fault::broken("the later erasure of a name is malformed"))?;
+        // An erasure that is still being applied has no row yet.
+        if erasure(txn, &later)?.is_none_or(|row| row.state.cancelled().is_none()) {
+            all.push(later);
+        }
+    }
+    Ok(all)
 }
 
 /// Deletes the record that an erasure is superseded, once it is irrelevant.
@@ -156,16 +183,21 @@ pub(super) fn reinstate_more(
     Ok(())
 }
 
-/// Removes a key from a cancelled erasure so that a later erasure can fence it.
+/// Removes a key from a cancelled or waiting erasure so that a later erasure can fence it.
 pub(super) fn transfer_key(txn: &mut Txn<'_>, id: &ErasureId, index: u64, kid: &Kid) -> Result<(), Fault> {
     let mut row = named_erasure(txn, id)?;
-    let ErasureState::Cancelling { time } = row.state else {
+    if let ErasureState::Cancelling { time } = row.state {
+        unlink_key(txn, id, &mut row, index, kid)?;
+        finish_if_done(txn, id, &mut row, time);
+    } else if row.is_waiting() && row.target != *kid {
+        epoch::abort_if_erasing(txn, id)?;
+        unlink_key(txn, id, &mut row, index, kid)?;
+        row.keys -= 1;
+    } else {
         return Err(Fault::broken(
-            "a key is transferred from an erasure that is not being cancelled",
+            "a key is transferred from an erasure that needs it",
         ));
-    };
-    unlink_key(txn, id, &mut row, index, kid)?;
-    finish_if_done(txn, id, &mut row, time);
+    }
     txn.put(ErasureRow::key(id), row.encode());
     Ok(())
 }

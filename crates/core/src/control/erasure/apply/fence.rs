@@ -1,17 +1,15 @@
 //! Applying erasures: fences a key and all its descendants.
 
 use eunoe_types::sabotage::{self, Sabotage};
-use eunoe_types::{ErasureId, Fault, KeyKind, Kid, LogPosition, TimeMs, limits};
+use eunoe_types::{ErasureId, Fault, Kid, LogPosition, TimeMs, limits};
 
-use super::cancel;
-use crate::control::erasure::command::{
-    REASON_RETENTION, REASON_SUBJECT_REQUEST, RequestErasure, are_two_people,
-};
+use super::{cancel, overlap};
+use crate::control::erasure::command::{REASON_RETENTION, RequestErasure, are_two_people};
 use crate::control::erasure::lookup::named_erasure;
 use crate::control::erasure::query::erasure;
 use crate::control::erasure::row::{
     ErasureRow, ErasureState, child_key, children_prefix, erasure_of_key, expand_key, fenced_key,
-    key_of_erasure, kid_of, superseded_key,
+    key_of_erasure, kid_of,
 };
 use crate::control::query::key_state;
 use crate::control::reply::{Answer, Rejection, Reply};
@@ -20,7 +18,7 @@ use crate::control::rights::hold::{is_pinned, unpin_all};
 use crate::control::rights::tenant::unconfirmed_since;
 use crate::control::row::{KeyState, KeyStateRow, fence_event_key};
 use crate::control::transparency::event::Event;
-use crate::{Capability, Txn, table};
+use crate::{Txn, table};
 
 /// Records a request and fences its target, unless a second person must confirm it first.
 pub(crate) fn request(txn: &mut Txn<'_>, at: LogPosition, request: &RequestErasure) -> Result<Answer, Fault> {
@@ -40,7 +38,9 @@ pub(crate) fn request_by_rule(
     let Some(key) = key_state(txn, &request.target)? else {
         return Ok(Err(Rejection::NoSuchKey));
     };
-    if let Some(answer) = reply_if_taken(txn, &key)? {
+    if let Some(answer) = reply_if_taken(txn, &key)?
+        && overlap::donor(txn, request, &request.target)?.is_none()
+    {
         return Ok(answer);
     }
     if is_held(txn, request)? {
@@ -102,42 +102,13 @@ fn repeated_request(
         known.hold_s = known.hold_s.max(request.hold_s);
         fence_target(txn, at, (request, None), &mut known)?;
         txn.put(ErasureRow::key(&request.id), known.encode());
-    } else if known.is_joined_by(request) && Capability::JoinedErasures.is_enabled(txn)? {
-        join(txn, request, known);
+    } else if overlap::joins(txn, request, &known)? {
+        overlap::join(txn, request, known);
     }
     Ok(Ok(Reply::Erasure {
         id: request.id,
         created: false,
     }))
-}
-
-impl ErasureRow {
-    /// Whether a request with this erasure's id is a person's request that another requester has anticipated.
-    pub fn is_joined_by(&self, request: &RequestErasure) -> bool {
-        self.state == ErasureState::Fenced
-            && (self.kind, self.target) == (KeyKind::Subject.tag(), request.target)
-            && request.reason == REASON_SUBJECT_REQUEST
-            && self.requester != request.requester
-    }
-}
-
-/// Makes a fenced erasure keep the promise of a second request: it is no later, and cannot be cancelled.
-fn join(txn: &mut Txn<'_>, request: &RequestErasure, mut row: ErasureRow) {
-    let id = &request.id;
-    txn.delete(row.in_progress_key(id));
-    // A hold counts from the fence.
-    let elapsed_s = request.time.0.saturating_sub(row.fenced.0.0) / 1_000;
-    row.hold_s = match request.hold_s {
-        0 => 0,
-        hold_s => row
-            .hold_s
-            .min(u32::try_from(elapsed_s + u64::from(hold_s)).unwrap_or(u32::MAX)),
-    };
-    row.urgent |= request.urgent;
-    txn.put(row.in_progress_key(id), Vec::new());
-    // The later request has no erasure of its own, so this one supersedes itself.
-    txn.put(superseded_key(id), id.0.to_vec());
-    txn.put(ErasureRow::key(id), row.encode());
 }
 
 /// Returns the reply for a target that another erasure has fenced or erased. A key that is being reinstated
@@ -186,13 +157,14 @@ fn fence_target(
     let (id, target) = (&request.id, row.target);
     row.state = ErasureState::Fenced;
     row.fenced = (request.time, at.index);
+    overlap::inherit(txn, request, row)?;
     txn.put(row.in_progress_key(id), Vec::new());
     let parent = key_state(txn, &target)?.and_then(|key| key.parent);
     fence(txn, at, id, row, &target)?;
     for kid in &request.same_name_keys {
         let same_name_key = key_state(txn, kid)?.filter(|key| (key.kind, key.parent) == (row.kind, parent));
         let Some(key) = same_name_key else { continue };
-        if may_be_fenced(txn, &key)? {
+        if may_be_fenced(txn, &key)? || overlap::takes_over(txn, id, kid)? {
             fence(txn, at, id, row, kid)?;
         } else if let KeyState::Fenced { erasure, .. } = key.state {
             cancel::mark_superseded(txn, &erasure, (id, row.kind))?;
@@ -229,7 +201,7 @@ pub(super) fn may_be_fenced(txn: &Txn<'_>, key: &KeyStateRow) -> Result<bool, Fa
     }
 }
 
-/// Fences a key that is active or being reinstated, and queues its children for fencing.
+/// Fences a key that is active, being reinstated or taken over, and queues its children for fencing.
 fn fence(
     txn: &mut Txn<'_>,
     at: LogPosition,
@@ -291,7 +263,7 @@ fn fence_more(txn: &mut Txn<'_>, at: LogPosition, id: &ErasureId, row: &mut Eras
             continue;
         };
         // A child that has its own erasure is destroyed by that erasure.
-        if may_be_fenced(txn, &key)? {
+        if may_be_fenced(txn, &key)? || overlap::takes_over(txn, id, &child)? {
             // A hold that is being released may still pin it.
             unpin_all(txn, &child)?;
             fence(txn, at, id, row, &child)?;

@@ -5,4 +5,5 @@ pub(crate) mod drop_keys;
 pub(crate) mod epoch;
 pub(crate) mod fence;
 pub(crate) mod full_rekey;
+mod overlap;
 pub(crate) mod purge;
