@@ -100,6 +100,7 @@ impl Confirmation<'_> {
             K::Exported,
             K::Rectified,
             K::Restricted,
+            K::ConsentWithdrawn,
             K::LinkCreated,
         ]
         .into_iter()

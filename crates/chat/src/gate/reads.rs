@@ -5,7 +5,7 @@ use std::sync::Arc;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::control;
 use eunoe_core::data::Viewer;
-use eunoe_core::record::RecordName;
+use eunoe_core::record::{RecordName, Written};
 use eunoe_custody::Tenant;
 use eunoe_types::Kid;
 
@@ -35,10 +35,25 @@ impl PolicyGate {
 
     /// Returns the status of a subject key in use, according to this node's state.
     pub fn status(&self, rules: &Rules, kid: Kid) -> ApiResult<Option<Arc<CachedStatus>>> {
-        match rules.is_active {
-            true => self.cache.status(self.context.records(), kid),
-            false => Ok(None),
+        if !rules.is_active {
+            return Ok(None);
         }
+        let stored = self.cache.status(self.context.records(), kid)?;
+        if rules.settings.reinstating.iter().all(|it| it[..] != kid.0)
+            || self.context.keys.key(kid)?.is_none()
+        {
+            return Ok(stored);
+        }
+        // The status lacks what was decided during a cancelled erasure.
+        let mut status = stored.map(|it| it.status.clone()).unwrap_or_default();
+        status.erasure_deferred = true;
+        Ok(Some(Arc::new(CachedStatus {
+            status,
+            written: Written {
+                index: rules.settings_index,
+                epoch: 0,
+            },
+        })))
     }
 
     /// Checks a purpose for a person, who may have no key yet.

@@ -18,6 +18,7 @@ pub const TEXT_BYTES_MAX: usize = 4 * 1024;
 pub const ID_BYTES: usize = 16;
 
 /// A person. It holds no key, so a call may keep it while it waits for a quorum.
+#[derive(Clone)]
 pub struct Subject {
     /// The tenant's name.
     pub tenant_id: TenantId,

@@ -3,16 +3,19 @@
 //! They are written before the erasure is proposed, while the person's links are still readable, so no erasure
 //! lacks them. They are delivered only once the erasure is irreversible.
 
+use std::collections::BTreeMap;
+
 use eunoe_chat::call::random_id;
 use eunoe_chat::records::{self, unchanged};
+use eunoe_chat::storage::reach::Reach;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::control::{ErasureState, RequestErasure, RightsAction, WriteRecords};
-use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
+use eunoe_core::record::{self, Collection, Expected, RecordName, RecordWrite};
 use eunoe_crypto::KeyKind;
 use eunoe_evidence::{Annex, AnnexRecipient, Delivery as Stated, LoggedStatement as _};
 use eunoe_proto::accountability::{NotificationKind, WaiverGround};
 use eunoe_proto::record::{Deliveries, Delivery, OutboxItem};
-use eunoe_types::{ErasureId, Fault, Kid, TimeMs};
+use eunoe_types::{ErasureId, Fault, Kid, TimeMs, limits};
 
 use super::Notifier;
 use super::item::Outbox;
@@ -20,14 +23,14 @@ use super::item::Outbox;
 /// How long an item waits for an erasure that was never proposed, or was refused.
 const ORPHAN_MS: u64 = 3_600_000;
 
-/// Whether an erasure's notification may be delivered.
+/// Whether a notification may be delivered.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Readiness {
-    /// The erasure became irreversible at this time.
+    /// It is due since this time, at which an erasure became irreversible.
     Due(TimeMs),
     /// It can still be cancelled, or is about to start.
     Early,
-    /// It will not happen.
+    /// Its erasure will not happen, or its people are erased.
     Void,
 }
 
@@ -176,8 +179,50 @@ impl Notifier {
         Ok(Some(true))
     }
 
-    /// Returns whether the item of an erasure may be delivered.
+    /// Deletes the void items of all outboxes, also of those that no recipient pulls.
+    pub(crate) async fn delete_void(&self) -> ApiResult<()> {
+        let (records, mut after) = (self.context.records(), None);
+        loop {
+            let page = records.groups.control().with_view(|view| {
+                record::scan_all(
+                    view,
+                    Collection::Outbox,
+                    after.as_ref(),
+                    limits::RECORD_WRITES_MAX,
+                )
+            })??;
+            let Some((last, _)) = page.last() else {
+                return Ok(());
+            };
+            after = Some(last.clone());
+            let mut void = BTreeMap::<Kid, Vec<RecordWrite>>::new();
+            for (name, row) in page {
+                if let Some(item) = records.open::<OutboxItem>(name, row)?
+                    && self.readiness(&item.value)? == Readiness::Void
+                {
+                    void.entry(item.name.owner)
+                        .or_default()
+                        .push(RecordWrite::delete(item.name, Expected::Version(item.version)));
+                }
+            }
+            for (tenant, writes) in void {
+                records.write_control(tenant, writes).await?;
+            }
+            tokio::task::yield_now().await;
+        }
+    }
+
+    /// Returns whether an item may be delivered.
     pub(crate) fn readiness(&self, item: &OutboxItem) -> ApiResult<Readiness> {
+        if item.kind() != NotificationKind::Erasure {
+            let people = Vec::from_iter(item.people.iter().filter_map(|kid| Kid::try_from(&kid[..]).ok()));
+            return Ok(
+                match Reach::Named.of(&self.context.groups, &people)?.all().is_empty() {
+                    true => Readiness::Void,
+                    false => Readiness::Due(TimeMs(item.time_ms)),
+                },
+            );
+        }
         let is_old = item.time_ms + ORPHAN_MS < self.context.groups.clock().date_or_own().0;
         Ok(
             match self.context.erasure_row(&erasure_of(item)?)?.map(|row| row.state) {

@@ -1,5 +1,5 @@
-//! Creates the notifications for changes of statuses, attributes and messages. Each is encrypted under the
-//! person's key, and those for statuses and attributes are written in the same command as the change.
+//! Creates the notifications for changes of statuses, attributes and messages. Those for statuses and attributes
+//! are written in the same command as the change.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,6 +9,7 @@ use eunoe_chat::gate::permit::{self, Rules};
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::storage::naming::ConversationName;
 use eunoe_cluster::api_error::ApiResult;
+use eunoe_core::Capability;
 use eunoe_core::data::{MessageAt, MessageRef, Viewer};
 use eunoe_core::record::{Collection, Expected, RecordWrite};
 use eunoe_proto::accountability::NotificationKind as Kind;
@@ -101,7 +102,17 @@ impl Notifier {
             }
         }
         people.sort_by_key(|(is_visitor, _)| *is_visitor);
-        let people: Vec<Kid> = people.into_iter().map(|(_, kid)| kid).collect();
+        let mut people: Vec<Kid> = people.into_iter().map(|(_, kid)| kid).collect();
+        // A person's decision binds their fenced visitors too.
+        let visitors = changes
+            .iter()
+            .filter(|(_, before, after)| before != after)
+            .flat_map(|it| &it.2.visitors);
+        people.extend(
+            visitors
+                .filter_map(|kid| Kid::try_from(&kid[..]).ok())
+                .filter(|kid| self.context.keys.is_fenced(kid)),
+        );
         self.event_writes(tenant, &people, events, &OutboxItem::default())
     }
 
@@ -113,7 +124,11 @@ impl Notifier {
         details: &OutboxItem,
     ) -> ApiResult<Vec<RecordWrite>> {
         let time = self.context.groups.clock().date_or_own();
-        let keys: Vec<Kid> = people.iter().take(1).copied().collect();
+        let outlasts_fence = self
+            .context
+            .groups
+            .control()
+            .with_view(|view| Capability::WaitingErasures.is_enabled(view))??;
         let write = |((recipient, kind), purposes): ((&str, Kind), Vec<String>)| {
             let item = OutboxItem {
                 kind: kind.into(),
@@ -123,6 +138,9 @@ impl Notifier {
                 ..details.clone()
             };
             let name = Outbox::new(tenant, recipient).event(time, &random_id()?);
+            // What stops or resumes processing must be delivered, in its order, while the person's erasure waits.
+            let needs_key = !outlasts_fence || matches!(kind, Kind::Link | Kind::Rectification);
+            let keys = Vec::from_iter(people.first().copied().filter(|_| needs_key));
             self.context.records().put(name, &keys, Expected::Any, &item)
         };
         events.into_iter().map(write).collect()

@@ -12,11 +12,13 @@ use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::reach::Reach;
 use eunoe_chat::wire::{bounded, page_size};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::Capability;
 use eunoe_core::record::{Collection, RecordName};
 use eunoe_proto::record::ChangeKind;
 use eunoe_proto::rights::{
-    Cleanup, ConsentMethod, ListConsentsRequest, ListConsentsResponse, PurposeDecision, PurposeState,
-    RecordConsentRequest, RecordConsentResponse, WithdrawConsentRequest, WithdrawConsentResponse,
+    CaseStep, CaseStepKind, Cleanup, ConsentMethod, ListConsentsRequest, ListConsentsResponse,
+    PurposeDecision, PurposeState, RecordConsentRequest, RecordConsentResponse, WithdrawConsentRequest,
+    WithdrawConsentResponse,
 };
 use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{ErrorCode, TenantId, limits};
@@ -24,6 +26,7 @@ use eunoe_types::{ErrorCode, TenantId, limits};
 use super::RightsService;
 use super::evidence::DECISION_ID_BYTES;
 use super::family::Family;
+use super::waiting::Queued;
 
 /// Maximum bytes of a front end's own evidence.
 const EVIDENCE_BYTES_MAX: usize = 1_024;
@@ -226,21 +229,58 @@ impl RightsService {
         request: &WithdrawConsentRequest,
         caller: &Caller,
     ) -> ApiResult<(PurposeDecision, Cleanup)> {
-        let subject = self.gate.known_subject(tenant, &request.subject).await?;
-        let family = self.family_of(&subject)?;
-        let purpose = self.gate.declared_or_removed(subject.tenant, &request.purpose)?;
+        let person = self.deciding(tenant, &request.subject).await?;
+        let purpose = self
+            .gate
+            .declared_or_removed(person.named.tenant, &request.purpose)?;
         if !is_based_on_consent(&purpose) {
             return Err(not_based_on_consent());
         }
-        let known = family
-            .decision(&purpose.name)
-            .filter(|known| permit::ends(known.state()) && known.state() != PurposeState::Completed);
+        let family = person.acting.as_ref().map(|it| self.family_of(it)).transpose()?;
+        let known = match &family {
+            Some(family) => family.decision(&purpose.name),
+            None => self.queued(&person, &purpose.name)?.pop(),
+        };
+        let known =
+            known.filter(|known| permit::ends(known.state()) && known.state() != PurposeState::Completed);
         let decision = known.unwrap_or_else(|| self.decision(&purpose.name, PurposeState::Withdrawn));
-        self.note_decision(&subject, caller, &family, &decision).await?;
-        let cleanup = self
-            .decide_and_clean(&subject, family, &decision, request.urgent)
-            .await?;
+        Box::pin(self.queue(&person, Queued::Decision(&decision), Vec::new())).await?;
+        let mut cleanup = Cleanup::default();
+        if let Some((subject, family)) = person.acting.as_ref().zip(family) {
+            self.note_decision(subject, caller, &family, &decision).await?;
+            cleanup = self
+                .decide_and_clean(subject, family, &decision, request.urgent)
+                .await?;
+        }
+        Box::pin(self.note_withdrawal(&person.named, caller, &decision))
+            .await
+            .map_err(ApiError::after_the_effect)?;
         Ok((decision, cleanup))
+    }
+
+    /// Adds a withdrawal to the person's open cases. Its time identifies a repeated one.
+    async fn note_withdrawal(
+        &self,
+        subject: &Subject,
+        caller: &Caller,
+        decision: &PurposeDecision,
+    ) -> ApiResult<()> {
+        if !self
+            .context
+            .records()
+            .supports(Capability::WaitingErasures)
+            .await?
+        {
+            return Ok(());
+        }
+        let step = CaseStep {
+            kind: CaseStepKind::ConsentWithdrawn.into(),
+            time: decision.time,
+            ..CaseStep::default()
+        };
+        let people = self.gate.keys(subject, Reach::Linked)?.all();
+        self.note_in_cases(subject.tenant, &people, Some((&subject.tenant_id, caller)), step)
+            .await
     }
 
     /// Returns a decision that is made now.

@@ -140,7 +140,7 @@ impl Family {
         for member in self
             .members
             .iter_mut()
-            .filter(|it| Some(it.kid) == subject.current_key())
+            .filter(|it| Some(it.kid) == subject.current_key() && !subject.reference.is_empty())
         {
             member.reference.clone_from(&subject.reference);
         }

@@ -2,11 +2,12 @@
 
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::gate::permit::{self, is_based_on_consent};
-use eunoe_chat::gate::subject::TEXT_BYTES_MAX;
+use eunoe_chat::gate::subject::{Subject, TEXT_BYTES_MAX};
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::wire::bounded;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::record::Collection;
+use eunoe_proto::policy::Purpose;
 use eunoe_proto::rights::{
     Case, CaseKind, Cleanup, CompletePurposeRequest, CompletePurposeResponse, ObjectToPurposeRequest,
     ObjectToPurposeResponse, PurposeDecision, PurposeState,
@@ -16,6 +17,7 @@ use eunoe_types::{Role, TenantId};
 use super::RightsService;
 use super::consent::check_retired_keys;
 use super::family::{Family, strictness};
+use super::waiting::Queued;
 
 /// Returns the strictest of a person's own decisions that prevent a purpose, under any of their references.
 fn strictest(family: &Family, purpose: &str) -> Option<PurposeDecision> {
@@ -67,18 +69,46 @@ impl RightsService {
         request: &ObjectToPurposeRequest,
         caller: &Caller,
     ) -> ApiResult<(PurposeDecision, Cleanup)> {
-        let subject = self.gate.known_subject(tenant, &request.subject).await?;
-        let purpose = self.gate.declared_or_removed(subject.tenant, &request.purpose)?;
+        let person = self.deciding(tenant, &request.subject).await?;
+        let purpose = self
+            .gate
+            .declared_or_removed(person.named.tenant, &request.purpose)?;
+        let is_fenced = person.named.current_key().is_none();
         if caller.role == Role::Subject && !purpose.admits_objection() {
             // If the purpose is blocked already, the call has nothing to change.
-            let known = self
-                .family_of(&subject)?
-                .decision(&purpose.name)
-                .filter(|it| permit::blocks(it.state()));
+            let known = if is_fenced {
+                None
+            } else {
+                self.family_of(&person.named)?.decision(&purpose.name)
+            };
+            let known = known.filter(|it| permit::blocks(it.state()));
             return Ok((known.ok_or_else(no_right_to_object)?, Cleanup::default()));
         }
-        self.settle_closed(tenant, self.family_of(&subject)?).await?;
-        let mut family = self.family_of(&subject)?;
+        let Some(subject) = &person.acting else {
+            return Ok((
+                Box::pin(self.queue_objection(&person, &purpose)).await?,
+                Cleanup::default(),
+            ));
+        };
+        // A fenced visitor's text must not outlast their erasure in their person's case.
+        let note = if is_fenced { "" } else { &request.note };
+        let (decision, cleanup) = Box::pin(self.object(subject, &purpose, note, caller)).await?;
+        Box::pin(self.queue(&person, Queued::Decision(&decision), Vec::new()))
+            .await
+            .map_err(ApiError::after_the_effect)?;
+        Ok((decision, cleanup))
+    }
+
+    async fn object(
+        &self,
+        subject: &Subject,
+        purpose: &Purpose,
+        note: &str,
+        caller: &Caller,
+    ) -> ApiResult<(PurposeDecision, Cleanup)> {
+        let tenant = &subject.tenant_id;
+        self.settle_closed(tenant, self.family_of(subject)?).await?;
+        let mut family = self.family_of(subject)?;
         let known = strictest(&family, &purpose.name);
         let has_ended = family
             .members
@@ -96,12 +126,12 @@ impl RightsService {
                 let case = Case {
                     kind: CaseKind::Objection.into(),
                     purpose: purpose.name.clone(),
-                    note: request.note.clone(),
+                    note: note.to_owned(),
                     ..Case::default()
                 };
                 let id = self.gate.id_for(tenant, Collection::Case, "").await?;
-                let case = self.new_case(&subject, id, case, &mut family.batch.writes)?;
-                let state = match has_ended || is_based_on_consent(&purpose) {
+                let case = self.new_case(subject, id, case, &mut family.batch.writes)?;
+                let state = match has_ended || is_based_on_consent(purpose) {
                     true => PurposeState::ObjectionUpheld,
                     false => PurposeState::Objected,
                 };
@@ -111,8 +141,8 @@ impl RightsService {
                 }
             }
         };
-        self.note_decision(&subject, caller, &family, &decision).await?;
-        let cleanup = self.decide_and_clean(&subject, family, &decision, false).await?;
+        self.note_decision(subject, caller, &family, &decision).await?;
+        let cleanup = self.decide_and_clean(subject, family, &decision, false).await?;
         Ok((decision, cleanup))
     }
 

@@ -2,13 +2,15 @@
 //! so it has missed closed cases, the decisions for a linked person, and the reuse of its reference.
 
 use eunoe_chat::gate::permit;
-use eunoe_chat::records::{Opened, retry_conflicts};
-use eunoe_chat::storage::reach::Reach;
+use eunoe_chat::gate::subject::Subject;
+use eunoe_chat::records::{Opened, retry_conflicts, unchanged};
+use eunoe_chat::storage::reach::{self, Reach};
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::StateView;
 use eunoe_core::control::{self, ErasureRow, ErasureState};
+use eunoe_core::record::{Collection, RecordName};
+use eunoe_core::{Capability, StateView};
 use eunoe_crypto::KeyKind;
-use eunoe_proto::record::{Job, Reinstatement, Status};
+use eunoe_proto::record::{Job, Reinstatement, Settings, Status};
 use eunoe_proto::rights::{PurposeDecision, PurposeState};
 use eunoe_types::sabotage::{self, Sabotage};
 use eunoe_types::{ErasureId, Fault, Kid, TenantId};
@@ -16,7 +18,7 @@ use prost_types::Timestamp;
 
 use super::RightsService;
 use super::deferred::{asked_again, deferred_request};
-use super::family::{Family, Member, job_name, strictness};
+use super::family::{Family, Member, job_name, stored_kid, strictness};
 
 /// Gives a visitor what has been decided for their person since the fence with this index.
 fn follow(visitor: &mut Member, person: &Status, fence_leaf: u64, now: Option<Timestamp>) {
@@ -101,11 +103,7 @@ impl RightsService {
         let fence_leaf = groups
             .control()
             .with_view(|view| control::fence_event(view, id))??;
-        let reinstatement = Reinstatement {
-            tenant: tenant.as_str().to_owned(),
-            fence_leaf: fence_leaf.unwrap_or(u64::MAX),
-            ..Reinstatement::default()
-        };
+
         let people = groups
             .control()
             .with_view(|view| topmost_people(view, id, erasure))??;
@@ -114,10 +112,16 @@ impl RightsService {
             if deferred_request(job).is_ok_and(|request| request.is_some_and(|it| it.id == *id)) {
                 *job = Job {
                     urgent: job.urgent,
+                    reinstatement: job.reinstatement.take(),
                     ..Job::default()
                 };
             }
-            job.reinstatement = Some(reinstatement.clone());
+            let work = job.reinstatement.get_or_insert_with(|| Reinstatement {
+                tenant: tenant.to_string(),
+                fence_leaf: u64::MAX,
+                ..Reinstatement::default()
+            });
+            work.fence_leaf = work.fence_leaf.min(fence_leaf.unwrap_or(u64::MAX));
         };
         for kid in &people {
             self.change_job(erasure.tenant, *kid, &change).await?;
@@ -125,11 +129,44 @@ impl RightsService {
         Ok(people)
     }
 
+    /// Changes a key's job. While that has work which may withhold data, the policy check withholds all of it.
     async fn change_job(&self, tenant: Kid, kid: Kid, change: &(dyn Fn(&mut Job) + Sync)) -> ApiResult<()> {
+        let (records, groups) = (self.context.records(), &self.context.groups);
+        let may_withhold = records.supports(Capability::WaitingErasures).await?;
         retry_conflicts(|| async {
             self.context.keys.barrier().await?;
-            let write = self.job_write(tenant, kid, change)?;
-            self.context.records().write_control(tenant, vec![write]).await
+            let (mut withholds, is_visitor) = (false, reach::owner(groups, kid)? != kid);
+            let mut writes = vec![self.job_write(tenant, kid, |job| {
+                change(job);
+                withholds = job.reinstatement.as_ref().is_some_and(|it| {
+                    is_visitor
+                        || !it.decisions.is_empty()
+                        || it.restriction.is_some()
+                        || !job.erasure.is_empty()
+                });
+            })?];
+            let name = RecordName::new(Collection::Settings, tenant, []);
+            let read = records.get::<Settings>(&name)?;
+            let (expected, mut settings) = (
+                unchanged(read.as_ref()),
+                read.map(|it| it.value).unwrap_or_default(),
+            );
+            let before = settings
+                .reinstating
+                .iter()
+                .map(|it| stored_kid(it))
+                .collect::<Result<Vec<_>, _>>()?;
+            let (own, mut after) = (
+                Reach::Owned.of(groups, &[kid])?.all(),
+                Reach::Named.of(groups, &before)?.all(),
+            );
+            after.retain(|it| !own.contains(it));
+            after.extend(own.into_iter().filter(|_| withholds && may_withhold));
+            if after != before {
+                settings.reinstating = after.iter().map(|it| it.0.to_vec().into()).collect();
+                writes.push(records.put(name, &[tenant], expected, &settings)?);
+            }
+            records.write_control(tenant, writes).await
         })
         .await
     }
@@ -152,16 +189,26 @@ impl RightsService {
                     key.is_none_or(|key| matches!(key.state, control::KeyState::Erased { .. }))
                 }));
             }
+            for visitor in Reach::Owned.of(&self.context.groups, &[kid])?.fenced {
+                // A large erasure is cancelled in batches.
+                if self
+                    .fence_of(visitor)?
+                    .is_some_and(|(_, row)| row.state.cancelled().is_some())
+                {
+                    return Ok(None);
+                }
+            }
             let tenant_id =
                 TenantId::new(&work.tenant).map_err(|_| Fault::broken("a job's tenant is malformed"))?;
             retry_conflicts(|| self.reconcile((&tenant_id, tenant), kid, work)).await?;
+            Box::pin(self.replay(&Subject::of_key(&tenant_id, tenant, kid), work)).await?;
             Box::pin(self.join_reused_names((&tenant_id, tenant), kid)).await?;
             // Another cancellation may have replaced the work meanwhile.
             self.change_job(tenant, kid, &|job| {
                 drop(job.reinstatement.take_if(|it| it == work))
             })
             .await?;
-            self.context.keys.barrier().await?;
+            self.context.propagate_fences().await?;
         }
     }
 
@@ -181,6 +228,10 @@ impl RightsService {
     ) -> ApiResult<()> {
         self.context.keys.barrier().await?;
         let mut family = self.family(tenant, &[kid])?;
+        // Another node may have finished, and the person may have decided again since.
+        if self.reinstatement(tenant, kid)?.as_ref() != Some(work) {
+            return Ok(());
+        }
         let person = family
             .members
             .iter()
@@ -196,6 +247,9 @@ impl RightsService {
                 self.context.now(),
             );
         }
+        family
+            .statuses()
+            .for_each(|it| it.restriction = it.restriction.or(work.restriction));
         self.mark_deferred(&mut family)?;
         self.settle_closed(tenant_id, family).await
     }

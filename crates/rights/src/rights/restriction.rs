@@ -15,6 +15,7 @@ use eunoe_types::TenantId;
 
 use super::RightsService;
 use super::family::Family;
+use super::waiting::Queued;
 
 impl RightsService {
     /// Returns a person's status.
@@ -48,22 +49,33 @@ impl RightsService {
         request: &RestrictSubjectRequest,
         caller: &Caller,
     ) -> ApiResult<SubjectStatus> {
-        let subject = self.gate.known_subject(tenant, &request.subject).await?;
-        let mut family = self.family_of(&subject)?;
-        let case = self.case_of(&subject, Reach::Linked, &request.case_id)?;
-        family.batch.writes.extend(self.action_writes(&case)?);
-        self.ledger
-            .note_status_change(&subject, caller, ChangeKind::Status, "", family.kids())
-            .await?;
+        let person = self.deciding(tenant, &request.subject).await?;
+        let mut action =
+            self.action_writes(&self.case_of(&person.named, Reach::Linked, &request.case_id)?)?;
         let restriction = Restriction {
             ground: request.ground,
             time: self.context.now(),
             lift_time: None,
         };
-        for status in family.statuses() {
-            status.restriction.get_or_insert(restriction);
+        // A fenced person's status cannot be read, and a visitor learns nothing of their person's.
+        let mut report = SubjectStatus {
+            restriction: Some(restriction),
+            ..SubjectStatus::default()
+        };
+        if let Some(subject) = &person.acting {
+            let mut family = self.family_of(subject)?;
+            family.batch.writes.append(&mut action);
+            self.ledger
+                .note_status_change(subject, caller, ChangeKind::Status, "", family.kids())
+                .await?;
+            for status in family.statuses() {
+                status.restriction.get_or_insert(restriction);
+            }
+            let stored = self.commit_and_report(&family).await?;
+            report = person.named.current_key().map_or(report, |_| stored);
         }
-        self.commit_and_report(&family).await
+        Box::pin(self.queue(&person, Queued::Restriction(restriction), action)).await?;
+        Ok(report)
     }
 
     /// Lifts a restriction.

@@ -14,17 +14,7 @@ fn the_nodes_agree_with_the_model_of_rights() {
     };
     let known = BTreeSet::from_iter((1..=3).flat_map(check));
     // Delete a fault from `Known` with its fix.
-    assert!(
-        known.is_superset(
-            &[
-                Known::WaitingPersonCannotDecide,
-                Known::FenceHidesNotifications,
-                Known::TitleOutlivesPurpose
-            ]
-            .into()
-        ),
-        "{known:?}"
-    );
+    assert_eq!(known, [Known::TitleOutlivesPurpose].into());
 }
 
 #[test]

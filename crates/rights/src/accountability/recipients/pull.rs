@@ -50,7 +50,7 @@ struct Pull<'a> {
     bytes: usize,
     scanned: usize,
     disclosed: Vec<(Arc<Visit>, Vec<Kid>)>,
-    /// Deletions of the items of erasures that did not happen.
+    /// Deletions of the items that are void.
     void: Vec<RecordWrite>,
 }
 
@@ -129,7 +129,7 @@ impl AccountabilityService {
         })
     }
 
-    /// Deletes items of erasures that did not happen. Another call may do so first.
+    /// Deletes items that are void. Another call may do so first.
     async fn delete_void(&self, tenant: Kid, mut void: Vec<RecordWrite>) -> ApiResult<()> {
         void.truncate(limits::RECORD_WRITES_MAX);
         if void.is_empty() {
@@ -236,7 +236,7 @@ impl Pull<'_> {
             erasure_id: hex::encode(&item.erasure),
             ..Notification::default()
         };
-        if item.kind() == Kind::Erasure {
+        if item.kind() != Kind::Update {
             match accountability.notifier.readiness(item)? {
                 Readiness::Due(time) => notification.time = Some(timestamp(time)),
                 Readiness::Early => return Ok(()),
@@ -248,11 +248,13 @@ impl Pull<'_> {
                     return Ok(());
                 }
             }
-        } else if let Some(kid) = person {
+        }
+        if let Some(kid) = person.filter(|_| item.kind() != Kind::Erasure) {
             let status = accountability
                 .gate
                 .status(&*accountability.gate.rules(self.outbox.tenant)?, kid)?;
-            notification.restricted = permit::is_restricted(status.as_ref().map(|it| &it.status));
+            notification.restricted = permit::is_restricted(status.as_ref().map(|it| &it.status))
+                || accountability.context.keys.is_fenced(&kid);
             let is_held_back = match item.kind() == Kind::Update {
                 true => !self.disclose(kid, &mut notification).await?,
                 false => item.kind() == Kind::Link && (notification.restricted || !self.may_disclose),

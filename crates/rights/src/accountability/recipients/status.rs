@@ -62,10 +62,7 @@ impl AccountabilityService {
                 .fetch_page::<OutboxItem>(&prefix, after.as_ref(), limits::PAGE_MAX)
                 .await?;
             for item in page.iter().map(|it| &it.value) {
-                let readiness = match item.kind() == NotificationKind::Erasure {
-                    true => self.notifier.readiness(item)?,
-                    false => Readiness::Due(TimeMs(item.time_ms)),
-                };
+                let readiness = self.notifier.readiness(item)?;
                 pending += u32::from(readiness != Readiness::Void);
                 // A link may be held back, and is no duty of Art. 19.
                 if let (Readiness::Due(time), false) = (readiness, item.kind() == NotificationKind::Link) {

@@ -43,15 +43,21 @@ fn kind(stored: &StoredStep) -> CaseStepKind {
 /// Adds a step, unless it is the retry of an action that happens once. Returns whether it did.
 fn add(steps: &mut Vec<StoredStep>, new: StoredStep) -> bool {
     use CaseStepKind as K;
-    let erasure = |it: &StoredStep| it.step.as_ref().map(|step| step.erasure_id.clone());
+    let action = |it: &StoredStep| {
+        let step = it.step.as_ref()?;
+        Some((
+            step.erasure_id.clone(),
+            step.time.filter(|_| step.kind() == K::ConsentWithdrawn),
+        ))
+    };
     let is_once = !matches!(
         kind(&new),
-        K::Exported | K::Restricted | K::Rectified | K::LinkCreated | K::ConsentWithdrawn
+        K::Exported | K::Restricted | K::Rectified | K::LinkCreated
     );
     if is_once
         && steps
             .iter()
-            .any(|old| kind(old) == kind(&new) && erasure(old) == erasure(&new))
+            .any(|old| kind(old) == kind(&new) && action(old) == action(&new))
     {
         return false;
     }
@@ -208,7 +214,7 @@ impl RightsService {
         let role = by.map_or("", |(_, caller)| caller.role.name()).to_owned();
         let new = StoredStep {
             step: Some(CaseStep {
-                time: self.context.now(),
+                time: step.time.or(self.context.now()),
                 role,
                 ..step
             }),

@@ -227,6 +227,22 @@ impl RightsService {
         Ok(stored.case)
     }
 
+    /// Returns the writes that give a case its reference, if it was opened while its person was fenced.
+    pub(in crate::rights) async fn naming_writes(
+        &self,
+        tenant: Kid,
+        id: [u8; 16],
+    ) -> ApiResult<Vec<RecordWrite>> {
+        let Some(mut stored) = self
+            .read_case(tenant, id)?
+            .filter(|it| it.case.subject.is_empty())
+        else {
+            return Ok(Vec::new());
+        };
+        stored.case.subject = self.reference_of(stored.subject).await?;
+        self.case_writes(&stored)
+    }
+
     /// Returns a case for a caller who named `subject`. A linked person's reference and texts are left out.
     pub(in crate::rights) fn case_seen_by(&self, subject: &Subject, id: &str) -> ApiResult<Case> {
         let stored = self.named_case(subject.tenant, id)?;

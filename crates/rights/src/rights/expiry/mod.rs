@@ -46,6 +46,7 @@ fn unless_fault(result: ApiResult<()>) -> ApiResult<()> {
 impl RightsService {
     /// Runs one pass for all tenants.
     pub(super) async fn expire(&self, now: TimeMs) -> ApiResult<()> {
+        unless_fault(Box::pin(self.notifier.delete_void()).await)?;
         let (control, mut after, mut idle_days) = (self.context.groups.control(), None, BTreeMap::new());
         loop {
             let page = control

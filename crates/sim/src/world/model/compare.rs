@@ -12,6 +12,7 @@ use super::expected::State;
 use super::known::Known;
 use super::ops::{By, Purpose, Who};
 use super::sequence::{Sequence, Violation, ensure, verdict_of};
+use super::waiting::Queued;
 
 /// What a recipient knows, by handle.
 #[derive(Default)]
@@ -127,9 +128,11 @@ impl Sequence {
     /// The open cases of the people whom a new erasure covers list it.
     pub(super) async fn compare_steps(&mut self, who: Who, erasure: &str) -> Result<(), Violation> {
         let (model, covered) = (&self.model, self.model.owned(&self.model.named(who)));
+        let mut seen = BTreeSet::new();
         let cases = model
             .cases
             .iter()
+            .filter(|it| seen.insert(&it.id))
             .filter(|it| covered.contains(&it.person) && model.is_in_use(it.person));
         for case in Vec::from_iter(cases.map(|it| it.id.clone())) {
             let steps = self
@@ -190,23 +193,22 @@ impl Sequence {
                 knows.erased.contains(handle) == person.is_destroyed,
                 "the recipient is wrong about the erasure of {who}"
             );
+            let queued = &model.people[model.root(id)].queued;
             let continues = |it: &Purpose| {
-                model.is_stopped(id, *it) && !knows.stopped.contains(&(handle.clone(), name(*it)))
+                (model.is_stopped(id, *it) || queued.contains(&Queued::End(*it)))
+                    && !knows.stopped.contains(&(handle.clone(), name(*it)))
             };
             let is_restricted = if model.is_in_use(id) {
                 model.is_restricted(id)
             } else {
-                person.is_restricted
+                person.is_restricted || queued.contains(&Queued::Restriction)
             };
             let is_unaware =
                 Purpose::ALL.iter().any(continues) || (is_restricted && !knows.restricted.contains(handle));
-            if is_unaware && !person.is_destroyed {
-                ensure!(
-                    !model.is_in_use(id),
-                    "the recipient was not notified to stop for {who}"
-                );
-                self.known.insert(Known::FenceHidesNotifications);
-            }
+            ensure!(
+                !is_unaware || person.is_destroyed,
+                "the recipient was not notified to stop for {who}"
+            );
         }
         Ok(())
     }

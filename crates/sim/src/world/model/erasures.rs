@@ -180,6 +180,7 @@ impl Model {
             (0..self.people.len()).filter(|it| self.people[*it].fence.take_if(|fence| fence == id).is_some()),
         );
         people.sort_by_key(|it| self.people[*it].owner.is_some());
+        people.iter().for_each(|it| self.replay(*it));
         people.into_iter().for_each(|it| self.join_reused(it));
     }
 }

@@ -1,8 +1,11 @@
 //! The model: who may see and write what, after the operations that have succeeded. It knows no keys, jobs or nodes.
 
+use std::collections::BTreeMap;
+
 use super::erasures::Erasure;
 use super::ops::{By, Chat, Op, Outcome, Purpose, Step};
 use super::people::{Id, Person};
+use super::waiting::Queued;
 
 /// The state of a purpose for a person, apart from open objections.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -20,7 +23,7 @@ pub(super) enum State {
     Refused,
 }
 
-/// An open case.
+/// An open case. An objection has a further entry for each person who comes to wait for it.
 pub(super) struct Case {
     pub(super) id: String,
     pub(super) person: Id,
@@ -66,7 +69,7 @@ pub(super) struct Model {
     pub(super) people: Vec<Person>,
     pub(super) cases: Vec<Case>,
     /// A repeated objection names its case also after that was closed.
-    closed_cases: Vec<String>,
+    pub(super) closed_cases: BTreeMap<String, Outcome>,
     pub(super) holds: Vec<(String, Id)>,
     pub(super) erasures: Vec<Erasure>,
     pub(super) messages: Vec<Message>,
@@ -183,48 +186,23 @@ impl Model {
         }
     }
 
-    fn open_case(&mut self, id: &str, person: Id, purpose: Option<Purpose>, is_pending: bool) {
-        if !self
-            .cases
-            .iter()
-            .map(|it| &it.id)
-            .chain(&self.closed_cases)
-            .any(|it| it == id)
-        {
+    pub(super) fn open_case(&mut self, id: &str, person: Id, purpose: Option<Purpose>) {
+        if self.cases.iter().all(|it| it.id != id) && !self.closed_cases.contains_key(id) {
             self.cases.push(Case {
                 id: id.to_owned(),
                 person,
                 purpose,
-                is_pending,
+                is_pending: false,
             });
         }
     }
 
-    fn object(&mut self, id: Id, purpose: Purpose, case: &str) {
-        let has_ended = self
-            .states(id, purpose)
-            .iter()
-            .all(|it| matches!(it, State::Completed | State::Refused));
-        if has_ended || purpose == Purpose::Offers {
-            self.end(id, purpose, State::Refused);
-            self.open_case(case, id, Some(purpose), false);
-        } else if self.open_objections(id, purpose) == 0 {
-            // An open objection takes the place of a completion under another reference.
-            self.change(id, purpose, State::Open);
-            self.open_case(case, id, Some(purpose), true);
-        }
-    }
-
     fn close(&mut self, case: &str, outcome: Outcome) {
-        self.closed_cases.push(case.to_owned());
-        let closed = self.cases.extract_if(.., |it| it.id == case).next();
-        if let Some(Case {
-            person,
-            purpose: Some(purpose),
-            is_pending: true,
-            ..
-        }) = closed
-        {
+        self.closed_cases.insert(case.to_owned(), outcome);
+        for closed in Vec::from_iter(self.cases.extract_if(.., |it| it.id == case)) {
+            let (person, Some(purpose), true) = (closed.person, closed.purpose, closed.is_pending) else {
+                continue;
+            };
             match outcome {
                 Outcome::Fulfilled => self.end(person, purpose, State::Refused),
                 Outcome::Refused | Outcome::Withdrawn => self.change(person, purpose, State::Resumed),
@@ -299,10 +277,10 @@ impl Model {
                 self.people[person].starts.push(request);
                 self.consent(person);
             }
-            Op::Withdraw(_) => self.end(person, Purpose::Offers, State::Refused),
+            Op::Withdraw(who) => self.decide(who, Queued::End(Purpose::Offers)),
             Op::Object(_, Purpose::Support) if by == By::Person => {}
-            Op::Object(_, purpose) => self.object(person, purpose, id),
-            Op::Review(_) => self.open_case(id, person, None, false),
+            Op::Object(who, purpose) => self.decide(who, Queued::Objection(purpose, id.to_owned())),
+            Op::Review(_) => self.open_case(id, person, None),
             Op::Widen => {
                 let states = self.people.iter_mut().flat_map(|it| &mut it.purposes);
                 states
@@ -312,7 +290,7 @@ impl Model {
             Op::Close(_, outcome) => self.close(id, outcome),
             Op::Complete(_, purpose) => self.complete(person, purpose),
             Op::Resume(_, purpose) => self.resume(person, purpose),
-            Op::Restrict(_) => self.restrict(person, true),
+            Op::Restrict(who) => self.decide(who, Queued::Restriction),
             Op::Lift(_) => self.restrict(person, false),
             Op::Link { visitor, .. } => self.link(visitor, people[1]),
             Op::Hold(_) => self.holds.push((id.to_owned(), person)),

@@ -13,6 +13,7 @@ mod people;
 mod reads;
 mod refusals;
 mod sequence;
+mod waiting;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -2,6 +2,7 @@
 
 use super::expected::{Model, State};
 use super::ops::{Purpose, Who};
+use super::waiting::Queued;
 
 /// A person's index in the model.
 pub(super) type Id = usize;
@@ -10,7 +11,7 @@ pub(super) type Id = usize;
 pub(super) struct Person {
     pub(super) who: Who,
     /// Of the people with one reference, new data belongs to the one with the lowest.
-    slot: usize,
+    pub(super) slot: usize,
     /// The recipient's name for them.
     pub(super) handle: String,
     /// The person whom they are linked to, or are one with since a cancellation.
@@ -23,6 +24,8 @@ pub(super) struct Person {
     /// The erasure that has fenced them.
     pub(super) fence: Option<String>,
     pub(super) is_destroyed: bool,
+    /// What they have decided while they are fenced.
+    pub(super) queued: Vec<Queued>,
 }
 
 impl Model {

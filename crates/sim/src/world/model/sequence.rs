@@ -206,17 +206,10 @@ impl Sequence {
             .await?;
         let actual = result.clone().map(drop);
         let expected = self.model.verdict((by, op), &id, actual);
-        if actual != expected {
-            self.known.insert(match (op, actual) {
-                (Op::Withdraw(who) | Op::Object(who, _) | Op::Restrict(who), Err("NOT_FOUND"))
-                    if self.model.current(who).is_none() =>
-                {
-                    Known::WaitingPersonCannotDecide
-                }
-
-                _ => return Err(format!("{op:?} returned {actual:?}, and not {expected:?}")),
-            });
-        }
+        ensure!(
+            actual == expected,
+            "{op:?} returned {actual:?}, and not {expected:?}"
+        );
         let Ok(id) = result else { return Ok(()) };
         if let Op::Erase(who, wait) = op {
             let is_deferred = self.erasure(&id).await?.is_none();

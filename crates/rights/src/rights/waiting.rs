@@ -1,0 +1,294 @@
+//! The decisions of a person whose erasure has started. Nothing can be written under a fenced key, so its job queues
+//! them without any free text, and a cancellation replays them. The job ends with the key.
+
+use eunoe_chat::call::random_id;
+use eunoe_chat::gate::permit::{self, is_based_on_consent};
+use eunoe_chat::gate::subject::Subject;
+use eunoe_chat::records::{retry_conflicts, unchanged};
+use eunoe_chat::storage::reach::{self, Reach};
+use eunoe_chat::wire::id16;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_core::record::RecordWrite;
+use eunoe_core::{Capability, control};
+use eunoe_proto::policy::Purpose;
+use eunoe_proto::record::{Job, PurposeStatus, Reinstatement, Status};
+use eunoe_proto::rights::{Case, CaseKind, CaseOutcome, PurposeDecision, PurposeState, Restriction};
+use eunoe_types::{ErrorCode, Fault, Kid, TenantId};
+use prost::Message as _;
+
+use super::RightsService;
+use super::family::{job_name, strictness};
+use crate::clearance::obstacles::open_cases;
+
+/// Maximum decisions in one queue.
+const QUEUED_MAX: usize = 256;
+
+/// The person whom a withdrawal, an objection or a restriction names.
+pub(super) struct Deciding {
+    /// The reference that the call names.
+    pub(super) named: Subject,
+    /// The person to whom it applies now: the named one, or else the one whom that fenced visitor is linked to.
+    pub(super) acting: Option<Subject>,
+    /// The fenced keys that queue it.
+    pub(super) queues: Vec<Kid>,
+}
+
+/// What a queue takes.
+#[derive(Clone, Copy)]
+pub(super) enum Queued<'a> {
+    Decision(&'a PurposeDecision),
+    Restriction(Restriction),
+}
+
+fn decisions_in(work: &Reinstatement) -> Result<Vec<PurposeDecision>, Fault> {
+    let decoded = work
+        .decisions
+        .iter()
+        .map(|bytes| PurposeDecision::decode(&bytes[..]));
+    decoded
+        .collect::<Result<_, _>>()
+        .map_err(|_| Fault::broken("a queued decision does not decode"))
+}
+
+/// Adds to a queue. Returns the status that describes the addition to recipients, unless the queue had it.
+fn add(work: &mut Reinstatement, queued: Queued<'_>) -> ApiResult<Option<Status>> {
+    let mut status = Status::default();
+    match queued {
+        Queued::Restriction(_) if work.restriction.is_some() => return Ok(None),
+        Queued::Restriction(new) => (work.restriction, status.restriction) = (Some(new), Some(new)),
+        Queued::Decision(new) => {
+            let is_same = |it: &PurposeDecision| {
+                (&it.purpose, it.state, &it.case_id) == (&new.purpose, new.state, &new.case_id)
+            };
+            if decisions_in(work)?.iter().any(is_same) {
+                return Ok(None);
+            }
+            if work.decisions.len() >= QUEUED_MAX {
+                let message = "the person has made 256 decisions since their erasure started";
+                return Err(ApiError::new(
+                    ErrorCode::ResourceExhausted,
+                    "TOO_MANY_RECORDS",
+                    message,
+                ));
+            }
+            work.decisions.push(new.encode_to_vec().into());
+            status.purposes.push(PurposeStatus {
+                decision: Some(new.clone()),
+                ..PurposeStatus::default()
+            });
+        }
+    }
+    Ok(Some(status))
+}
+
+impl RightsService {
+    /// Starts a call that limits processing. Fails if nothing is kept under the reference.
+    pub(super) async fn deciding(&self, tenant: &TenantId, reference: &str) -> ApiResult<Deciding> {
+        let (groups, named) = (
+            &self.context.groups,
+            self.gate.subject(tenant, "subject", reference).await?,
+        );
+        let (mut acting, mut queues) = (named.current_key().map(|_| named.clone()), Vec::new());
+        let may_queue = self
+            .context
+            .records()
+            .supports(Capability::WaitingErasures)
+            .await?;
+        for kid in self
+            .gate
+            .keys(&named, Reach::Named)?
+            .fenced
+            .into_iter()
+            .filter(|_| may_queue)
+        {
+            let owner = reach::owner(groups, kid)?;
+            match &acting {
+                _ if !groups.is_in_use(owner)? => queues.push(owner),
+                // A fenced visitor follows their person when the erasure is cancelled.
+                Some(person) => queues.extend((reach::owner(groups, person.kid()?)? != owner).then_some(kid)),
+                None => {
+                    let mut person = Subject::of_key(tenant, named.tenant, owner);
+                    person.reference = self.reference_of(owner).await?;
+                    acting = Some(person);
+                }
+            }
+        }
+        if acting.is_none() && queues.is_empty() {
+            named.kid()?;
+        }
+        queues.sort_unstable();
+        queues.dedup();
+        Ok(Deciding {
+            named,
+            acting,
+            queues,
+        })
+    }
+
+    /// Returns the work for the cancellation of a key's erasure.
+    pub(super) fn reinstatement(&self, tenant: Kid, kid: Kid) -> ApiResult<Option<Reinstatement>> {
+        let job = self.context.records().get::<Job>(&job_name(tenant, kid))?;
+        Ok(job.and_then(|job| job.value.reinstatement))
+    }
+
+    /// Returns the queued decisions about a purpose, oldest first.
+    pub(super) fn queued(&self, person: &Deciding, purpose: &str) -> ApiResult<Vec<PurposeDecision>> {
+        let mut all = Vec::new();
+        for kid in &person.queues {
+            all.extend(decisions_in(
+                &self.reinstatement(person.named.tenant, *kid)?.unwrap_or_default(),
+            )?);
+        }
+        all.retain(|it| it.purpose == purpose);
+        Ok(all)
+    }
+
+    /// Stores a decision for a person's fenced keys, with the notifications and with other `writes`.
+    pub(super) async fn queue(
+        &self,
+        person: &Deciding,
+        queued: Queued<'_>,
+        mut writes: Vec<RecordWrite>,
+    ) -> ApiResult<()> {
+        let (records, tenant, before) = (self.context.records(), person.named.tenant, Status::default());
+        for &kid in &person.queues {
+            let read = records.get::<Job>(&job_name(tenant, kid))?;
+            let (expected, mut job) = (
+                unchanged(read.as_ref()),
+                read.map(|it| it.value).unwrap_or_default(),
+            );
+            let fence_leaf = match self.fence_of(kid)? {
+                Some((id, _)) => records
+                    .groups
+                    .control()
+                    .with_view(|view| control::fence_event(view, &id))??,
+                None => None,
+            };
+            let work = job.reinstatement.get_or_insert_with(|| Reinstatement {
+                tenant: person.named.tenant_id.to_string(),
+                fence_leaf: fence_leaf.unwrap_or(u64::MAX),
+                ..Reinstatement::default()
+            });
+            let Some(after) = add(work, queued)? else { continue };
+            writes.push(records.put(job_name(tenant, kid), &[tenant], expected, &job)?);
+            let keys = Reach::Owned.of(records.groups, &[kid])?.all();
+            writes.extend(self.notifier.status_notifications(
+                tenant,
+                &Vec::from_iter(keys.into_iter().map(|kid| (kid, &before, &after))),
+            )?);
+        }
+        if writes.is_empty() {
+            return Ok(());
+        }
+        records.write_binding(tenant, writes).await?;
+        // The erasure may have been cancelled meanwhile.
+        let replayed = async {
+            self.context.keys.barrier().await?;
+            self.finish_reinstatement(tenant, &person.queues).await
+        };
+        replayed.await.map_err(ApiError::after_the_effect)
+    }
+
+    /// Queues the objection of a person who has no key in use. Its case has no text.
+    pub(super) async fn queue_objection(
+        &self,
+        person: &Deciding,
+        purpose: &Purpose,
+    ) -> ApiResult<PurposeDecision> {
+        let (
+            Subject {
+                tenant_id, tenant, ..
+            },
+            records,
+        ) = (&person.named, self.context.records());
+        let state = match is_based_on_consent(purpose) {
+            true => PurposeState::ObjectionUpheld,
+            false => PurposeState::Objected,
+        };
+        let mut known = open_cases(
+            records,
+            *tenant,
+            &Reach::Owned.of(records.groups, &person.queues)?.all(),
+        )?;
+        known.extend(
+            self.queued(person, &purpose.name)?
+                .iter()
+                .filter_map(|it| id16("case_id", &it.case_id).ok()),
+        );
+        let (mut open, mut writes) = (None, Vec::new());
+        for id in known {
+            open = self
+                .case_with_id(*tenant, &id)?
+                .filter(|it| it.purpose == purpose.name && it.close_time.is_none())
+                .or(open);
+        }
+        let case = match open {
+            Some(case) => case,
+            None => {
+                let case = Case {
+                    kind: CaseKind::Objection.into(),
+                    purpose: purpose.name.clone(),
+                    ..Case::default()
+                };
+                self.new_case(
+                    &Subject::of_key(tenant_id, *tenant, person.queues[0]),
+                    random_id()?,
+                    case,
+                    &mut writes,
+                )?
+            }
+        };
+        let decision = PurposeDecision {
+            case_id: case.id,
+            ..self.decision(&purpose.name, state)
+        };
+        self.queue(person, Queued::Decision(&decision), writes).await?;
+        Ok(decision)
+    }
+
+    /// Applies the queued decisions of a key that is in use again, in their order.
+    pub(super) async fn replay(&self, subject: &Subject, work: &Reinstatement) -> ApiResult<()> {
+        for decision in decisions_in(work)? {
+            retry_conflicts(|| self.replay_decision(subject, work, decision.clone())).await?;
+        }
+        Ok(())
+    }
+
+    async fn replay_decision(
+        &self,
+        subject: &Subject,
+        work: &Reinstatement,
+        mut decision: PurposeDecision,
+    ) -> ApiResult<()> {
+        self.context.keys.barrier().await?;
+        let (tenant, mut family) = (subject.tenant, self.family_of(subject)?);
+        // Another node may have finished, and the person may have decided again since.
+        if self.reinstatement(tenant, subject.kid()?)?.as_ref() != Some(work) {
+            return Ok(());
+        }
+        if let Ok(id) = id16("case_id", &decision.case_id) {
+            let is_upheld = self
+                .case_with_id(tenant, &id)?
+                .is_some_and(|it| it.outcome() == CaseOutcome::Fulfilled);
+            if is_upheld
+                || family
+                    .members
+                    .iter()
+                    .all(|it| permit::ends(it.state(&decision.purpose)))
+            {
+                decision.set_state(PurposeState::ObjectionUpheld);
+            }
+            family.batch.writes = self.naming_writes(tenant, id).await?;
+        }
+        if family
+            .decisions(&decision.purpose)
+            .all(|it| strictness(it) < strictness(&decision))
+        {
+            self.store_evidence(subject, &decision).await?;
+            family.decide(&decision);
+        }
+        self.commit(&family, false).await?;
+        self.settle_closed(&subject.tenant_id, self.family_of(subject)?)
+            .await
+    }
+}
