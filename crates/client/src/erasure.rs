@@ -40,6 +40,11 @@ pub struct RequestedErasure {
     pub conversations: Option<u64>,
     /// How many of those are erased as a whole although they have another visitor.
     pub shared_conversations: u64,
+    /// For a person: a ticket for each linked visitor. They open no receipt, but keep an import from storing those
+    /// visitors again.
+    pub linked_tickets: Vec<String>,
+    /// For a tenant: its recipients, which the controller must notify.
+    pub recipients: Vec<String>,
 }
 
 /// The result of [`Erasures::wait_for`].
@@ -87,6 +92,8 @@ impl<'a> Erasures<'a> {
             request_id,
             conversations: reply.conversations,
             shared_conversations: reply.shared_conversations,
+            linked_tickets: reply.linked_tickets,
+            recipients: reply.recipients,
         })
     }
 

@@ -4,7 +4,6 @@ pub mod cancel;
 mod progress;
 pub mod request;
 mod requesters;
-mod tickets;
 
 use std::sync::Arc;
 

@@ -98,6 +98,10 @@ pub struct ErasureResponse {
     /// The ticket with which the requester opens the receipt's commitment (docs/design/erasure.md#receipts).
     /// `None` if the request did not give the target's name or the key is erased.
     pub ticket: Option<Ticket>,
+    /// For a person: those of their linked visitors.
+    pub linked_tickets: Vec<Ticket>,
+    /// For a tenant: the recipients that no outbox will notify.
+    pub recipients: Vec<String>,
     /// For a person whose erasure this request started: the conversations that it found, if that is known.
     pub coverage: Option<Coverage>,
 }
@@ -121,6 +125,13 @@ impl ErasureService {
         let opening = self.commitment_opening(&tenant, &request.target, target)?;
         // Release the keys first: waiting for a quorum may take a long time.
         drop(tenant);
+        let mut linked = Reach::Owned.of(&self.context.groups, &order.spellings)?.in_use;
+        linked.retain(|kid| !order.spellings.contains(kid) && order.spellings.contains(&target));
+        let linked = Box::pin(self.rights.openings_of(tenant_id, &linked)).await?;
+        let recipients = match order.cause == Cause::Tenant {
+            true => self.notifier.all_recipients(target)?,
+            false => Vec::new(),
+        };
         Box::pin(self.note_request(tenant_id, caller, &request.target, target)).await?;
         let (reply, coverage) = match Box::pin(self.start_or_join(&order, &request.person)).await? {
             Ok(started) => started,
@@ -134,6 +145,8 @@ impl ErasureService {
                     view,
                     created,
                     ticket,
+                    linked_tickets: linked.iter().filter_map(|it| it.ticket(&id)).collect(),
+                    recipients,
                     // The count includes conversations in which only a private note names the person.
                     coverage: coverage.filter(|_| !request.own_ids),
                 })

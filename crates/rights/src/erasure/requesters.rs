@@ -4,6 +4,7 @@
 
 use eunoe_chat::call::random_id;
 use eunoe_chat::call::requester::RequesterIdentity;
+use eunoe_chat::storage::cache::by_external_ref;
 use eunoe_chat::storage::naming::ConversationName;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control::{self, ErasureRow};
@@ -14,6 +15,7 @@ use eunoe_types::{ErasureId, Kid, RequesterMac, TenantId};
 
 use super::ErasureService;
 use super::request::{ErasureRequest, ErasureTarget};
+use crate::rights::tickets::CommitmentOpening;
 
 impl ErasureService {
     /// Returns the id of the requested erasure. The same request id yields the same erasure id.
@@ -63,6 +65,25 @@ impl ErasureService {
         let key = self.requester_key(target)?;
         let mac = key.map(|key| key.requester(id, person.name.as_bytes()));
         Ok(mac.map(|mac| control::requester(mac, person.by_token)))
+    }
+
+    /// Returns the data that opens a key's commitment, if the key exists and the target is given by name.
+    pub(crate) fn commitment_opening(
+        &self,
+        tenant: &Tenant,
+        target: &ErasureTarget,
+        kid: Kid,
+    ) -> ApiResult<Option<CommitmentOpening>> {
+        let reference = match target {
+            ErasureTarget::Subject(subject) => subject.as_bytes().to_vec(),
+            ErasureTarget::Tenant => Vec::new(),
+            ErasureTarget::Conversation(ConversationName::ExternalRef(reference)) => {
+                by_external_ref(reference)
+            }
+            // The server's id does not reveal the name that the key was created for.
+            ErasureTarget::Conversation(ConversationName::Id(_)) => return Ok(None),
+        };
+        self.rights.commitment_opening(tenant.id(), reference, kid)
     }
 
     /// Returns whether an erasure is for the named target, as far as can be determined. Once its key is

@@ -12,6 +12,14 @@ use super::Notifier;
 pub(super) type Audience = BTreeMap<String, BTreeSet<String>>;
 
 impl Notifier {
+    /// Returns the names of a tenant's current and former recipients.
+    pub(crate) fn all_recipients(&self, tenant: Kid) -> ApiResult<Vec<String>> {
+        Ok(self
+            .audience(&*self.gate.rules(tenant)?, &[tenant])?
+            .into_keys()
+            .collect())
+    }
+
     /// Returns the policy's recipients, and the former ones that it still named when one of these keys existed.
     pub(super) fn audience(&self, rules: &Rules, keys: &[Kid]) -> ApiResult<Audience> {
         let mut audience = Audience::new();

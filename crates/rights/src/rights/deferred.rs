@@ -21,8 +21,8 @@ use super::family::{Family, job_name};
 use crate::cascade::{covered, survey};
 use crate::clearance::{Cause, Obstacle, outage};
 
-/// Number of jobs per page. With 1,000 holds for each erasure, a page stays below 4 MiB.
-const PAGE: usize = 100;
+/// Number of jobs per page. With 1,000 holds and 65 tickets for each erasure, a page stays below 4 MiB.
+const PAGE: usize = 50;
 
 /// A page of deferred erasures, and the job after which the next one starts.
 type Page = (Vec<(Job, RequestErasure)>, Option<RecordName>);
@@ -288,13 +288,16 @@ impl RightsService {
         tenant: &TenantId,
         request: ListDeferredErasuresRequest,
     ) -> ApiResult<ListDeferredErasuresResponse> {
-        let tenant = self.context.start_call(tenant).await?;
+        let (tenant_id, with_tickets) = (tenant, request.with_tickets);
+        let tenant = self.context.start_call(tenant_id).await?;
         let prefix = RecordName::new(Collection::Job, tenant, []);
         let after = decode_token(&prefix, size_of::<Kid>(), &request.page_token)?;
         let (page, last) = self.deferred_page(tenant, after.as_ref())?;
         let mut erasures = Vec::new();
         for (job, request) in page {
-            let is_person = !covered(&self.context.groups, &request)?.in_use.is_empty();
+            let people = covered(&self.context.groups, &request)?.in_use;
+            let (is_person, named) = (!people.is_empty(), if with_tickets { &people[..] } else { &[] });
+            let openings = self.openings_of(tenant_id, named).await?;
             erasures.push(DeferredErasure {
                 id: request.id.to_string(),
                 subject: match is_person {
@@ -310,7 +313,10 @@ impl RightsService {
                 hold_ids: self.holds_against(&request)?,
                 awaits_confirmation: self.gate.awaits_confirmation(tenant)?,
                 needs_decision: is_person && self.needs_decision(&job, &request).await?,
-                ..Default::default()
+                tickets: openings
+                    .iter()
+                    .filter_map(|it| Some(it.ticket(&request.id)?.to_string()))
+                    .collect(),
             });
         }
         Ok(ListDeferredErasuresResponse {

@@ -28,6 +28,7 @@ mod restriction;
 mod review;
 mod scan;
 pub mod start;
+pub(crate) mod tickets;
 mod waiting;
 
 use std::sync::Arc;

@@ -67,7 +67,8 @@ impl Erasures {
                 .unwrap_or_default(),
             conversations: requested.coverage.map(|it| it.conversations),
             shared_conversations: requested.coverage.map_or(0, |it| it.shared),
-            ..Default::default()
+            linked_tickets: requested.linked_tickets.iter().map(ToString::to_string).collect(),
+            recipients: requested.recipients,
         })
     }
 

@@ -50,7 +50,7 @@ pub(crate) struct EraseOptions {
     #[arg(long, value_name = "ID", default_value = "")]
     pub(crate) request_id: String,
     /// Save the ticket that opens the receipt's commitment to this file, which must not exist. The ticket is
-    /// personal data, and this is its only copy
+    /// personal data, and this is its only copy. Those of a person's linked visitors go to FILE.1 and so on
     #[arg(long, value_name = "FILE")]
     pub(crate) ticket: Option<PathBuf>,
     /// Send the 32 random bytes in this file as a nonce, creating the file if necessary. The transparency log

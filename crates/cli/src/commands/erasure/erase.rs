@@ -1,7 +1,7 @@
 //! `eunoe subject|conversation|tenant erase`: requests an erasure, waits for the requested state and prints
 //! the result.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::ValueEnum as _;
@@ -104,6 +104,11 @@ async fn run(
         requested.ticket.as_deref(),
         (client.tenant(), &target, &requested.erasure.id),
     );
+    let linked = options
+        .ticket
+        .as_deref()
+        .map(|path| save_linked(path, &requested.linked_tickets));
+    let saved = saved.and(linked.unwrap_or(Ok(())));
     let erasures = client
         .erasures()
         .with_ticket(requested.ticket.unwrap_or_default());
@@ -113,6 +118,7 @@ async fn run(
         is_person: matches!(target, Target::Subject(_)),
         conversations: requested.conversations,
         shared: requested.shared_conversations,
+        recipients: requested.recipients,
         next: confirmation_command(global, client.tenant(), options),
     };
     result.warn(global.output);
@@ -157,6 +163,19 @@ fn save_ticket(
              conversation was identified by --id",
         )),
     }
+}
+
+/// Saves the tickets of linked visitors under the person's file name with a number, and overwrites no file.
+fn save_linked(path: &Path, tickets: &[String]) -> Result<(), Failure> {
+    let numbered = |number: u64| {
+        let mut name = path.as_os_str().to_owned();
+        name.push(format!(".{number}"));
+        PathBuf::from(name)
+    };
+    let mut files = tickets
+        .iter()
+        .zip((1..).map(numbered).filter(|path| !path.exists()));
+    files.try_for_each(|(ticket, path)| files::write(&path, ticket, Access::Private))
 }
 
 /// Checks that a ticket belongs to this tenant, target and erasure. Another person's ticket would be just as
@@ -260,12 +279,21 @@ struct EraseResult {
     conversations: Option<u64>,
     /// How many of them have another visitor.
     shared: u64,
+    /// The recipients of an erased tenant.
+    recipients: Vec<String>,
 }
 
 impl EraseResult {
     /// Warns about what was found, while the erasure can still be cancelled.
     fn warn(&self, output: Output) {
         coverage::warn_if_none(output, self.conversations);
+        if !self.recipients.is_empty() {
+            let names = printable(&self.recipients.join(", "));
+            output::warn(
+                output,
+                &format!("the tenant's outboxes end with it; notify its recipients yourself: {names}"),
+            );
+        }
         if self.shared > 0 {
             let shared = counted(self.shared, "conversation");
             output::warn(
@@ -303,6 +331,9 @@ impl EraseResult {
         if let Some(conversations) = self.conversations {
             object.insert("conversations".to_owned(), conversations.into());
             object.insert("shared_conversations".to_owned(), self.shared.into());
+        }
+        if !self.recipients.is_empty() {
+            object.insert("recipients".to_owned(), self.recipients.clone().into());
         }
         if self.waits_for_second() {
             object.insert("request_id".to_owned(), self.request_id.clone().into());

@@ -1,14 +1,27 @@
 //! Fetches and prints the erasures that legal holds have deferred.
 
+use std::path::Path;
+
+use eunoe_cli_common::encoding::hex;
+use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::files::{self, Access};
 use eunoe_cli_common::json::{insert_text, insert_time, object, time_text};
-use eunoe_cli_common::output::printable;
+use eunoe_cli_common::options::Global;
+use eunoe_cli_common::output::{self, printable};
 use eunoe_client::types::{DeferredErasure, ListDeferredErasuresRequest};
 use eunoe_client::{Client, ClientError};
+use eunoe_evidence::Ticket;
 use serde_json::Value;
 
 /// Returns all of the tenant's deferred erasures.
-pub(super) async fn list(client: &Client) -> Result<Vec<DeferredErasure>, ClientError> {
-    let (mut request, mut all) = (ListDeferredErasuresRequest::default(), Vec::new());
+pub(super) async fn list(client: &Client, with_tickets: bool) -> Result<Vec<DeferredErasure>, ClientError> {
+    let (mut request, mut all) = (
+        ListDeferredErasuresRequest {
+            with_tickets,
+            ..Default::default()
+        },
+        Vec::new(),
+    );
     loop {
         let page = client.list_deferred_erasures(request.clone()).await?;
         all.extend(page.erasures);
@@ -17,6 +30,34 @@ pub(super) async fn list(client: &Client) -> Result<Vec<DeferredErasure>, Client
         }
         request.page_token = page.next_page_token;
     }
+}
+
+/// Prints all of them, and saves their tickets in a directory.
+pub(super) async fn print(global: &Global, client: &Client, tickets: Option<&Path>) -> Result<(), Failure> {
+    tickets.map(files::create_dir).transpose()?;
+    for erasure in list(client, tickets.is_some()).await? {
+        for (directory, text) in erasure.tickets.iter().filter_map(|text| Some((tickets?, text))) {
+            let ticket = Ticket::parse(text.as_bytes())
+                .map_err(|_| Failure::local("the cluster sent a malformed ticket"))?;
+            let number = erasure
+                .tickets
+                .iter()
+                .position(|it| it == text)
+                .unwrap_or_default();
+            let suffix = if number == 0 {
+                String::new()
+            } else {
+                format!(".{number}")
+            };
+            files::write(
+                &directory.join(format!("{}.eunoe-ticket{suffix}", hex(ticket.request()))),
+                text,
+                Access::Private,
+            )?;
+        }
+        output::result(global.output, &json(&erasure), || text(&erasure))?;
+    }
+    Ok(())
 }
 
 pub(super) fn json(erasure: &DeferredErasure) -> Value {

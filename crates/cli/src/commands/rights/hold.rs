@@ -1,5 +1,7 @@
 //! `eunoe hold …`: manages legal holds, which outlast retention and defer erasures.
 
+use std::path::PathBuf;
+
 use clap::{Args, Subcommand, ValueEnum};
 use eunoe_cli_common::context::tenant_client_as;
 use eunoe_cli_common::failure::Failure;
@@ -31,7 +33,11 @@ pub(crate) enum HoldCommand {
     /// List the holds, earliest review date first, with the erasures that each defers
     List,
     /// List the erasures that holds have deferred. `eunoe erasure cancel` cancels one
-    Deferred,
+    Deferred {
+        /// Save the tickets of their people in this directory. They are personal data
+        #[arg(long, value_name = "DIR")]
+        tickets: Option<PathBuf>,
+    },
 }
 
 /// `eunoe hold place`
@@ -132,17 +138,13 @@ pub(crate) async fn run(global: &Global, command: HoldCommand) -> Result<(), Fai
                 print_with(global, (hold_json(hold), hold_text(hold)), own)
             })
         }
-        HoldCommand::Deferred => deferred::list(&client).await?.iter().try_for_each(|erasure| {
-            output::result(global.output, &deferred::json(erasure), || {
-                deferred::text(erasure)
-            })
-        }),
+        HoldCommand::Deferred { tickets } => deferred::print(global, &client, tickets.as_deref()).await,
     }
 }
 
 /// Returns the deferred erasures, or warns. Nodes of an earlier release cannot list them.
 async fn deferred_erasures(global: &Global, client: &Client) -> Vec<DeferredErasure> {
-    deferred::list(client).await.unwrap_or_else(|error| {
+    deferred::list(client, false).await.unwrap_or_else(|error| {
         output::warn(
             global.output,
             &format!("deferred erasures are not shown: {error}"),

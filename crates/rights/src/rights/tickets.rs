@@ -1,0 +1,89 @@
+//! Tickets, which open a receipt's commitment. The requester gets one, or a DPO if the erasure is deferred. The
+//! cluster loses the data for it when the key is erased (docs/design/erasure.md#receipts).
+
+use std::time::Duration;
+
+use eunoe_cluster::api_error::ApiResult;
+use eunoe_crypto::SecretKey;
+use eunoe_evidence::{Ticket, subject_commitment};
+use eunoe_types::{ErasureId, Kid, Realm, TenantId};
+use futures::future::join_all;
+use tokio::time::timeout;
+
+use super::RightsService;
+
+/// How long to wait for a reference that only a data group has. An erasure must not depend on that.
+const REFERENCE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The data for a ticket, before the erasure has an id.
+pub(crate) struct CommitmentOpening {
+    realm: Realm,
+    commit: [u8; 32],
+    tenant: String,
+    reference: Vec<u8>,
+    kid: Kid,
+    blind: SecretKey,
+}
+
+impl RightsService {
+    /// Returns the data that opens a key's commitment to a reference, if the key exists.
+    pub(crate) fn commitment_opening(
+        &self,
+        tenant: &TenantId,
+        reference: Vec<u8>,
+        kid: Kid,
+    ) -> ApiResult<Option<CommitmentOpening>> {
+        let realm = self.context.keys.unsealed()?.realm();
+        let Some(blind) = self.context.keys.blind(kid)? else {
+            return Ok(None);
+        };
+        let row = self.context.groups.key_state(&kid)?;
+        Ok(row.map(|row| CommitmentOpening {
+            realm,
+            commit: row.commit,
+            tenant: tenant.to_string(),
+            reference,
+            kid,
+            blind,
+        }))
+    }
+
+    /// Returns the data for the tickets of people in use, as far as their references are stored.
+    pub(crate) async fn openings_of(
+        &self,
+        tenant: &TenantId,
+        people: &[Kid],
+    ) -> ApiResult<Vec<CommitmentOpening>> {
+        let (mut openings, reads) = (
+            Vec::new(),
+            people
+                .iter()
+                .map(|kid| timeout(REFERENCE_TIMEOUT, self.reference_of(*kid))),
+        );
+        for (kid, read) in people.iter().zip(join_all(reads).await) {
+            match read {
+                Ok(Ok(reference)) => {
+                    openings.extend(self.commitment_opening(tenant, reference.into_bytes(), *kid)?)
+                }
+                Ok(Err(error)) if error.fault.is_some() => return Err(error),
+                Ok(Err(_)) | Err(_) => {}
+            }
+        }
+        Ok(openings)
+    }
+}
+
+impl CommitmentOpening {
+    /// Returns whether this opens the commitment, that is, whether the key belongs to the named target.
+    pub(crate) fn opens(&self) -> bool {
+        let (realm, kid, blind) = (&self.realm.0, &self.kid.0, self.blind.expose());
+        subject_commitment(realm, kid, blind, &self.tenant, &self.reference) == self.commit
+    }
+
+    /// Returns the ticket, or `None` if it would not open the commitment.
+    pub(crate) fn ticket(&self, id: &ErasureId) -> Option<Ticket> {
+        let (kid, blind) = (self.kid.0, *self.blind.expose());
+        let ticket = Ticket::new(id.0, self.commit, &self.tenant, &self.reference, kid, blind);
+        ticket.ok().filter(|_| self.opens())
+    }
+}
