@@ -52,12 +52,13 @@ pub async fn list_breaches(client: &Client) -> Result<Vec<Breach>, Failure> {
     Ok(breaches)
 }
 
-/// Adds one page of a search for people to `found`, and returns the token of the next page.
+/// Adds one page of a search for people to `found`, and returns the token of the next page and the number of
+/// erasures whose data is kept but cannot be searched.
 pub async fn find_page(
     client: &Client,
     request: FindSubjectsRequest,
     found: &mut Vec<FoundSubject>,
-) -> Result<String, Failure> {
+) -> Result<(String, u64), Failure> {
     let page = client.find_subjects(request).await?;
     for more in page.subjects {
         let Some(known) = found.iter_mut().find(|known| known.subject == more.subject) else {
@@ -81,5 +82,5 @@ pub async fn find_page(
             .chain(more.last_time)
             .max_by_key(millis);
     }
-    Ok(page.next_page_token)
+    Ok((page.next_page_token, page.waiting_erasures))
 }

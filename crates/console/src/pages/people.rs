@@ -36,14 +36,19 @@ pub(crate) fn search_form(visit: &Visit) -> Markup {
     )
 }
 
-/// Returns the people who match. The request's token is not empty afterwards if the search is incomplete.
-async fn find(client: &Client, request: &mut FindSubjectsRequest) -> Result<Vec<FoundSubject>, Problem> {
+/// Returns the people who match, and the number of waiting erasures. The request's token is not empty afterwards if
+/// the search is incomplete.
+async fn find(
+    client: &Client,
+    request: &mut FindSubjectsRequest,
+) -> Result<(Vec<FoundSubject>, u64), Problem> {
     let (started, mut found) = (Instant::now(), Vec::new());
     loop {
-        request.page_token = ask(find_page(client, request.clone(), &mut found)).await?;
+        let waiting;
+        (request.page_token, waiting) = ask(find_page(client, request.clone(), &mut found)).await?;
         if request.page_token.is_empty() || started.elapsed() > SEARCH_TIME || found.len() >= ROWS.into() {
             found.sort_by_key(|it| std::cmp::Reverse((it.by_reference, it.own_messages)));
-            return Ok(found);
+            return Ok((found, waiting));
         }
     }
 }
@@ -56,24 +61,21 @@ pub(crate) async fn search(visit: &Visit) -> Result<Markup, Problem> {
         page_token: query.after.clone(),
         ..Default::default()
     };
-    let mut found = find(&client, &mut request).await?;
+    let (mut found, waiting) = find(&client, &mut request).await?;
     let is_new = query.after.is_empty() && !request.in_messages;
     let lower = request.query.to_lowercase();
     if is_new && found.is_empty() && request.page_token.is_empty() && lower != request.query {
         // Most platforms store an address that is a reference in lower case.
-        found = find(
-            &client,
-            &mut FindSubjectsRequest {
-                query: lower,
-                ..Default::default()
-            },
-        )
-        .await?;
+        let mut request = FindSubjectsRequest {
+            query: lower,
+            ..Default::default()
+        };
+        (found, _) = find(&client, &mut request).await?;
     }
     if is_new && found.is_empty() && request.page_token.is_empty() {
         request.in_messages = true;
         match find(&client, &mut request).await {
-            Ok(in_messages) => found = in_messages,
+            Ok((in_messages, _)) => found = in_messages,
             // It is no address, or the tenant has no policy.
             Err(problem) if ["INVALID_FIELD", "NO_POLICY"].contains(&problem.reason.as_str()) => {
                 request.in_messages = false
@@ -103,8 +105,8 @@ pub(crate) async fn search(visit: &Visit) -> Result<Markup, Problem> {
         (card(title, html! {
             @if request.in_messages && !found.is_empty() { p { "An address in a message may be another person's. Confirm the identity before you act." } }
             (table(&["Person", "Found by", "Next step"], found.iter().map(|it| row(visit, it)), if_empty))
-            @if found.is_empty() { p.soft { "A reference needs its exact spelling, unless the tenant has a reference rule. A person whose erasure has "
-                a href="erasures" { "started" } " or is " a href="holds" { "deferred" } " may not be found, even while it can be cancelled." } }
+            @if found.is_empty() { p.soft { "A reference needs its exact spelling, unless the tenant has a reference rule." } }
+            @if waiting > 0 { p.notice.warn { "The data of " a href="erasures" { (counted(waiting, "waiting erasure", "waiting erasures")) } " is kept, but cannot be searched. It may be this person's." } }
             @if !is_complete { (again("Continue the search", request.in_messages, &request.page_token)) }
             @if is_complete && !request.in_messages && !found.is_empty() { (again("Search the messages too", true, "")) }
         }))
@@ -128,10 +130,13 @@ fn row(visit: &Visit, found: &FoundSubject) -> [Markup; 3] {
     [
         html! { strong { (text(&found.subject)) } },
         reasons,
-        form(
-            visit,
-            "person",
-            html! { (person(&found.subject)) (button("Open")) },
-        ),
+        match found.erasure_id.as_str() {
+            "" => form(
+                visit,
+                "person",
+                html! { (person(&found.subject)) (button("Open")) },
+            ),
+            id => html! { a href={ "erasure?id=" (id) } { "Their data is kept until their erasure ends" } },
+        },
     ]
 }

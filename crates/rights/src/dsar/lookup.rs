@@ -8,13 +8,14 @@ use eunoe_chat::call::rows::Rows;
 use eunoe_chat::gate::permitted::Permitted;
 use eunoe_chat::ledger::buffer::Object;
 use eunoe_chat::page_token::{data_lists, decode_cursor, encode_cursor, list_of};
-use eunoe_chat::storage::reach;
+use eunoe_chat::storage::reach::{self, Reach};
 use eunoe_chat::wire::required;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::Capability;
+use eunoe_core::control::{self, Stage};
 use eunoe_core::record::{Collection, RecordName};
 use eunoe_proto::rights::{Attribute, FindSubjectsRequest, FindSubjectsResponse, FoundSubject};
-use eunoe_types::{Kid, TenantId, limits};
+use eunoe_types::{Fault, Kid, TenantId, limits};
 
 use super::RequestService;
 use super::address::Address;
@@ -57,7 +58,12 @@ impl RequestService {
             self.find_reference(tenant_id, &request.query, &mut found).await?;
         }
         if let Some(visit) = visit {
-            let owners = found.keys().copied().chain([tenant]).collect();
+            let owners = found
+                .iter()
+                .filter(|(_, it)| it.erasure_id.is_empty())
+                .map(|(kid, _)| *kid)
+                .chain([tenant])
+                .collect();
             self.ledger.store_reads(&[(visit, owners)]).await?;
         }
         // A person may have been erased during the scan.
@@ -67,15 +73,28 @@ impl RequestService {
             if person.subject.is_empty() {
                 person.subject = self.rights.reference_of(kid).await?;
             }
-            if !person.subject.is_empty() && self.context.groups.is_in_use(kid)? {
+            if !person.subject.is_empty()
+                && (self.context.groups.is_in_use(kid)? || !person.erasure_id.is_empty())
+            {
                 subjects.push(person);
             }
         }
         Ok(FindSubjectsResponse {
             subjects,
             next_page_token,
-            ..Default::default()
+            waiting_erasures: self.waiting_erasures(tenant)?,
         })
+    }
+
+    /// Counts a tenant's erasures that wait for the end of their hold.
+    fn waiting_erasures(&self, tenant: Kid) -> Result<u64, Fault> {
+        self.context.groups.control().with_view(|view| {
+            let mut count = 0;
+            for (_, id) in control::erasures_in_progress(view, Stage::Held, None, usize::MAX)? {
+                count += u64::from(control::erasure(view, &id)?.is_some_and(|row| row.tenant == tenant));
+            }
+            Ok(count)
+        })?
     }
 
     /// Returns the entry of the person who has a key, unless it is erased.
@@ -98,6 +117,19 @@ impl RequestService {
         {
             let subject = self.gate.subject(tenant, "query", spelling).await?;
             let Some(kid) = subject.current_key() else {
+                for kid in self.gate.keys(&subject, Reach::Named)?.fenced {
+                    if let Some((id, _)) = self.rights.fence_of(kid)?.filter(|(_, row)| row.is_waiting()) {
+                        found.insert(
+                            kid,
+                            FoundSubject {
+                                subject: subject.reference.clone(),
+                                by_reference: true,
+                                erasure_id: id.to_string(),
+                                ..FoundSubject::default()
+                            },
+                        );
+                    }
+                }
                 continue;
             };
             let is_person = reach::owner(&self.context.groups, kid)? == kid;

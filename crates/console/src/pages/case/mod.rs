@@ -140,6 +140,6 @@ fn step(step: &CaseStep) -> [Markup; 3] {
             (words(short(step.kind().as_str_name(), "CASE_STEP_KIND_")))
             @if step.kind() == CaseStepKind::IdentityConfirmed { (aside(&format!("Method: {}", method.to_lowercase()))) }
         },
-        html! { (text(&step.actor)) small { "Role " (text(&step.role)) } },
+        html! { (text(&step.actor)) @if !step.role.is_empty() { small { "Role " (text(&step.role)) } } },
     ]
 }

@@ -1,7 +1,7 @@
 //! Opens, extends, closes and lists cases.
 
 use eunoe_chat::gate::permit::is_based_on_consent;
-use eunoe_chat::gate::subject::{ID_BYTES, TEXT_BYTES_MAX};
+use eunoe_chat::gate::subject::{ID_BYTES, Subject, TEXT_BYTES_MAX};
 use eunoe_chat::page_token::{decode_token, encode_token};
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::reach::Reach;
@@ -10,8 +10,9 @@ use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
 use eunoe_core::record::{Collection, RecordName};
 use eunoe_proto::rights::{
-    Case, CaseKind, CaseOutcome, CloseCaseRequest, CloseCaseResponse, ExtendCaseRequest, ExtendCaseResponse,
-    ListCasesRequest, ListCasesResponse, OpenCaseRequest, OpenCaseResponse,
+    Case, CaseKind, CaseOutcome, CaseStep, CaseStepKind, CloseCaseRequest, CloseCaseResponse,
+    ExtendCaseRequest, ExtendCaseResponse, ListCasesRequest, ListCasesResponse, OpenCaseRequest,
+    OpenCaseResponse,
 };
 use eunoe_types::{ErrorCode, TenantId, TimeMs};
 
@@ -69,10 +70,35 @@ impl RightsService {
         let people = self.gate.keys(&subject, Reach::Owned)?.in_use;
         let coverage = Box::pin(survey(&self.context.groups, &people)).await?.coverage;
         let case = retry_conflicts(|| self.try_open_case(tenant, id, &request)).await?;
+        Box::pin(self.note_pending_erasure(&subject, id))
+            .await
+            .map_err(ApiError::after_the_effect)?;
         Ok(OpenCaseResponse {
             case: Some(case),
             conversations: coverage.map(|it| it.conversations),
         })
+    }
+
+    /// Adds to a new case the erasure that already waits for all that is kept under its reference.
+    async fn note_pending_erasure(&self, subject: &Subject, case: [u8; 16]) -> ApiResult<()> {
+        let erasure = match (
+            subject.current_key(),
+            self.gate.keys(subject, Reach::Named)?.fenced.last(),
+        ) {
+            (Some(kid), _) => self.deferred_id(subject.tenant, kid)?,
+            (None, Some(kid)) => self
+                .fence_of(*kid)?
+                .filter(|(_, row)| row.is_waiting())
+                .map(|(id, _)| id),
+            (None, None) => None,
+        };
+        let Some(id) = erasure else { return Ok(()) };
+        let step = CaseStep {
+            kind: CaseStepKind::ErasureRequested.into(),
+            erasure_id: id.to_string(),
+            ..CaseStep::default()
+        };
+        self.store_steps(subject.tenant, &[case], None, step).await
     }
 
     async fn try_open_case(

@@ -200,7 +200,7 @@ impl RightsService {
     }
 
     /// Stores a step with its time and actor.
-    async fn store_steps(
+    pub(super) async fn store_steps(
         &self,
         tenant: Kid,
         cases: &[[u8; 16]],

@@ -2,7 +2,7 @@
 
 use eunoe_cli_common::context::tenant_client_as;
 use eunoe_cli_common::failure::Failure;
-use eunoe_cli_common::json::{insert_time, object, time_text};
+use eunoe_cli_common::json::{insert_text, insert_time, object, time_text};
 use eunoe_cli_common::options::Global;
 use eunoe_cli_common::output::{self, printable};
 use eunoe_client::types::{FindSubjectsRequest, FoundSubject};
@@ -20,11 +20,17 @@ pub(super) async fn run(global: &Global, query: String, in_messages: bool) -> Re
         },
         Vec::new(),
     );
-    loop {
-        request.page_token = find_page(&client, request.clone(), &mut found).await?;
-        if request.page_token.is_empty() {
-            break;
+    let waiting = loop {
+        let (token, waiting) = find_page(&client, request.clone(), &mut found).await?;
+        if token.is_empty() {
+            break waiting;
         }
+        request.page_token = token;
+    };
+    if waiting > 0 {
+        let warning =
+            format!("the data of waiting erasures is kept, but cannot be searched; there are {waiting}");
+        output::warn(global.output, &warning);
     }
     if found.is_empty() {
         let hint = if in_messages {
@@ -42,6 +48,7 @@ pub(super) async fn run(global: &Global, query: String, in_messages: bool) -> Re
             ("own_messages", person.own_messages.into()),
             ("staff_messages", person.staff_messages.into()),
         ]);
+        insert_text(&mut json, "erasure", &person.erasure_id);
         insert_time(&mut json, "first_at_ms", person.first_time.as_ref());
         insert_time(&mut json, "last_at_ms", person.last_time.as_ref());
         output::result(global.output, &json.into(), || text(person))
@@ -55,5 +62,6 @@ fn text(person: &FoundSubject) -> String {
         let (own, staff, last) = (person.own_messages, person.staff_messages, time_text(Some(&last)));
         format!("messages: {own} of their own, {staff} by staff, the last at {last}")
     }));
+    reasons.extend((!person.erasure_id.is_empty()).then(|| format!("waiting erasure {}", person.erasure_id)));
     printable(&format!("{}  {}", person.subject, reasons.join(", ")))
 }
