@@ -130,7 +130,12 @@ impl RightsService {
     }
 
     /// Changes a key's job. While that has work which may withhold data, the policy check withholds all of it.
-    async fn change_job(&self, tenant: Kid, kid: Kid, change: &(dyn Fn(&mut Job) + Sync)) -> ApiResult<()> {
+    pub(super) async fn change_job(
+        &self,
+        tenant: Kid,
+        kid: Kid,
+        change: &(dyn Fn(&mut Job) + Sync),
+    ) -> ApiResult<()> {
         let (records, groups) = (self.context.records(), &self.context.groups);
         let may_withhold = records.supports(Capability::WaitingErasures).await?;
         retry_conflicts(|| async {

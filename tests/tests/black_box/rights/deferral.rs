@@ -16,6 +16,7 @@ pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
         a_later_request_does_not_replace_a_persons_own(cluster).boxed_local(),
         a_hold_names_the_erasures_that_it_cannot_stop_and_keeps_details(cluster).boxed_local(),
         a_person_who_is_only_named_in_a_held_chat_can_come_back(cluster).boxed_local(),
+        a_hold_defers_an_erasure_that_is_waiting(cluster).boxed_local(),
     ]
 }
 
@@ -139,10 +140,7 @@ async fn a_hold_names_the_erasures_that_it_cannot_stop_and_keeps_details(cluster
     tenant
         .run("conversation update --ref second --label vip --field order=1")
         .await;
-    let erasure = string(
-        &tenant.run("conversation erase --ref anna --hold 86400").await,
-        "request",
-    );
+    let erasure = string(&tenant.run("conversation erase --ref anna").await, "request");
     let place = "hold place --subject anna --ground legal-claims --review 2099-01-31";
     assert_eq!(tenant.run(place).await["erasures_in_progress"], json!([erasure]));
     tenant.run(&format!("erasure cancel {erasure}")).await;
@@ -217,4 +215,31 @@ async fn a_person_who_is_only_named_in_a_held_chat_can_come_back(cluster: &Clust
     assert!(findings.contains("hold deferred"), "{findings}");
     tenant.run("subject erase anna").await;
     assert!(tenant.lines("hold deferred").await.is_empty());
+}
+
+async fn a_hold_defers_an_erasure_that_is_waiting(cluster: &Cluster) {
+    let tenant = Tenant::with_policy(cluster, "redeferred").await;
+    tenant.chat("anna").await;
+    let guest = tenant.chat("guest").await;
+    tenant.run("subject link guest anna").await;
+    let first = string(&tenant.run("subject erase guest --hold 86400").await, "request");
+    let placed = tenant
+        .run("hold place --subject anna --ground legal-claims --review 2099-01-31")
+        .await;
+    let deferred = string(&tenant.run("hold deferred").await, "request");
+    assert_eq!(
+        [&placed["erasures_in_progress"], &placed["erasures_deferred"]],
+        [&json!([]), &json!([deferred])]
+    );
+    assert_eq!(
+        tenant.run(&format!("erasure show {first}")).await["status"],
+        "CANCELLED"
+    );
+    tenant
+        .assert_refused(&format!("read {guest}"), "RESTRICTED")
+        .await;
+    tenant
+        .run(&format!("hold release {}", string(&placed, "hold")))
+        .await;
+    until_erasure_starts(&tenant, &deferred).await;
 }

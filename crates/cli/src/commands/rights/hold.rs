@@ -105,7 +105,14 @@ pub(crate) async fn run(global: &Global, command: HoldCommand) -> Result<(), Fai
                 );
                 output::warn(global.output, &warning);
             }
+            for id in &placed.deferred_erasure_ids {
+                output::warn(
+                    global.output,
+                    &format!("a waiting erasure is cancelled, and deferred as {id}"),
+                );
+            }
             let mut json = hold_json(&hold);
+            json.insert("erasures_deferred".to_owned(), placed.deferred_erasure_ids.into());
             json.insert("erasures_in_progress".to_owned(), placed.erasure_ids.into());
             output::result(global.output, &json.into(), || hold_text(&hold))
         }

@@ -74,11 +74,18 @@ impl RightsService {
             let stored = groups
                 .control()
                 .with_view(|view| control::hold(view, &tenant, &id))??;
-            let erasures = pins::settle(groups, target).await?;
+            let (mut erasures, mut deferred) = (pins::settle(groups, target).await?, Vec::new());
+            for id in &erasures {
+                deferred.extend(Box::pin(self.defer_waiting(tenant_id, *id)).await?);
+            }
+            if !deferred.is_empty() {
+                pins::extend(groups, tenant).await?;
+                erasures = pins::settle(groups, target).await?;
+            }
             ApiResult::Ok(PlaceHoldResponse {
                 hold: Some(self.hold_view(id, &stored.unwrap_or(hold))?),
                 erasure_ids: erasures.iter().map(ToString::to_string).collect(),
-                ..Default::default()
+                deferred_erasure_ids: deferred.iter().map(ToString::to_string).collect(),
             })
         };
         pinned.await.map_err(ApiError::after_the_effect)

@@ -2,3 +2,4 @@
 
 mod calls;
 pub(crate) mod expired_days;
+mod waiting;

@@ -22,7 +22,7 @@ pub(super) struct Erasure {
     named: Vec<Id>,
     pub(super) wait: Wait,
     pub(super) stage: Stage,
-    requester: By,
+    requester: Option<By>,
     /// Whether a second caller has requested it.
     pub(super) is_joined: bool,
 
@@ -95,7 +95,7 @@ impl Model {
                     named: Vec::new(),
                     wait,
                     stage: Stage::Deferred,
-                    requester: by,
+                    requester: Some(by),
                     is_joined: false,
                     needs_decision: false,
                     later: Vec::new(),
@@ -105,10 +105,10 @@ impl Model {
             }
         };
         let erasure = &mut self.erasures[at];
-        if erasure.requester != by || erasure.is_deferred() {
+        if erasure.requester != Some(by) || erasure.is_deferred() {
             erasure.wait = erasure.wait.min(wait);
         }
-        erasure.is_joined |= erasure.requester != by;
+        erasure.is_joined |= erasure.requester != Some(by);
         erasure.named = named;
         if !erasure.is_deferred() {
             self.hasten_parts(at);
@@ -116,7 +116,7 @@ impl Model {
         }
         (erasure.stage, erasure.messages) = (Stage::Deferred, messages);
         if by == By::Person {
-            erasure.requester = by;
+            erasure.requester = Some(by);
         }
         if !is_deferred {
             self.fence(at);
@@ -172,6 +172,29 @@ impl Model {
             .for_each(|it| it.stage = Stage::Destroyed);
         self.erasures
             .retain(|it| !(it.is_deferred() && self.people[it.target].is_destroyed));
+    }
+
+    /// Cancels a waiting erasure, and defers it under a new id. That no longer identifies its requester.
+    pub(super) fn defer_again(&mut self, id: &str, new: String) {
+        let Some(old) = self.erasures.extract_if(.., |it| it.id == id).next() else {
+            return;
+        };
+        let named = old
+            .named
+            .iter()
+            .copied()
+            .filter(|it| self.people[*it].fence.as_deref() == Some(id))
+            .collect();
+        self.cancel(id);
+        self.erasures.push(Erasure {
+            id: new,
+            named,
+            stage: Stage::Deferred,
+            requester: None,
+            later: Vec::new(),
+            messages: self.messages.len(),
+            ..old
+        });
     }
 
     pub(super) fn cancel(&mut self, id: &str) {

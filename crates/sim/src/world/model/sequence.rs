@@ -9,7 +9,7 @@ use eunoe_core::control::{ErasureRow, ErasureState};
 use eunoe_types::{ErrorCode, TenantId, TimeMs, limits};
 use tokio_util::sync::CancellationToken;
 
-use super::calls::Calls;
+use super::calls::{Calls, reference};
 use super::compare::Recipient;
 use super::erasures::{Erasure, Stage};
 use super::expected::Model;
@@ -221,6 +221,9 @@ impl Sequence {
             self.model.request_erasure((by, who, wait), &id, is_deferred)?;
         }
         self.model.apply((by, op), &id);
+        if let Op::Hold(_) = op {
+            self.follow_conversions().await?;
+        }
         self.follow_deferrals(matches!(op, Op::Release(_))).await?;
         self.await_destruction().await
     }
@@ -229,6 +232,29 @@ impl Sequence {
         let id = id.to_owned();
         self.call(move |calls| async move { calls.erasure(&id).await })
             .await
+    }
+
+    /// Learns which waiting erasures a new hold has deferred. None may be dropped.
+    async fn follow_conversions(&mut self) -> Result<(), Violation> {
+        let fenced = self.model.erasures.iter().filter(|it| it.stage == Stage::Fenced);
+        for (id, target) in Vec::from_iter(fenced.rev().map(|it| (it.id.clone(), it.target))) {
+            if self
+                .erasure(&id)
+                .await?
+                .is_some_and(|row| row.state.cancelled().is_some())
+            {
+                let (listed, subject) = (
+                    self.call(|calls| async move { calls.deferred().await }).await?,
+                    reference(self.model.people[target].who),
+                );
+                let new = listed
+                    .into_iter()
+                    .find(|it| it.subject == subject && self.model.erasure(&it.id).is_none());
+                self.model
+                    .defer_again(&id, new.ok_or("a hold dropped an erasure")?.id);
+            }
+        }
+        Ok(())
     }
 
     /// Waits for the erasures that can no longer be cancelled.
