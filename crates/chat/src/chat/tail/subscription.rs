@@ -172,6 +172,7 @@ impl Subscriber {
             );
         }
         let cursor = Cursor {
+            fenced: watched.fenced_keys(),
             subscription: Arc::new(Subscription {
                 watched,
                 signal,
