@@ -1,5 +1,6 @@
 //! Serves a page of an outbox. Attributes are read, and checked against the policy, at this time.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use eunoe_chat::call::caller::Caller;
@@ -52,6 +53,16 @@ struct Pull<'a> {
     disclosed: Vec<(Arc<Visit>, Vec<Kid>)>,
     /// Deletions of the items that are void.
     void: Vec<RecordWrite>,
+    /// Read when the first update needs them.
+    ends: Option<PendingEnds>,
+}
+
+/// The people and purposes whose end a recipient has not acknowledged.
+#[derive(Default)]
+struct PendingEnds {
+    known: BTreeSet<(Kid, String)>,
+    /// Whether the outbox is too long to list them all.
+    has_more: bool,
 }
 
 impl AccountabilityService {
@@ -112,6 +123,7 @@ impl AccountabilityService {
             scanned: 0,
             disclosed: Vec::new(),
             void: Vec::new(),
+            ends: None,
         };
         let next_page_token = pull.fill(start).await?;
         self.ledger.store_reads(&pull.disclosed).await?;
@@ -271,6 +283,42 @@ impl Pull<'_> {
         Ok(())
     }
 
+    /// Whether the recipient may yet be notified of an earlier end of a purpose, and would then delete a newer update.
+    async fn has_pending_end(&mut self, person: Kid, purpose: &str) -> ApiResult<bool> {
+        if self.ends.is_none() {
+            let (records, prefix) = (
+                self.accountability.context.records(),
+                self.outbox.name(Collection::Outbox, &[]),
+            );
+            let (mut ends, mut after) = (PendingEnds::default(), None);
+            for _ in 0..SCAN_MAX / PAGE_MAX {
+                let (page, last) = records
+                    .fetch_page::<OutboxItem>(&prefix, after.as_ref(), PAGE_MAX)
+                    .await?;
+                for item in page
+                    .iter()
+                    .map(|it| &it.value)
+                    .filter(|it| matches!(it.kind(), Kind::Withdrawal | Kind::Completion))
+                {
+                    for kid in &item.people {
+                        let kid = stored_kid(kid)?;
+                        ends.known
+                            .extend(item.purposes.iter().map(|name| (kid, name.clone())));
+                    }
+                }
+                (ends.has_more, after) = (last.is_some(), last);
+                if !ends.has_more {
+                    break;
+                }
+            }
+            self.ends = Some(ends);
+        }
+        Ok(self
+            .ends
+            .as_ref()
+            .is_some_and(|it| it.has_more || it.known.contains(&(person, purpose.to_owned()))))
+    }
+
     /// Adds a person's attributes to an update, and returns whether the recipient may have them now.
     async fn disclose(&mut self, person: Kid, update: &mut Notification) -> ApiResult<bool> {
         let (accountability, tenant) = (self.accountability, self.outbox.tenant);
@@ -287,6 +335,12 @@ impl Pull<'_> {
             Err(error) if Refusal::caused(&error) => return Ok(false),
             attributes => attributes?,
         };
+        let status = accountability.gate.status(&rules, person)?;
+        if permit::entry(status.as_ref().map(|it| &it.status), &purpose.name).is_some_and(|it| it.has_ended)
+            && self.has_pending_end(person, &purpose.name).await?
+        {
+            return Ok(false);
+        }
         let object = Object::Disclosure(self.name.to_owned());
         let visit = accountability
             .ledger

@@ -160,7 +160,7 @@ impl RightsService {
         replace(&mut settings, new.clone())?;
         if let Some(old) = &before.policy {
             let log_size = self.context.groups.control().with_view(control::event_count)??;
-            former::remember(&mut settings, old, log_size);
+            former::remember(&mut settings, old, log_size)?;
         }
         if new.keep_consents_reason.is_empty() {
             if self.context.records().supports(Capability::PolicyOptions).await? {
