@@ -5,6 +5,7 @@ mod attributes;
 mod cases;
 mod consent;
 mod deferral;
+mod duties;
 mod ending;
 mod erasure;
 mod expiry;
@@ -75,6 +76,7 @@ async fn a_request_is_answered_from_start_to_end() {
         ("answering", answering::scenarios(&cluster)),
         ("privacy link", privacy_link::scenarios(&cluster)),
         ("identity", identity::scenarios(&cluster)),
+        ("waiting", duties::waiting::scenarios(&cluster)),
     ])
     .await;
 }
