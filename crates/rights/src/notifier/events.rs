@@ -84,6 +84,23 @@ fn compare<'a>(
     }
 }
 
+/// Returns the ends of purposes that had already ended for a person. They may be new to a fenced visitor.
+fn repeated_ends<'a>(audience: &'a Audience, changes: &[(Kid, &Status, &Status)]) -> Events<'a> {
+    let mut events = Events::new();
+    for (_, before, after) in changes {
+        for new in after.purposes.iter().filter(|it| permit::ends(permit::state(it))) {
+            let name = permit::purpose_of(new);
+            let old = permit::entry(Some(before), name).filter(|it| permit::ends(permit::state(it)));
+            if old.is_some_and(|old| (&old.decision, old.log_size) != (&new.decision, new.log_size))
+                && let Some(kind) = transition(None, permit::state(new))
+            {
+                add(&mut events, audience, kind, name);
+            }
+        }
+    }
+    events
+}
+
 impl Notifier {
     /// Returns the notifications for the keys of one person, each with its stored and its new status.
     pub(crate) fn status_notifications(
@@ -113,7 +130,28 @@ impl Notifier {
                 .filter_map(|kid| Kid::try_from(&kid[..]).ok())
                 .filter(|kid| self.context.keys.is_fenced(kid)),
         );
-        self.event_writes(tenant, &people, events, &OutboxItem::default())
+        let (mut writes, details) = (Vec::new(), OutboxItem::default());
+        let fenced = Vec::from_iter(
+            people
+                .iter()
+                .copied()
+                .filter(|kid| self.context.keys.is_fenced(kid)),
+        );
+        if !fenced.is_empty() {
+            writes = self.event_writes(tenant, &fenced, repeated_ends(&audience, changes), &details)?;
+        }
+        // A deferred erasure may keep some of the keys restricted.
+        let (lifted, events): (Events<'_>, _) = events
+            .into_iter()
+            .partition(|((_, kind), _)| *kind == Kind::RestrictionLifted);
+        writes.extend(self.event_writes(tenant, &people, events, &details)?);
+        people.retain(|kid| {
+            !changes
+                .iter()
+                .any(|(own, _, after)| own == kid && permit::is_restricted(Some(after)))
+        });
+        writes.extend(self.event_writes(tenant, &people, lifted, &details)?);
+        Ok(writes)
     }
 
     fn event_writes(

@@ -168,7 +168,7 @@ impl Sequence {
         Ok(())
     }
 
-    /// After a pull, the recipient knows of everything that must stop, and of exactly the erasures that are final.
+    /// After a pull, the recipient knows of everything that must stop, and of no erasure that may be cancelled.
     pub(super) async fn compare_outbox(&mut self) -> Result<(), Violation> {
         for item in self.call(|calls| async move { calls.pull().await }).await? {
             for handle in item.linked_handles.iter().chain([&item.handle]) {
@@ -190,7 +190,11 @@ impl Sequence {
         for (id, person) in model.people.iter().enumerate() {
             let (who, handle) = (person.who, &person.handle);
             ensure!(
-                knows.erased.contains(handle) == person.is_destroyed,
+                if knows.erased.contains(handle) {
+                    model.is_lost(id)
+                } else {
+                    !person.is_destroyed
+                },
                 "the recipient is wrong about the erasure of {who}"
             );
             let queued = &model.people[model.root(id)].queued;

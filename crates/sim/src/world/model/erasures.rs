@@ -55,6 +55,13 @@ impl Model {
         erasure.later.iter().any(|id| self.erasure(id).is_some())
     }
 
+    /// Whether a person is destroyed, or fenced by an erasure that a destroyed one keeps from being cancelled.
+    pub(super) fn is_lost(&self, id: Id) -> bool {
+        let own = self.people[id].fence.iter().filter_map(|id| self.erasure(id));
+        let mut later = own.flat_map(|it| &it.later).filter_map(|id| self.erasure(id));
+        self.people[id].is_destroyed || later.any(|it| it.stage == Stage::Destroyed)
+    }
+
     /// Returns whether the erasure of a reference must be deferred, unless that depends on others' conversations.
     pub(super) fn defers(&self, who: Who) -> Option<bool> {
         if self.holds.is_empty() || self.current(who).is_none() {
