@@ -159,6 +159,9 @@ async fn a_release_completes_an_erasure_after_a_leader_change(tenant: &Scenario<
     tenant.chat("anna", "canary-unheld").await;
     let neighbour = tenant.chat("bert", "kept").await;
     tenant.run("subject set anna email=canary@mail.example").await;
+    tenant
+        .run("subject set anna --purpose security ip=203.0.113.7")
+        .await;
     let hold = place(tenant, &format!("--conversation {held}")).await;
 
     tenant.assert_refused("subject erase anna", HELD).await;
@@ -166,7 +169,11 @@ async fn a_release_completes_an_erasure_after_a_leader_change(tenant: &Scenario<
     tenant.assert_reads(&held, &["RESTRICTED"]).await;
     assert_eq!(erasures(tenant).await, ["CONVERSATION"]);
     let export = tenant.export("anna").await;
-    export.assert_texts(&["canary-held"], &["canary-unheld", "canary@mail.example"]);
+    // Only the attribute by which a lookup finds her is kept.
+    export.assert_texts(
+        &["canary-held", "canary@mail.example"],
+        &["canary-unheld", "203.0.113"],
+    );
 
     let cluster = tenant.cluster;
     let old = until("the control group has a leader", async || {
