@@ -169,10 +169,32 @@ impl RightsService {
             (order.request.id, order.request.nonce) = (ErasureId(random_id()?), None);
             started = Box::pin(self.start_erasure(&order)).await?;
         }
+        if let Ok((Reply::Erasure { id, created: true }, _)) = started {
+            // A cancellation may have overtaken the proposal.
+            self.context.keys.barrier().await?;
+            let fenced_at = self.context.erasure_row(&id)?.map_or(0, |row| row.fenced.1);
+            if self
+                .undeferred_at(&order.request)?
+                .is_some_and(|index| index < fenced_at)
+            {
+                self.take_back(id).await?;
+            }
+        }
         match started {
             Err(Obstacle::Outage) => Err(outage()),
             started => Ok(started.is_ok()),
         }
+    }
+
+    /// Returns the log index of the target's job, if that no longer has an erasure.
+    pub(super) fn undeferred_at(&self, request: &RequestErasure) -> ApiResult<Option<u64>> {
+        let job = self
+            .context
+            .records()
+            .get::<Job>(&job_name(request.tenant, request.target))?;
+        Ok(job
+            .filter(|it| it.value.erasure.is_empty())
+            .map(|it| it.written.index))
     }
 
     /// Returns whether an erasure would destroy more than its requester meant, so that only a DPO can start it.

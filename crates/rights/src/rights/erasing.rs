@@ -2,10 +2,12 @@
 
 use eunoe_chat::chat::Caller;
 use eunoe_chat::records::retry_conflicts;
-use eunoe_chat::storage::reach::Reach;
+use eunoe_chat::storage::reach::{PersonKeys, Reach};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
-use eunoe_core::control::{ErasureRow, ErasureState, KeyState, Rejection, Reply, RequestErasure};
+use eunoe_core::control::{
+    CancelErasure, Command, ErasureRow, ErasureState, KeyState, Rejection, Reply, RequestErasure,
+};
 use eunoe_proto::rights::{CaseStep, CaseStepKind};
 use eunoe_types::{ErasureId, Kid, RequesterMac, Role, TenantId};
 
@@ -75,6 +77,10 @@ impl RightsService {
             Ok(cleared) => cleared,
             Err(obstacle) => return Ok(Err(obstacle)),
         };
+        if order.cause == Cause::Request && order.by.is_none() && self.undeferred_at(request)?.is_some() {
+            // It was cancelled during the checks, before the release that cleared it.
+            return Ok(Err(Obstacle::Hold));
+        }
         // Both come before the fence, so that no erasure lacks them.
         self.note_erasure(order, &people.in_use).await?;
         let all = people.all();
@@ -86,21 +92,30 @@ impl RightsService {
             Reply::Rejected(Rejection::Held) => return Ok(Err(Obstacle::Hold)),
             reply @ (Reply::Rejected(_) | Reply::Done | Reply::Keys(_)) => return Ok(Ok((reply, None))),
         };
-        let complete = async {
-            self.cascade.fence_all(&id, &all).await?;
-            if order.is_joined {
-                self.join_erasure(id, request).await?;
-            }
-            if id == request.id && !people.fenced.is_empty() {
-                if created {
-                    self.note_erasure(order, &people.fenced).await?;
-                }
-                self.hasten_parts(id, request).await?;
-            }
-            ApiResult::Ok(())
-        };
-        Box::pin(complete).await.map_err(ApiError::after_the_effect)?;
+        Box::pin(self.follow_fence(order, (id, created), &people))
+            .await
+            .map_err(ApiError::after_the_effect)?;
         Ok(Ok((Reply::Erasure { id, created }, coverage.filter(|_| created))))
+    }
+
+    /// Fences the rest of an erasure, and settles it with the other requests for its people.
+    async fn follow_fence(
+        &self,
+        order: &Order<'_>,
+        (id, created): (ErasureId, bool),
+        people: &PersonKeys,
+    ) -> ApiResult<()> {
+        self.cascade.fence_all(&id, &people.all()).await?;
+        if order.is_joined {
+            self.join_erasure(id, &order.request).await?;
+        }
+        if id == order.request.id && !people.fenced.is_empty() {
+            if created {
+                self.note_erasure(order, &people.fenced).await?;
+            }
+            self.hasten_parts(id, &order.request).await?;
+        }
+        Ok(())
     }
 
     /// Adds an erasure to the open cases of these people, if its cause has that duty.
@@ -175,6 +190,20 @@ impl RightsService {
                 .await?;
             }
         }
+        Ok(())
+    }
+
+    /// Cancels an erasure that the cluster has just started by itself.
+    pub(super) async fn take_back(&self, id: ErasureId) -> ApiResult<()> {
+        let (groups, newest_tenant) = (&self.context.groups, None);
+        let cancel = CancelErasure {
+            id,
+            newest_tenant,
+            time: groups.clock().date_or_own(),
+        };
+        groups
+            .propose_control(Command::CancelErasure(cancel).encode().into())
+            .await?;
         Ok(())
     }
 

@@ -3,7 +3,7 @@
 
 use eunoe_chat::storage::scan::Conversations;
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::control::{self, CancelErasure, Command, Reply, RequestErasure};
+use eunoe_core::control::{self, Reply, RequestErasure};
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_crypto::KeyKind;
 use eunoe_proto::record::Unused;
@@ -106,14 +106,7 @@ impl RightsService {
         };
         // Only the fence keeps the person from returning, so the check is repeated after it.
         if has_returned().await.unwrap_or(true) || self.has_conversation_key(&id, log_size)? {
-            let cancel = CancelErasure {
-                id,
-                newest_tenant: None,
-                time: groups.clock().date_or_own(),
-            };
-            groups
-                .propose_control(Command::CancelErasure(cancel).encode().into())
-                .await?;
+            self.take_back(id).await?;
         }
         Ok(())
     }
