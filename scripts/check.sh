@@ -24,7 +24,7 @@ mapfile -t packages < <(while read -r file; do package_of "$file"; done <<<"$cha
 cargo fmt --all --check
 python3 -B scripts/docs/wording.py
 python3 -B scripts/docs/links.py
-scripts/clippy.sh
+scripts/tools/clippy.sh
 export NEXTEST_STATUS_LEVEL=slow NEXTEST_NO_TESTS=pass
 if [ "${#packages[@]}" -gt 0 ]; then
     echo "testing ${packages[*]}"

@@ -7,7 +7,7 @@ scripts/setup.sh
 scripts/rocksdb.sh
 scripts/prune-cache.sh
 cargo fmt --all --check
-scripts/clippy.sh
+scripts/tools/clippy.sh
 scripts/tools/buf.sh lint
 . scripts/tools/python-tool.sh
 python_tool ruff 0.14.0 ruff
