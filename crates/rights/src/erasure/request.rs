@@ -16,6 +16,7 @@ use super::ErasureService;
 pub use crate::cascade::Coverage;
 use crate::clearance::{Cause, Obstacle, outage};
 use crate::rights::erasing::{Order, Started};
+use crate::rights::tickets::openings_of;
 use eunoe_chat::gate::permit::Refusal;
 use eunoe_chat::records::conflict;
 use eunoe_chat::storage::held::legal_hold;
@@ -127,7 +128,7 @@ impl ErasureService {
         drop(tenant);
         let mut linked = Reach::Owned.of(&self.context.groups, &order.spellings)?.in_use;
         linked.retain(|kid| !order.spellings.contains(kid) && order.spellings.contains(&target));
-        let linked = Box::pin(self.rights.openings_of(tenant_id, &linked)).await?;
+        let linked = Box::pin(openings_of(&self.rights, tenant_id, &linked)).await?;
         let recipients = match order.cause == Cause::Tenant {
             true => self.notifier.all_recipients(target)?,
             false => Vec::new(),

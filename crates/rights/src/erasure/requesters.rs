@@ -15,7 +15,7 @@ use eunoe_types::{ErasureId, Kid, RequesterMac, TenantId};
 
 use super::ErasureService;
 use super::request::{ErasureRequest, ErasureTarget};
-use crate::rights::tickets::CommitmentOpening;
+use crate::rights::tickets::{CommitmentOpening, commitment_opening};
 
 impl ErasureService {
     /// Returns the id of the requested erasure. The same request id yields the same erasure id.
@@ -83,7 +83,7 @@ impl ErasureService {
             // The server's id does not reveal the name that the key was created for.
             ErasureTarget::Conversation(ConversationName::Id(_)) => return Ok(None),
         };
-        self.rights.commitment_opening(tenant.id(), reference, kid)
+        commitment_opening(&self.rights, tenant.id(), reference, kid)
     }
 
     /// Returns whether an erasure is for the named target, as far as can be determined. Once its key is

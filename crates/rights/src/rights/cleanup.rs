@@ -20,7 +20,7 @@ use eunoe_types::{ConversationId, Fault, KeyRefs, Kid};
 use super::RightsService;
 use super::family::{Family, job_name, stored_kid};
 use super::inventory::Owner;
-use super::obsolete::Sweep;
+use super::obsolete::{Sweep, delete_obsolete};
 use crate::clearance::{Cause, Clearance};
 
 /// How long a call waits for its cleanup. The control group's leader completes the rest.
@@ -143,7 +143,7 @@ impl RightsService {
             purposes: &[],
             ahead_of_erasure: target.job.remove_unheld.then_some(&rules),
         };
-        is_clean &= self.delete_obsolete(sweep, cleanup).await?;
+        is_clean &= delete_obsolete(records, sweep, cleanup).await?;
         let mut conversations = Conversations::of(groups, target.kid);
         while let Some((id, row)) = conversations.next().await? {
             let has_ended =
@@ -177,7 +177,7 @@ impl RightsService {
                         purposes: &row.purposes,
                         ..sweep
                     };
-                    is_clean &= self.delete_obsolete(own, cleanup).await?;
+                    is_clean &= delete_obsolete(records, own, cleanup).await?;
                 }
                 let has_ended: Vec<bool> = row.purposes.iter().map(has_ended).collect();
                 cleanup.redacted_messages += self.redact_unkeyed(target, &id, is_own, &has_ended).await?;

@@ -18,6 +18,7 @@ use eunoe_types::{ErasureId, Fault, Kid, TenantId};
 use super::RightsService;
 use super::erasing::Order;
 use super::family::{Family, job_name};
+use super::tickets::openings_of;
 use crate::cascade::{covered, survey};
 use crate::clearance::{Cause, Obstacle, outage};
 
@@ -319,7 +320,7 @@ impl RightsService {
         for (job, request) in page {
             let people = covered(&self.context.groups, &request)?.in_use;
             let (is_person, named) = (!people.is_empty(), if with_tickets { &people[..] } else { &[] });
-            let openings = self.openings_of(tenant_id, named).await?;
+            let openings = openings_of(self, tenant_id, named).await?;
             erasures.push(DeferredErasure {
                 id: request.id.to_string(),
                 subject: match is_person {

@@ -3,6 +3,7 @@
 use eunoe_chat::gate::permit;
 use eunoe_chat::gate::permit::Rules;
 use eunoe_chat::gate::permitted::Permitted;
+use eunoe_chat::records::Records;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::control;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite, StoredRecord};
@@ -10,7 +11,6 @@ use eunoe_proto::record::Status;
 use eunoe_proto::rights::{AutomatedDecision, Cleanup};
 use eunoe_types::{Kid, limits};
 
-use super::RightsService;
 use super::attributes::identifying_ids;
 use super::inventory::{self, End, NamedBy, Owner, Purpose};
 
@@ -26,84 +26,86 @@ pub(super) struct Sweep<'a> {
     pub(super) ahead_of_erasure: Option<&'a Rules>,
 }
 
-impl RightsService {
-    /// Deletes an owner's records of ended purposes, and returns whether a hold kept none of them.
-    pub(super) async fn delete_obsolete(&self, sweep: Sweep<'_>, cleanup: &mut Cleanup) -> ApiResult<bool> {
-        let (records, (owner, kid)) = (self.context.records(), sweep.owner);
-        let control = self.context.groups.control();
-        let (is_held, mut is_clean) = (
-            !control
-                .with_view(|view| control::holds_of_person(view, &kid))??
-                .is_empty(),
-            true,
-        );
-        for (collection, lifecycle) in inventory::owned_by(owner) {
-            let Purpose::Declared(named_by) = lifecycle.purpose else {
-                continue;
-            };
-            let (prefix, mut after) = (RecordName::new(collection, kid, []), None);
-            loop {
-                let page = records
-                    .fetch_rows(&prefix, after.as_ref(), limits::RECORD_WRITES_MAX)
-                    .await?;
-                let Some((last, _)) = page.last() else { break };
-                after = Some(last.clone());
-                let (is_attribute, mut writes) = (collection == Collection::Attribute, Vec::new());
-                for (name, row) in page {
-                    if (is_attribute
-                        && sweep
-                            .ahead_of_erasure
-                            .is_some_and(|rules| !identifying_ids(rules).contains(&name.id)))
-                        || self.is_obsolete(sweep, named_by, (&name, &row)).await?
-                    {
-                        writes.push(RecordWrite::delete(name, Expected::Version(row.sealed.version)));
-                    }
+/// Deletes an owner's records of ended purposes, and returns whether a hold kept none of them.
+pub(super) async fn delete_obsolete(
+    records: Records<'_>,
+    sweep: Sweep<'_>,
+    cleanup: &mut Cleanup,
+) -> ApiResult<bool> {
+    let (owner, kid) = sweep.owner;
+    let control = records.groups.control();
+    let (is_held, mut is_clean) = (
+        !control
+            .with_view(|view| control::holds_of_person(view, &kid))??
+            .is_empty(),
+        true,
+    );
+    for (collection, lifecycle) in inventory::owned_by(owner) {
+        let Purpose::Declared(named_by) = lifecycle.purpose else {
+            continue;
+        };
+        let (prefix, mut after) = (RecordName::new(collection, kid, []), None);
+        loop {
+            let page = records
+                .fetch_rows(&prefix, after.as_ref(), limits::RECORD_WRITES_MAX)
+                .await?;
+            let Some((last, _)) = page.last() else { break };
+            after = Some(last.clone());
+            let (is_attribute, mut writes) = (collection == Collection::Attribute, Vec::new());
+            for (name, row) in page {
+                if (is_attribute
+                    && sweep
+                        .ahead_of_erasure
+                        .is_some_and(|rules| !identifying_ids(rules).contains(&name.id)))
+                    || is_obsolete(records, sweep, named_by, (&name, &row)).await?
+                {
+                    writes.push(RecordWrite::delete(name, Expected::Version(row.sealed.version)));
                 }
-                // A hold does not keep records from expiring, so it keeps only those that would not.
-                if is_held && lifecycle.end != End::Retention {
-                    is_clean &= writes.is_empty();
-                } else {
-                    cleanup.deleted_attributes += if is_attribute { writes.len() as u64 } else { 0 };
-                    records.write_data(writes).await?;
-                }
+            }
+            // A hold does not keep records from expiring, so it keeps only those that would not.
+            if is_held && lifecycle.end != End::Retention {
+                is_clean &= writes.is_empty();
+            } else {
+                cleanup.deleted_attributes += if is_attribute { writes.len() as u64 } else { 0 };
+                records.write_data(writes).await?;
             }
         }
-        Ok(is_clean)
     }
+    Ok(is_clean)
+}
 
-    async fn is_obsolete(
-        &self,
-        sweep: Sweep<'_>,
-        named_by: NamedBy,
-        (name, row): (&RecordName, &StoredRecord),
-    ) -> ApiResult<bool> {
-        let purpose = match named_by {
-            NamedBy::IdPrefix => name
-                .id
-                .split(|byte| *byte == 0)
-                .next()
-                .unwrap_or_default()
-                .to_vec(),
-            NamedBy::Id => name.id.clone(),
-            NamedBy::Index => name
-                .id
-                .first()
-                .and_then(|at| sweep.purposes.get(usize::from(*at)))
-                .cloned()
-                .unwrap_or_default()
-                .into_bytes(),
-            NamedBy::Decision => {
-                let stored = self
-                    .context
-                    .records()
-                    .fetch_permitted::<AutomatedDecision>(&Permitted::for_write(name.clone()))
-                    .await?;
-                stored.map(|it| it.value.purpose.into_bytes()).unwrap_or_default()
-            }
-        };
-        let mut ended = sweep.status.purposes.iter().filter(|entry| entry.has_ended);
-        let entry = ended.find(|entry| permit::purpose_of(entry).as_bytes() == purpose);
-        Ok(entry
-            .is_some_and(|entry| permit::current_key(entry).is_none_or(|key| !row.sealed.refs.contains(key))))
-    }
+async fn is_obsolete(
+    records: Records<'_>,
+    sweep: Sweep<'_>,
+    named_by: NamedBy,
+    (name, row): (&RecordName, &StoredRecord),
+) -> ApiResult<bool> {
+    let purpose = match named_by {
+        NamedBy::IdPrefix => name
+            .id
+            .split(|byte| *byte == 0)
+            .next()
+            .unwrap_or_default()
+            .to_vec(),
+        NamedBy::Id => name.id.clone(),
+        NamedBy::Index => name
+            .id
+            .first()
+            .and_then(|at| sweep.purposes.get(usize::from(*at)))
+            .cloned()
+            .unwrap_or_default()
+            .into_bytes(),
+        NamedBy::Decision => {
+            let stored = records
+                .fetch_permitted::<AutomatedDecision>(&Permitted::for_write(name.clone()))
+                .await?;
+            stored.map(|it| it.value.purpose.into_bytes()).unwrap_or_default()
+        }
+    };
+    let mut ended = sweep.status.purposes.iter().filter(|entry| entry.has_ended);
+    let entry = ended.find(|entry| permit::purpose_of(entry).as_bytes() == purpose);
+    Ok(
+        entry
+            .is_some_and(|entry| permit::current_key(entry).is_none_or(|key| !row.sealed.refs.contains(key))),
+    )
 }

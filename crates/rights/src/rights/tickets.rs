@@ -25,52 +25,50 @@ pub(crate) struct CommitmentOpening {
     blind: SecretKey,
 }
 
-impl RightsService {
-    /// Returns the data that opens a key's commitment to a reference, if the key exists.
-    pub(crate) fn commitment_opening(
-        &self,
-        tenant: &TenantId,
-        reference: Vec<u8>,
-        kid: Kid,
-    ) -> ApiResult<Option<CommitmentOpening>> {
-        let realm = self.context.keys.unsealed()?.realm();
-        let Some(blind) = self.context.keys.blind(kid)? else {
-            return Ok(None);
-        };
-        let row = self.context.groups.key_state(&kid)?;
-        Ok(row.map(|row| CommitmentOpening {
-            realm,
-            commit: row.commit,
-            tenant: tenant.to_string(),
-            reference,
-            kid,
-            blind,
-        }))
-    }
+/// Returns the data that opens a key's commitment to a reference, if the key exists.
+pub(crate) fn commitment_opening(
+    rights: &RightsService,
+    tenant: &TenantId,
+    reference: Vec<u8>,
+    kid: Kid,
+) -> ApiResult<Option<CommitmentOpening>> {
+    let realm = rights.context.keys.unsealed()?.realm();
+    let Some(blind) = rights.context.keys.blind(kid)? else {
+        return Ok(None);
+    };
+    let row = rights.context.groups.key_state(&kid)?;
+    Ok(row.map(|row| CommitmentOpening {
+        realm,
+        commit: row.commit,
+        tenant: tenant.to_string(),
+        reference,
+        kid,
+        blind,
+    }))
+}
 
-    /// Returns the data for the tickets of people in use, as far as their references are stored.
-    pub(crate) async fn openings_of(
-        &self,
-        tenant: &TenantId,
-        people: &[Kid],
-    ) -> ApiResult<Vec<CommitmentOpening>> {
-        let (mut openings, reads) = (
-            Vec::new(),
-            people
-                .iter()
-                .map(|kid| timeout(REFERENCE_TIMEOUT, self.reference_of(*kid))),
-        );
-        for (kid, read) in people.iter().zip(join_all(reads).await) {
-            match read {
-                Ok(Ok(reference)) => {
-                    openings.extend(self.commitment_opening(tenant, reference.into_bytes(), *kid)?)
-                }
-                Ok(Err(error)) if error.fault.is_some() => return Err(error),
-                Ok(Err(_)) | Err(_) => {}
+/// Returns the data for the tickets of people in use, as far as their references are stored.
+pub(crate) async fn openings_of(
+    rights: &RightsService,
+    tenant: &TenantId,
+    people: &[Kid],
+) -> ApiResult<Vec<CommitmentOpening>> {
+    let (mut openings, reads) = (
+        Vec::new(),
+        people
+            .iter()
+            .map(|kid| timeout(REFERENCE_TIMEOUT, rights.reference_of(*kid))),
+    );
+    for (kid, read) in people.iter().zip(join_all(reads).await) {
+        match read {
+            Ok(Ok(reference)) => {
+                openings.extend(commitment_opening(rights, tenant, reference.into_bytes(), *kid)?)
             }
+            Ok(Err(error)) if error.fault.is_some() => return Err(error),
+            Ok(Err(_)) | Err(_) => {}
         }
-        Ok(openings)
     }
+    Ok(openings)
 }
 
 impl CommitmentOpening {

@@ -16,6 +16,7 @@ use eunoe_proto::rights::{
 };
 use eunoe_types::{ConversationId, HoldId, Kid, TenantId, limits};
 
+use super::waiting::defer_waiting;
 use crate::rights::RightsService;
 
 /// Maximum bytes of a hold's note, which keeps the list of all holds below 3 MiB.
@@ -76,7 +77,7 @@ impl RightsService {
                 .with_view(|view| control::hold(view, &tenant, &id))??;
             let (mut erasures, mut deferred) = (pins::settle(groups, target).await?, Vec::new());
             for id in &erasures {
-                deferred.extend(Box::pin(self.defer_waiting(tenant_id, *id)).await?);
+                deferred.extend(Box::pin(defer_waiting(self, tenant_id, *id)).await?);
             }
             if !deferred.is_empty() {
                 pins::extend(groups, tenant).await?;
