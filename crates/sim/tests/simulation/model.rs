@@ -30,7 +30,7 @@ fn the_model_makes_every_call_that_changes_rights() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let calls = ["calls.rs", "reads.rs"]
         .map(|name| fs::read_to_string(root.join("src/world/model").join(name)).unwrap());
-    let calls = calls.concat().replace('_', "");
+    let calls = calls.concat().replace('_', "").replace("::", ".");
     for package in ["rights", "erasure"] {
         for file in fs::read_dir(root.join(format!("../../proto/eunoe/{package}/v1"))).unwrap() {
             let text = fs::read_to_string(file.unwrap().path()).unwrap();

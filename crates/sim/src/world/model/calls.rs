@@ -14,6 +14,7 @@ use eunoe_proto::rights::{self, CaseOutcome, place_hold_request};
 use eunoe_proto::{accountability, desk};
 use eunoe_rights::erasure::cancel::ErasureCanceller;
 use eunoe_rights::erasure::request::{ErasureRequest, ErasureTarget};
+use eunoe_rights::rights::RightsService;
 use eunoe_types::{ConversationId, ErasureId, Role, TenantId, TimeMs};
 
 use super::ops::{By, Chat, Op, Outcome, Purpose, Step, Wait, Who};
@@ -226,11 +227,12 @@ impl Calls {
             purpose: "accounts".into(),
             attributes
         });
-        Box::pin(
-            self.services
-                .rights
-                .set_attributes(&self.tenant, request, PLATFORM),
-        )
+        Box::pin(RightsService::set_attributes(
+            &self.services.rights,
+            &self.tenant,
+            request,
+            PLATFORM,
+        ))
         .await?;
         let request = request!(accountability::GetHandlesRequest {
             subject: reference(who)
