@@ -172,7 +172,6 @@ impl Subscriber {
             );
         }
         let cursor = Cursor {
-            fenced: watched.fenced_keys(),
             subscription: Arc::new(Subscription {
                 watched,
                 signal,
