@@ -109,20 +109,20 @@ impl<'a> Words<'a> {
         }
     }
 
-    /// Whether a word and the one before it are parts of a date or a time, such as a card's expiry.
-    fn continues_date(&self, at: usize) -> bool {
-        matches!(self.gap(at), "/" | "." | ":" | "-")
-            && is_digits(self.word(at))
-            && is_digits(self.word(at.wrapping_sub(1)))
-    }
-
-    /// Returns the positions of all numbers in the text.
+    /// Returns the positions of all numbers in the text. Overlapping ones count as one.
     fn numbers(&self) -> Vec<Range<usize>> {
-        let (mut numbers, mut at) = (Vec::new(), 0);
+        let (mut numbers, mut at) = (Vec::<Range<usize>>::new(), 0);
         while at < self.spans.len() {
-            let last = self.iban_from(at).or_else(|| self.card_from(at));
-            numbers.extend(last.map(|last| self.spans[at].start..self.spans[last].end));
-            at = last.unwrap_or(at) + 1;
+            let iban = self.iban_from(at);
+            if let Some(last) = iban.or_else(|| self.card_from(at)) {
+                let found = self.spans[at].start..self.spans[last].end;
+                match numbers.last_mut().filter(|earlier| earlier.end > found.start) {
+                    // Digits next to a card number can form another valid one with it. Either may be the real one.
+                    Some(earlier) => earlier.end = earlier.end.max(found.end),
+                    None => numbers.push(found),
+                }
+            }
+            at = iban.unwrap_or(at) + 1;
         }
         numbers
     }
@@ -149,59 +149,41 @@ impl<'a> Words<'a> {
         None
     }
 
-    /// Whether a word is a later group of something that is written like an IBAN, valid or not.
-    fn follows_start_of_iban(&self, word: usize, separator: Separator) -> bool {
-        let earlier = (0..word).rev().take(IBAN_CHARACTERS.end() / 4);
-        let mut groups =
-            earlier.take_while(|at| self.separator(at + 1) == Some(separator) && self.word(*at).len() == 4);
-        groups.any(|at| {
-            let (country, check) = self.word(at).split_at(2);
-            country.bytes().all(|byte| byte.is_ascii_alphabetic()) && is_digits(check)
-        })
-    }
-
-    /// Returns the last word of the card number that starts with this word.
+    /// Returns the last word of the longest card number that starts with this word. It may end with any group.
     fn card_from(&self, first: usize) -> Option<usize> {
         // A telephone number in international form can pass the same checks.
         if !is_digits(self.word(first)) || self.gap(first).ends_with('+') {
             return None;
         }
-        let (before, is_digit) = (self.word(first.wrapping_sub(1)), |c: char| c.is_ascii_digit());
-        let last = if CARD_DIGITS.contains(&self.word(first).len()) {
-            let is_joined = |at| matches!(self.gap(at), "-" | ".");
-            let is_part = (is_joined(first) && before.ends_with(is_digit))
-                || (is_joined(first + 1) && self.word(first + 1).starts_with(is_digit));
-            (!is_part).then_some(first)?
-        } else {
-            let separator = self
-                .separator(first + 1)
-                .filter(|_| (3..=6).contains(&self.word(first).len()))?;
-            let is_spaced = separator == Separator::Space;
-            let is_apart = is_spaced
-                && (before.len() != self.word(first).len() || self.continues_date(first.wrapping_sub(1)));
-            if self.separator(first) == Some(separator) && before.ends_with(is_digit) && !is_apart {
-                return None;
-            }
-            if self.follows_start_of_iban(first, separator) {
-                return None;
-            }
-            let belongs = |at: &usize| {
-                self.separator(*at) == Some(separator)
-                    && is_digits(self.word(*at))
-                    && !(is_spaced && self.continues_date(at + 1))
-            };
-            (first + 1..)
-                .take(*CARD_DIGITS.end())
-                .take_while(belongs)
-                .last()?
-        };
+        if CARD_DIGITS.contains(&self.word(first).len()) {
+            let is_fraction = self.gap(first) == "." && self.word(first.wrapping_sub(1)) == "0";
+            return (!is_fraction && self.is_card(first..=first)).then_some(first);
+        }
+        let separator = self
+            .separator(first + 1)
+            .filter(|_| (3..=6).contains(&self.word(first).len()))?;
         // Only the last group may be short. Otherwise a list of small numbers could match.
-        let is_grouped = (first..last).all(|at| self.word(at).len() >= 3);
-        let digits = (first..=last)
+        let belongs = |at: &usize| {
+            self.separator(*at) == Some(separator)
+                && is_digits(self.word(*at))
+                && self.word(at - 1).len() >= 3
+        };
+        // Such a group is the start of an expiry, and the digits before it are the ones to keep.
+        let starts_date = |at: usize| self.word(at).len() <= 2 && self.gap(at + 1) == "/";
+        (first + 1..)
+            .take(CARD_DIGITS.end() / 3)
+            .take_while(belongs)
+            .filter(|last| !starts_date(*last) && self.is_card(first..=*last))
+            .last()
+    }
+
+    fn is_card(&self, words: RangeInclusive<usize>) -> bool {
+        let digits = words
             .flat_map(|at| self.word(at).bytes())
             .take(CARD_DIGITS.end() + 1);
-        let digits = Zeroizing::new(Vec::from_iter(digits.map(|digit| digit - b'0')));
-        (is_grouped && has_issuer(&digits) && passes_luhn(&digits)).then_some(last)
+        let mut values = Zeroizing::new(Vec::with_capacity(CARD_DIGITS.end() + 1));
+        values.extend(digits.map(|digit| digit - b'0'));
+        has_issuer(&values) && passes_luhn(&values)
     }
 }
 
@@ -289,13 +271,35 @@ mod tests {
     }
 
     #[test]
-    fn invalid_numbers_and_parts_of_longer_ones_stay() {
+    fn a_number_is_masked_whatever_digits_are_next_to_it() {
+        for card in [
+            "4111 1111 1111 1111",
+            "5555-5555-5555-4444",
+            "3782 822463 10005",
+            "4111111111111111",
+        ] {
+            let hidden = masked(card).0.rfind('*').unwrap() + 1;
+            for (separator, other) in [" ", "-", ".", ", "].into_iter().flat_map(|separator| {
+                let numbers = (1..10_000).step_by(7).map(|number| number.to_string());
+                let others = ["12 28", "12/28 123", "4000 0000", "DE00"].map(str::to_owned);
+                numbers.chain(others).map(move |it| (separator, it))
+            }) {
+                let (before, after) = (format!("{other}{separator}"), format!("{separator}{other}"));
+                for (before, after) in [(&*before, ""), ("", &*after), (&*before, &*after)] {
+                    let (text, count) = masked(&format!("{before}{card}{after}"));
+                    let has_digit = text[before.len()..][..hidden].contains(|c: char| c.is_ascii_digit());
+                    assert!(!has_digit && count == 1, "{text}");
+                }
+            }
+        }
+        assert_eq!(masked("4111 1111 1111 1111 123").0, "**** **** **** 1111 123");
+    }
+
+    #[test]
+    fn other_numbers_stay() {
         for text in [
             "4111 1111 1111 1112",
             "41111111111111110000",
-            "4111 1111 1111 1111 2222",
-            "2222 4111 1111 1111 1111",
-            "77-4111111111111111",
             "0.4111111111111111",
             "ORDER4111111111111111",
             "1111 1111 1111 1117",
@@ -303,8 +307,6 @@ mod tests {
             "411 1 1 1 1 1 1 1 1 1 1 1 1 1",
             "DE88 3704 0044 0532 0130 00",
             "DE893704004405320130001",
-            "DE00 4111 1111 1111 1111",
-            "IE75 BUFQ 6898 0699 4189 11",
             "",
         ] {
             assert_eq!(masked(text), (text.to_owned(), 0));
