@@ -37,8 +37,9 @@ pub enum TailEvent {
     /// Part of the conversation was erased. The caller must delete its own copies of that content too. The
     /// event may be repeated after a reconnection, if the new node cannot know that it was already delivered.
     Erased,
-    /// Part of the conversation is now withheld, because a person is restricted or a purpose has ended. The
-    /// caller must stop using its own copies and read again. The event may be repeated like [`Self::Erased`].
+    /// Part of the conversation is now withheld, because a person is restricted or a purpose has ended, or is
+    /// readable again, because an erasure was cancelled. The caller must stop using its own copies and read again. The
+    /// event may be repeated like [`Self::Erased`].
     Withheld,
 }
 

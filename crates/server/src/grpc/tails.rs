@@ -48,7 +48,9 @@ pub(super) fn event((event, position): (TailEvent, Position)) -> proto::TailConv
             active,
         }),
         TailEvent::Erased => Event::Erased(proto::ContentErased {}),
-        TailEvent::Withheld => Event::Withheld(proto::ContentWithheld {}),
+        TailEvent::Withheld => Event::Withheld(proto::ContentWithheld { reinstated: false }),
+        // Released clients ignore an unknown event, but read again after this one.
+        TailEvent::Reinstated => Event::Withheld(proto::ContentWithheld { reinstated: true }),
         TailEvent::Heartbeat => Event::Heartbeat(proto::Heartbeat {}),
     };
     proto::TailConversationResponse {

@@ -10,7 +10,7 @@ use eunoe_core::data::{
     ParticipantRow, ParticipantsOf, ReadLimit, RevisionState, Sight,
 };
 use eunoe_raft::Moment;
-use eunoe_types::{Seq, TimeMs};
+use eunoe_types::{Kid, Seq, TimeMs};
 
 use super::guard::Watched;
 use super::hub::{Listener, TypingNotice};
@@ -39,6 +39,8 @@ pub(super) struct Cursor {
     pub(super) caught_up: Option<Newest>,
     /// Whether it reads in this round, so that `last` and `revision` have yet to advance.
     pub(super) has_unsent: bool,
+    /// The conversation's keys that were fenced at the start, and that a cancellation may reinstate.
+    pub(super) fenced: Vec<Kid>,
     pub(super) listener: Listener,
     pub(super) _following: Following,
 }
@@ -60,6 +62,8 @@ pub(super) enum Unsent {
     Revisions(Page, Vec<u64>, u64),
     Typing(ParticipantRow, bool),
     Closed(TimeMs),
+    /// An erasure was cancelled.
+    Reinstated,
 }
 
 impl Unsent {
@@ -67,7 +71,7 @@ impl Unsent {
     pub(super) fn bytes(&self) -> usize {
         match self {
             Self::Messages(page, _) | Self::Live(page, _) | Self::Revisions(page, ..) => page_bytes(page),
-            Self::Typing(..) | Self::Closed(_) => FRAME_BYTES,
+            Self::Typing(..) | Self::Closed(_) | Self::Reinstated => FRAME_BYTES,
         }
     }
 
@@ -79,7 +83,7 @@ impl Unsent {
             }
             Self::Messages(..) | Self::Revisions(..) | Self::Typing(..) => NeededBarrier::New,
             Self::Live(_, logged) => NeededBarrier::After(*logged),
-            Self::Closed(_) => NeededBarrier::None,
+            Self::Closed(_) | Self::Reinstated => NeededBarrier::None,
         }
     }
 }
@@ -129,6 +133,10 @@ impl Cursor {
         if std::mem::replace(&mut self.has_unsent, true) {
             self.subscription.signal.wake();
             return Step::Nothing;
+        }
+        if self.subscription.watched.take_reinstated(&mut self.fenced) {
+            self.subscription.signal.wake();
+            return Step::Send(Unsent::Reinstated);
         }
         let news = NewsAfter {
             id: self.watched().conversation().id,
@@ -242,6 +250,7 @@ impl Cursor {
                     emit(TailEvent::Typing(participant, active), self.position(subscriber)?);
                 }
             }
+            Unsent::Reinstated => emit(TailEvent::Reinstated, self.position(subscriber)?),
             Unsent::Closed(time) => emit(TailEvent::Closed(time), self.position(subscriber)?),
         }
         Ok(())

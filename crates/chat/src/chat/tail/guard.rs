@@ -335,6 +335,21 @@ impl Watched {
             )?)
     }
 
+    /// Returns the conversation's keys that are fenced now.
+    pub(super) fn fenced_keys(&self) -> Vec<Kid> {
+        let all = self.keys.kids().into_iter().chain(self.common_keys());
+        all.filter(|kid| self.chat.context.keys.is_fenced(kid)).collect()
+    }
+
+    /// Removes the keys that are no longer fenced, and returns whether one of them is in use again.
+    pub(super) fn take_reinstated(&self, fenced: &mut Vec<Kid>) -> bool {
+        let context = &self.chat.context;
+        let ended = Vec::from_iter(fenced.extract_if(.., |kid| !context.keys.is_fenced(kid)));
+        ended
+            .into_iter()
+            .any(|kid| context.groups.is_in_use(kid).unwrap_or(false))
+    }
+
     /// Returns the keys that all of the conversation's content needs, regardless of author.
     fn common_keys(&self) -> [Kid; 3] {
         [

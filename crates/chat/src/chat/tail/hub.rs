@@ -245,7 +245,7 @@ impl Hub {
             .for_each(Signal::wake);
     }
 
-    /// Makes all subscriptions read, because a snapshot has replaced a group's state.
+    /// Makes all subscriptions read, because a snapshot has replaced a group's state, or keys are reinstated.
     pub fn replaced(&self) {
         let listeners = self.lock();
         listeners.signals.values().for_each(|(_, it)| it.wake());

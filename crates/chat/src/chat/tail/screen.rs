@@ -88,17 +88,21 @@ pub(crate) fn run(chat: &Arc<ChatService>) -> impl Future<Output = Result<(), No
 impl Screen {
     fn start(hub: &Hub, groups: &Groups, rules: &RuleCache) -> Result<Self, Fault> {
         let erased = groups.control().with_view(control::erased_count)??;
+        let reinstatements = groups.control().with_view(control::reinstated)??.number;
         Ok(Self {
             checked: Checked::now(hub, groups, rules)?,
             erased,
-            fenced: ScreenedFences::default(),
+            fenced: ScreenedFences {
+                kids: BTreeSet::new(),
+                reinstatements,
+            },
         })
     }
 
     async fn pass(&mut self, hub: &Hub, groups: &Groups, rules: &RuleCache) -> Result<(), Fault> {
         // Read these first, so that the view is at least as new.
         self.checked.alerts = hub.alerts();
-        let rule_change = *rules.last_change();
+        let (rule_change, reinstatements) = (*rules.last_change(), self.fenced.reinstatements);
         let changed = groups
             .control()
             .with_view(|view| self.advance(view, rule_change))??;
@@ -108,6 +112,9 @@ impl Screen {
         match changed.filter(|_| is_announced) {
             Some(kids) => kids.into_iter().for_each(|kid| hub.suspect(kid)),
             None => hub.suspect_all(),
+        }
+        if reinstatements != self.fenced.reinstatements {
+            hub.replaced();
         }
         Ok(())
     }

@@ -52,6 +52,8 @@ pub enum TailEvent {
     Erased,
     /// Part of the conversation was withheld after the tail's start position.
     Withheld,
+    /// An erasure of part of the conversation was cancelled while the tail was open.
+    Reinstated,
     /// A participant is typing or has stopped.
     Typing(ParticipantView, bool),
     /// Nothing has happened yet, or for a while.
@@ -172,6 +174,7 @@ impl Subscriber {
             );
         }
         let cursor = Cursor {
+            fenced: watched.fenced_keys(),
             subscription: Arc::new(Subscription {
                 watched,
                 signal,

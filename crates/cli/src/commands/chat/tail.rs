@@ -92,7 +92,7 @@ fn event_text(event: &TailEvent) -> String {
             format!("[{} {what}]", printable(&who))
         }
         TailEvent::Erased => "[part of this conversation was erased]".to_owned(),
-        TailEvent::Withheld => "[part of this conversation is now withheld]".to_owned(),
+        TailEvent::Withheld => "[part of this conversation is now withheld, or readable again]".to_owned(),
     }
 }
 

@@ -348,7 +348,7 @@ impl Caller {
         TailEnd::Broken
     }
 
-    /// Records an event. Returns false for typing notices and heartbeats, which are ignored.
+    /// Records an event. Returns false for those that are ignored, because they claim nothing about stored data.
     fn record_event(
         &self,
         call: CallId,
@@ -366,7 +366,7 @@ impl Caller {
                 self.net.count(Event::ChangeReported);
                 TailEvent::Changed(names::row(&message))
             }
-            NodeTailEvent::Typing(..) | NodeTailEvent::Heartbeat => return false,
+            NodeTailEvent::Typing(..) | NodeTailEvent::Reinstated | NodeTailEvent::Heartbeat => return false,
         };
         self.ledger.tail_event(call, event);
         let now = self.ledger.now();

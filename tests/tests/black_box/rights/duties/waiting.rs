@@ -1,12 +1,13 @@
-//! What a person, a DPO and a recipient get while an erasure is waiting or deferred.
+//! What a person, a DPO, a recipient and a tail get while an erasure is waiting or deferred.
 
+use eunoe_client::TailEvent;
 use eunoe_tests::cluster::Cluster;
 use eunoe_tests::wait::until_true;
 
 use crate::rights::Scenario;
 use crate::rights::answering::open;
 use crate::rights::scenario::string;
-use crate::rights::tenant::Tenant;
+use crate::rights::tenant::{Tenant, caught_up, next_event};
 
 pub(in crate::rights) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
     vec![
@@ -15,6 +16,7 @@ pub(in crate::rights) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
             cluster,
         )),
         Box::pin(tickets_keep_linked_visitors_out_of_an_import(cluster)),
+        Box::pin(a_tail_learns_of_a_cancellation(cluster)),
         Box::pin(an_update_waits_behind_the_end_of_its_purpose(cluster)),
     ]
 }
@@ -98,6 +100,17 @@ async fn tickets_keep_linked_visitors_out_of_an_import(cluster: &Cluster) {
         shop.assert_refused(&format!("subject show {name}"), "NOT_FOUND")
             .await;
     }
+}
+
+async fn a_tail_learns_of_a_cancellation(cluster: &Cluster) {
+    let shop = Tenant::new(cluster, "wait-tail");
+    shop.chat("anna").await;
+    shop.run("conversation assign --ref anna ida").await;
+    let erasure = string(&shop.run("subject erase ida --hold 86400").await, "request");
+    let mut tail = caught_up(&cluster.client(shop.name).await, "anna", "support", 1).await;
+    shop.run(&format!("erasure cancel {erasure}")).await;
+    assert!(matches!(next_event(&mut tail).await, Ok(TailEvent::Withheld)));
+    assert_eq!(shop.run("conversation show --ref anna").await["assignee"], "ida");
 }
 
 async fn an_update_waits_behind_the_end_of_its_purpose(cluster: &Cluster) {
