@@ -329,7 +329,15 @@ impl DestructionStatus {
         all.min().unwrap_or_default()
     }
 
-    /// Keys whose last epoch is before this one are destroyed, with attestations from all nodes.
+    /// The number of nodes that an operator's evidence has retired before they attested.
+    pub(super) fn unattested_nodes(&self) -> u64 {
+        self.nodes
+            .values()
+            .filter(|node| node.unattested_before.0 > 0)
+            .count() as u64
+    }
+
+    /// Keys whose last epoch is before this one are destroyed, with attestations from all nodes that are not retired.
     pub(super) fn full_before(&self) -> u64 {
         let attested = self.nodes.values().map(|node| node.share.min(node.memory));
         attested.min().unwrap_or_default()

@@ -79,8 +79,10 @@ pub struct MonitorSummary {
     pub erased: u64,
     /// According to the entries, keys whose last epoch is before this one are unrecoverable.
     pub destroyed_before: u64,
-    /// Like `destroyed_before`, with attestations from all nodes.
+    /// Like `destroyed_before`, with attestations from all nodes other than the `unattested_nodes`.
     pub full_before: u64,
+    /// The number of nodes for which an operator's evidence replaces an attestation.
+    pub unattested_nodes: u64,
     /// The number of entries of unknown types.
     pub unknown: u64,
 }
@@ -190,6 +192,7 @@ impl Monitor {
             erased: self.keys.erased(),
             destroyed_before: self.destruction.destroyed_before(),
             full_before: self.destruction.full_before(),
+            unattested_nodes: self.destruction.unattested_nodes(),
             unknown: self.unknown,
         }
     }

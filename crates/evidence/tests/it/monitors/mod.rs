@@ -186,6 +186,10 @@ fn replaced_holders_of_an_older_root_are_not_forgotten() {
     let gone = fixture.and(decommissioned(2));
     let disclosed = gone.clone().and(with_unattested(&destroyed(2, 0), 3, 3));
     assert_eq!(problems(&disclosed), []);
+    assert_eq!(
+        [monitor, run_monitor(&disclosed).0].map(|it| it.summary().unattested_nodes),
+        [0, 1]
+    );
     // The summary hides that it relies on evidence, or that a node did not attest.
     let hidden = |stated_value| {
         [Problem::HiddenEvidence {

@@ -131,13 +131,18 @@ fn print_summary(
         "erased": summary.erased,
         "destroyed_before": summary.destroyed_before,
         "full_before": summary.full_before,
+        "unattested_nodes": summary.unattested_nodes,
         "unknown": summary.unknown,
         "cosigned_at_ms": cosignatures::times_ms(agreement),
     });
     output::result(global.output, &json, || {
+        let except = match summary.unattested_nodes {
+            0 => String::new(),
+            count => format!(" except {count}, for which there is only an operator's evidence"),
+        };
         format!(
             "no alarm: {} entries of {}, {} keys live, {} erased\nthe entries show that keys of epochs \
-             before {} are destroyed, and before {} with attestations from all nodes\nentries of unknown \
+             before {} are destroyed, and before {} with attestations from all nodes{except}\nentries of unknown \
              types: {}\n{}",
             summary.size,
             checkpoint.origin(),
