@@ -131,13 +131,21 @@ async fn ask(shared: &NodeContext, node: NodeId) -> Option<(bool, Option<VaultCl
     if node == shared.config.node_id {
         let can_store = shared.keyring.unsealed().is_ok() && !shared.vault_is_unresponsive();
         return Some((
-            !shared.disk_is_full(),
+            has_space(shared.disk_is_full(), shared.own_headroom()),
             can_store.then(|| shared.vault.descriptor().class),
         ));
     }
     let state = shared.peers.ping(node).await.ok().filter(|state| state.genesis)?;
     let can_store = state.unsealed && !state.vault_unresponsive;
-    Some((!state.disk_is_full, can_store.then_some(state.vault)))
+    Some((
+        has_space(state.disk_is_full, state.disk_headroom),
+        can_store.then_some(state.vault),
+    ))
+}
+
+/// A replica on a disk that has reached its reserve would make its group refuse new data.
+fn has_space(is_full: bool, headroom: Option<u64>) -> bool {
+    !is_full && headroom != Some(0)
 }
 
 /// Returns the failure domain of a site.
@@ -160,4 +168,18 @@ fn storing_nodes(view: &dyn StateView) -> Result<Vec<(NodeRow, bool, bool)>, Fau
         Ok((row, is_suspended, leaves))
     })
     .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_disk_at_its_reserve_takes_no_replica() {
+        assert_eq!(
+            [Some(0), Some(1), None].map(|headroom| has_space(false, headroom)),
+            [false, true, true]
+        );
+        assert!(!has_space(true, None));
+    }
 }
