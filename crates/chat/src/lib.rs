@@ -7,6 +7,7 @@ pub mod call;
 pub mod chat;
 pub mod cipher;
 pub mod gate;
+pub mod inventory;
 pub mod ledger;
 pub mod page_token;
 pub mod records;

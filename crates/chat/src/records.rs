@@ -45,7 +45,7 @@ macro_rules! mark {
 mark! { InControl:
     policy::{ProcessingPolicy},
     record::{CaseFacts, Deliveries, ErasureNote, Job, Settings, Status, StoredBreach, StoredDocument},
-    record::{StoredUsage, TenantName},
+    record::{Losses, StoredUsage, TenantName},
     rights::{Case, Hold}
 }
 
@@ -331,6 +331,12 @@ impl<'a> Records<'a> {
             expected,
             sealed: Some(sealed),
         })
+    }
+
+    /// Encrypts new content for a record, under the same keys. The write fails if the record has changed.
+    pub fn replace<T: Message>(self, read: &Opened<T>, value: &T) -> ApiResult<RecordWrite> {
+        let keys = Vec::from_iter(read.refs.as_slice().iter().map(|key| key.kid));
+        self.put(read.name.clone(), &keys, unchanged(Some(read)), value)
     }
 
     /// Writes records of one data group, all or none.

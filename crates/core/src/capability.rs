@@ -150,6 +150,8 @@ capabilities! {
         PersonDetails,
         /// No request for an erasure is dropped or delayed by another, and a fenced person can still decide.
         WaitingErasures,
+        /// A changed title has a purpose, and the journal has the losses of titles, labels, fields and attributes.
+        ValueJournal,
     }
 }
 

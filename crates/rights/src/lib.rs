@@ -11,3 +11,4 @@ pub mod erasure;
 mod notifier;
 pub mod rights;
 pub mod services;
+mod value_names;

@@ -71,6 +71,7 @@ pub async fn find_page(
         known.attributes.dedup();
         known.own_messages += more.own_messages;
         known.staff_messages += more.staff_messages;
+        known.conversations += more.conversations;
         known.first_time = known
             .first_time
             .into_iter()

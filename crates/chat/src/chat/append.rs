@@ -19,7 +19,7 @@ use super::idempotency::request_id;
 use super::{ChatService, Position};
 use crate::cipher::encrypt::EncryptedSection;
 use crate::gate::growth::Growth;
-use crate::gate::masking;
+use crate::gate::masking::Masking;
 use crate::gate::ownership::Writer;
 use crate::storage::cache::{CachedConversation, Numbers};
 use crate::storage::content::PartInput;
@@ -191,7 +191,7 @@ impl ChatService {
         self.gate
             .respell(tenant, &rules, "author.subject", &mut message.author.subject)?;
         self.gate.respell_about(tenant, &rules, &mut message.parts)?;
-        message.masked = masking::mask_parts(&rules, &message.purpose, &mut message.parts);
+        message.masked = Masking::of(&rules, [&*message.purpose]).parts(&mut message.parts);
         let growth = Growth::In(message.conversation, PartInput::total_size(&message.parts));
         self.gate.admit(tenant.key().kid(), growth)
     }

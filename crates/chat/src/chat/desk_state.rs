@@ -1,15 +1,16 @@
 //! Adds what a desk has stored about a conversation to its view.
 
-use eunoe_cluster::api_error::ApiResult;
+use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::Viewer;
 use eunoe_core::record::RecordName;
 use eunoe_proto::record::{Details, ReadMarker};
-use eunoe_types::{Seq, limits};
+use eunoe_types::{ConversationId, Seq, limits};
 
 use super::{ChatService, ConversationView};
 use crate::cipher::decrypt::MaybeErased;
 use crate::gate::permitted::Permitted;
 use crate::records::{Opened, Records};
+use crate::storage::content::{Naming, ROW_CONVERSATION};
 use crate::storage::encrypted::{EncryptedView, ObsoletePurpose};
 use crate::storage::naming::marker_name;
 
@@ -37,12 +38,15 @@ pub async fn stored_details(
     }
 }
 
-/// Returns the labels and fields of several records as one.
+/// Returns the labels, fields and title of several records as one.
 pub fn merged(records: &[Opened<Details>]) -> Details {
     let mut all = Details::default();
     for record in records {
         all.labels.extend(record.value.labels.iter().cloned());
         all.fields.extend(record.value.fields.clone());
+        if !record.value.title.is_empty() {
+            all.title.clone_from(&record.value.title);
+        }
     }
     all.labels.sort_unstable();
     all.labels.dedup();
@@ -60,9 +64,19 @@ impl ChatService {
         let sight = self.sight(&view.id, viewer).await?;
         view.head = sight.shown(view.head);
         view.desk.removed = sight.desk.removed.iter().map(|number| *number as usize).collect();
+        let mut details = Details::default();
+        if let (Some(name), MaybeErased::Ok(naming)) = (permitted.details(), &mut view.naming)
+            && sight.desk.has_records
+        {
+            details = merged(&stored_details(self.context.records(), &name, &permitted.obsolete).await?);
+            if !details.title.is_empty() {
+                naming.title = std::mem::take(&mut details.title);
+            }
+        }
         if viewer.is_visitor {
             return Ok(());
         }
+        view.desk.details = details;
         let is_present = |at: &usize| {
             view.participants
                 .get(*at)
@@ -73,14 +87,32 @@ impl ChatService {
             .assignee
             .map(|number| number as usize)
             .filter(is_present);
-        if let Some(name) = permitted
-            .details()
-            .filter(|_| sight.desk.has_records && matches!(view.naming, MaybeErased::Ok(_)))
-        {
-            view.desk.details =
-                merged(&stored_details(self.context.records(), &name, &permitted.obsolete).await?);
-        }
         Ok(())
+    }
+
+    /// Returns the title in a conversation's own row, unless it is erased.
+    pub async fn first_title(&self, id: &ConversationId) -> ApiResult<Option<String>> {
+        let stored = Permitted::for_write(self.rows(id).await?);
+        Ok(self.cipher.decrypt_naming(&stored)?.0.ok().map(|it| it.title))
+    }
+
+    /// Encrypts a conversation's own row with another title.
+    pub async fn encrypt_title(&self, id: &ConversationId, title: &str) -> ApiResult<Vec<u8>> {
+        let stored = Permitted::for_write(self.rows(id).await?);
+        let old = self.cipher.decrypt_naming(&stored)?.0.ok();
+        let naming = Naming {
+            title: title.to_owned(),
+            ..old.ok_or_else(ApiError::erased)?
+        };
+        let mut kids = vec![id.kid(), stored.row.tenant];
+        kids.extend(Some(stored.row.principal).filter(|kid| *kid != id.kid()));
+        let refs = kids.into_iter().map(|kid| self.cipher.newest(kid));
+        self.cipher.encrypt_row(
+            refs.collect::<ApiResult<_>>()?,
+            id,
+            ROW_CONVERSATION,
+            &naming.encode(),
+        )
     }
 
     /// Adds the read markers of the participants whose references the view has.

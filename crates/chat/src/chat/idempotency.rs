@@ -144,7 +144,7 @@ impl OriginalResult {
     /// Returns how many numbers are masked in the message, given those masked in its retry. It may have been stored
     /// before its purpose had masking.
     pub(crate) fn masked(&self, in_retry: u32) -> u32 {
-        let is_plain = |part: &PartView| matches!(&part.content, MaybeErased::Ok(PartContent::Text(text)) if masking::has_number(text));
+        let is_plain = |part: &PartView| matches!(&part.content, MaybeErased::Ok(content) if masking::has_number(content));
         if in_retry > 0 && self.view.parts.iter().any(is_plain) {
             0
         } else {
@@ -166,8 +166,7 @@ impl OriginalResult {
 }
 
 fn is_same_content(given: &PartContent, stored: &PartContent) -> bool {
-    given.is_same(stored)
-        || matches!((given, stored), (PartContent::Text(given), PartContent::Text(stored)) if masking::differ_by_masking(given, stored))
+    given.is_same(stored) || masking::differ_by_masking(given, stored)
 }
 
 fn missing() -> Fault {

@@ -11,7 +11,7 @@ pub mod desk_state;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 pub(crate) mod idempotency;
-pub mod journal;
+mod journal;
 mod leader_hint;
 mod origin;
 pub(crate) mod own_writes;

@@ -1,315 +1,95 @@
-//! Masks whole, valid card numbers and IBANs in text (docs/dpo/policy.md#masking). It is pure.
+//! Masks new values as the [inventory](crate::inventory) states, if their purpose has that option
+//! (docs/dpo/policy.md#masking). It is pure.
 
-use std::ops::{Range, RangeInclusive};
-
-use iban::Iban;
-use zeroize::Zeroizing;
-
+use super::numbers::mask;
 use super::permit::Rules;
-use crate::storage::content::{PartContent, PartInput};
+use crate::inventory::{Duty, Mask, Value};
+use crate::storage::content::{PartContent, PartInput, json_strings};
 
-/// How many characters stay readable at the end of a number.
-const KEPT: usize = 4;
-const CARD_DIGITS: RangeInclusive<usize> = 13..=19;
-const IBAN_CHARACTERS: RangeInclusive<usize> = 15..=34;
+/// Whether new values are masked.
+#[derive(Clone, Copy)]
+pub struct Masking(bool);
 
-/// Masks the text parts of a message if its purpose has that option, and returns how many numbers it masked.
-pub(crate) fn mask_parts(rules: &Rules, purpose: &str, parts: &mut [PartInput]) -> u32 {
-    if !rules.purpose(purpose).is_some_and(|purpose| purpose.masking) {
-        return 0;
+impl Masking {
+    /// For a value that is stored for all of these purposes.
+    pub fn of<'a>(rules: &Rules, purposes: impl IntoIterator<Item = &'a str>) -> Self {
+        let masks = |name| rules.purpose(name).is_some_and(|it| it.masking);
+        Self(purposes.into_iter().any(masks))
     }
-    let mut count = 0;
-    for part in parts {
-        if let PartContent::Text(text) = &mut part.content {
-            count += mask(text);
+
+    /// Masks a text, and returns how many numbers it masked.
+    pub fn text(self, value: Value, text: &mut String) -> u32 {
+        match self.0 && value.duties().mask == Duty::By(Mask::Text) {
+            true => mask(text),
+            false => 0,
         }
     }
-    count
+
+    /// Like [`text`](Self::text), for a message.
+    pub(crate) fn parts(self, parts: &mut [PartInput]) -> u32 {
+        let parts = parts.iter_mut().filter(|_| self.0);
+        parts.map(|part| mask_content(&mut part.content)).sum()
+    }
 }
 
-/// Whether one text is the masked form of the other. A retry may be masked differently from its first attempt,
+fn mask_content(content: &mut PartContent) -> u32 {
+    let Some(kind) = content.value() else { return 0 };
+    match content {
+        PartContent::Text(text) | PartContent::Attachment { name: text, .. } => {
+            Masking(true).text(kind, text)
+        }
+        PartContent::Data { value, .. } if kind.duties().mask == Duty::By(Mask::JsonStrings) => {
+            let mut strings = json_strings(value);
+            let count = mask(&mut strings);
+            if count > 0 {
+                let merge = |(old, new): (&u8, u8)| if new == b'*' { new } else { *old };
+                *value = value.iter().zip(strings.bytes()).map(merge).collect();
+            }
+            count
+        }
+        PartContent::Data { .. } | PartContent::Quote(_) => 0,
+    }
+}
+
+/// Whether one part is the masked form of the other. A retry may be masked differently from its first attempt,
 /// if the policy has changed in between.
-pub(crate) fn differ_by_masking(one: &str, other: &str) -> bool {
-    let is_masked = |plain: &str, masked: &str| {
-        let mut copy = Zeroizing::new(plain.to_owned());
-        mask(&mut copy) > 0 && *copy == masked
+pub(crate) fn differ_by_masking(one: &PartContent, other: &PartContent) -> bool {
+    let is_masked = |plain: &PartContent, masked: &PartContent| {
+        let mut copy = plain.clone();
+        mask_content(&mut copy) > 0 && copy.is_same(masked)
     };
-    one.len() == other.len() && (is_masked(one, other) || is_masked(other, one))
+    one.size() == other.size() && (is_masked(one, other) || is_masked(other, one))
 }
 
-/// Whether a text has a number to mask.
-pub(crate) fn has_number(text: &str) -> bool {
-    !Words::of(text).numbers().is_empty()
-}
-
-/// Replaces the characters of each number with `*`, in place. Separators stay, so the length does too.
-fn mask(text: &mut String) -> u32 {
-    let numbers = Words::of(text).numbers();
-    for number in &numbers {
-        let characters = number
-            .clone()
-            .filter(|at| text.as_bytes()[*at].is_ascii_alphanumeric());
-        for at in Vec::from_iter(characters.rev().skip(KEPT)) {
-            text.replace_range(at..=at, "*");
-        }
-    }
-    u32::try_from(numbers.len()).unwrap_or(u32::MAX)
-}
-
-/// What joins two groups of a number.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Separator {
-    Space,
-    Dash,
-    Dot,
-}
-
-/// A text's runs of ASCII letters and digits.
-struct Words<'a> {
-    text: &'a str,
-    spans: Vec<Range<usize>>,
-}
-
-fn is_digits(word: &str) -> bool {
-    !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_digit())
-}
-
-impl<'a> Words<'a> {
-    fn of(text: &'a str) -> Self {
-        let (mut spans, mut at) = (Vec::new(), 0);
-        for run in text
-            .as_bytes()
-            .chunk_by(|a, b| a.is_ascii_alphanumeric() == b.is_ascii_alphanumeric())
-        {
-            spans.extend(run[0].is_ascii_alphanumeric().then_some(at..at + run.len()));
-            at += run.len();
-        }
-        Self { text, spans }
-    }
-
-    /// Empty beyond either end.
-    fn word(&self, at: usize) -> &'a str {
-        self.spans.get(at).map_or("", |span| &self.text[span.clone()])
-    }
-
-    /// The text between a word and the one before it. Empty beyond the last word.
-    fn gap(&self, at: usize) -> &'a str {
-        let start = self.spans.get(at.wrapping_sub(1)).map_or(0, |span| span.end);
-        self.spans
-            .get(at)
-            .map_or("", |span| &self.text[start..span.start])
-    }
-
-    fn separator(&self, at: usize) -> Option<Separator> {
-        match self.gap(at) {
-            " " | "  " | "\u{a0}" | "\u{2009}" | "\u{202f}" => Some(Separator::Space),
-            "-" | " - " | "\u{2010}" | "\u{2011}" | "\u{2013}" => Some(Separator::Dash),
-            "." => Some(Separator::Dot),
-            _ => None,
-        }
-    }
-
-    /// Returns the positions of all numbers in the text. Overlapping ones count as one.
-    fn numbers(&self) -> Vec<Range<usize>> {
-        let (mut numbers, mut at) = (Vec::<Range<usize>>::new(), 0);
-        while at < self.spans.len() {
-            let iban = self.iban_from(at);
-            if let Some(last) = iban.or_else(|| self.card_from(at)) {
-                let found = self.spans[at].start..self.spans[last].end;
-                match numbers.last_mut().filter(|earlier| earlier.end > found.start) {
-                    // Digits next to a card number can form another valid one with it. Either may be the real one.
-                    Some(earlier) => earlier.end = earlier.end.max(found.end),
-                    None => numbers.push(found),
-                }
-            }
-            at = iban.unwrap_or(at) + 1;
-        }
-        numbers
-    }
-
-    /// Returns the last word of the IBAN that starts with this word. Its country fixes its length.
-    fn iban_from(&self, first: usize) -> Option<usize> {
-        let [a, b, rest @ ..] = self.word(first).as_bytes() else {
-            return None;
-        };
-        let after_country = rest.first().or(self.word(first + 1).as_bytes().first())?;
-        if !(a.is_ascii_alphabetic() && b.is_ascii_alphabetic() && after_country.is_ascii_digit()) {
-            return None;
-        }
-        let mut compact = Zeroizing::new(String::with_capacity(*IBAN_CHARACTERS.end()));
-        for at in (first..).take_while(|at| *at == first || self.separator(*at).is_some()) {
-            if compact.len() + self.word(at).len() > *IBAN_CHARACTERS.end() {
-                break;
-            }
-            compact.extend(self.word(at).chars().map(|c| c.to_ascii_uppercase()));
-            if IBAN_CHARACTERS.contains(&compact.len()) && compact.parse::<Iban>().is_ok() {
-                return Some(at);
-            }
-        }
-        None
-    }
-
-    /// Returns the last word of the longest card number that starts with this word. It may end with any group.
-    fn card_from(&self, first: usize) -> Option<usize> {
-        // A telephone number in international form can pass the same checks.
-        if !is_digits(self.word(first)) || self.gap(first).ends_with('+') {
-            return None;
-        }
-        if CARD_DIGITS.contains(&self.word(first).len()) {
-            let is_fraction = self.gap(first) == "." && self.word(first.wrapping_sub(1)) == "0";
-            return (!is_fraction && self.is_card(first..=first)).then_some(first);
-        }
-        let separator = self
-            .separator(first + 1)
-            .filter(|_| (3..=6).contains(&self.word(first).len()))?;
-        // Only the last group may be short. Otherwise a list of small numbers could match.
-        let belongs = |at: &usize| {
-            self.separator(*at) == Some(separator)
-                && is_digits(self.word(*at))
-                && self.word(at - 1).len() >= 3
-        };
-        // Such a group is the start of an expiry, and the digits before it are the ones to keep.
-        let starts_date = |at: usize| self.word(at).len() <= 2 && self.gap(at + 1) == "/";
-        (first + 1..)
-            .take(CARD_DIGITS.end() / 3)
-            .take_while(belongs)
-            .filter(|last| !starts_date(*last) && self.is_card(first..=*last))
-            .last()
-    }
-
-    fn is_card(&self, words: RangeInclusive<usize>) -> bool {
-        let digits = words
-            .flat_map(|at| self.word(at).bytes())
-            .take(CARD_DIGITS.end() + 1);
-        let mut values = Zeroizing::new(Vec::with_capacity(CARD_DIGITS.end() + 1));
-        values.extend(digits.map(|digit| digit - b'0'));
-        has_issuer(&values) && passes_luhn(&values)
-    }
-}
-
-/// Whether a card network issues numbers with this start and length.
-fn has_issuer(digits: &[u8]) -> bool {
-    let start = digits
-        .iter()
-        .take(4)
-        .fold(0, |start, digit| 10 * start + u32::from(*digit));
-    let lengths = match start {
-        // American Express.
-        3400..=3499 | 3700..=3799 => 15..=15,
-        // Diners Club.
-        3000..=3059 | 3095 | 3600..=3699 | 3800..=3999 => 14..=19,
-        // Mastercard and Troy.
-        2221..=2720 | 5100..=5599 | 9792 => 16..=16,
-        // Mir, JCB, UnionPay and RuPay.
-        2200..=2205 | 3528..=3589 | 8100..=8299 => 16..=19,
-        // Visa, Maestro, Discover, UnionPay and national schemes.
-        4000..=5099 | 5600..=6999 => CARD_DIGITS,
-        _ => return false,
-    };
-    lengths.contains(&digits.len())
-}
-
-fn passes_luhn(digits: &[u8]) -> bool {
-    let weighted = digits
-        .iter()
-        .rev()
-        .zip([1, 2].into_iter().cycle())
-        .map(|(digit, weight)| u32::from(digit * weight));
-    weighted.map(|product| product / 10 + product % 10).sum::<u32>() % 10 == 0
+/// Whether a part has a number to mask.
+pub(crate) fn has_number(content: &PartContent) -> bool {
+    mask_content(&mut content.clone()) > 0
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::storage::content::AGENT_ITEM;
 
-    fn masked(text: &str) -> (String, u32) {
-        let mut text = text.to_owned();
-        let count = mask(&mut text);
-        (text, count)
+    #[test]
+    fn a_retry_matches_only_its_own_masked_form() {
+        let [plain, other, masked] = ["4111111111111111", "4000000000061111", "************1111"]
+            .map(|it| PartContent::Text(it.into()));
+        assert!(differ_by_masking(&plain, &masked) && differ_by_masking(&masked, &plain));
+        assert!(!differ_by_masking(&plain, &other));
     }
 
     #[test]
-    fn whole_valid_numbers_keep_only_their_end() {
-        for (text, expected, count) in [
-            ("4111111111111111", "************1111", 1),
-            ("Karte:4111-1111-1111-1111.", "Karte:****-****-****-1111.", 1),
-            (
-                "卡3782\u{a0}822463\u{a0}10005ü",
-                "卡****\u{a0}******\u{a0}*0005ü",
-                1,
-            ),
-            (
-                "5555 5555 5555 4444 12/28 123",
-                "**** **** **** 4444 12/28 123",
-                1,
-            ),
-            ("12/2028 5555 5555 5555 4444", "12/2028 **** **** **** 4444", 1),
-            (
-                "Order 12345 5555 5555 5555 4444",
-                "Order 12345 **** **** **** 4444",
-                1,
-            ),
-            ("no. 2 5555 5555 5555 4444 ok", "no. 2 **** **** **** 4444 ok", 1),
-            (
-                "4111111111111111 123,5555555555554444",
-                "************1111 123,************4444",
-                2,
-            ),
-            (
-                "IBAN DE89 3704 0044 0532 0130 00 bitte",
-                "IBAN **** **** **** **** **30 00 bitte",
-                1,
-            ),
-            ("at611904300234573201 500", "****************3201 500", 1),
-            ("GB82 WEST 1234 5698 7654 32", "**** **** **** **** **54 32", 1),
-        ] {
-            assert_eq!(masked(text), (expected.to_owned(), count));
-            assert_eq!(masked(expected), (expected.to_owned(), 0));
-            assert!(differ_by_masking(text, expected) && differ_by_masking(expected, text));
-        }
-        assert!(!differ_by_masking("4111111111111111", "4000000000061111"));
-    }
-
-    #[test]
-    fn a_number_is_masked_whatever_digits_are_next_to_it() {
-        for card in [
-            "4111 1111 1111 1111",
-            "5555-5555-5555-4444",
-            "3782 822463 10005",
-            "4111111111111111",
-        ] {
-            let hidden = masked(card).0.rfind('*').unwrap() + 1;
-            for (separator, other) in [" ", "-", ".", ", "].into_iter().flat_map(|separator| {
-                let numbers = (1..10_000).step_by(7).map(|number| number.to_string());
-                let others = ["12 28", "12/28 123", "4000 0000", "DE00"].map(str::to_owned);
-                numbers.chain(others).map(move |it| (separator, it))
-            }) {
-                let (before, after) = (format!("{other}{separator}"), format!("{separator}{other}"));
-                for (before, after) in [(&*before, ""), ("", &*after), (&*before, &*after)] {
-                    let (text, count) = masked(&format!("{before}{card}{after}"));
-                    let has_digit = text[before.len()..][..hidden].contains(|c: char| c.is_ascii_digit());
-                    assert!(!has_digit && count == 1, "{text}");
-                }
-            }
-        }
-        assert_eq!(masked("4111 1111 1111 1111 123").0, "**** **** **** 1111 123");
-    }
-
-    #[test]
-    fn other_numbers_stay() {
-        for text in [
-            "4111 1111 1111 1112",
-            "41111111111111110000",
-            "0.4111111111111111",
-            "ORDER4111111111111111",
-            "1111 1111 1111 1117",
-            "+4222222222222",
-            "411 1 1 1 1 1 1 1 1 1 1 1 1 1",
-            "DE88 3704 0044 0532 0130 00",
-            "DE893704004405320130001",
-            "",
-        ] {
-            assert_eq!(masked(text), (text.to_owned(), 0));
-        }
+    fn only_the_strings_of_an_agents_item_are_masked() {
+        let data = |content_type: &str, json: &str| PartContent::Data {
+            content_type: content_type.into(),
+            value: [json.as_bytes(), b"\xed\xa0\x80"].concat().into(),
+        };
+        let plain = r#"{"n":4111111111111111,"ü\\":"\"a\n4111111111111111\u00e95555 5555 5555 4444"}"#;
+        let masked = r#"{"n":4111111111111111,"ü\\":"\"a\n************1111\u00e9**** **** **** 4444"}"#;
+        let mut item = data(AGENT_ITEM, plain);
+        assert_eq!(mask_content(&mut item), 2);
+        assert!(item == data(AGENT_ITEM, masked));
+        assert!(!has_number(&data("application/json", plain)));
     }
 }

@@ -2,7 +2,8 @@
 
 pub mod ended;
 pub mod growth;
-pub(crate) mod masking;
+pub mod masking;
+mod numbers;
 pub(crate) mod ownership;
 pub mod participation;
 pub mod permit;

@@ -7,7 +7,11 @@ use eunoe_crypto::{ContentKey, Context, Entropy, KeyRefs, SealError, SecretBytes
 use eunoe_types::{AttachmentId, DecodeError, Decoder, Encoder, limits};
 use zeroize::Zeroizing;
 
+use crate::inventory::Value;
+
 const FORMAT: u8 = 1;
+/// The media type of [`Value::AgentItem`].
+pub(crate) const AGENT_ITEM: &str = "application/vnd.eunoe.item+json";
 
 /// Type of an encrypted conversation row other than a message. The value is part of the row's AAD.
 pub const ROW_CONVERSATION: u8 = 1;
@@ -41,7 +45,42 @@ pub enum PartContent {
     },
 }
 
+/// Returns a text as long as a JSON document, in which all but the unescaped characters of its strings are zero bytes.
+pub fn json_strings(json: &[u8]) -> Zeroizing<String> {
+    let mut strings = Zeroizing::new(String::with_capacity(json.len()));
+    let (mut is_inside, mut escaped) = (false, 0);
+    for chunk in json.utf8_chunks() {
+        for c in chunk.valid().chars() {
+            match c {
+                'u' if escaped == 1 => escaped = 4,
+                _ if escaped > 0 => escaped -= 1,
+                '\\' => escaped = 1,
+                '"' => is_inside = !is_inside,
+                _ if is_inside => {
+                    strings.push(c);
+                    continue;
+                }
+                _ => {}
+            }
+            strings.extend(std::iter::repeat_n('\0', c.len_utf8()));
+        }
+        strings.extend(std::iter::repeat_n('\0', chunk.invalid().len()));
+    }
+    strings
+}
+
 impl PartContent {
+    /// The kind of value that it has. A quotation has none.
+    pub fn value(&self) -> Option<Value> {
+        match self {
+            Self::Text(_) => Some(Value::Text),
+            Self::Data { content_type, .. } if content_type == AGENT_ITEM => Some(Value::AgentItem),
+            Self::Data { .. } => Some(Value::Data),
+            Self::Attachment { .. } => Some(Value::AttachmentName),
+            Self::Quote(_) => None,
+        }
+    }
+
     /// The bytes that count towards limits.
     pub fn size(&self) -> usize {
         match self {

@@ -3,14 +3,10 @@
 use std::collections::BTreeSet;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_cluster::custody::keys::BARRIER_TIMEOUT;
-use eunoe_cluster::failpoint::{self, Failpoint};
 use eunoe_cluster::groups::Groups;
 use eunoe_core::control;
 use eunoe_core::data::{KeyCounts, KeysAfter};
 use eunoe_types::{ConversationId, Kid};
-
-use super::version::Version;
 
 /// The error for a change that a legal hold prevents.
 pub fn legal_hold(message: &'static str) -> ApiError {
@@ -40,28 +36,6 @@ pub async fn is_held(groups: &Groups, tenant: Kid, id: &ConversationId) -> ApiRe
         }
     }
     Ok(false)
-}
-
-/// Returns the version at which a conversation's content may be removed, or `None` if a hold covers it. A hold is
-/// placed in the control group and then raises the version, so either this check or the data group sees it.
-pub async fn unless_held(groups: &Groups, tenant: Kid, id: &ConversationId) -> ApiResult<Option<Version>> {
-    let version = Version::read(groups, id).await?;
-    if version.0 > Some(0) {
-        groups.control().read_barrier(BARRIER_TIMEOUT).await?;
-    }
-    let is_held = is_held(groups, tenant, id).await?;
-    failpoint::reached(Failpoint::HoldsChecked);
-    Ok((!is_held).then_some(version))
-}
-
-/// Like [`unless_held`], but fails if a hold keeps a conversation's messages from being changed.
-pub(crate) async fn require_not_held(
-    groups: &Groups,
-    tenant: Kid,
-    id: &ConversationId,
-) -> ApiResult<Version> {
-    let version = Box::pin(unless_held(groups, tenant, id)).await?;
-    version.ok_or_else(|| legal_hold("a legal hold keeps the conversation's messages from being changed"))
 }
 
 /// Returns a conversation's own key, its participants' and those of its content.

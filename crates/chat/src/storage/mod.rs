@@ -5,6 +5,8 @@ pub mod cache;
 pub mod content;
 pub(crate) mod encrypted;
 pub mod held;
+pub mod journal;
+pub mod loss;
 pub mod naming;
 pub mod pins;
 pub mod reach;

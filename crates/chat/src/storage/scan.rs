@@ -6,13 +6,13 @@ use eunoe_cluster::custody::keys::BARRIER_TIMEOUT;
 use eunoe_cluster::groups::Groups;
 use eunoe_core::ShardRange;
 use eunoe_core::data::{
-    self, AttachmentOf, ConversationRow, ConversationsOf, FirstVisitor, MessageRow, MessagesFrom, Operation,
-    Page, ParticipantByKey, ParticipantKind, ParticipantRow, Profile, ReadLimit, Redact, RedactionReason,
+    AttachmentOf, ConversationRow, ConversationsOf, FirstVisitor, MessageRow, MessagesFrom, Operation, Page,
+    ParticipantByKey, ParticipantKind, ParticipantRow, Profile, ReadLimit, Redact, RedactionReason,
     Rejection, Reply, Start, Viewer,
 };
 use eunoe_types::{ConversationId, Fault, KeyRefs, Kid, Seq};
 
-use super::held::require_not_held;
+use super::loss::{Loss, Trace};
 use crate::records::{conflict, retry_conflicts};
 
 /// Number of conversations read per batch.
@@ -228,18 +228,17 @@ pub async fn redact(groups: &Groups, tenant: Kid, id: &ConversationId, filter: F
 
 async fn redact_batch(groups: &Groups, tenant: Kid, id: &ConversationId, selected: &[Seq]) -> ApiResult<()> {
     groups.of(id).barrier(BARRIER_TIMEOUT).await?;
-    let version = require_not_held(groups, tenant, id).await?;
-    let redaction = |seq: &Seq| {
-        version.encode(Operation::Redact(Redact {
+    let loss = Loss::of_message(groups, tenant, id).await?;
+    let redact = |seq: &Seq| {
+        let redaction = Redact {
             conversation: *id,
             seq: *seq,
             time: groups.clock().date_or_own(),
             reason: RedactionReason::Other,
-        }))
+        };
+        loss.commit(Operation::Redact(redaction), Trace::Derived)
     };
-    let operations = Vec::from_iter(selected.iter().map(redaction));
-    let command = data::encode_command(operations.iter().map(Vec::as_slice));
-    let replies = groups.of(id).propose(command.into()).await?;
+    let replies = futures::future::try_join_all(selected.iter().map(redact)).await?;
     match replies.contains(&Reply::Rejected(Rejection::RecordConflict)) {
         true => Err(conflict()),
         false => Ok(()),

@@ -36,7 +36,7 @@ fn is_supported(groups: &Groups) -> ApiResult<bool> {
 }
 
 /// Raises the versions of conversations. When this returns, no change that was checked before can take effect.
-pub(super) async fn raise(groups: &Groups, ids: &[ConversationId]) -> ApiResult<()> {
+pub async fn raise(groups: &Groups, ids: &[ConversationId]) -> ApiResult<()> {
     if is_supported(groups)? {
         let raise = async |id: &ConversationId| {
             let operation = data::encode_operation(&Operation::RaiseVersion(*id));

@@ -125,6 +125,7 @@ fn row(visit: &Visit, found: &FoundSubject) -> [Markup; 3] {
         @for name in &found.attributes { div { "The attribute " (text(name)) } }
         @if found.own_messages > 0 { div { (counted(found.own_messages, "message", "messages")) " that they wrote" } }
         @if found.staff_messages > 0 { div { (counted(found.staff_messages, "message", "messages")) " that staff wrote" } }
+        @if found.conversations > 0 { div { "The title, reference, labels or fields of " (counted(found.conversations, "conversation", "conversations")) } }
         @if found.last_time.is_some() { small { "From " (time(found.first_time)) " to " (time(found.last_time)) } }
     };
     [

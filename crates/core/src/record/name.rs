@@ -39,7 +39,7 @@ pub enum Collection {
     BreachDeadline = 13,
     /// The hash and dates of a tenant's compliance document.
     Document = 14,
-    /// A conversation's removal, redaction or rectification, which a restore must not undo. It has no content.
+    /// A change of a conversation or of a subject's attributes, which a restore must not undo. It has no value.
     Journal = 15,
     /// A tenant's name.
     TenantName = 16,
@@ -65,7 +65,7 @@ pub enum Collection {
     ReaderProfile = 40,
     /// A subject's reference.
     Reference = 41,
-    /// A conversation's labels and custom fields.
+    /// A conversation's labels, custom fields and changed title.
     Details = 42,
     /// How far a participant has read a conversation.
     ReadMarker = 43,

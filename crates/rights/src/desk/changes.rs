@@ -10,9 +10,7 @@ use eunoe_chat::gate::growth::Growth;
 use eunoe_chat::gate::permit::Involvement;
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::cache::CachedConversation;
-use eunoe_chat::storage::held::{legal_hold, unless_held};
 use eunoe_chat::storage::naming::{ConversationName, Person};
-use eunoe_chat::storage::version::Version;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control;
 use eunoe_core::data::{
@@ -29,6 +27,13 @@ const REOPEN_MARGIN_MS: u64 = 60_000;
 
 /// A tenant's conversation, and the purpose for which it is changed.
 pub type Target<'a> = (&'a TenantId, &'a ConversationName, &'a str);
+
+/// Converts the reply to an action.
+pub(super) fn done(reply: &Reply) -> ApiResult<()> {
+    (*reply == Reply::Done)
+        .then_some(())
+        .ok_or_else(|| reply_error(reply))
+}
 
 impl DeskService {
     /// Starts a change of a conversation that is not erased, and whose purpose is permitted unless the change
@@ -49,40 +54,20 @@ impl DeskService {
         Ok(cached)
     }
 
-    pub(super) async fn apply_action(
-        &self,
-        id: &ConversationId,
-        version: Version,
-        action: DeskAction<'_>,
-    ) -> ApiResult<()> {
+    pub(super) async fn apply_action(&self, id: &ConversationId, action: DeskAction<'_>) -> ApiResult<()> {
         let reply = self
             .chat
-            .execute(id, version.encode(Operation::Desk(*id, action)))
+            .execute(id, data::encode_operation(&Operation::Desk(*id, action)))
             .await?;
-        (reply == Reply::Done)
-            .then_some(())
-            .ok_or_else(|| reply_error(&reply))
+        done(&reply)
     }
 
     async fn changed(
-        &self,
-        target: Target<'_>,
-        caller: &Caller,
-        cached: &Arc<CachedConversation>,
-        action: DeskAction<'_>,
-    ) -> ApiResult<ConversationView> {
-        self.changed_unless_held(target, caller, cached, action, None)
-            .await
-    }
-
-    /// Applies an action. `if_held` is the message of the refusal, if a legal hold prevents the action.
-    pub(super) async fn changed_unless_held(
         &self,
         (tenant, _, purpose): Target<'_>,
         caller: &Caller,
         cached: &Arc<CachedConversation>,
         action: DeskAction<'_>,
-        if_held: Option<&'static str>,
     ) -> ApiResult<ConversationView> {
         self.ledger
             .note_conversation_change(tenant, caller, ChangeKind::Conversation, cached)
@@ -92,16 +77,8 @@ impl DeskService {
             let group = self.context.groups.of(id);
             self.context.barrier_of(group).await?;
             let version = group.ask(data::DeskOf(*id)).await?.version;
-            if let Some(refusal) = if_held {
-                let unheld = unless_held(&self.context.groups, cached.tenant(), id).await?;
-                unheld.ok_or_else(|| legal_hold(refusal))?;
-            }
-            self.apply_action(
-                id,
-                Version::default(),
-                DeskAction::AtVersion(version, Box::new(action.clone())),
-            )
-            .await
+            self.apply_action(id, DeskAction::AtVersion(version, Box::new(action.clone())))
+                .await
         };
         retry_conflicts(attempt).await?;
         let joined = match &action {

@@ -1,5 +1,5 @@
-//! A conversation's labels, custom fields and read markers. They are records under the conversation's key. Labels
-//! and fields are also under the key of the purpose for which they were set, and a marker under its participant's.
+//! A conversation's labels, custom fields, changed title and read markers. They are records under the conversation's
+//! key. A marker is also under its participant's key, and the others under that of the purpose for which they were set.
 
 use std::sync::Arc;
 
@@ -7,25 +7,27 @@ use eunoe_chat::call::caller::{Caller, Reader};
 use eunoe_chat::chat::ConversationView;
 use eunoe_chat::chat::desk_state::{merged, stored_details};
 use eunoe_chat::gate::growth::Growth;
+use eunoe_chat::gate::masking::Masking;
 use eunoe_chat::gate::permit::{Involvement, Rules};
 use eunoe_chat::gate::permitted::Permitted;
-use eunoe_chat::records::{retry_conflicts, unchanged};
+use eunoe_chat::inventory::Value;
+use eunoe_chat::records::{Opened, retry_conflicts, unchanged};
 use eunoe_chat::storage::cache::{CachedConversation, conversation_not_found};
-use eunoe_chat::storage::held::{legal_hold, unless_held};
+use eunoe_chat::storage::loss::{Loss, Trace};
 use eunoe_chat::storage::naming::{details_name, marker_name, purpose_details_name};
-use eunoe_chat::storage::version::Version;
 use eunoe_chat::wire::{bounded, required};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::Capability;
-use eunoe_core::data::DeskAction;
-use eunoe_core::record::RecordName;
+use eunoe_core::data::{DeskAction, Operation};
+use eunoe_core::record::{RecordName, RecordWrite};
 use eunoe_proto::desk::UpdateConversationRequest;
 use eunoe_proto::record::{ChangeKind, Details, ReadMarker};
-use eunoe_types::{Kid, Seq};
+use eunoe_types::{Kid, Seq, limits};
 use prost::Message as _;
 
-use super::DeskService;
-use super::changes::Target;
+use super::changes::{Target, done};
+use super::{DeskService, title};
+use crate::value_names::hash;
 
 /// Maximum labels, and maximum fields.
 const ITEMS_MAX: usize = 32;
@@ -54,18 +56,58 @@ fn updated(mut details: Details, change: &UpdateConversationRequest) -> ApiResul
     }
     details.fields.extend(change.fields.clone());
     details.fields.retain(|_, value| !value.is_empty());
+    details.title = change.title.clone().unwrap_or(details.title);
+    details.has_only_title &= is_only_title(change);
     (details.fields.len() <= ITEMS_MAX)
         .then_some(details)
         .ok_or_else(|| too_many("fields"))
 }
 
-/// Whether a change removes a label, or removes or overwrites a field.
-fn loses_any(old: &Details, new: &Details) -> bool {
-    old.labels.iter().any(|label| !new.labels.contains(label))
-        || old
-            .fields
-            .iter()
-            .any(|(name, value)| new.fields.get(name) != Some(value))
+fn is_only_title(change: &UpdateConversationRequest) -> bool {
+    change.title.is_some()
+        && change.add_labels.is_empty()
+        && change.remove_labels.is_empty()
+        && change.fields.is_empty()
+}
+
+/// Masks a change. A name that it removes or overwrites may be stored in either form.
+fn masked(change: &UpdateConversationRequest, masking: Masking) -> UpdateConversationRequest {
+    let mask = |value, text: &String| {
+        let mut text = text.clone();
+        masking.text(value, &mut text);
+        text
+    };
+    let labels = |labels: &[String]| Vec::from_iter(labels.iter().map(|it| mask(Value::Label, it)));
+    let fields = change.fields.iter();
+    let deleted = fields.clone().map(|(name, _)| (name.clone(), String::new()));
+    let set = fields.map(|(name, value)| (mask(Value::Field, name), mask(Value::Field, value)));
+    UpdateConversationRequest {
+        add_labels: labels(&change.add_labels),
+        remove_labels: [labels(&change.remove_labels), change.remove_labels.clone()].concat(),
+        fields: deleted.chain(set).collect(),
+        title: change.title.as_ref().map(|it| mask(Value::Title, it)),
+        ..change.clone()
+    }
+}
+
+/// Returns the hashes of the names of what a change removes or overwrites.
+fn lost(old: &Details, new: &Details) -> Vec<u64> {
+    let Details {
+        labels,
+        fields,
+        title,
+        has_only_title: _,
+    } = old;
+    let labels = labels.iter().filter(|label| !new.labels.contains(label));
+    let fields = fields
+        .iter()
+        .filter(|(name, value)| new.fields.get(*name) != Some(value));
+    let title = (!title.is_empty() && *title != new.title).then(|| hash(Value::Title, ""));
+    let names = labels.map(|it| hash(Value::Label, it));
+    names
+        .chain(fields.map(|(name, _)| hash(Value::Field, name)))
+        .chain(title)
+        .collect()
 }
 
 impl DeskService {
@@ -76,80 +118,118 @@ impl DeskService {
         caller: &Caller,
         change: &UpdateConversationRequest,
     ) -> ApiResult<ConversationView> {
-        let update = || retry_conflicts(|| self.try_update(target, caller, change));
-        let Some(title) = &change.title else {
-            let cached = update().await?;
-            return self.chat.changed_view(target.0, caller, &cached, target.2).await;
-        };
-        if change.only_if_unset {
-            return Err(ApiError::invalid("title", "must not be set with only_if_unset"));
+        if let Some(title) = &change.title {
+            if change.only_if_unset {
+                return Err(ApiError::invalid("title", "must not be set with only_if_unset"));
+            }
+            bounded("title", title, 0, limits::TITLE_BYTES_MAX)?;
         }
-        let (cached, encrypted, if_held) = self.encrypt_title(target, title).await?;
-        let rename =
-            self.changed_unless_held(target, caller, &cached, DeskAction::Rename(&encrypted), if_held);
-        if change.add_labels.is_empty() && change.remove_labels.is_empty() && change.fields.is_empty() {
-            return rename.await;
+        let (cached, title) = retry_conflicts(|| self.try_update(target, caller, change)).await?;
+        if let Some((wanted, stored)) = title {
+            let replaced = retry_conflicts(|| self.replace_first_title(&cached, &wanted, &stored));
+            replaced.await.map_err(ApiError::after_the_effect)?;
         }
-        update().await?;
-        rename.await.map_err(ApiError::after_the_effect)
+        self.chat.changed_view(target.0, caller, &cached, target.2).await
     }
 
+    /// Changes the details. If there is a new title, also returns it, and what is to replace the first one.
     async fn try_update(
         &self,
         target: Target<'_>,
         caller: &Caller,
         change: &UpdateConversationRequest,
-    ) -> ApiResult<Arc<CachedConversation>> {
+    ) -> ApiResult<(Arc<CachedConversation>, Option<(String, String)>)> {
         let cached = self.changeable(target, &Reader::Tenant, false).await?;
-        let (records, prefix) = (
-            self.context.records(),
-            Permitted::for_write(details_name(&cached.id)),
+        let (records, id) = (self.context.records(), &cached.id);
+        let mut loss = Loss::start(records.groups, id).await?;
+        let (prefix, rules) = (
+            Permitted::for_write(details_name(id)),
+            self.gate.rules(cached.tenant())?,
         );
-        if change.only_if_unset && !records.fetch_rows(&prefix, None, 1).await?.is_empty() {
-            return Ok(cached);
-        }
-        let rules = self.gate.rules(cached.tenant())?;
         let stored = stored_details(
             records,
             &prefix,
             &self.gate.obsolete_purposes(&rules, &cached, false)?,
         )
         .await?;
-        let old = merged(&stored);
-        let new = updated(old.clone(), change)?;
-        let mut version = Version::default();
-        if loses_any(&old, &new) {
-            let refusal =
-                "a legal hold keeps the conversation's labels and fields; only new ones can be added";
-            let unheld = unless_held(&self.context.groups, cached.tenant(), &cached.id).await?;
-            version = unheld.ok_or_else(|| legal_hold(refusal))?;
+        if change.only_if_unset {
+            let titles = stored.iter().filter(|it| it.value.has_only_title).count();
+            if records.fetch_rows(&prefix, None, titles + 1).await?.len() > titles {
+                return Ok((cached, None));
+            }
+        }
+        let (mut change, mut old) = (masked(change, Masking::of(&rules, [target.2])), merged(&stored));
+        if change.title.is_some() && old.title.is_empty() {
+            records.require(Capability::TitleChanges).await?;
+            old.title = self.chat.first_title(id).await?.ok_or_else(ApiError::erased)?;
+        }
+        let new = updated(old.clone(), &change)?;
+        let lost = lost(&old, &new);
+        if !lost.is_empty() {
+            let refusal = match lost.contains(&hash(Value::Title, "")) {
+                true => title::HELD,
+                false => {
+                    "a legal hold keeps the conversation's labels and fields; only new ones can be added"
+                }
+            };
+            loss = loss.unless_held(cached.tenant(), refusal).await?;
         }
         if let added @ 1.. = new.encoded_len().saturating_sub(old.encoded_len()) {
-            self.gate.admit(cached.tenant(), Growth::In(cached.id, added))?;
+            self.gate.admit(cached.tenant(), Growth::In(*id, added))?;
         }
-        let (name, keys) = self.details_record(&rules, &cached, target.2).await?;
-        let own = stored.iter().find(|it| it.name == name);
-        let details = updated(own.map(|it| it.value.clone()).unwrap_or_default(), change)?;
+        self.ledger
+            .note_conversation_change(target.0, caller, ChangeKind::Conversation, &cached)
+            .await?;
+        let mut title = change.title.clone().map(|it| (it, String::new()));
+        if title.is_some() && !records.supports(Capability::ValueJournal).await? {
+            let has_more = !is_only_title(&change);
+            title = change.title.take().map(|it| (it.clone(), it));
+            if !has_more {
+                return Ok((cached, title));
+            }
+        }
+        let record = self.details_record(&rules, &cached, target.2).await?;
+        let action = DeskAction::Write(self.details_writes(record, &stored, &change, &new)?);
+        match lost.is_empty() {
+            false => {
+                let trace = Trace::Details(self.chat.journal(&cached), &lost);
+                done(&loss.commit(Operation::Desk(*id, action), trace).await?)?;
+            }
+            true => self.apply_action(id, action).await?,
+        }
+        Ok((cached, title))
+    }
+
+    /// Returns the writes that apply a change to one record, so that all of them together are `new`.
+    fn details_writes(
+        &self,
+        (name, keys): (RecordName, Vec<Kid>),
+        stored: &[Opened<Details>],
+        change: &UpdateConversationRequest,
+        new: &Details,
+    ) -> ApiResult<Vec<RecordWrite>> {
+        let (records, own) = (self.context.records(), stored.iter().find(|it| it.name == name));
+        let first = Details {
+            has_only_title: true,
+            ..Details::default()
+        };
+        let details = updated(own.map_or(first, |it| it.value.clone()), change)?;
         let mut writes = vec![records.put(name.clone(), &keys, unchanged(own), &details)?];
         // What the change removes or overwrites also leaves the records of other purposes.
-        for other in stored
-            .iter()
-            .filter(|it| it.name != name && loses_any(&it.value, &new))
-        {
+        for other in stored.iter().filter(|it| it.name != name) {
             let mut kept = other.value.clone();
             kept.labels.retain(|label| new.labels.contains(label));
             kept.fields.retain(|name, value| {
                 !change.fields.contains_key(name) || new.fields.get(name) == Some(value)
             });
-            let keys = Vec::from_iter(other.refs.as_slice().iter().map(|key| key.kid));
-            writes.push(records.put(other.name.clone(), &keys, unchanged(Some(other)), &kept)?);
+            if change.title.as_ref().is_some_and(|title| *title != kept.title) {
+                kept.title.clear();
+            }
+            if kept != other.value {
+                writes.push(records.replace(other, &kept)?);
+            }
         }
-        self.ledger
-            .note_conversation_change(target.0, caller, ChangeKind::Conversation, &cached)
-            .await?;
-        self.apply_action(&cached.id, version, DeskAction::Write(writes))
-            .await?;
-        Ok(cached)
+        Ok(writes)
     }
 
     /// Returns the name and the keys of the record that gets new labels and fields for a purpose.
@@ -239,7 +319,7 @@ impl DeskService {
             unchanged(read.as_ref()),
             &ReadMarker { seq },
         )?;
-        self.apply_action(&cached.id, Version::default(), DeskAction::Write(vec![write]))
+        self.apply_action(&cached.id, DeskAction::Write(vec![write]))
             .await
     }
 }

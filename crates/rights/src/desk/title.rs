@@ -1,56 +1,42 @@
-//! Replaces a conversation's title.
+//! Replaces the title in a conversation's own row. From cluster version 17 on, a new title is among the
+//! [details](super::details), and this one is only removed.
 
-use std::sync::Arc;
-
-use eunoe_chat::call::caller::Reader;
-use eunoe_chat::cipher::decrypt::MaybeErased;
-use eunoe_chat::gate::permitted::Permitted;
 use eunoe_chat::storage::cache::CachedConversation;
-use eunoe_chat::storage::content::{Naming, ROW_CONVERSATION};
-use eunoe_chat::storage::held::{is_held, legal_hold};
-use eunoe_chat::wire::bounded;
+use eunoe_chat::storage::loss::{Loss, Trace};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::Capability;
-use eunoe_types::limits;
+use eunoe_core::data::{DeskAction, Operation};
 
 use super::DeskService;
-use super::changes::Target;
+use super::changes::done;
+
+/// The refusal of a change that loses a title.
+pub(super) const HELD: &str = "a legal hold keeps the conversation's title";
 
 impl DeskService {
-    /// Checks a change of the title, and encrypts the new one with the external reference. It changes nothing.
-    /// Also returns the refusal under a legal hold, if the change loses a title.
-    pub(super) async fn encrypt_title(
+    /// Stores `stored` in place of the first title, unless that is `wanted` already.
+    pub(super) async fn replace_first_title(
         &self,
-        target: Target<'_>,
-        title: &str,
-    ) -> ApiResult<(Arc<CachedConversation>, Vec<u8>, Option<&'static str>)> {
-        bounded("title", title, 0, limits::TITLE_BYTES_MAX)?;
-        let cached = self.changeable(target, &Reader::Tenant, false).await?;
-        self.context.records().require(Capability::TitleChanges).await?;
-        let stored = Permitted::for_write(self.chat.rows(&cached.id).await?);
-        let (MaybeErased::Ok(old), _) = self.cipher.decrypt_naming(&stored)? else {
-            return Err(ApiError::erased());
-        };
-        let if_held = (!old.title.is_empty() && old.title != title)
-            .then_some("a legal hold keeps the conversation's title");
-        if let Some(refusal) = if_held
-            && is_held(&self.context.groups, cached.tenant(), &cached.id).await?
-        {
-            return Err(legal_hold(refusal));
+        cached: &CachedConversation,
+        wanted: &str,
+        stored: &str,
+    ) -> ApiResult<()> {
+        let (groups, id) = (&*self.context.groups, &cached.id);
+        self.context.barrier_of(groups.of(id)).await?;
+        let mut loss = Loss::start(groups, id).await?;
+        let old = self.chat.first_title(id).await?.ok_or_else(ApiError::erased)?;
+        if old == wanted || old == stored {
+            return Ok(());
         }
-        let mut kids = vec![cached.id.kid(), cached.tenant()];
-        kids.extend(Some(cached.principal).filter(|kid| *kid != cached.id.kid()));
-        let refs = kids
-            .into_iter()
-            .map(|kid| self.cipher.newest(kid))
-            .collect::<ApiResult<_>>()?;
-        let naming = Naming {
-            title: title.to_owned(),
-            ..old
-        };
-        let encrypted = self
-            .cipher
-            .encrypt_row(refs, &cached.id, ROW_CONVERSATION, &naming.encode())?;
-        Ok((cached, encrypted, if_held))
+        if !old.is_empty() {
+            loss = loss.unless_held(cached.tenant(), HELD).await?;
+        }
+        let encrypted = self.chat.encrypt_title(id, stored).await?;
+        // The change of the details has journalled the loss.
+        let trace = Trace::Details(self.chat.journal(cached), &[]);
+        done(
+            &loss
+                .commit(Operation::Desk(*id, DeskAction::Rename(&encrypted)), trace)
+                .await?,
+        )
     }
 }

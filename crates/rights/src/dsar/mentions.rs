@@ -1,18 +1,21 @@
-//! Finds the people whose messages contain an address. It scans each group's conversations in the order of their
+//! Finds the people whose conversations contain an address. It scans each group's conversations in the order of their
 //! last change, so one that changes meanwhile is scanned again and never missed.
 
+use eunoe_chat::chat::{ConversationView, MaybeErased, PartContent, PartView};
 use eunoe_chat::gate::permitted::Permitted;
+use eunoe_chat::inventory::{Duty, Lookup, Value};
 use eunoe_chat::page_token::{data_lists, decode_cursor, encode_cursor, list_of, start_of};
+use eunoe_chat::storage::content::json_strings;
 use eunoe_chat::storage::scan::{messages_after, served_person};
 use eunoe_chat::wire::{stored_time, timestamp};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::{self, ChangesAfter, ParticipantKind, Profile, Viewer};
+use eunoe_proto::record::Details;
 use eunoe_types::{ConversationId, Kid, Seq, VirtualShard, limits};
 
 use super::RequestService;
 use super::address::Address;
 use super::lookup::{BUDGET, Found, PEOPLE};
-use crate::desk::entry::texts;
 
 /// The cost of each batch, for the keys and rows of its conversation. A message costs 1.
 const BATCH_COST: u64 = 10;
@@ -51,6 +54,44 @@ impl Position {
             shard: shard.first().copied().map(VirtualShard),
         })
     }
+}
+
+fn is_scanned(value: Value) -> bool {
+    value.duties().lookup == Duty::By(Lookup::Contains)
+}
+
+fn is_in_part(address: &Address, part: &PartView) -> bool {
+    let MaybeErased::Ok(content) = &part.content else {
+        return false;
+    };
+    content.value().is_some_and(is_scanned)
+        && match content {
+            PartContent::Text(text) | PartContent::Attachment { name: text, .. } => address.is_in(text),
+            PartContent::Data { value, .. } => address.is_in(&json_strings(value)),
+            PartContent::Quote(_) => false,
+        }
+}
+
+fn is_in_details(address: &Address, view: &ConversationView) -> bool {
+    let MaybeErased::Ok(naming) = &view.naming else {
+        return false;
+    };
+    // The view has a changed title in place of the first.
+    let Details {
+        labels,
+        fields,
+        title: _,
+        has_only_title: _,
+    } = &view.desk.details;
+    let fields = fields.iter().flat_map(|(name, value)| [name, value]);
+    [
+        (Value::Title, &naming.title),
+        (Value::ExternalRef, &naming.external_ref),
+    ]
+    .into_iter()
+    .chain(labels.iter().map(|it| (Value::Label, it)))
+    .chain(fields.map(|it| (Value::Field, it)))
+    .any(|(value, text)| is_scanned(value) && address.is_in(text))
 }
 
 impl RequestService {
@@ -130,10 +171,31 @@ impl RequestService {
         let (Some(row), true) = (row, groups.is_in_use(id.kid())?) else {
             return Ok(None);
         };
+        if after == Seq(0) {
+            let (chat, rows) = (
+                &self.rights.chat,
+                Permitted::for_lookup(self.rights.chat.rows(id).await?),
+            );
+            if is_in_details(
+                address,
+                &Box::pin(chat.decrypt_view(&rows, Viewer::TENANT)).await?,
+            ) {
+                let people = match row.profile {
+                    Profile::Peer => Vec::from_iter(rows.participants.iter().map(|it| it.kid)),
+                    Profile::Support => vec![served_person(groups, id, row.principal).await?],
+                };
+                for kid in people.into_iter().filter(|kid| *kid != id.kid()) {
+                    self.entry(kid, found)?
+                        .into_iter()
+                        .for_each(|it| it.conversations += 1);
+                }
+            }
+        }
         let page = Permitted::for_lookup(messages_after(groups, id, Viewer::TENANT, after).await?.into());
         for (message, (_, stored)) in self.cipher.decrypt_page(id, &page)?.iter().zip(&page.messages) {
             let author = page.participants.get(&stored.participant);
-            let Some(author) = author.filter(|_| texts(message).any(|text| address.is_in(text))) else {
+            let Some(author) = author.filter(|_| message.parts.iter().any(|part| is_in_part(address, part)))
+            else {
                 continue;
             };
             let is_own = author.kind == ParticipantKind::Visitor || row.profile == Profile::Peer;

@@ -3,7 +3,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use eunoe_chat::call::keyed::keyed;
 use eunoe_chat::call::random_id;
 use eunoe_chat::gate::permit::{self, Rules};
 use eunoe_chat::gate::subject::Subject;
@@ -11,7 +10,7 @@ use eunoe_chat::storage::naming::ConversationName;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::Capability;
 use eunoe_core::data::{MessageAt, MessageRef, Viewer};
-use eunoe_core::record::{Collection, Expected, RecordWrite};
+use eunoe_core::record::{Expected, RecordWrite};
 use eunoe_proto::accountability::NotificationKind as Kind;
 use eunoe_proto::policy::Purpose;
 use eunoe_proto::record::{OutboxItem, Status};
@@ -20,7 +19,7 @@ use eunoe_types::{Kid, Seq, TenantId};
 
 use super::Notifier;
 use super::audience::Audience;
-use super::item::Outbox;
+use super::item::{Outbox, update_name};
 
 /// The notifications of one change: the purposes for each recipient and kind.
 type Events<'a> = BTreeMap<(&'a str, Kind), Vec<String>>;
@@ -205,13 +204,7 @@ impl Notifier {
         };
         let keys = [keys, &[kid]].concat();
         let write = |recipient: &String| {
-            let unique = keyed(
-                &tenant,
-                "update",
-                &[recipient.as_bytes(), &kid.0, purpose.name.as_bytes()],
-            );
-            let position = [&[kid.shard().0][..], &unique].concat();
-            let name = Outbox::new(subject.tenant, recipient).name(Collection::Update, &position);
+            let name = update_name(&tenant, recipient, kid, &purpose.name);
             self.context.records().put(name, &keys, Expected::Any, &item)
         };
         let recipients = purpose.recipients.iter();

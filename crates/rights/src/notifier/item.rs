@@ -3,9 +3,11 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use eunoe_chat::call::keyed::keyed;
 use eunoe_chat::wire::bounded;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::record::{Collection, RECIPIENT_TAG_BYTES, RecordName};
+use eunoe_custody::Tenant;
 use eunoe_evidence::merkle::leaf_hash;
 use eunoe_types::{Kid, TimeMs, limits};
 
@@ -54,6 +56,17 @@ impl Outbox {
             .ok_or_else(invalid)?;
         Ok((self.name(collection, position), u64::from_be_bytes(*version)))
     }
+}
+
+/// Returns the name of a recipient's only update for a person and a purpose.
+pub(crate) fn update_name(tenant: &Tenant, recipient: &str, person: Kid, purpose: &str) -> RecordName {
+    let unique = keyed(
+        tenant,
+        "update",
+        &[recipient.as_bytes(), &person.0, purpose.as_bytes()],
+    );
+    let position = [&[person.shard().0][..], &unique].concat();
+    Outbox::new(tenant.key().kid(), recipient).name(Collection::Update, &position)
 }
 
 /// Returns an item's position in its outbox.

@@ -6,10 +6,15 @@ use std::cmp::Reverse;
 use eunoe_chat::call::caller::Caller;
 use eunoe_chat::gate::growth::Growth;
 use eunoe_chat::gate::permit::{self, Involvement};
+use eunoe_chat::gate::permitted::Permitted;
 use eunoe_chat::gate::subject::{Subject, TEXT_BYTES_MAX};
+use eunoe_chat::inventory::Value;
 use eunoe_chat::ledger::buffer::Object;
+use eunoe_chat::records::{Opened, retry_conflicts};
+use eunoe_chat::storage::journal::{Entry, Journal};
+use eunoe_chat::storage::loss::Loss;
 use eunoe_chat::storage::reach::Reach;
-use eunoe_chat::wire::{bounded, stored_time};
+use eunoe_chat::wire::{bounded, stored_time, timestamp};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::control;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
@@ -17,10 +22,11 @@ use eunoe_proto::policy::Purpose;
 use eunoe_proto::rights::{
     Attribute, GetAttributesRequest, GetAttributesResponse, SetAttributesRequest, SetAttributesResponse,
 };
-use eunoe_types::{Bucket, Kid, TenantId, limits};
+use eunoe_types::{Bucket, Kid, TenantId, TimeMs, limits};
 
 use super::RightsService;
 use super::minimise::{is_form_text, minimise};
+use crate::value_names::hash;
 
 /// Maximum attributes per call.
 const ATTRIBUTES_MAX: usize = 32;
@@ -91,6 +97,39 @@ fn all_minimised(purpose: &Purpose, given: &[Attribute]) -> ApiResult<Vec<Attrib
     Ok(attributes)
 }
 
+/// Returns how the journal names a stored attribute.
+pub(super) fn loss_of(stored: &Opened<Attribute>) -> (u64, u64) {
+    (
+        hash(Value::Attribute, &stored.name.id),
+        stored_time(stored.value.time).0,
+    )
+}
+
+/// Returns the stored attributes that new ones delete or change, and the latest time of any that is stored or lost.
+async fn replaced(
+    journal: Journal<'_>,
+    purpose: &str,
+    new: &[Attribute],
+) -> ApiResult<(Vec<(u64, u64)>, u64)> {
+    let prefix = Permitted::for_write(RecordName::new(
+        Collection::Attribute,
+        journal.owner,
+        attribute_id(purpose, ""),
+    ));
+    journal.records.barriers(&prefix).await?;
+    let page = journal
+        .records
+        .fetch_page_permitted::<Attribute>(&prefix, None, limits::PAGE_MAX);
+    let (stored, earlier) = (page.await?.0, journal.losses(Entry::Attributes)?);
+    let times = stored.iter().map(|it| loss_of(it).1);
+    let latest = times
+        .chain(earlier.into_iter().flat_map(|it| it.value.last.into_values()))
+        .max();
+    let is_lost = |old: &Attribute| new.iter().any(|it| it.name == old.name && it.value != old.value);
+    let lost = stored.iter().filter(|it| is_lost(&it.value)).map(loss_of);
+    Ok((lost.collect(), latest.unwrap_or_default()))
+}
+
 impl RightsService {
     /// Stores attributes, all or none.
     pub async fn set_attributes(
@@ -131,42 +170,62 @@ impl RightsService {
         self.ledger
             .note_attribute_change(&subject, caller, &purpose.name, source)
             .await?;
-        let mut writes = Vec::new();
-        for attribute in &mut attributes {
-            attribute.time = self.context.now();
-            let name = subject.record(
-                Collection::Attribute,
-                attribute_id(&purpose.name, &attribute.name),
-            )?;
-            writes.push(match attribute.value.is_empty() {
-                true => RecordWrite::delete(name, Expected::Any),
-                false => self
-                    .context
-                    .records()
-                    .put(name, &keys, Expected::Any, attribute)?,
-            });
-        }
-        writes.extend(self.ledger.reference_write(&subject, &purpose.name, &keys)?);
-        writes.extend(
-            self.notifier
-                .update_notifications(&subject, purpose, &keys, source)
-                .await?,
-        );
-        self.context.records().write_data(writes).await?;
+        // A wrong value must not return if it finds the person or leaves the cluster. Others, such as the current
+        // page, change too often to make a re-key due.
+        let is_binding = !purpose.recipients.is_empty()
+            || attributes.iter().any(|it| purpose.identifying.contains(&it.name));
+        let (records, kid) = (self.context.records(), subject.kid()?);
+        let journal = |owner| Journal {
+            records,
+            tenant: subject.tenant,
+            owner,
+        };
+        let attempt = || async {
+            let (lost, latest) = replaced(journal(kid), &purpose.name, &attributes).await?;
+            // A restore recognises by its time that a value is older than a loss.
+            let time = Some(timestamp(stored_time(self.context.now()).max(TimeMs(latest + 1))));
+            let mut writes = Vec::new();
+            for attribute in &attributes {
+                let name = RecordName::new(
+                    Collection::Attribute,
+                    kid,
+                    attribute_id(&purpose.name, &attribute.name),
+                );
+                let attribute = Attribute {
+                    time,
+                    ..attribute.clone()
+                };
+                writes.push(match attribute.value.is_empty() {
+                    true => RecordWrite::delete(name, Expected::Any),
+                    false => records.put(name, &keys, Expected::Any, &attribute)?,
+                });
+            }
+            writes.extend(self.ledger.reference_write(&subject, &purpose.name, &keys)?);
+            writes.extend(
+                self.notifier
+                    .update_notifications(&subject, purpose, &keys, source)
+                    .await?,
+            );
+            Loss::commit_attributes(journal(kid), (&lost, is_binding), writes).await?;
+            Ok(time)
+        };
+        let time = retry_conflicts(attempt).await?;
         // The person's other keys must not keep a value that this call replaces.
-        for kid in self.gate.keys(&subject, Reach::Named)?.in_use.into_iter().skip(1) {
-            let delete = |it: &Attribute| {
-                RecordWrite::delete(
-                    RecordName::new(Collection::Attribute, kid, attribute_id(&purpose.name, &it.name)),
-                    Expected::Any,
-                )
+        for other in self.gate.keys(&subject, Reach::Named)?.in_use.into_iter().skip(1) {
+            let delete = || async {
+                let (lost, _) = replaced(journal(other), &purpose.name, &attributes).await?;
+                let ids = attributes.iter().map(|it| attribute_id(&purpose.name, &it.name));
+                let names = ids.map(|id| RecordName::new(Collection::Attribute, other, id));
+                let writes = names
+                    .map(|name| RecordWrite::delete(name, Expected::Any))
+                    .collect();
+                Loss::commit_attributes(journal(other), (&lost, is_binding), writes).await
             };
-            self.context
-                .records()
-                .write_data(attributes.iter().map(delete).collect())
+            retry_conflicts(delete)
                 .await
                 .map_err(ApiError::after_the_effect)?;
         }
+        attributes.iter_mut().for_each(|attribute| attribute.time = time);
         attributes.retain(|attribute| !attribute.value.is_empty());
         Ok(attributes)
     }

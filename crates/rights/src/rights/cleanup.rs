@@ -138,6 +138,7 @@ impl RightsService {
             .erase_retired_keys(&mut clearance, target, &status, cleanup)
             .await?;
         let sweep = Sweep {
+            tenant: target.tenant,
             owner: (Owner::Person, target.kid),
             status: &status,
             purposes: &[],

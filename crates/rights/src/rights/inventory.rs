@@ -83,7 +83,7 @@ pub(crate) fn lifecycle(collection: Collection) -> Lifecycle {
         C::Reference => (Owner::Person, Declared(NamedBy::Id), End::Retention),
         C::AutomatedDecision => (Owner::Person, Declared(NamedBy::Decision), End::WithOwner),
         C::Unused => (Owner::Target, Operation, End::WhenDone),
-        C::Journal => (Owner::Conversation, Enforcement, End::WithOwner),
+        C::Journal => (Owner::Target, Enforcement, End::WithOwner),
         C::Details => (Owner::Conversation, Declared(NamedBy::Index), End::WithOwner),
         C::ReadMarker => (Owner::Conversation, Operation, End::WithOwner),
         C::HoldText => (Owner::Target, Enforcement, End::WhenDone),

@@ -4,6 +4,8 @@ use eunoe_chat::gate::permit;
 use eunoe_chat::gate::permit::Rules;
 use eunoe_chat::gate::permitted::Permitted;
 use eunoe_chat::records::Records;
+use eunoe_chat::storage::journal::Journal;
+use eunoe_chat::storage::loss::Loss;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::control;
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite, StoredRecord};
@@ -11,12 +13,13 @@ use eunoe_proto::record::Status;
 use eunoe_proto::rights::{AutomatedDecision, Cleanup};
 use eunoe_types::{Kid, limits};
 
-use super::attributes::identifying_ids;
+use super::attributes::{identifying_ids, loss_of};
 use super::inventory::{self, End, NamedBy, Owner, Purpose};
 
 /// The records of one person, or of one of their conversations.
 #[derive(Clone, Copy)]
 pub(super) struct Sweep<'a> {
+    pub(super) tenant: Kid,
     pub(super) owner: (Owner, Kid),
     /// The person's status.
     pub(super) status: &'a Status,
@@ -51,15 +54,25 @@ pub(super) async fn delete_obsolete(
                 .await?;
             let Some((last, _)) = page.last() else { break };
             after = Some(last.clone());
-            let (is_attribute, mut writes) = (collection == Collection::Attribute, Vec::new());
+            let (is_attribute, mut writes, mut lost) =
+                (collection == Collection::Attribute, Vec::new(), Vec::new());
             for (name, row) in page {
-                if (is_attribute
+                let delete = RecordWrite::delete(name.clone(), Expected::Version(row.sealed.version));
+                // A restore derives from the status what is obsolete, but not what went ahead of an erasure.
+                if is_obsolete(records, sweep, named_by, (&name, &row)).await? {
+                    writes.push(delete);
+                } else if is_attribute
                     && sweep
                         .ahead_of_erasure
-                        .is_some_and(|rules| !identifying_ids(rules).contains(&name.id)))
-                    || is_obsolete(records, sweep, named_by, (&name, &row)).await?
+                        .is_some_and(|rules| !identifying_ids(rules).contains(&name.id))
                 {
-                    writes.push(RecordWrite::delete(name, Expected::Version(row.sealed.version)));
+                    writes.push(delete);
+                    lost.extend(
+                        records
+                            .open_permitted(&Permitted::for_write(name), row)?
+                            .as_ref()
+                            .map(loss_of),
+                    );
                 }
             }
             // A hold does not keep records from expiring, so it keeps only those that would not.
@@ -67,7 +80,12 @@ pub(super) async fn delete_obsolete(
                 is_clean &= writes.is_empty();
             } else {
                 cleanup.deleted_attributes += if is_attribute { writes.len() as u64 } else { 0 };
-                records.write_data(writes).await?;
+                let journal = Journal {
+                    records,
+                    tenant: sweep.tenant,
+                    owner: kid,
+                };
+                Loss::commit_attributes(journal, (&lost, true), writes).await?;
             }
         }
     }

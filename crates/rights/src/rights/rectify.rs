@@ -1,7 +1,6 @@
 //! Rectifies a message on behalf of the controller.
 
 use eunoe_chat::call::caller::Caller;
-use eunoe_chat::chat::journal::Entry;
 use eunoe_chat::chat::revision::edit::Revision;
 use eunoe_chat::chat::{EditAck, MessageRef};
 use eunoe_chat::records::retry_conflicts;
@@ -61,9 +60,6 @@ impl RightsService {
                 revision,
             )
             .await?;
-        Box::pin(self.journal_rectification(tenant_id, &input.conversation, &ack))
-            .await
-            .map_err(ApiError::after_the_effect)?;
         let notified = self
             .notifier
             .notify_rectification(tenant_id, &input.conversation, ack.seq)
@@ -72,23 +68,5 @@ impl RightsService {
         let noted = retry_conflicts(|| self.note_action(&case)).await;
         noted.map_err(ApiError::after_the_effect)?;
         Ok(ack)
-    }
-
-    async fn journal_rectification(
-        &self,
-        tenant: &TenantId,
-        name: &ConversationName,
-        ack: &EditAck,
-    ) -> ApiResult<()> {
-        let tenant = self.context.known_tenant(tenant).await?;
-        let id = self.conversations.resolve(&tenant, name).await?;
-        let cached = self
-            .conversations
-            .conversation(&tenant, &id, "conversation")
-            .await?;
-        drop(tenant);
-        self.chat
-            .journal(&cached, Entry::Rectification(ack.id, ack.number))
-            .await
     }
 }

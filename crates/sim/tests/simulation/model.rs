@@ -1,20 +1,15 @@
 //! Runs the model test of rights.
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use eunoe_sim::world::model::known::Known;
 use eunoe_sim::world::{Options, model};
 
 #[test]
 fn the_nodes_agree_with_the_model_of_rights() {
-    let check = |seed| {
-        model::check(seed, Options::default()).unwrap_or_else(|violation| panic!("seed {seed}: {violation}"))
-    };
-    let known = BTreeSet::from_iter((1..=3).flat_map(check));
-    // Delete a fault from `Known` with its fix.
-    assert_eq!(known, [Known::TitleOutlivesPurpose].into());
+    for seed in 1..=3 {
+        model::check(seed, Options::default()).unwrap_or_else(|violation| panic!("seed {seed}: {violation}"));
+    }
 }
 
 #[test]

@@ -59,10 +59,12 @@ pub(super) fn header(header: &ExportHeader) -> Value {
         time,
         facts: processing,
         status: current,
+        left_out,
     } = header;
     present(json!({
         "subject": subject,
         "portable": portable,
+        "left_out": left_out,
         "time": format_time(*time),
         "facts": processing.as_ref().map(facts),
         "status": current.as_ref().map(status),

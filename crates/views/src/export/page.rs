@@ -176,6 +176,15 @@ fn omissions(l: Language, header: &ExportHeader, counts: &ExportSummary) -> Mark
     html! {
         ul {
             @if header.portable { li { (l.text("only_provided")) } }
+            @for value in &header.left_out {
+                li { @match value.as_str() {
+                    "note" => (l.text("never_notes")),
+                    "label" => (l.text("never_labels")),
+                    "field" => (l.text("never_fields")),
+                    "hold" => (l.text("never_holds")),
+                    other => (l.with("never_other", &[html! { (other) }])),
+                } }
+            }
             li { (l.with("omitted", &[html! { (counts.omitted_parts) }])) }
             @if counts.accesses_unconfirmed { li { (l.text("reads_missing")) } }
             li { (l.text("others_numbered")) }

@@ -25,6 +25,7 @@ mod settling;
 pub(crate) mod starting;
 pub(crate) mod tenant;
 mod tenants;
+mod values;
 
 use std::panic::AssertUnwindSafe;
 

@@ -12,7 +12,7 @@ use crate::restore::world::{HandOverProcess, NewNode};
 
 const WITHDRAW: &str = "consent withdraw anna --purpose marketing";
 
-async fn start(directory: &Path, arguments: &'static [&'static str]) -> Cluster {
+pub(super) async fn start(directory: &Path, arguments: &'static [&'static str]) -> Cluster {
     let cluster = Cluster::start_with(Setup {
         arguments,
         tables: to_directory(&directory.join("sets")),
@@ -24,7 +24,7 @@ async fn start(directory: &Path, arguments: &'static [&'static str]) -> Cluster 
 }
 
 /// Makes a backup and returns the name of its data set.
-async fn back_up(cluster: &Cluster) -> String {
+pub(super) async fn back_up(cluster: &Cluster) -> String {
     let backup = cluster
         .cli(&["cluster", "backup", "--role", "operator"])
         .await
@@ -33,7 +33,7 @@ async fn back_up(cluster: &Cluster) -> String {
 }
 
 /// Restores a data set of a cluster that is down, and waits until the new node serves.
-async fn restore(cluster: &Cluster, data: &str) -> NewNode {
+pub(super) async fn restore(cluster: &Cluster, data: &str) -> NewNode {
     let mut node = NewNode::configure(cluster, 5, &[]);
     let mut holders = Vec::new();
     for holder in cluster.nodes() {

@@ -21,6 +21,8 @@ use super::service::CAPACITY_TIMEOUT;
 use crate::call::caller::Caller;
 use crate::cipher::decrypt::ParticipantView;
 use crate::gate::growth::Growth;
+use crate::gate::masking::Masking;
+use crate::inventory::Value;
 use crate::records::conflict;
 use crate::storage::cache::by_external_ref;
 use crate::storage::content::{Naming, ROW_CONVERSATION};
@@ -173,6 +175,8 @@ impl ChatService {
         let found = self
             .find_current(&tenant, &mut new, &name, granted, is_current)
             .await?;
+        let (rules, purposes) = (self.gate.rules(tenant.key().kid())?, new.purposes.iter());
+        Masking::of(&rules, purposes.map(String::as_str)).text(Value::Title, &mut new.title);
         Ok(Creation {
             tenant: tenant.key().kid(),
             new,

@@ -17,17 +17,17 @@ use crate::chat::idempotency::request_id;
 use crate::chat::{ChatService, MessageRef};
 use crate::cipher::encrypt::EncryptedSection;
 use crate::gate::growth::Growth;
-use crate::gate::masking;
+use crate::gate::masking::Masking;
 use crate::gate::ownership::Writer;
 use crate::gate::permit::{self, Refusal};
 use crate::gate::permitted::Permitted;
 use crate::storage::cache::CachedConversation;
 use crate::storage::content::PartInput;
-use crate::storage::held;
+use crate::storage::journal::Entry;
+use crate::storage::loss::{Loss, Trace};
 use crate::storage::naming::{ConversationName, Person};
 use crate::storage::reach::Reach;
 use crate::storage::rejection::rejection_error;
-use crate::storage::version::Version;
 
 /// Maximum attempts of an edit that races with other edits of the same message.
 const ATTEMPTS: usize = 8;
@@ -129,24 +129,24 @@ impl ChatService {
                 .complete_revision(&tenant, &cached, &target, given.clone())
                 .await?;
             if let Some(applied_edit) = self.applied_edit(&cached.id, &target, &id, &input).await? {
-                return Ok(applied_edit);
+                return self.journal_retry(&cached, &input, applied_edit).await;
             }
-            let version = self.may_edit(&tenant, &cached, &target, &input).await?;
+            let loss = self.may_edit(&tenant, &cached, &target, &input).await?;
             let (sections, attachments) = self
                 .encrypt_edit(&tenant, &cached, &keys, &target, &input)
                 .await?;
             // Release the keys first: waiting for a quorum may take a long time.
             drop((tenant, keys));
-            let operation = version.encode(self.edit_operation(
-                &cached,
-                &target,
-                (id, &input),
-                &sections,
-                attachments,
-            )?);
+            let operation = self.edit_operation(&cached, &target, (id, &input), &sections, attachments)?;
+            let entry = Entry::Rectification(target.row.id, target.row.revision_state.edits() + 1);
+            let trace = match input.author.is_none() || sections.iter().any(|it| target.lacks_owner(&it.refs))
+            {
+                true => Trace::Message(self.journal(&cached), entry),
+                false => Trace::AuthorsEdit,
+            };
             self.note_edit(tenant_id, caller, &cached, &target, &sections)
                 .await?;
-            let reply = self.execute(&cached.id, operation).await?;
+            let reply = loss.commit(operation, trace).await?;
             if let Reply::Rejected(data::Rejection::EditConflict | data::Rejection::RecordConflict) = reply {
                 continue;
             }
@@ -160,7 +160,8 @@ impl ChatService {
                 let applied_edit = self
                     .concurrently_applied_edit(&cached.id, message, &id, &input)
                     .await;
-                return applied_edit.map_err(ApiError::after_the_effect);
+                let applied_edit = applied_edit.map_err(ApiError::after_the_effect)?;
+                return self.journal_retry(&cached, &input, applied_edit).await;
             }
             return Ok(EditAck {
                 id: target.row.id,
@@ -180,6 +181,22 @@ impl ChatService {
         Err(rejection_error(&data::Rejection::EditConflict))
     }
 
+    /// Journals a revision whose first attempt may have failed to. The old content's owners are unknown by now.
+    async fn journal_retry(
+        &self,
+        cached: &CachedConversation,
+        input: &Revision,
+        ack: EditAck,
+    ) -> ApiResult<EditAck> {
+        if input.author.is_none() || !PartInput::all_about(&input.parts).is_empty() {
+            let recorded = self
+                .journal(cached)
+                .record(Entry::Rectification(ack.id, ack.number));
+            recorded.await.map_err(ApiError::after_the_effect)?;
+        }
+        Ok(ack)
+    }
+
     /// Spells the references of a revision as they are stored, masks it, and adds the people whom the message is about.
     async fn complete_revision(
         &self,
@@ -189,7 +206,7 @@ impl ChatService {
         mut input: Revision,
     ) -> ApiResult<Revision> {
         let (id, rules) = (&cached.id, self.gate.rules(tenant.key().kid())?);
-        input.masked = masking::mask_parts(&rules, cached.purpose_name(target.row.purpose), &mut input.parts);
+        input.masked = Masking::of(&rules, [cached.purpose_name(target.row.purpose)]).parts(&mut input.parts);
         self.gate.respell_about(tenant, &rules, &mut input.parts)?;
         if let Some(author) = &mut input.author {
             self.gate
@@ -340,14 +357,14 @@ impl ChatService {
         cached: &CachedConversation,
         edit_target: &EditTarget,
         input: &Revision,
-    ) -> ApiResult<Version> {
+    ) -> ApiResult<Loss<'_>> {
         if let RevisionState::Redacted { .. } = edit_target.row.revision_state {
             return Err(rejection_error(&data::Rejection::MessageRedacted));
         }
         if !self.is_fully_readable(edit_target)? {
             return Err(ApiError::erased());
         }
-        let version = held::require_not_held(&self.context.groups, cached.tenant(), &cached.id).await?;
+        let loss = Loss::of_message(&self.context.groups, cached.tenant(), &cached.id).await?;
         let (rules, purpose) = (
             self.gate.rules(cached.tenant())?,
             cached.purpose_name(edit_target.row.purpose),
@@ -386,7 +403,7 @@ impl ChatService {
                 )
             });
         }
-        Ok(version)
+        Ok(loss)
     }
 
     /// Encrypts new content for the message's next edit. It stays in the original content's retention bucket,

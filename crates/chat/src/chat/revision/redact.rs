@@ -7,11 +7,11 @@ use eunoe_types::{MessageId, Seq, TenantId, TimeMs};
 
 use crate::call::caller::{Caller, Reader};
 use crate::chat::conversations::reply_error;
-use crate::chat::journal::Entry;
 use crate::chat::{ChatService, MessageRef};
 use crate::gate::permit::Refusal;
 use crate::records::retry_conflicts;
-use crate::storage::held;
+use crate::storage::journal::Entry;
+use crate::storage::loss::{Loss, Trace};
 use crate::storage::naming::ConversationName;
 
 /// Acknowledges that a message's content was removed.
@@ -59,24 +59,30 @@ impl ChatService {
         if self.gate.awaits_confirmation(cached.tenant())? {
             return Err(Refusal::RestoreUnconfirmed.into());
         }
-        let version = held::require_not_held(&self.context.groups, cached.tenant(), &cached.id).await?;
+        let loss = Loss::of_message(&self.context.groups, cached.tenant(), &cached.id).await?;
         if !matches!(target.row.revision_state, RevisionState::Redacted { .. }) {
             self.ledger
                 .note_message_change(tenant, caller, ChangeKind::Redaction, &cached, target.owners())
                 .await?;
         }
-        let operation = version.encode(Operation::Redact(Redact {
+        let operation = Operation::Redact(Redact {
             conversation: cached.id,
             seq,
             time: self.context.groups.clock().date_or_own(),
             reason,
-        }));
-        let reply = self.execute(&cached.id, operation).await?;
+        });
+        let first_reason = match target.row.revision_state {
+            RevisionState::Redacted { reason, .. } => reason,
+            RevisionState::Original | RevisionState::Edited { .. } => reason,
+        };
+        let trace = Trace::Message(
+            self.journal(&cached),
+            Entry::Redaction(target.row.id, first_reason),
+        );
+        let reply = loss.commit(operation, trace).await?;
         let Reply::Redacted(redacted) = reply else {
             return Err(reply_error(&reply));
         };
-        self.journal(&cached, Entry::Redaction(target.row.id, redacted.reason))
-            .await?;
         Ok(RedactionAck {
             id: target.row.id,
             seq,

@@ -36,6 +36,12 @@ impl EditTarget {
         keys.map(|key| key.kid).collect()
     }
 
+    /// Returns whether some of its content would outlast the erasure of an owner of new content.
+    pub(super) fn lacks_owner(&self, new: &KeyRefs) -> bool {
+        new.owners()
+            .any(|owner| self.keys.iter().any(|(_, old)| !old.contains(owner.kid)))
+    }
+
     /// Returns the error that explains why it has no bucket.
     pub(crate) fn without_bucket(&self) -> ApiError {
         match self.row.revision_state {

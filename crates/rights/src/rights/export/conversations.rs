@@ -284,6 +284,10 @@ impl Export {
                 let Some(stored) = stored.filter(|stored| stored.row.complete) else {
                     continue;
                 };
+                // An erased key has no parent any more, and would look like another person's.
+                if rights.context.keys.content_key(&stored.keys.refs)?.is_none() {
+                    continue;
+                }
                 let mut own = Vec::new();
                 for kid in stored.keys.owners() {
                     let key = groups.key_state(&kid)?;
@@ -296,7 +300,7 @@ impl Export {
                 // Staff may have uploaded it before any visitor joined.
                 if own.is_empty() || own.contains(&false) {
                     self.summary.omitted_parts += u64::from(own.contains(&true));
-                } else if rights.context.keys.content_key(&stored.keys.refs)?.is_some() {
+                } else {
                     self.send_attachment(id, name.1, Attachment::default()).await?;
                 }
             }

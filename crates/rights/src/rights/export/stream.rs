@@ -7,6 +7,7 @@ use eunoe_chat::chat::ConversationView;
 use eunoe_chat::cipher::decrypt::MessageView;
 use eunoe_chat::gate::permit::{Refusal, Rules};
 use eunoe_chat::gate::subject::Subject;
+use eunoe_chat::inventory::{self, Duty, Value};
 use eunoe_chat::ledger::buffer::Object;
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::reach::Reach;
@@ -153,7 +154,17 @@ impl Export {
     async fn produce(&mut self, caller: &Caller) -> ApiResult<()> {
         let (rights, tenant) = (Arc::clone(&self.rights), self.subject.tenant);
         let policy = self.rules.settings.policy.clone().unwrap_or_default();
+        let is_left_out = |value: &&Value| match value.duties().export {
+            Duty::By(inventory::Export::Every) => false,
+            Duty::By(inventory::Export::ByStaff) => self.viewer.is_visitor,
+            Duty::No(_) => true,
+        };
         let header = ExportHeader {
+            left_out: Value::ALL
+                .iter()
+                .filter(is_left_out)
+                .map(|it| it.name().to_owned())
+                .collect(),
             subject: self.subject.reference.clone(),
             portable: self.is_portable,
             time: rights.context.now(),

@@ -5,5 +5,6 @@ mod floors;
 mod former;
 mod replay;
 mod restore;
+mod stale;
 mod store;
 mod validate;

@@ -1,18 +1,18 @@
-//! Repeats the changes of a tenant's [journal](eunoe_chat::chat::journal) that the restored data lacks.
+//! Repeats the changes of a tenant's [journal](eunoe_chat::storage::journal) that the restored data lacks.
 
 use eunoe_chat::chat::conversations::reply_error;
-use eunoe_chat::chat::journal::Entry;
 use eunoe_chat::records::retry_conflicts;
-use eunoe_chat::storage::held::unless_held;
-use eunoe_chat::storage::version::Version;
+use eunoe_chat::storage::journal::{Entry, Journal};
+use eunoe_chat::storage::loss::{Loss, Trace};
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::data::{
     self, DeskAction, MessageAt, MessageRef, Operation, Redact, RedactionReason, Reply, RevisionState, Viewer,
 };
 use eunoe_core::record::Collection;
 use eunoe_proto::policy::{ConfirmRestoreResponse, LostRectification};
-use eunoe_types::{ConversationId, Fault, Kid, MessageId, Seq, TimeMs};
+use eunoe_types::{ConversationId, Fault, Kid, MessageId, Seq, TenantId, TimeMs};
 
+use super::stale;
 use crate::rights::RightsService;
 use crate::rights::scan::TenantRecords;
 
@@ -22,7 +22,6 @@ const LISTED_MAX: usize = 1_000;
 /// One pass through a journal.
 struct Replay<'a> {
     rights: &'a RightsService,
-    tenant: Kid,
     /// The time of the last change that the restore kept.
     since: TimeMs,
     /// The messages of the current conversation that are redacted or reported. Its redactions come first.
@@ -36,7 +35,7 @@ impl RightsService {
     /// Repeats what the restored data lacks, and adds it to `report`. It can be repeated after a failure.
     pub(super) async fn replay_journal(
         &self,
-        tenant: Kid,
+        tenant: (&TenantId, Kid),
         since: TimeMs,
         report: &mut ConfirmRestoreResponse,
     ) -> ApiResult<()> {
@@ -46,7 +45,7 @@ impl RightsService {
     /// Returns the rectifications that the restored data lacks, and changes nothing.
     pub(super) async fn lost_rectifications(
         &self,
-        tenant: Kid,
+        tenant: (&TenantId, Kid),
         since: TimeMs,
     ) -> ApiResult<Vec<LostRectification>> {
         let mut listed = Vec::new();
@@ -61,14 +60,13 @@ impl RightsService {
 
     async fn read_journal(
         &self,
-        (tenant, since): (Kid, TimeMs),
+        ((tenant_id, tenant), since): ((&TenantId, Kid), TimeMs),
         report: &mut ConfirmRestoreResponse,
         listed: Option<&mut Vec<LostRectification>>,
     ) -> ApiResult<()> {
         self.context.barrier_of_all().await?;
         let mut replay = Replay {
             rights: self,
-            tenant,
             since,
             done: Vec::new(),
             report,
@@ -84,8 +82,20 @@ impl RightsService {
                 if current.replace(id) != Some(id) {
                     replay.done.clear();
                 }
+                let own = Journal {
+                    records: self.context.records(),
+                    tenant,
+                    owner: name.owner,
+                };
                 match Entry::parse(&name).map_err(Fault::from)? {
-                    Entry::Removal(_) if replay.listed.is_some() => {}
+                    Entry::Removal(_) | Entry::Details | Entry::Attributes if replay.listed.is_some() => {}
+                    Entry::Details => {
+                        replay.report.removed_values += Box::pin(stale::remove_details(self, own)).await?
+                    }
+                    Entry::Attributes => {
+                        replay.report.removed_values +=
+                            Box::pin(stale::remove_attributes(self, tenant_id, own)).await?
+                    }
                     Entry::Removal(kid) => {
                         let is_repeated = retry_conflicts(|| self.remove_again(&id, kid)).await?;
                         replay.report.repeated_removals += u64::from(is_repeated);
@@ -110,32 +120,24 @@ impl RightsService {
         if participant.is_none_or(|(number, _)| desk.removed.contains(&number)) {
             return Ok(false);
         }
-        self.repeat(
-            id,
-            Version::default(),
-            Operation::Desk(
-                *id,
-                DeskAction::AtVersion(desk.version, Box::new(DeskAction::Remove(kid))),
-            ),
+        let removal = DeskAction::AtVersion(desk.version, Box::new(DeskAction::Remove(kid)));
+        is_applied(
+            &self
+                .chat
+                .execute(id, data::encode_operation(&Operation::Desk(*id, removal)))
+                .await?,
         )
-        .await
     }
+}
 
-    /// Applies an operation, and returns false if the conversation has been erased.
-    async fn repeat(
-        &self,
-        id: &ConversationId,
-        version: Version,
-        operation: Operation<'_>,
-    ) -> ApiResult<bool> {
-        let reply = self.chat.execute(id, version.encode(operation)).await?;
-        if reply == Reply::Rejected(data::Rejection::KeyErased) {
-            return Ok(false);
-        }
-        (!matches!(reply, Reply::Rejected(_)))
-            .then_some(true)
-            .ok_or_else(|| reply_error(&reply))
+/// Converts a reply, and returns false if the conversation has been erased.
+fn is_applied(reply: &Reply) -> ApiResult<bool> {
+    if *reply == Reply::Rejected(data::Rejection::KeyErased) {
+        return Ok(false);
     }
+    (!matches!(reply, Reply::Rejected(_)))
+        .then_some(true)
+        .ok_or_else(|| reply_error(reply))
 }
 
 impl Replay<'_> {
@@ -150,32 +152,23 @@ impl Replay<'_> {
         Ok(page.messages.first().map(|(seq, row)| (*seq, row.revision_state)))
     }
 
-    async fn redact(
-        &self,
-        id: &ConversationId,
-        version: Version,
-        seq: Seq,
-        reason: RedactionReason,
-    ) -> ApiResult<bool> {
+    /// Redacts a message, also under a hold: its content was gone when that was placed.
+    async fn redact(&self, id: &ConversationId, seq: Seq, reason: RedactionReason) -> ApiResult<bool> {
         if self.listed.is_some() {
             return Ok(true);
         }
-        let time = self.rights.context.groups.clock().date_or_own();
-        self.rights
-            .repeat(
-                id,
-                version,
-                Operation::Redact(Redact {
-                    conversation: *id,
-                    seq,
-                    time,
-                    reason,
-                }),
-            )
-            .await
+        let groups = &*self.rights.context.groups;
+        let redaction = Operation::Redact(Redact {
+            conversation: *id,
+            seq,
+            time: groups.clock().date_or_own(),
+            reason,
+        });
+        let loss = Loss::start(groups, id).await?;
+        is_applied(&loss.commit(redaction, Trace::Derived).await?)
     }
 
-    /// Repeats a redaction, also under a hold: the content was gone when that was placed.
+    /// Repeats a redaction.
     async fn redaction(
         &mut self,
         id: &ConversationId,
@@ -186,8 +179,7 @@ impl Replay<'_> {
         if let Some((seq, RevisionState::Original | RevisionState::Edited { .. })) =
             self.find(id, message).await?
         {
-            self.report.repeated_redactions +=
-                u64::from(self.redact(id, Version::default(), seq, reason).await?);
+            self.report.repeated_redactions += u64::from(self.redact(id, seq, reason).await?);
         }
         Ok(())
     }
@@ -209,10 +201,7 @@ impl Replay<'_> {
                 return Ok(());
             }
             RevisionState::Original | RevisionState::Edited { .. } => {
-                match unless_held(&self.rights.context.groups, self.tenant, id).await? {
-                    Some(version) => self.redact(id, version, seq, RedactionReason::Other).await?,
-                    None => false,
-                }
+                self.redact(id, seq, RedactionReason::Other).await?
             }
         };
         self.done.push(message);

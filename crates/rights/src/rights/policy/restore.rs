@@ -34,7 +34,7 @@ impl RightsService {
             let voided = futures::future::try_join_all(repairs).await?;
             response.voided_consents += voided.into_iter().sum::<u64>();
         }
-        Box::pin(self.replay_journal(tenant, since, &mut response)).await?;
+        Box::pin(self.replay_journal((tenant_id, tenant), since, &mut response)).await?;
         records::propose(&self.context.groups, tenant, RightsAction::ConfirmRestore).await?;
         self.context
             .propagate_fences()

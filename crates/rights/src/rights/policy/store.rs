@@ -234,7 +234,7 @@ impl RightsService {
         tenant: &TenantId,
         request: GetProcessingPolicyRequest,
     ) -> ApiResult<GetProcessingPolicyResponse> {
-        let tenant = self.context.start_call(tenant).await?;
+        let (tenant_id, tenant) = (tenant, self.context.start_call(tenant).await?);
         let rules = self.gate.rules(tenant)?;
         let policy = match request.version {
             0 => rules.settings.policy.clone(),
@@ -244,7 +244,7 @@ impl RightsService {
             .unconfirmed_since
             .filter(|_| request.list_lost_rectifications)
         {
-            Some(since) => Box::pin(self.lost_rectifications(tenant, since)).await?,
+            Some(since) => Box::pin(self.lost_rectifications((tenant_id, tenant), since)).await?,
             None => Vec::new(),
         };
         Ok(GetProcessingPolicyResponse {

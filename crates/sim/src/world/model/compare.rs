@@ -9,7 +9,6 @@ use futures::future::join_all;
 
 use super::calls::{caller, name, reference};
 use super::expected::State;
-use super::known::Known;
 use super::ops::{By, Purpose, Who};
 use super::sequence::{Sequence, Violation, ensure, verdict_of};
 use super::waiting::Queued;
@@ -47,13 +46,9 @@ impl Sequence {
                 .collect::<ApiResult<Vec<_>>>()
         });
         for ((at, _, purpose, _), served) in reads.into_iter().zip(served.await?) {
-            let (message, mut actual) = (&self.model.messages[at], served.unwrap_or_default());
+            let (message, actual) = (&self.model.messages[at], served.unwrap_or_default());
             let mut expected = self.model.serves(message, purpose, actual);
             expected.label &= by != By::Person;
-            if !expected.title && std::mem::take(&mut actual.title) {
-                self.known.insert(Known::TitleOutlivesPurpose);
-            }
-
             ensure!(
                 actual == expected,
                 "a read for {purpose:?} returned {actual:?}, and not {expected:?}: {:?}",

@@ -6,7 +6,6 @@ mod calls;
 mod compare;
 mod erasures;
 mod expected;
-pub mod known;
 pub mod late_key;
 mod ops;
 mod people;
@@ -15,7 +14,6 @@ mod refusals;
 mod sequence;
 mod waiting;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use eunoe_types::TenantId;
@@ -28,7 +26,6 @@ use super::faults::day_jumps::DAYS_MS;
 use super::faults::nemesis::MS;
 use super::net::Micros;
 use super::run::{BOOTSTRAP_MAX, Options, on_own_thread};
-use known::Known;
 use ops::Step;
 use sequence::{Sequence, Violation};
 
@@ -49,12 +46,12 @@ struct Failure {
     violation: Violation,
 }
 
-/// Runs the sequences of a seed, and returns the known faults that they met.
+/// Runs the sequences of a seed.
 ///
 /// # Errors
 ///
 /// A violation, and a sequence that leads to one and from which no single operation can be deleted.
-pub fn check(seed: u64, options: Options) -> Result<BTreeSet<Known>, String> {
+pub fn check(seed: u64, options: Options) -> Result<(), String> {
     let options = Options {
         wide: false,
         ..options
@@ -63,7 +60,7 @@ pub fn check(seed: u64, options: Options) -> Result<BTreeSet<Known>, String> {
 }
 
 impl World {
-    fn check_model(mut self) -> Result<BTreeSet<Known>, String> {
+    fn check_model(mut self) -> Result<(), String> {
         self.bootstrap();
         if !self.run_until(BOOTSTRAP_MAX, World::all_serve) {
             return Err("the realm did not bootstrap".to_owned());
@@ -72,7 +69,7 @@ impl World {
             .map(|_| ops::sequence(&mut self.random, LENGTH))
             .collect();
         let mut failure = match self.run_batch(sequences)? {
-            Ok(known) => return Ok(known),
+            Ok(()) => return Ok(()),
             Err(failure) => failure,
         };
         // Delete runs of operations, and shorter runs once that no longer keeps the violation.
@@ -87,7 +84,7 @@ impl World {
             };
             match self.run_batch((0..failure.ops.len()).step_by(run).map(without).collect())? {
                 Err(shorter) => failure = shorter,
-                Ok(_) => run /= 2,
+                Ok(()) => run /= 2,
             }
         }
         let lines: Vec<String> = failure.ops.iter().map(|op| format!("\n    {op:?}")).collect();
@@ -108,13 +105,12 @@ impl World {
             model: expected::Model::default(),
             count: number,
             recipient: Default::default(),
-            known: BTreeSet::new(),
             days: Default::default(),
         }
     }
 
-    /// Runs sequences concurrently. Returns the known faults that they met, or the shortest failure.
-    fn run_batch(&mut self, sequences: Vec<Vec<Step>>) -> Result<Result<BTreeSet<Known>, Failure>, String> {
+    /// Runs sequences concurrently, and returns the shortest failure.
+    fn run_batch(&mut self, sequences: Vec<Vec<Step>>) -> Result<Result<(), Failure>, String> {
         let (running, passed) = (Arc::new(()), CancellationToken::new());
         let runs = sequences.into_iter().enumerate().map(|(number, ops)| {
             let sequence = Sequence {
@@ -145,8 +141,6 @@ impl World {
             .ok_or("the sequences did not end")?
             .map_err(|error| error.to_string())?;
         results.sort_by_key(|result| result.as_ref().err().map(|failure| failure.ops.len()));
-        Ok(results
-            .into_iter()
-            .try_fold(BTreeSet::new(), |all, known| Ok(&all | &known?)))
+        Ok(results.into_iter().collect())
     }
 }

@@ -1,6 +1,5 @@
 //! Runs one sequence in its own tenant, and compares the nodes with the model after each operation.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,7 +12,6 @@ use super::calls::{Calls, reference};
 use super::compare::Recipient;
 use super::erasures::{Erasure, Stage};
 use super::expected::Model;
-use super::known::Known;
 use super::ops::{By, Chat, Op, Outcome, PEOPLE, Purpose, Step, Wait, Who};
 use crate::history::Node;
 use crate::world::calls::boxed;
@@ -54,7 +52,6 @@ pub(super) struct Sequence {
     pub(super) review: TimeMs,
     pub(super) model: Model,
     pub(super) recipient: Recipient,
-    pub(super) known: BTreeSet<Known>,
     /// The world lets days pass when no sequence has the token any more, and then cancels the other.
     pub(super) days: (Option<Arc<()>>, CancellationToken),
     /// The number of calls so far, which selects the next node.
@@ -62,8 +59,8 @@ pub(super) struct Sequence {
 }
 
 impl Sequence {
-    /// Returns the known faults that it met, or the first violation with the number of steps that lead to it.
-    pub(super) async fn run(mut self, steps: &[Step]) -> Result<BTreeSet<Known>, (usize, Violation)> {
+    /// Returns the first violation with the number of steps that lead to it.
+    pub(super) async fn run(mut self, steps: &[Step]) -> Result<(), (usize, Violation)> {
         self.call(|calls| async move { calls.put_policy("A purpose").await })
             .await
             .map_err(|it| (0, it))?;
@@ -72,12 +69,11 @@ impl Sequence {
                 .await
                 .map_err(|it| (at + 1, it))?;
             if self.model.has_shared_reference {
-                return Ok(self.known);
+                return Ok(());
             }
         }
         let ended = Box::pin(self.end_every_block()).await;
-        ended.map_err(|it| (steps.len(), format!("at the end, {it}")))?;
-        Ok(self.known)
+        ended.map_err(|it| (steps.len(), format!("at the end, {it}")))
     }
 
     pub(super) async fn call<T, F>(

@@ -30,6 +30,7 @@ pub(super) async fn confirm(global: &Global, void_consents: bool) -> Result<(), 
         "voided_consents": done.voided_consents,
         "repeated_removals": done.repeated_removals,
         "repeated_redactions": done.repeated_redactions,
+        "removed_values": done.removed_values,
         "lost_rectification_count": done.lost_rectification_count,
         "lost_rectifications": Value::from_iter(lost),
     });
@@ -48,6 +49,10 @@ fn text(done: &ConfirmRestoreResponse, listed: &[LostRectification], void_consen
     let counts = [
         ("participants removed again", done.repeated_removals),
         ("messages redacted again", done.repeated_redactions),
+        (
+            "outdated titles, labels, fields and attributes removed",
+            done.removed_values,
+        ),
         ("rectifications lost", done.lost_rectification_count),
     ];
     lines.extend(

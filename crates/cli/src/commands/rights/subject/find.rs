@@ -47,6 +47,7 @@ pub(super) async fn run(global: &Global, query: String, in_messages: bool) -> Re
             ("attributes", person.attributes.clone().into()),
             ("own_messages", person.own_messages.into()),
             ("staff_messages", person.staff_messages.into()),
+            ("conversations", person.conversations.into()),
         ]);
         insert_text(&mut json, "erasure", &person.erasure_id);
         insert_time(&mut json, "first_at_ms", person.first_time.as_ref());
@@ -62,6 +63,11 @@ fn text(person: &FoundSubject) -> String {
         let (own, staff, last) = (person.own_messages, person.staff_messages, time_text(Some(&last)));
         format!("messages: {own} of their own, {staff} by staff, the last at {last}")
     }));
+    let count = person.conversations;
+    reasons.extend(
+        (count > 0)
+            .then(|| format!("conversations with it in their title, reference, labels or fields: {count}")),
+    );
     reasons.extend((!person.erasure_id.is_empty()).then(|| format!("waiting erasure {}", person.erasure_id)));
     printable(&format!("{}  {}", person.subject, reasons.join(", ")))
 }

@@ -1,0 +1,166 @@
+//! Records in the control group what was removed or overwritten. A restore can bring back data of any age, but the
+//! control group only from the last export, so its confirmation can repeat those changes.
+//!
+//! An entry has no value, and ends with its conversation or person.
+
+use eunoe_cluster::api_error::ApiResult;
+use eunoe_core::data::RedactionReason;
+use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
+use eunoe_core::{Capability, control};
+use eunoe_proto::record::Losses;
+use eunoe_types::{DecodeError, Decoder, Kid, MessageId};
+
+use crate::records::{Opened, Records, unchanged};
+
+/// Maximum names in one entry. The oldest losses are forgotten first.
+const NAMES_MAX: usize = 256;
+
+/// A change that a restore must not undo.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Entry {
+    /// The participant with this key was removed.
+    Removal(Kid),
+    /// A message was redacted.
+    Redaction(MessageId, RedactionReason),
+    /// A message's edit with this number was a rectification, or gave its content a further owner.
+    Rectification(MessageId, u32),
+    /// A conversation lost its title, labels or fields. The record names them.
+    Details,
+    /// A person lost attributes. The record names them.
+    Attributes,
+}
+
+impl Entry {
+    /// The tags are part of the on-disk format. A message is named by its id, because a restore reuses positions.
+    pub fn name(self, owner: Kid) -> RecordName {
+        let id = match self {
+            Self::Removal(kid) => [&[1][..], &kid.0].concat(),
+            Self::Redaction(message, reason) => [&[2][..], &message.0, &[reason as u8]].concat(),
+            Self::Rectification(message, number) => [&[3][..], &message.0, &number.to_be_bytes()].concat(),
+            Self::Details => vec![4],
+            Self::Attributes => vec![5],
+        };
+        RecordName::new(Collection::Journal, owner, id)
+    }
+
+    /// Decodes an entry from its record's name.
+    pub fn parse(name: &RecordName) -> Result<Self, DecodeError> {
+        let mut d = Decoder::new(&name.id);
+        let entry = match d.u8()? {
+            1 => Self::Removal(Kid(d.array()?)),
+            2 => Self::Redaction(MessageId(d.array()?), RedactionReason::from_tag(d.u8()?)?),
+            3 => Self::Rectification(MessageId(d.array()?), u32::from_be_bytes(d.array()?)),
+            4 => Self::Details,
+            5 => Self::Attributes,
+            unknown => return Err(DecodeError::UnknownTag(unknown)),
+        };
+        d.finish()?;
+        Ok(entry)
+    }
+}
+
+/// The journal of one conversation or person.
+#[derive(Clone, Copy)]
+pub struct Journal<'a> {
+    /// The records of all groups.
+    pub records: Records<'a>,
+    /// The tenant's key.
+    pub tenant: Kid,
+    /// The key of the conversation or person.
+    pub owner: Kid,
+}
+
+impl Journal<'_> {
+    /// Whether it is kept. Only a tenant with rules confirms a restore.
+    pub(crate) async fn is_kept(self, capability: Capability) -> ApiResult<bool> {
+        let groups = self.records.groups;
+        let rules = groups
+            .control()
+            .with_view(|view| control::rights(view, &self.tenant))??;
+        Ok(rules.is_some() && groups.is_in_use(self.owner)? && self.records.supports(capability).await?)
+    }
+
+    pub(crate) fn write_of(self, entry: Entry) -> ApiResult<RecordWrite> {
+        self.records
+            .put(entry.name(self.owner), &[self.tenant], Expected::Any, &())
+    }
+
+    /// Records a change of a message that has taken effect.
+    pub(crate) async fn record(self, entry: Entry) -> ApiResult<()> {
+        match self.is_kept(Capability::Journal).await? {
+            true => {
+                Box::pin(
+                    self.records
+                        .write_binding(self.tenant, vec![self.write_of(entry)?]),
+                )
+                .await
+            }
+            false => Ok(()),
+        }
+    }
+
+    /// Returns the content of [`Entry::Details`] or [`Entry::Attributes`].
+    pub fn losses(self, entry: Entry) -> ApiResult<Option<Opened<Losses>>> {
+        self.records.get(&entry.name(self.owner))
+    }
+
+    /// Adds to that content. Only a binding write makes a re-key due; any other waits for the next export.
+    pub(super) async fn add(self, entry: Entry, lost: &[(u64, u64)], is_binding: bool) -> ApiResult<()> {
+        if lost.is_empty() || !self.is_kept(Capability::ValueJournal).await? {
+            return Ok(());
+        }
+        let stored = self.losses(entry)?;
+        let expected = unchanged(stored.as_ref());
+        let losses = with_losses(stored.map(|it| it.value).unwrap_or_default(), lost);
+        let (records, tenant) = (self.records, self.tenant);
+        let writes = vec![records.put(entry.name(self.owner), &[tenant], expected, &losses)?];
+        match is_binding {
+            true => Box::pin(records.write_binding(tenant, writes)).await,
+            false => Box::pin(records.write_control(tenant, writes)).await,
+        }
+    }
+}
+
+fn with_losses(mut losses: Losses, lost: &[(u64, u64)]) -> Losses {
+    for (name, at) in lost {
+        let last = losses.last.entry(*name).or_default();
+        *last = (*last).max(*at);
+    }
+    while losses.last.len() > NAMES_MAX
+        && let Some((&oldest, _)) = losses.last.iter().min_by_key(|(_, at)| **at)
+    {
+        losses.last.remove(&oldest);
+    }
+    losses
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_late_entry_lowers_nothing_and_the_oldest_is_forgotten() {
+        let lost = Vec::from_iter((0..=NAMES_MAX as u64).map(|name| (name, 1_000 - name)));
+        let losses = with_losses(with_losses(Losses::default(), &lost), &[(0, 3)]);
+        assert_eq!(losses.last, lost[..NAMES_MAX].iter().copied().collect());
+    }
+
+    #[test]
+    fn the_ids_of_entries_never_change() {
+        let (message, body) = (MessageId([7; 16]), "07".repeat(16));
+        for (entry, id) in [
+            (Entry::Removal(Kid([7; 16])), format!("01{body}")),
+            (
+                Entry::Redaction(message, RedactionReason::Abuse),
+                format!("02{body}03"),
+            ),
+            (Entry::Rectification(message, 258), format!("03{body}00000102")),
+            (Entry::Details, "04".into()),
+            (Entry::Attributes, "05".into()),
+        ] {
+            let name = entry.name(Kid([1; 16]));
+            assert_eq!(hex::encode(&name.id), id);
+            assert_eq!(Entry::parse(&name).unwrap(), entry);
+        }
+    }
+}

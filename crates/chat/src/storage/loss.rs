@@ -1,0 +1,106 @@
+//! Every change that removes or overwrites a value is a [`Loss`]: it waits for legal holds, and it names its entry in
+//! the [journal](super::journal) or the reason why it has none.
+
+use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::custody::keys::BARRIER_TIMEOUT;
+use eunoe_cluster::failpoint::{self, Failpoint};
+use eunoe_cluster::groups::{Groups, SubmitError};
+use eunoe_core::data::{self, DeskAction, Operation, Reply};
+use eunoe_core::record::RecordWrite;
+use eunoe_types::{ConversationId, Kid};
+use tokio::time::Instant;
+
+use super::held::{is_held, legal_hold};
+use super::journal::{Entry, Journal};
+use super::version::Version;
+
+/// How long a change waits for space in its queue.
+const CAPACITY_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
+
+/// How a restore learns of a loss.
+#[derive(Clone, Copy)]
+pub enum Trace<'a> {
+    /// From an entry about a message. It is written after the change, and again by a retry.
+    Message(Journal<'a>, Entry),
+    /// From the hashes of the names of the lost details. They are written before the change, because a retry could not
+    /// find what was lost. An entry whose change is overtaken has no effect, because the version has risen.
+    Details(Journal<'a>, &'a [u64]),
+    /// It need not: the confirmation derives the loss from a status, a retention rule or an existing entry.
+    Derived,
+    /// It does not: an author's earlier words are closer to their edit than a redaction is.
+    AuthorsEdit,
+}
+
+/// A conversation from which a value may be removed.
+pub struct Loss<'a> {
+    groups: &'a Groups,
+    id: ConversationId,
+    version: Version,
+}
+
+impl<'a> Loss<'a> {
+    /// Fails with `refusal` if a hold covers the conversation. A hold is placed in the control group and then raises
+    /// the version, so either this check or the data group sees it.
+    pub async fn unless_held(self, tenant: Kid, refusal: &'static str) -> ApiResult<Self> {
+        let (groups, id) = (self.groups, &self.id);
+        if self.version.0 > Some(0) {
+            Box::pin(groups.control().read_barrier(BARRIER_TIMEOUT)).await?;
+        }
+        let is_held = Box::pin(is_held(groups, tenant, id)).await?;
+        failpoint::reached(Failpoint::HoldsChecked);
+        (!is_held).then_some(self).ok_or_else(|| legal_hold(refusal))
+    }
+
+    /// Like [`unless_held`](Self::unless_held), for a message.
+    pub(crate) async fn of_message(groups: &'a Groups, tenant: Kid, id: &ConversationId) -> ApiResult<Self> {
+        let refusal = "a legal hold keeps the conversation's messages from being changed";
+        Box::pin(Self::start(groups, id).await?.unless_held(tenant, refusal)).await
+    }
+
+    /// Reads the version, which must precede the read of the values. Check the holds next, unless the value is empty
+    /// or was gone before any hold was placed.
+    pub async fn start(groups: &'a Groups, id: &ConversationId) -> ApiResult<Self> {
+        let version = Version::read(groups, id).await?;
+        Ok(Self {
+            groups,
+            id: *id,
+            version,
+        })
+    }
+
+    /// Proposes the change and journals it. The reply is a conflict if the conversation has another version by then.
+    pub async fn commit(&self, change: Operation<'_>, trace: Trace<'_>) -> ApiResult<Reply> {
+        let operation = match (change, trace, self.version.0) {
+            (Operation::Desk(id, action), Trace::Details(journal, names), Some(version)) => {
+                let lost = Vec::from_iter(names.iter().map(|name| (*name, version)));
+                journal.add(Entry::Details, &lost, false).await?;
+                // This raises the version, by which a restore recognises older data.
+                data::encode_operation(&Operation::Desk(
+                    id,
+                    DeskAction::AtVersion(version, Box::new(action)),
+                ))
+            }
+            (change, ..) => self.version.encode(change),
+        };
+        let deadline = Instant::now() + CAPACITY_TIMEOUT;
+        let submitted = self.groups.submit(&self.id, operation, deadline).await?;
+        let reply = submitted.await.unwrap_or(Err(SubmitError::Unknown))?;
+        // The caller compares a replayed edit with its request first.
+        let is_done =
+            matches!(&reply, Reply::Redacted(_)) || matches!(&reply, Reply::Edited(it) if !it.replayed);
+        if let (Trace::Message(journal, entry), true) = (trace, is_done) {
+            journal.record(entry).await.map_err(ApiError::after_the_effect)?;
+        }
+        Ok(reply)
+    }
+
+    /// Writes a person's records, which lose the attributes with these hashes and times. No hold keeps attributes.
+    pub async fn commit_attributes(
+        journal: Journal<'_>,
+        (lost, is_binding): (&[(u64, u64)], bool),
+        writes: Vec<RecordWrite>,
+    ) -> ApiResult<()> {
+        journal.add(Entry::Attributes, lost, is_binding).await?;
+        journal.records.write_data(writes).await
+    }
+}

@@ -1,0 +1,135 @@
+//! Removes the titles, labels, fields and attributes that were lost after the restored data. Any newer value is lost
+//! with the restore. No legal hold keeps them, because they were gone when it was placed.
+
+use eunoe_chat::chat::conversations::reply_error;
+use eunoe_chat::chat::desk_state::stored_details;
+use eunoe_chat::gate::permitted::Permitted;
+use eunoe_chat::inventory::Value;
+use eunoe_chat::storage::journal::{Entry, Journal};
+use eunoe_chat::storage::loss::{Loss, Trace};
+use eunoe_chat::storage::naming::details_name;
+use eunoe_chat::storage::version;
+use eunoe_cluster::api_error::ApiResult;
+use eunoe_core::data::{ConversationOf, DeskAction, DeskOf, Operation, Rejection, Reply};
+use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
+use eunoe_proto::record::Details;
+use eunoe_proto::rights::Attribute;
+use eunoe_types::{ConversationId, TenantId, limits};
+
+use crate::notifier::item::update_name;
+use crate::rights::RightsService;
+use crate::rights::attributes::loss_of;
+use crate::value_names::hash;
+
+/// Number of raises of a version that are proposed together.
+const RAISES: u64 = 256;
+
+fn count(details: &Details) -> u64 {
+    (details.labels.len() + details.fields.len()) as u64 + u64::from(!details.title.is_empty())
+}
+
+/// Removes a conversation's stale details, and returns their number.
+pub(super) async fn remove_details(rights: &RightsService, journal: Journal<'_>) -> ApiResult<u64> {
+    let (records, id) = (journal.records, ConversationId(journal.owner.0));
+    let Some(losses) = journal.losses(Entry::Details)? else {
+        return Ok(0);
+    };
+    let (row, desk) = records
+        .groups
+        .of(&id)
+        .ask((ConversationOf(id), DeskOf(id)))
+        .await?;
+    if row.is_none() {
+        // It may be created again, with the same key and its first version.
+        let forget = RecordWrite::delete(losses.name, Expected::Any);
+        return records
+            .write_control(journal.tenant, vec![forget])
+            .await
+            .map(|()| 0);
+    }
+    let lost = losses.value.last;
+    let Some(last) = lost.values().max().filter(|last| **last >= desk.version) else {
+        return Ok(0);
+    };
+    let is_stale = |value, name: &str| lost.get(&hash(value, name)) >= Some(&desk.version);
+    let (mut writes, mut removed) = (Vec::new(), 0);
+    for stored in stored_details(records, &Permitted::for_write(details_name(&id)), &[]).await? {
+        let mut kept = stored.value.clone();
+        kept.labels.retain(|label| !is_stale(Value::Label, label));
+        kept.fields.retain(|name, _| !is_stale(Value::Field, name));
+        kept.title.retain(|_| !is_stale(Value::Title, ""));
+        if kept != stored.value {
+            removed += count(&stored.value) - count(&kept);
+            writes.push(records.replace(&stored, &kept)?);
+        }
+    }
+    let (mut actions, untitled) = (
+        Vec::from_iter((removed > 0).then_some(DeskAction::Write(writes))),
+        is_stale(Value::Title, ""),
+    );
+    let encrypted;
+    if untitled
+        && rights
+            .chat
+            .first_title(&id)
+            .await?
+            .is_some_and(|it| !it.is_empty())
+    {
+        encrypted = rights.chat.encrypt_title(&id, "").await?;
+        actions.push(DeskAction::Rename(&encrypted));
+        removed += 1;
+    }
+    let loss = Loss::start(records.groups, &id).await?;
+    for action in actions {
+        let reply = loss.commit(Operation::Desk(id, action), Trace::Derived).await?;
+        if reply != Reply::Done && reply != Reply::Rejected(Rejection::KeyErased) {
+            return Err(reply_error(&reply));
+        }
+    }
+    // What is set from now on must count as newer than every loss, in case of another restore.
+    for from in (desk.version..=*last).step_by(RAISES as usize) {
+        version::raise(records.groups, &vec![id; RAISES.min(last + 1 - from) as usize]).await?;
+    }
+    Ok(removed)
+}
+
+/// Removes a person's stale attributes with their pending updates, and returns their number.
+pub(super) async fn remove_attributes(
+    rights: &RightsService,
+    tenant: &TenantId,
+    journal: Journal<'_>,
+) -> ApiResult<u64> {
+    let (records, rules) = (journal.records, rights.gate.rules(journal.tenant)?);
+    let lost = journal
+        .losses(Entry::Attributes)?
+        .map(|it| it.value.last)
+        .unwrap_or_default();
+    let prefix = Permitted::for_write(RecordName::new(Collection::Attribute, journal.owner, []));
+    let (mut after, mut removed) = (None, 0);
+    loop {
+        let (page, last) = records
+            .fetch_page_permitted::<Attribute>(&prefix, after.as_ref(), limits::PAGE_MAX)
+            .await?;
+        for stored in page {
+            let (name, time) = loss_of(&stored);
+            if lost.get(&name) < Some(&time) {
+                continue;
+            }
+            // A recipient may have the newer value, which an update without it would delete.
+            let (keys, purpose) = (rights.context.known_tenant(tenant).await?, &stored.value.purpose);
+            let recipients = rules.purpose(purpose).into_iter().flat_map(|it| &it.recipients);
+            let updates = recipients.map(|it| update_name(&keys, it, journal.owner, purpose));
+            let writes = updates
+                .chain([stored.name.clone()])
+                .map(|name| RecordWrite::delete(name, Expected::Any))
+                .collect();
+            drop(keys);
+            Loss::commit_attributes(journal, (&[], false), writes).await?;
+            removed += 1;
+        }
+        if last.is_none() {
+            return Ok(removed);
+        }
+        after = last;
+    }
+}

@@ -1,0 +1,232 @@
+//! The marker of each kind of value, and where it is stored.
+
+use std::fs;
+use std::io::Cursor;
+use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use eunoe_chat::inventory::{Duty, Lookup, Value};
+use eunoe_client::desk_types::UpdateConversationRequest;
+use eunoe_client::types::{AttachmentHeader, Data, Part, ParticipantKind, part};
+use eunoe_client::{Client, input};
+use eunoe_tests::cluster::Cluster;
+
+use crate::rights::tenant::Tenant;
+
+const CARD: &str = "4111111111111111";
+/// The marker of a reference.
+pub(super) const PERSON: &str = "reference.4111111111111111@mail.example";
+pub(super) const POLICY: &str = r#"
+controller = {name = "Shop", contact = "privacy@shop.example"}
+notice = [{name = "chat", purposes = ["support", "marketing"], text = "We help you, and send offers."}]
+recipient = [{name = "crm", description = "Customers", country = "NL"}]
+[[purpose]]
+name = "support"
+description = "Answers"
+basis = "contract"
+categories = ["messages"]
+linking = true
+[[purpose]]
+name = "marketing"
+description = "Offers"
+basis = "consent"
+categories = ["messages"]
+masking = true
+automated_decisions = true
+attributes = ["email", "interest"]
+identifying = ["email"]
+recipients = ["crm"]
+"#;
+
+/// The address by which a DPO searches for a value.
+pub(super) fn address(value: Value) -> String {
+    match value.duties().lookup {
+        Duty::By(Lookup::Equals) => format!("{}.{CARD}@mail.example", value.name()),
+        Duty::By(Lookup::Contains) | Duty::No(_) => format!("{}.only@mail.example", value.name()),
+    }
+}
+
+/// An address and a card number. For a kind without free text, it is what an export has instead.
+pub(super) fn marker(value: Value) -> String {
+    let without_text = [
+        (Value::ReadMarker, "\"read_markers\":[{"),
+        (Value::Notice, "\"type\":\"notice_shown\""),
+        (Value::Restriction, "\"type\":\"restriction\""),
+        (Value::Access, "\"type\":\"access\""),
+    ];
+    match without_text.into_iter().find(|(it, _)| *it == value) {
+        Some((_, marker)) => marker.to_owned(),
+        None if address(value).contains(CARD) => address(value),
+        None => format!("{},{CARD}", address(value)),
+    }
+}
+
+pub(super) async fn rename(
+    shop: &Tenant<'_>,
+    reference: &str,
+    purpose: &str,
+    title: &str,
+) -> Result<(), String> {
+    let request = UpdateConversationRequest {
+        conversation: Some(input::by_ref(reference)),
+        purpose: purpose.into(),
+        title: Some(title.into()),
+        ..Default::default()
+    };
+    let renamed = shop
+        .cluster
+        .client(shop.name)
+        .await
+        .update_conversation(request)
+        .await;
+    renamed.map(drop).map_err(|error| error.reason.into_owned())
+}
+
+pub(super) async fn upload(client: &Client, conversation: &str, visitor: &str, content: &str) -> String {
+    let header = AttachmentHeader {
+        conversation_id: conversation.into(),
+        author: Some(input::participant(ParticipantKind::Visitor, visitor)),
+        purpose: "marketing".into(),
+        ..Default::default()
+    };
+    let mut content = Cursor::new(content.as_bytes().to_vec());
+    client.put_attachment(header, &mut content, |_| {}).await.unwrap()
+}
+
+/// Stores every marker, for the purpose `marketing` where it has one. The conversation is that of a linked visitor.
+pub(super) async fn plant<'a>(cluster: &'a Cluster, name: &'static str) -> Tenant<'a> {
+    let shop = Tenant::new(cluster, name);
+    shop.run(&format!("policy apply {}", shop.write("policy.toml", POLICY)))
+        .await;
+    let (visitor, reference, client) = (
+        marker(Value::Link),
+        marker(Value::ExternalRef),
+        cluster.client(name).await,
+    );
+    let (chat, purpose) = (
+        format!("--ref {reference} --purpose marketing"),
+        "--purpose marketing",
+    );
+    shop.run(&format!(
+        "conversation create {chat} --purpose support --visitor {visitor} --agent ida"
+    ))
+    .await;
+    shop.run(&format!("subject link {visitor} {PERSON}")).await;
+    shop.run(&format!("notice shown {PERSON} --notice chat")).await;
+    let evidence = marker(Value::Decision);
+    shop.run(&format!(
+        "consent give {PERSON} {purpose} --notice chat --method form --evidence {evidence}"
+    ))
+    .await;
+    let id = shop.run(&format!("conversation show {chat}")).await["id"]
+        .as_str()
+        .unwrap()
+        .to_owned();
+    let append = async |part: Part| {
+        let author = input::participant(ParticipantKind::Visitor, &visitor);
+        let mut message = input::text_message(&id, author, "marketing", "");
+        message.parts = vec![part];
+        client.append(message).await.unwrap();
+        Vec::new()
+    };
+    let data = |content_type: &str, text: &str| Part {
+        content: Some(part::Content::Data(Data {
+            content_type: content_type.into(),
+            value: format!("\"{text}\"").into(),
+        })),
+        ..Part::default()
+    };
+    for value in Value::ALL {
+        let text = marker(*value);
+        let lines = match value {
+            Value::Text => append(input::text(text)).await,
+            Value::Note => vec![format!("append {chat} --private --text {text}")],
+            Value::AgentItem => append(data("application/vnd.eunoe.item+json", &text)).await,
+            Value::Data => append(data("application/json", &text)).await,
+            Value::AttachmentName => {
+                append(input::attachment(
+                    upload(&client, &id, &visitor, "x").await,
+                    text,
+                    "text/plain",
+                ))
+                .await
+            }
+            Value::Attachment => {
+                append(input::attachment(
+                    upload(&client, &id, &visitor, &text).await,
+                    "x",
+                    "text/plain",
+                ))
+                .await
+            }
+            Value::Title => rename(&shop, &reference, "marketing", &text)
+                .await
+                .map(|()| Vec::new())
+                .unwrap(),
+            Value::Label => vec![format!("conversation update {chat} --label {text}")],
+            Value::Field => vec![format!("conversation update {chat} --field lead={text}")],
+            Value::ReadMarker => vec![format!("conversation mark-read {chat} {visitor}")],
+            Value::Attribute => vec![format!("subject set {PERSON} {purpose} email={text}")],
+            Value::AutomatedDecision => vec![format!(
+                "subject decision {PERSON} {purpose} --logic x --outcome {text}"
+            )],
+            Value::Restriction => vec![
+                format!("subject restrict {PERSON}"),
+                format!("subject lift {PERSON} --informed"),
+            ],
+            Value::Case => vec![format!("case open {PERSON} --kind access --note {text}")],
+            Value::Hold => {
+                vec![format!(
+                    "hold place --subject {PERSON} --ground legal-claims --review 2099-01-31 --note {text}"
+                )]
+            }
+            Value::Access => vec![format!("read {chat}")],
+            // The others need these, so they are stored above.
+            Value::ExternalRef | Value::Reference | Value::Link | Value::Notice | Value::Decision => {
+                Vec::new()
+            }
+        };
+        for line in lines {
+            shop.run(&line).await;
+        }
+    }
+    shop
+}
+
+/// The content of all files of an export.
+pub(super) struct Dump(String);
+
+impl Dump {
+    pub(super) fn read(path: &Path) -> Self {
+        let Ok(entries) = fs::read_dir(path) else {
+            return Self(fs::read_to_string(path).unwrap());
+        };
+        Self(
+            entries
+                .map(|entry| Self::read(&entry.unwrap().path()).0)
+                .collect(),
+        )
+    }
+
+    pub(super) async fn of_person(shop: &Tenant<'_>, options: &str) -> Self {
+        static COUNT: AtomicU64 = AtomicU64::new(0);
+        let directory = format!("copy-{}", COUNT.fetch_add(1, Ordering::Relaxed));
+        shop.run(&format!("subject export {PERSON} -o {directory} {options}"))
+            .await;
+        Self::read(&shop.cluster.dir().join(directory))
+    }
+
+    pub(super) fn contains(&self, text: &str) -> bool {
+        self.0.contains(text) || self.0.contains(&STANDARD.encode(format!("\"{text}\"")))
+    }
+
+    pub(super) fn has_masked(&self, value: Value) -> bool {
+        marker(value).contains(CARD) && self.contains(&marker(value).replace(CARD, "************1111"))
+    }
+
+    pub(super) fn has(&self, value: Value) -> bool {
+        self.contains(&marker(value)) || self.has_masked(value)
+    }
+}

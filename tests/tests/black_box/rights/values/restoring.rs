@@ -1,0 +1,92 @@
+//! The inventory's column for a restore.
+
+use eunoe_chat::inventory::{Duty, Restore, Value};
+use eunoe_tests::wait::until_true;
+
+use super::all;
+use super::markers::{Dump, PERSON, marker, plant, rename};
+use crate::rights::restore::{back_up, restore, start};
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn restoring_older_data_brings_back_no_value_that_was_removed_or_overwritten() {
+    let directory = tempfile::tempdir().unwrap();
+    let cluster = start(directory.path(), &["--epoch-period", "5", "--lease", "5"]).await;
+    let mut shops = Vec::new();
+    for name in ["removed", "overwritten"] {
+        let shop = plant(&cluster, name).await;
+        let hold = shop.run("hold list").await;
+        shop.run(&format!("hold release {}", hold["hold"].as_str().unwrap()))
+            .await;
+        shop.run("conversation create --ref other --visitor bert --title first --purpose support")
+            .await;
+        for text in ["wife", "typo"] {
+            shop.append("other", "support", text).await;
+        }
+        shop.run("conversation update --ref other --label kept --label again --field kept=1")
+            .await;
+        for line in ["--unlabel again", "--label again --field kept=2"] {
+            shop.run(&format!("conversation update --ref other {line}")).await;
+        }
+        shop.run(&format!("subject set {PERSON} --purpose marketing interest=tea"))
+            .await;
+        shops.push(shop);
+    }
+    let data = back_up(&cluster).await;
+
+    let (reference, label) = (marker(Value::ExternalRef), marker(Value::Label));
+    let chat = format!("--ref {reference} --purpose marketing");
+    for (shop, new) in shops.iter().zip(["", "new"]) {
+        for seq in 1..=6 {
+            shop.run(&match new {
+                "" => format!("redact {chat} --seq {seq} --reason other"),
+                _ => format!("subject rectify {chat} --seq {seq} --text {new}"),
+            })
+            .await;
+        }
+        rename(shop, &reference, "marketing", new).await.unwrap();
+        rename(shop, "other", "support", new).await.unwrap();
+        for line in [
+            format!("conversation update {chat} --unlabel {label} --field lead={new}"),
+            format!("subject set {PERSON} --purpose marketing email={new}"),
+            format!("subject set {PERSON} --purpose marketing interest=tea"),
+            "edit --ref other --seq 1 --text wife --about wife".to_owned(),
+            "edit --ref other --seq 2 --text type".to_owned(),
+            // A later hold does not keep what was gone.
+            format!("hold place --subject {PERSON} --ground legal-claims --review 2099-01-31"),
+            // The last binding write shows when all of them are backed up.
+            "subject complete bert --purpose marketing".to_owned(),
+        ] {
+            shop.run(&line).await;
+        }
+    }
+    until_true("the journal is backed up", async || {
+        shops[1].run("subject show bert").await["backed_up"] == true
+    })
+    .await;
+    cluster.stop().await;
+
+    let node = restore(&cluster, &data).await;
+    for mut shop in shops {
+        shop.endpoint = Some(node.endpoint());
+        assert_eq!(shop.run("policy confirm-restore").await["removed_values"], 5);
+        let dump = Dump::of_person(&shop, "").await;
+        let is_lost = |it: Value| it.duties().restore == Duty::By(Restore::Journal) || it == Value::Hold;
+        assert_eq!(all(|it| !dump.has(it)), all(is_lost));
+        assert!(
+            dump.contains("tea")
+                && shop
+                    .lines("recipient pull --recipient crm")
+                    .await
+                    .iter()
+                    .all(|it| it["kind"] != "UPDATE")
+        );
+        shop.assert_texts("--ref other", &["REDACTED", "typo"]).await;
+        let other = shop.run("conversation show --ref other").await;
+        assert_eq!(other["title"].as_str().unwrap_or_default(), "");
+        assert_eq!(
+            (&other["labels"], &other["fields"]["kept"]),
+            (&serde_json::json!(["again", "kept"]), &"2".into())
+        );
+    }
+}
