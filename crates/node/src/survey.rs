@@ -142,7 +142,7 @@ async fn group_quorums(
                 .filter(|it| id.is_control() && it.lease_left_ms > 0)
                 .map(|it| it.node),
         );
-        quorums.push((id, newest.applied, quorum));
+        quorums.push((id, newest, quorum));
     }
     let deadline = Instant::now() + CATCH_UP_MAX;
     let led = Vec::from_iter(
@@ -153,10 +153,10 @@ async fn group_quorums(
     );
     loop {
         let mut behind = NodeSet::new();
-        for (id, applied, quorum) in &mut quorums {
+        for (id, newest, quorum) in &mut quorums {
             let replicating = views
                 .iter()
-                .filter(|view| view.id == id.0 && replicates(view, *applied, led.contains(&id.0)));
+                .filter(|view| view.id == id.0 && replicates(view, newest, led.contains(&id.0)));
             quorum
                 .available
                 .extend(replicating.map(|view| NodeId(view.reported_by)));
@@ -170,9 +170,15 @@ async fn group_quorums(
     }
 }
 
-/// Whether a replica has what its group had `applied`, and is in contact with the leader if there is one.
-fn replicates(view: &proto::Group, applied: u64, has_leader: bool) -> bool {
-    !view.voters.is_empty() && view.last_log >= applied && (view.leader.is_some() || !has_leader)
+/// Whether a replica has what the `newest` had applied, and is in contact with the leader if there is one. It must also
+/// have applied the same voters. They take effect before that, but a crash could bring back the former ones.
+fn replicates(view: &proto::Group, newest: &proto::Group, has_leader: bool) -> bool {
+    let voters = |view| voter_sets(view, NodeSet::new());
+    !view.voters.is_empty()
+        && view.last_log >= newest.applied
+        && view.applied >= newest.membership_index
+        && voters(view) == voters(newest)
+        && (view.leader.is_some() || !has_leader)
 }
 
 /// Returns the groups that are loaded, each with its voters as far as this node knows them without asking.
@@ -231,8 +237,22 @@ mod tests {
             leader,
             ..Default::default()
         };
-        assert!(replicates(&view(7, Some(1)), 7, true) && replicates(&view(7, None), 7, false));
-        assert!(!replicates(&view(6, Some(1)), 7, true) && !replicates(&view(7, None), 7, true));
+        let newest = &proto::Group {
+            applied: 7,
+            ..view(8, Some(1))
+        };
+        assert!(replicates(&view(7, Some(1)), newest, true) && replicates(&view(7, None), newest, false));
+        assert!(!replicates(&view(6, Some(1)), newest, true) && !replicates(&view(7, None), newest, true));
+        let before_a_change = proto::Group {
+            voters: vec![1, 2],
+            ..view(7, Some(1))
+        };
+        assert!(!replicates(&before_a_change, newest, true));
+        let uncommitted = proto::Group {
+            membership_index: 8,
+            ..newest.clone()
+        };
+        assert!(!replicates(&uncommitted, &uncommitted, true));
     }
 
     #[test]

@@ -32,6 +32,7 @@ pub fn describe(shared: &NodeContext, handle: &GroupHandle) -> Result<proto::Gro
             .map(|side| proto::Voters { node_ids: ids(side) })
             .collect(),
         learners: members.learners().map(|learner| learner.0).collect(),
+        membership_index: members.index.unwrap_or_default(),
         term: status.leadership.term,
         last_log: status.last_log.unwrap_or_default(),
         applied: index(status.applied),

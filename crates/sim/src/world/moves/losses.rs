@@ -122,8 +122,26 @@ impl World {
                 };
                 running().all(|node| node.serves()) && (0..=settings::DATA_GROUPS).all(has_leader)
             },
-        )?;
+        )
+        .map_err(|violation| format!("{violation}{}", self.describe_replicas()))?;
         self.serve_without_all(&down)
+    }
+
+    /// Returns a line for each group on each running node.
+    fn describe_replicas(&self) -> String {
+        let mut lines = String::new();
+        for (node, core) in self.nodes.iter().filter_map(|node| Some((node, node.core()?))) {
+            for replica in (0..=settings::DATA_GROUPS).filter_map(|id| core.raft().group(GroupId(id))) {
+                let (id, serves, members) = (node.id, node.serves(), replica.leadership().members);
+                lines += &format!(
+                    "\n    node {id}, serves: {serves}, group {}: voters {:?}, joint {:?}",
+                    replica.id(),
+                    members.voters,
+                    members.joint
+                );
+            }
+        }
+        lines
     }
 
     /// Weakens the cluster, and stops as many nodes as are approved then.

@@ -216,7 +216,8 @@ fn a_rolled_back_node_never_votes_again() {
 
 #[test]
 fn approved_stops_and_losses_between_repairs_lose_nothing() {
-    for seed in 1..=2 {
+    // Seed 99 found a tolerance that relied on a change of voters which was not committed.
+    for seed in [1, 2, 99] {
         assert_eq!(stop_and_lose(seed, ok_to_stop), Ok(()), "seed {seed}");
     }
 }
