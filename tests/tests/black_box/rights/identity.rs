@@ -13,6 +13,7 @@ pub(super) fn scenarios(cluster: &Cluster) -> Vec<Scenario<'_>> {
     vec![
         Box::pin(a_revocation_covers_spellings_and_visitors(cluster)),
         Box::pin(staff_read_no_notes_about_their_own_visitor(cluster)),
+        Box::pin(a_tail_has_no_notes_once_the_readers_visitor_joins(cluster)),
         Box::pin(an_old_token_does_not_store_an_erased_agent(cluster)),
         Box::pin(a_case_rectifies_only_its_persons_messages(cluster)),
     ]
@@ -91,6 +92,23 @@ async fn staff_read_no_notes_about_their_own_visitor(cluster: &Cluster) {
     shop.assert_texts(&format!("--ref hr {token}"), &["help", "thanks"])
         .await;
     assert_eq!(shop.lines(&format!("inbox {token}")).await.len(), 0);
+    loop {
+        if let eunoe_client::TailEvent::Message(message) = next_event(&mut tail).await.unwrap() {
+            return assert_eq!((message.seq, message.private), (2, false));
+        }
+    }
+}
+
+async fn a_tail_has_no_notes_once_the_readers_visitor_joins(cluster: &Cluster) {
+    let shop = Tenant::with_policy(cluster, "late-visitor").await;
+    shop.chat("guest").await;
+    shop.run("subject link guest staff").await;
+    shop.chat("anna").await;
+    shop.run("conversation assign --ref anna staff").await;
+    let mut tail = caught_up(&shop.client_of("agent", "staff").await, "anna", "support", 1).await;
+    shop.run("conversation add --ref anna --visitor guest").await;
+    shop.run("append --ref anna --private --text secret").await;
+    shop.append("anna", "support", "thanks").await;
     loop {
         if let eunoe_client::TailEvent::Message(message) = next_event(&mut tail).await.unwrap() {
             return assert_eq!((message.seq, message.private), (2, false));

@@ -305,7 +305,19 @@ impl Watched {
         self.chat
             .ledger
             .note_delivery(visit.as_ref(), self.conversation(), &page)?;
-        self.chat.cipher.decrypt_page(&self.conversation().id, &page)
+        let (id, messages) = (
+            &self.conversation().id,
+            self.chat.cipher.decrypt_page(&self.conversation().id, &page)?,
+        );
+        // A visitor who is linked to the reader may have joined since the start, and then the reader sees no notes.
+        if self.read.viewer().member.is_some() && messages.iter().any(|it| it.is_private) {
+            let tenant = self.chat.context.known_tenant(tenant).await?;
+            let viewer = Box::pin(self.chat.gate.viewer(&tenant, &caller.reader()?, id)).await?;
+            if viewer.is_some_and(|it| it.is_visitor) {
+                return Err(policy_changed());
+            }
+        }
+        Ok(messages)
     }
 
     /// Returns whether a key that encrypts any of the conversation was fenced since the last call.
