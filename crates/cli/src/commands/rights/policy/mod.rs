@@ -1,6 +1,7 @@
 //! `eunoe policy …`: manages the processing policy.
 
 pub(crate) mod file;
+mod init;
 mod restore;
 #[cfg(test)]
 mod round_trip_test;
@@ -32,6 +33,8 @@ const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
 /// `eunoe policy …`
 #[derive(Subcommand)]
 pub(crate) enum PolicyCommand {
+    /// Write a commented policy to start from, with masking and expiry on. It needs no cluster
+    Init(init::InitArgs),
     /// Replace the whole policy with a TOML file (role dpo). From the first policy on, the cluster rejects
     /// undeclared purposes
     Apply {
@@ -80,6 +83,7 @@ pub(crate) enum Rule {
 /// Runs the subcommand.
 pub(crate) async fn run(global: &Global, command: PolicyCommand) -> Result<(), Failure> {
     match command {
+        PolicyCommand::Init(arguments) => init::run(global, &arguments),
         PolicyCommand::Apply {
             file,
             after,
