@@ -152,6 +152,8 @@ capabilities! {
         WaitingErasures,
         /// A changed title has a purpose, and the journal has the losses of titles, labels, fields and attributes.
         ValueJournal,
+        /// A breach keeps the highest figures that were reported.
+        BreachTotals,
     }
 }
 

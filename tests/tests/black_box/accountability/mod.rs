@@ -1,5 +1,6 @@
 //! Recipients, the access ledger, breaches and reports, on three nodes.
 
+mod breach_totals;
 mod breaches;
 mod ledger;
 mod outbox;

@@ -3,15 +3,15 @@
 use eunoe_chat::gate::subject::{ID_BYTES, TEXT_BYTES_MAX};
 use eunoe_chat::ledger::names::accessor;
 use eunoe_chat::page_token::{decode_token, encode_token};
-use eunoe_chat::records::{Opened, retry_conflicts, unchanged};
+use eunoe_chat::records::{Opened, is_conflict, retry_conflicts, unchanged};
 use eunoe_chat::storage::reach::Reach;
 use eunoe_chat::wire::{bounded, id16, optional_time, stored_time, timestamp};
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
 use eunoe_core::{Capability, control};
 use eunoe_proto::accountability::{
-    Breach, BreachRisk, BreachScope, ListBreachesRequest, ListBreachesResponse, OpenBreachRequest,
-    OpenBreachResponse, UpdateBreachRequest, UpdateBreachResponse,
+    Breach, BreachRisk, BreachScope, BreachTotals, ListBreachesRequest, ListBreachesResponse,
+    OpenBreachRequest, OpenBreachResponse, UpdateBreachRequest, UpdateBreachResponse,
 };
 use eunoe_proto::record::StoredBreach;
 use eunoe_types::{ErrorCode, Kid, NodeId, Role, TenantId, TimeMs, limits};
@@ -157,6 +157,7 @@ impl AccountabilityService {
         let stored = StoredBreach {
             breach: Some(breach.clone()),
             readers: readers.iter().map(|kid| kid.0.to_vec().into()).collect(),
+            reported: None,
         };
         self.store_breach(
             RecordName::new(Collection::Breach, tenant, id),
@@ -261,13 +262,56 @@ impl AccountabilityService {
 
     async fn try_update_breach(&self, tenant: &TenantId, request: &UpdateBreachRequest) -> ApiResult<Breach> {
         let mut read = self.named_breach(tenant, &request.breach_id).await?;
-        let breach = updated(read.value.breach.take().unwrap_or_default(), request.clone());
+        let old = read.value.breach.take().unwrap_or_default();
+        let (since, until) = (old.since_time, old.until_time);
+        let breach = updated(old, request.clone());
+        // A period that is only closed or extended still includes what was counted.
+        let end = until.or(read.value.reported.and_then(|it| it.time));
+        if stored_time(breach.since_time) > stored_time(since)
+            || breach
+                .until_time
+                .is_some_and(|it| stored_time(Some(it)) < stored_time(end))
+        {
+            read.value.reported = None;
+        }
         let now = stored_time(self.context.now());
         validate(&breach, now)?;
         read.value.breach = Some(breach.clone());
         self.store_breach(read.name.clone(), unchanged(Some(&read)), &read.value)
             .await?;
         Ok(with_deadline(breach, now))
+    }
+
+    /// Stores a report's figures if they are the highest so far, and returns the highest.
+    pub(super) async fn keep_totals(
+        &self,
+        read: &Opened<StoredBreach>,
+        new: BreachTotals,
+    ) -> ApiResult<BreachTotals> {
+        let old = read.value.reported.unwrap_or_default();
+        let records = self.context.records();
+        if (new.subjects <= old.subjects && new.records <= old.records)
+            || !records.supports(Capability::BreachTotals).await?
+        {
+            return Ok(old);
+        }
+        let reported = BreachTotals {
+            time: new.time,
+            subjects: new.subjects.max(old.subjects),
+            records: new.records.max(old.records),
+        };
+        let stored = StoredBreach {
+            reported: Some(reported),
+            ..read.value.clone()
+        };
+        match records
+            .write_binding(read.name.owner, vec![records.replace(read, &stored)?])
+            .await
+        {
+            // Another report has stored its figures, or the period has changed during the scan.
+            Err(error) if is_conflict(&error) => Ok(reported),
+            written => written.map(|()| reported),
+        }
     }
 
     /// Starts a call about the breach with this id.

@@ -7,7 +7,7 @@ use eunoe_chat::ledger::flush::RETENTION_CLASS;
 use eunoe_chat::wire::{stored_time, timestamp};
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::control;
-use eunoe_proto::accountability::{Breach, BreachReport, BreachScope};
+use eunoe_proto::accountability::{Breach, BreachReport, BreachScope, BreachTotals};
 use eunoe_proto::policy::{ProcessingPolicy, Purpose};
 use eunoe_types::{Kid, NodeId, TenantId, TimeMs};
 
@@ -127,6 +127,23 @@ impl AccountabilityService {
         );
         report.limitations.extend(limitations);
         report.time = self.context.now();
+        let totals = BreachTotals {
+            time: report.time,
+            subjects: report.subjects,
+            records: report.records,
+        };
+        let highest = self.keep_totals(&read, totals).await?;
+        if highest.subjects > report.subjects || highest.records > report.records {
+            let sentence = format!(
+                "The report of {} had higher figures, which still apply: people {}, records {}. People have since \
+                 been erased, or entries have expired.",
+                date(stored_time(highest.time)),
+                highest.subjects,
+                highest.records
+            );
+            report.limitations.insert(0, sentence);
+            report.earlier = Some(highest);
+        }
         report.summary = drafts::summary(&breach);
         report.authority_draft = drafts::for_authority(&report, &breach);
         report.people_draft = drafts::for_people(&report, &breach);
