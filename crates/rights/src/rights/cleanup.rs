@@ -229,7 +229,7 @@ impl RightsService {
         self.commit(&family, false).await
     }
 
-    /// Redacts a person's messages of ended purposes that no purpose key encrypts.
+    /// Redacts the messages by or about a person, of ended purposes that no purpose key encrypts.
     async fn redact_unkeyed(
         &self,
         Target {
@@ -255,7 +255,9 @@ impl RightsService {
             let is_author =
                 message.author.kid == person && message.keys.iter().any(|refs| refs.contains(person));
             let is_visitor = message.author.kid == person && message.author.kind == ParticipantKind::Visitor;
-            if !(is_principal || is_author || is_visitor)
+            // A redaction takes the whole message, so every part must be about the person.
+            let is_about = message.keys.iter().all(|refs| refs.contains(person));
+            if !(is_principal || is_author || is_visitor || is_about)
                 || has_ended.get(usize::from(message.row.purpose)) != Some(&true)
             {
                 return Ok(false);
