@@ -56,7 +56,7 @@ impl ServiceState {
         let cached = shared.config.limits.cached_conversations;
         Self {
             hub: Arc::new(Hub::new(shared.key_changes.clone())),
-            rules: Arc::new(RuleCache::new(cached)),
+            rules: Arc::new(RuleCache::new(cached, shared.config.limits.require_policy)),
             ledger: Arc::new(Ledger::new(shared.boot, cached)),
         }
     }

@@ -17,7 +17,9 @@ pub struct Rules {
     pub(crate) settings_index: u64,
     /// The bytes that its quota leaves, as far as the nodes have reported their writes. `None` without a quota.
     pub(crate) quota_left: Option<u64>,
-    /// Whether it has a policy, or any of its subjects a status. Otherwise everything is permitted.
+    /// Whether this node requires a policy, and the tenant has none.
+    pub lacks_policy: bool,
+    /// Whether it has or needs a policy, or any of its subjects has a status. Otherwise everything is permitted.
     pub is_active: bool,
     /// Set while a restore is unconfirmed: the time of the last change that it kept.
     pub unconfirmed_since: Option<TimeMs>,
@@ -37,6 +39,8 @@ pub enum Involvement {
 pub enum Refusal {
     /// A restore may have lost withdrawals or restrictions.
     RestoreUnconfirmed,
+    /// The node requires a policy, and the tenant has none.
+    PolicyRequired,
     /// The person is restricted.
     Restricted,
     /// The policy does not have the purpose.
@@ -49,7 +53,8 @@ pub enum Refusal {
 
 impl Refusal {
     /// All refusals.
-    pub(crate) const ALL: [Self; 5] = [
+    pub(crate) const ALL: [Self; 6] = [
+        Self::PolicyRequired,
         Self::RestoreUnconfirmed,
         Self::Restricted,
         Self::PurposeUndeclared,
@@ -79,6 +84,10 @@ impl From<Refusal> for ApiError {
             Refusal::RestoreUnconfirmed => Self::precondition(
                 "RESTORE_UNCONFIRMED",
                 "the cluster was restored, and the tenant's DPO has not confirmed the restore",
+            ),
+            Refusal::PolicyRequired => Self::precondition(
+                "POLICY_REQUIRED",
+                "the cluster requires a processing policy, and the tenant has none; see `eunoe policy init`",
             ),
             Refusal::Restricted => {
                 Self::precondition("RESTRICTED", "processing of a person's data is restricted")
@@ -134,6 +143,9 @@ impl Rules {
     ) -> Result<(), Refusal> {
         if self.unconfirmed_since.is_some() {
             return Err(Refusal::RestoreUnconfirmed);
+        }
+        if self.lacks_policy {
+            return Err(Refusal::PolicyRequired);
         }
         let purpose = self.purpose(name);
         if is_restricted(status) && !purpose.is_some_and(|purpose| purpose.restriction_exception) {

@@ -30,6 +30,7 @@ pub struct RuleCache {
     /// The number of the last change that was applied to the entries. Held while entries are added or
     /// removed.
     last_change: Mutex<u64>,
+    requires_policy: bool,
     rules: Cache<Kid, Arc<Rules>>,
     /// `None` for a key without a status.
     statuses: Cache<Kid, Option<Arc<CachedStatus>>>,
@@ -37,9 +38,10 @@ pub struct RuleCache {
 
 impl RuleCache {
     /// Creates a cache for the people of this many conversations.
-    pub(crate) fn new(conversations: usize) -> Self {
+    pub(crate) fn new(conversations: usize, requires_policy: bool) -> Self {
         Self {
             last_change: Mutex::new(0),
+            requires_policy,
             rules: Cache::new(TENANTS),
             statuses: Cache::new(conversations.saturating_mul(2)),
         }
@@ -92,6 +94,7 @@ impl RuleCache {
                 settings: Settings::default(),
                 settings_index: 0,
                 quota_left: None,
+                lacks_policy: false,
                 is_active: control::rights(view, &tenant)?.is_some(),
                 unconfirmed_since: control::unconfirmed_since(view, &tenant)?,
             };
@@ -106,6 +109,8 @@ impl RuleCache {
                 None => return Ok(Arc::new(rules)),
             }
         }
+        rules.lacks_policy = self.requires_policy && rules.settings.policy.is_none();
+        rules.is_active |= rules.lacks_policy;
         // After `read_at`, so that any later change evicts the entry.
         let name = usage_name(tenant);
         if let Some(stored) = records

@@ -41,6 +41,8 @@ pub struct Limits {
     pub uploads_kept_s: u32,
     /// Free disk space at which new data is refused. `None` derives it from the size of the volume.
     pub disk_reserve_bytes: Option<u64>,
+    /// Whether a tenant without a processing policy may neither store nor read content.
+    pub require_policy: bool,
 }
 
 impl Default for Limits {
@@ -71,6 +73,7 @@ impl Default for Limits {
             },
             uploads_kept_s: 24 * 3_600,
             disk_reserve_bytes: None,
+            require_policy: false,
         }
     }
 }
@@ -187,6 +190,9 @@ pub(super) struct LimitsFile {
     /// Free disk space at which calls that add data are refused. At most half the volume is reserved, and 0 turns the
     /// reserve off. Default: a tenth of the volume and at least 2 GiB, or 192 MiB on a development node.
     disk_reserve_bytes: Option<u64>,
+    /// Refuses to store or serve the content of a tenant without a processing policy, which has no purpose check and
+    /// no access ledger. Erasure and a person's export keep working. Set it on every node.
+    require_policy: Option<bool>,
 }
 
 impl LimitsFile {
@@ -230,6 +236,7 @@ impl LimitsFile {
             },
             uploads_kept_s: self.uploads_kept_s.unwrap_or(default.uploads_kept_s),
             disk_reserve_bytes: self.disk_reserve_bytes,
+            require_policy: self.require_policy.unwrap_or(default.require_policy),
         }
     }
 }
