@@ -13,7 +13,7 @@ use eunoe_types::limits;
 use tokio::task::{JoinError, JoinSet};
 
 use crate::chat::part_bytes;
-use crate::ending::Ending;
+use crate::ending::{Ending, Warning};
 use crate::place::Place;
 use crate::tally::Tally;
 
@@ -268,7 +268,10 @@ async fn finish(chats: Vec<CreatedChat>, client: &Client, tally: &Tally) -> Resu
             }
         }
         match calls.join_next().await.map(joined) {
-            Some(Ok(is_closed)) => {
+            Some(Ok((place, (is_closed, warnings)))) => {
+                for (field, problem) in warnings {
+                    tally.warnings().add(place, field, problem);
+                }
                 if is_closed {
                     tally.conversation_closed();
                 }
@@ -280,9 +283,9 @@ async fn finish(chats: Vec<CreatedChat>, client: &Client, tally: &Tally) -> Resu
     }
 }
 
-async fn end(ending: Ending, client: Client, place: Place) -> Result<bool, Failure> {
+async fn end(ending: Ending, client: Client, place: Place) -> Result<(Place, (bool, Vec<Warning>)), Failure> {
     let sent = Box::pin(ending.send(&client)).await;
-    sent.map_err(|error| Failure::Client {
+    sent.map(|it| (place, it)).map_err(|error| Failure::Client {
         prefix: format!("{place}: "),
         error,
     })

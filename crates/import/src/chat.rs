@@ -70,6 +70,8 @@ pub(super) struct Chat {
     /// The keys of the messages that the other system has deleted. Another record may still have their text.
     pub(super) deleted_keys: Vec<String>,
     pub(super) desk: Desk,
+    /// Each visitor who is a known person, and that person.
+    pub(super) links: Vec<(String, String)>,
     pub(super) turns: Vec<Turn>,
     /// The keys whose values are not stored.
     pub(super) unknown_keys: keys::Unknown,
@@ -85,6 +87,17 @@ pub(super) struct Desk {
     pub(super) former: Vec<String>,
     pub(super) labels: Vec<String>,
     pub(super) fields: BTreeMap<String, String>,
+    /// The details whose purposes the file names. They are not among the labels and fields above.
+    pub(super) by_purpose: Vec<Details>,
+}
+
+/// The labels, fields and title that end with one purpose.
+#[derive(PartialEq, Eq)]
+pub(super) struct Details {
+    pub(super) purpose: String,
+    pub(super) labels: Vec<String>,
+    pub(super) fields: BTreeMap<String, String>,
+    pub(super) title: Option<String>,
 }
 
 /// A message to import.
@@ -154,6 +167,7 @@ impl Chat {
             is_deleted: false,
             deleted_keys: Vec::new(),
             desk: Desk::default(),
+            links: Vec::new(),
             turns: Vec::new(),
             unknown_keys: keys::Unknown::default(),
             warnings: Vec::new(),

@@ -1,26 +1,59 @@
-//! The calls that follow a conversation's messages: labels, fields, assignment, removals and closing.
+//! The calls that follow a conversation's messages: links, labels, fields, assignment, removals and closing.
 
 use eunoe_client::desk_types::{
     AssignConversationRequest, RemoveParticipantRequest, UpdateConversationRequest,
 };
-use eunoe_client::types::{Conversation, Participant, Timestamp};
-use eunoe_client::{Client, ClientError, input};
+use eunoe_client::types::{Conversation, LinkSubjectRequest, Participant, Timestamp};
+use eunoe_client::{Client, ClientError, ErrorCode, input};
 
 use crate::chat::{Chat, Desk};
+
+/// The field and the text of a warning.
+pub(super) type Warning = (&'static str, &'static str);
+
+const NOT_LINKED: Warning = (
+    "links",
+    "has a link that the cluster refused, so erasing the person misses that visitor; it needs a permitted purpose with linking",
+);
+const DETAILS_LEFT_OUT: Warning = (
+    "detail_purposes",
+    "has labels, fields or a title that may be left out; they need upgraded nodes, and a permitted purpose or a consent",
+);
+
+/// Returns a call's response, or `None` if the tenant's rules or records have refused it.
+fn accepted<T>(result: Result<T, ClientError>) -> Result<Option<T>, ClientError> {
+    match result {
+        Err(error) if matches!(error.code, ErrorCode::FailedPrecondition | ErrorCode::NotFound) => Ok(None),
+        result => result.map(Some),
+    }
+}
 
 /// What is left to do once all turns are stored.
 pub(super) struct Ending {
     pub(super) conversation_id: String,
     pub(super) purpose: String,
     pub(super) desk: Desk,
+    pub(super) links: Vec<(String, String)>,
     pub(super) is_closing: bool,
     pub(super) close_time: Option<Timestamp>,
 }
 
 impl Ending {
-    /// Makes the calls, and returns whether it closed the conversation.
-    pub(super) async fn send(self, client: &Client) -> Result<bool, ClientError> {
-        let (name, desk) = (input::by_id(self.conversation_id), self.desk);
+    /// Makes the calls, and returns whether it closed the conversation, and its warnings.
+    pub(super) async fn send(self, client: &Client) -> Result<(bool, Vec<Warning>), ClientError> {
+        let (name, desk, mut warnings) = (input::by_id(self.conversation_id), self.desk, Vec::new());
+        for (visitor, person) in self.links {
+            let request = LinkSubjectRequest {
+                visitor,
+                person,
+                ..Default::default()
+            };
+            warnings.extend(
+                accepted(client.link_subject(request).await)?
+                    .is_none()
+                    .then_some(NOT_LINKED),
+            );
+        }
         if !desk.labels.is_empty() || !desk.fields.is_empty() {
             let request = UpdateConversationRequest {
                 conversation: Some(name.clone()),
@@ -31,6 +64,23 @@ impl Ending {
                 ..Default::default()
             };
             client.update_conversation(request).await?;
+        }
+        for details in desk.by_purpose {
+            let request = UpdateConversationRequest {
+                conversation: Some(name.clone()),
+                purpose: details.purpose.clone(),
+                add_labels: details.labels,
+                fields: details.fields,
+                title: details.title,
+                only_if_unset: true,
+                per_purpose: true,
+                ..Default::default()
+            };
+            // Release 0.2.0 ignores all but a conversation's first such call, and names no purposes.
+            let stored = accepted(client.update_conversation(request).await)?.and_then(|it| it.conversation);
+            let is_stored =
+                stored.is_some_and(|it| it.detail_purposes.iter().any(|it| it.purpose == details.purpose));
+            warnings.extend((!is_stored).then_some(DETAILS_LEFT_OUT));
         }
         if let Some(assignee) = desk.assignee {
             let request = AssignConversationRequest {
@@ -55,7 +105,7 @@ impl Ending {
                 .close_conversation_at(name, &self.purpose, self.close_time)
                 .await?;
         }
-        Ok(self.is_closing)
+        Ok((self.is_closing, warnings))
     }
 }
 

@@ -55,7 +55,13 @@ impl Erased {
 
     /// Removes listed people from a conversation, as erasing them would. Returns whether anything is left.
     pub(super) fn filter(&self, chat: &mut Chat) -> bool {
-        let is_listed = |who: &Participant| self.has_subject(&who.subject);
+        // A person's erasure includes their visitors.
+        let linked = chat.links.extract_if(.., |(visitor, person)| {
+            self.has_subject(visitor) || self.has_subject(person)
+        });
+        let linked = HashSet::<String>::from_iter(linked.map(|(visitor, _)| visitor));
+        let is_erased = |subject: &String| self.has_subject(subject) || linked.contains(subject);
+        let is_listed = |who: &Participant| is_erased(&who.subject);
         if self.has_conversation(&chat.external_ref) || chat.principal().is_some_and(is_listed) {
             return false;
         }
@@ -69,7 +75,7 @@ impl Erased {
         let removed = chat.remove_turns(|turn| is_listed(&turn.author));
         let mut emptied = 0;
         for piece in chat.turns.iter_mut().flat_map(|turn| &mut turn.pieces) {
-            if piece.about().iter().any(|subject| self.has_subject(subject)) {
+            if piece.about().iter().any(is_erased) {
                 // The other parts keep their positions, by which the cluster compares a replay.
                 *piece = Piece::Inline(input::text(""));
                 emptied += 1;

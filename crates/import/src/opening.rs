@@ -102,10 +102,11 @@ impl Opener {
             self.tally.warnings().add(place, "line", DESK_KEPT);
             desk = Desk::default();
         }
-        let ending = (is_closing || desk != Desk::default()).then(|| Ending {
+        let ending = (is_closing || desk != Desk::default() || !chat.links.is_empty()).then(|| Ending {
             conversation_id: conversation.id.clone(),
             purpose: purpose.clone(),
             desk,
+            links: std::mem::take(&mut chat.links),
             is_closing,
             close_time: chat.closed_at.map(timestamp),
         });

@@ -1,10 +1,13 @@
-//! Scans a tenant's records of one collection in all data groups.
+//! Scans a tenant's records of one collection, in the control group or in all data groups.
 
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_cluster::groups::Groups;
 use eunoe_core::data::RecordsIn;
-use eunoe_core::record::{Collection, RecordName, StoredRecord};
+use eunoe_core::record::{self, Collection, RecordName, StoredRecord};
 use eunoe_types::{Kid, VirtualShard, limits};
+
+/// Number of rows of the control group that are read per batch.
+const CONTROL_ROWS: usize = 128;
 
 /// A position in such a scan. The records of one owner are adjacent.
 pub struct Rows {
@@ -31,7 +34,7 @@ impl Rows {
         }
     }
 
-    /// Returns the next batch , which may be empty, or `None` after the last.
+    /// Returns the next batch, which may be empty, or `None` after the last.
     pub async fn next(&mut self, groups: &Groups) -> ApiResult<Option<Vec<(RecordName, StoredRecord)>>> {
         let Some(shard) = self.after.as_ref().map(RecordName::shard).or(self.shard) else {
             return Ok(None);
@@ -42,7 +45,17 @@ impl Rows {
             after: self.after.clone(),
             rows: limits::PAGE_MAX,
         };
-        let (mut rows, next) = groups.ask_from(shard, query).await?;
+        let (mut rows, next) = match self.collection.is_control() {
+            true => {
+                let (control, after) = (groups.control(), self.after.as_ref());
+                (
+                    control
+                        .with_view(|view| record::scan_all(view, self.collection, after, CONTROL_ROWS))??,
+                    None,
+                )
+            }
+            false => groups.ask_from(shard, query).await?,
+        };
         self.scanned += rows.len() as u64;
         self.after = rows.last().map(|(name, _)| name.clone());
         self.shard = next;

@@ -10,6 +10,7 @@ use eunoe_core::data::{
     Viewer,
 };
 use eunoe_custody::Tenant;
+use eunoe_proto::chat::DetailPurpose;
 use eunoe_proto::record::{ChangeKind, Details};
 use eunoe_types::{ConversationId, Kid, Seq, TenantId, TimeMs};
 use futures::future::try_join_all;
@@ -68,6 +69,8 @@ pub struct DeskView {
     pub removed: Vec<usize>,
     /// Labels and custom fields.
     pub details: Details,
+    /// The purposes of those, and of a changed title.
+    pub detail_purposes: Vec<DetailPurpose>,
     /// The last message that each participant has read.
     pub read_markers: Vec<(usize, Seq)>,
 }

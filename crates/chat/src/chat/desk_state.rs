@@ -3,6 +3,7 @@
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::data::Viewer;
 use eunoe_core::record::RecordName;
+use eunoe_proto::chat::DetailPurpose;
 use eunoe_proto::record::{Details, ReadMarker};
 use eunoe_types::{ConversationId, Seq, limits};
 
@@ -13,6 +14,35 @@ use crate::records::{Opened, Records};
 use crate::storage::content::{Naming, ROW_CONVERSATION};
 use crate::storage::encrypted::{EncryptedView, ObsoletePurpose};
 use crate::storage::naming::marker_name;
+
+fn is_served(record: &Opened<Details>, obsolete: &[ObsoletePurpose]) -> bool {
+    let purpose = obsolete
+        .iter()
+        .find(|it| record.name.id.first() == Some(&it.number));
+    purpose.is_none_or(|it| it.current_key.is_some_and(|key| record.refs.contains(key)))
+}
+
+/// Names the details of a record, or only states that it has some that are withheld.
+fn purpose_of(record: &Opened<Details>, purposes: &[String], is_served: bool) -> Option<DetailPurpose> {
+    let (purpose, details) = (
+        purposes.get(usize::from(*record.name.id.first()?))?.clone(),
+        &record.value,
+    );
+    let named = DetailPurpose {
+        labels: details.labels.clone(),
+        fields: details.fields.keys().cloned().collect(),
+        title: !details.title.is_empty(),
+        ..DetailPurpose::default()
+    };
+    match is_served {
+        true => Some(DetailPurpose { purpose, ..named }),
+        false => (named != DetailPurpose::default()).then(|| DetailPurpose {
+            purpose,
+            withheld: true,
+            ..DetailPurpose::default()
+        }),
+    }
+}
 
 /// Returns the records of a conversation's labels and fields, without those of obsolete purposes.
 pub async fn stored_details(
@@ -25,12 +55,7 @@ pub async fn stored_details(
         let (page, last) = records
             .fetch_page_permitted::<Details>(prefix, after.as_ref(), limits::PAGE_MAX)
             .await?;
-        found.extend(page.into_iter().filter(|record| {
-            let purpose = obsolete
-                .iter()
-                .find(|it| record.name.id.first() == Some(&it.number));
-            purpose.is_none_or(|it| it.current_key.is_some_and(|key| record.refs.contains(key)))
-        }));
+        found.extend(page.into_iter().filter(|record| is_served(record, obsolete)));
         after = last;
         if after.is_none() {
             return Ok(found);
@@ -68,7 +93,13 @@ impl ChatService {
         if let (Some(name), MaybeErased::Ok(naming)) = (permitted.details(), &mut view.naming)
             && sight.desk.has_records
         {
-            details = merged(&stored_details(self.context.records(), &name, &permitted.obsolete).await?);
+            let mut stored = stored_details(self.context.records(), &name, &[]).await?;
+            let purposes = stored.iter().filter(|_| !viewer.is_visitor);
+            let purposes =
+                purposes.filter_map(|it| purpose_of(it, &view.purposes, is_served(it, &permitted.obsolete)));
+            view.desk.detail_purposes = purposes.collect();
+            stored.retain(|it| is_served(it, &permitted.obsolete));
+            details = merged(&stored);
             if !details.title.is_empty() {
                 naming.title = std::mem::take(&mut details.title);
             }

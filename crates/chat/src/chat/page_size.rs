@@ -38,7 +38,12 @@ impl ConversationView {
             MaybeErased::Erased => 0,
         };
         let participants: usize = self.participants.iter().map(participant_bytes).sum();
-        let details = prost::Message::encoded_len(&self.desk.details);
+        let purposes = self
+            .desk
+            .detail_purposes
+            .iter()
+            .map(|it| prost::Message::encoded_len(it) + 4);
+        let details = prost::Message::encoded_len(&self.desk.details) + purposes.sum::<usize>();
         ITEM_OVERHEAD
             + naming
             + participants

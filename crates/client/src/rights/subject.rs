@@ -9,6 +9,8 @@ calls! {
     SubjectServiceClient {
         /// Returns a person's decisions, restriction and links.
         get_subject(GetSubjectRequest) -> GetSubjectResponse;
+        /// Returns one page of the counts of what a tenant stores apart from its conversations.
+        get_inventory(GetInventoryRequest) -> GetInventoryResponse;
         /// Replaces a message's content on behalf of the controller, also in a closed conversation and under
         /// restriction. Generates a random request id if it is empty.
         rectify_message(RectifyMessageRequest.request_id) -> RectifyMessageResponse;

@@ -46,6 +46,10 @@ impl SubjectService for Subjects {
         Err(Status::unimplemented("not scripted"))
     }
 
+    async fn get_inventory(&self, _: Request<GetInventoryRequest>) -> Answer<GetInventoryResponse> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn get_subject(&self, _: Request<GetSubjectRequest>) -> Answer<GetSubjectResponse> {
         Err(Status::unimplemented("not scripted"))
     }

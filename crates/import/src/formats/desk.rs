@@ -1,15 +1,17 @@
-//! The assignee, former participants, labels and custom fields in the native format.
+//! The assignee, former participants, labels, custom fields and links in the native format.
 //!
 //! Files from other systems use the same keys for other structures. A value of another type therefore stays
 //! an unknown key.
 
 use eunoe_client::input;
 use eunoe_client::types::{Participant, ParticipantKind};
+use eunoe_types::limits;
 use serde_json::Value;
 
 use super::fields;
 use super::parts::Object;
-use crate::chat::Chat;
+use crate::chat::{Chat, Details};
+use crate::keys;
 use crate::place::{Malformed, malformed};
 
 /// Maximum number of labels, and of fields.
@@ -17,6 +19,8 @@ const ITEMS_MAX: usize = 32;
 /// Maximum length of a label or of a field's name.
 const NAME_BYTES_MAX: usize = 64;
 const VALUE_BYTES_MAX: usize = 1_024;
+/// Maximum number of links in a line.
+const LINKS_MAX: usize = 10_000;
 
 /// Sets the assignee and the former participants, and adds them to the participants.
 pub(super) fn read_people(
@@ -93,6 +97,65 @@ pub(super) fn read_details(line: &mut Object, chat: &mut Chat) -> Result<(), Mal
         if let Some(value) = fields::label(&value, "fields", VALUE_BYTES_MAX)? {
             chat.desk.fields.insert(name, value);
         }
+    }
+    Ok(())
+}
+
+/// Moves the labels, fields and title whose purposes the line names to those purposes.
+pub(super) fn read_purposes(line: &mut Object, chat: &mut Chat) -> Result<(), Malformed> {
+    let all = line.list("detail_purposes", limits::PURPOSES_MAX, |value| {
+        let mut object = Object::of(value)?;
+        let purpose = object.label("purpose", limits::PURPOSE_BYTES_MAX)?;
+        let purpose = purpose.filter(|it| chat.purposes.contains(it));
+        let name = |name: Value| Ok(fields::label(&name, "", NAME_BYTES_MAX)?.unwrap_or_default());
+        let (labels, names) = (
+            object.list("labels", ITEMS_MAX, name)?,
+            object.list("fields", ITEMS_MAX, name)?,
+        );
+        let (desk, has_title) = (&chat.desk, keys::is_set(&object.take("title")));
+        // What the line does not have was removed from it deliberately.
+        let details = Details {
+            purpose: purpose
+                .ok_or_else(|| malformed("purpose", "is not one of the conversation's purposes"))?,
+            labels: labels.into_iter().filter(|it| desk.labels.contains(it)).collect(),
+            fields: desk
+                .fields
+                .clone()
+                .into_iter()
+                .filter(|(name, _)| names.contains(name))
+                .collect(),
+            title: Some(chat.title.clone()).filter(|it| has_title && !it.is_empty()),
+        };
+        chat.unknown_keys.count("detail_purposes[].", &object.0);
+        Ok(details)
+    })?;
+    for (at, details) in all.iter().enumerate() {
+        if all[..at].iter().any(|it| it.purpose == details.purpose) {
+            return Err(malformed("detail_purposes", "names a purpose twice"));
+        }
+        chat.desk.labels.retain(|it| !details.labels.contains(it));
+        chat.desk
+            .fields
+            .retain(|name, _| !details.fields.contains_key(name));
+        if details.title.is_some() {
+            chat.title.clear();
+        }
+    }
+    chat.desk.by_purpose = all;
+    Ok(())
+}
+
+/// Sets the links of visitors to known people.
+pub(super) fn read_links(line: &mut Object, chat: &mut Chat) -> Result<(), Malformed> {
+    let links = line.0.get("links").and_then(Value::as_array);
+    if links.is_some_and(|links| links.iter().any(|it| it.get("visitor").is_some())) {
+        chat.links = line.list("links", LINKS_MAX, |value| {
+            let mut object = Object::of(value)?;
+            let mut reference = |key| object.reference(key)?.ok_or_else(|| fields::missing(key));
+            let link = (reference("visitor")?, reference("person")?);
+            chat.unknown_keys.count("links[].", &object.0);
+            Ok(link)
+        })?;
     }
     Ok(())
 }

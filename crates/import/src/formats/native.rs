@@ -47,6 +47,8 @@ pub(super) fn parse(place: Place, text: &str, settings: &Settings) -> Result<Cha
     })?;
     desk::read_people(&mut line, former, &mut chat)?;
     desk::read_details(&mut line, &mut chat)?;
+    desk::read_purposes(&mut line, &mut chat)?;
+    desk::read_links(&mut line, &mut chat)?;
     match line.0.get("turns") {
         Some(Value::Array(_)) => {}
         Some(_) => return Err(malformed("turns", "is not a list")),

@@ -119,7 +119,7 @@ impl DeskService {
         change: &UpdateConversationRequest,
     ) -> ApiResult<ConversationView> {
         if let Some(title) = &change.title {
-            if change.only_if_unset {
+            if change.only_if_unset && !change.per_purpose {
                 return Err(ApiError::invalid("title", "must not be set with only_if_unset"));
             }
             bounded("title", title, 0, limits::TITLE_BYTES_MAX)?;
@@ -153,7 +153,13 @@ impl DeskService {
         )
         .await?;
         if change.only_if_unset {
-            let titles = stored.iter().filter(|it| it.value.has_only_title).count();
+            let (prefix, titles) = match change.per_purpose {
+                true => (purpose_details_name(id, cached.purpose(target.2)?, None), 0),
+                false => (
+                    details_name(id),
+                    stored.iter().filter(|it| it.value.has_only_title).count(),
+                ),
+            };
             if records.fetch_rows(&prefix, None, titles + 1).await?.len() > titles {
                 return Ok((cached, None));
             }

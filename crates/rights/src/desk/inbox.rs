@@ -6,7 +6,7 @@ use eunoe_chat::page_token::{decode_cursor, encode_cursor, invalid_token};
 use eunoe_chat::storage::reach::Reach;
 use eunoe_chat::wire::page_size;
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_proto::desk::ListInboxRequest;
+use eunoe_proto::desk::{InboxFilter, ListInboxRequest};
 use eunoe_types::{ConversationId, Kid, TenantId, TimeMs};
 
 use super::DeskService;
@@ -27,6 +27,8 @@ pub struct InboxPage {
     pub next_token: String,
     /// Where a watch continues.
     pub position: String,
+    /// How many conversations it passed over. `None` if the caller may not know.
+    pub omitted: Option<u64>,
 }
 
 /// A place in the order of activity, and a sequence number if it is that of a message.
@@ -64,7 +66,7 @@ impl DeskService {
         if self.context.keys.is_fenced(&kid) {
             return Err(ApiError::erased());
         }
-        if !purpose.is_empty() || rules.unconfirmed_since.is_some() {
+        if !purpose.is_empty() || rules.unconfirmed_since.is_some() || rules.lacks_policy {
             rules.permit_tenant(purpose)?;
         }
         Ok(kid)
@@ -86,7 +88,12 @@ impl DeskService {
         self.context.known_tenant(tenant_id).await?;
         let changes = self.indexed().await?;
         let tenant = self.desk_tenant(tenant_id, &inbox.filter.purpose).await?;
+        let only_purpose = InboxFilter {
+            purpose: inbox.filter.purpose.clone(),
+            ..InboxFilter::default()
+        };
         let mut page = InboxPage {
+            omitted: (inbox.reader == Reader::Tenant && inbox.filter == only_purpose).then_some(0),
             position: self.watch_position(tenant, changes)?.encode(),
             ..InboxPage::default()
         };
@@ -110,6 +117,9 @@ impl DeskService {
             if let Some(entry) = self.inbox_entry(&inbox, &activity.id).await? {
                 bytes += entry.conversation.response_bytes();
                 page.entries.push(entry);
+            } else if let Some(omitted) = &mut page.omitted {
+                let tenant = self.context.known_tenant(tenant_id).await?;
+                *omitted += u64::from(self.in_use(&tenant, &activity.id).await?.is_some());
             }
             if page.entries.len() == size || scanned == SCAN_MAX || bytes > RESPONSE_BYTES_MAX / 2 {
                 if activities.peek(groups).await?.is_some() {

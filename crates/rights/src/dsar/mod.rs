@@ -6,6 +6,7 @@ mod erase;
 pub mod link;
 mod lookup;
 mod mentions;
+mod moving;
 
 use std::sync::Arc;
 

@@ -26,7 +26,10 @@ impl RightsService {
     ) -> ApiResult<GetSubjectResponse> {
         let subject = self.gate.known_subject(tenant, &request.subject).await?;
         let status = self.subject_status(subject.tenant, subject.kid()?)?;
-        Ok(GetSubjectResponse { status: Some(status) })
+        Ok(GetSubjectResponse {
+            status: Some(status),
+            ..Default::default()
+        })
     }
 
     /// Restricts a person. It binds every node when this returns.

@@ -1,45 +1,30 @@
 //! Scans one tenant's records in a collection of the control group that its people or conversations own. The cost
 //! grows with the records of all tenants, so only rare calls use it. It sees this node's applied state.
 
+use eunoe_chat::call::rows::Rows;
 use eunoe_chat::records::Records;
 use eunoe_cluster::api_error::ApiResult;
-use eunoe_core::record::{self, Collection, RecordName, StoredRecord};
+use eunoe_core::record::{Collection, RecordName, StoredRecord};
 use eunoe_proto::record::Status;
 use eunoe_types::Kid;
-
-/// Number of records read per batch.
-const PAGE: usize = 128;
 
 /// A position in a collection.
 pub(super) struct TenantRecords<'a> {
     records: Records<'a>,
-    tenant: Kid,
-    collection: Collection,
-    after: Option<RecordName>,
+    rows: Rows,
 }
 
 impl<'a> TenantRecords<'a> {
     pub(super) fn new(records: Records<'a>, tenant: Kid, collection: Collection) -> Self {
         Self {
             records,
-            tenant,
-            collection,
-            after: None,
+            rows: Rows::new(tenant, collection),
         }
     }
 
     /// Returns the next batch, which may be empty, without decrypting it. `None` after the last one.
     pub(super) async fn next_rows(&mut self) -> ApiResult<Option<Vec<(RecordName, StoredRecord)>>> {
-        tokio::task::yield_now().await;
-        let control = self.records.groups.control();
-        let mut rows = control
-            .with_view(|view| record::scan_all(view, self.collection, self.after.as_ref(), PAGE))??;
-        let Some((last, _)) = rows.last() else {
-            return Ok(None);
-        };
-        self.after = Some(last.clone());
-        rows.retain(|(_, row)| row.sealed.refs.contains(self.tenant));
-        Ok(Some(rows))
+        self.rows.next(self.records.groups).await
     }
 
     /// Returns the next batch of the statuses of keys in use.

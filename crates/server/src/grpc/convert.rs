@@ -192,6 +192,7 @@ pub(super) fn conversation(view: ConversationView) -> proto::Conversation {
         read_markers,
         labels: desk.details.labels,
         fields: desk.details.fields,
+        detail_purposes: desk.detail_purposes,
         id: view.id.to_string(),
         profile: profile.into(),
         external_ref: naming.external_ref,

@@ -68,6 +68,7 @@ impl Desk {
             entries: page.entries.into_iter().map(entry).collect(),
             next_page_token: page.next_token,
             position: page.position,
+            omitted: page.omitted,
         })
     }
 

@@ -128,6 +128,7 @@ const METHODS: &[(&str, &[Row])] = &[
         "eunoe.rights.v1.SubjectService",
         &[
             ("GetSubject", ERASERS),
+            ("GetInventory", CASE_WORKERS),
             ("ExportSubject", ERASERS),
             ("RectifyMessage", WRITERS),
             ("RestrictSubject", ERASERS),

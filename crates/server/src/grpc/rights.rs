@@ -129,6 +129,33 @@ impl Rights {
         self.service.record_notice_shown(&tenant, body).await
     }
 
+    async fn subject(
+        &self,
+        caller: ClientIdentity,
+        body: proto::GetSubjectRequest,
+    ) -> ApiResult<proto::GetSubjectResponse> {
+        let tenant = tenant_for(&caller, &body.tenant, Some(&body.subject))?;
+        let visitor = body.with_person.then(|| body.subject.clone());
+        let mut response = self.service.get_subject(&tenant, body).await?;
+        if let Some(visitor) = visitor {
+            response.person = self
+                .requests
+                .linked_person(&tenant, &visitor, &auth::accessor(&caller))
+                .await?;
+        }
+        Ok(response)
+    }
+
+    async fn inventory(
+        &self,
+        caller: ClientIdentity,
+        body: proto::GetInventoryRequest,
+    ) -> ApiResult<proto::GetInventoryResponse> {
+        self.requests
+            .get_inventory(&auth::tenant(&caller, &body.tenant)?, body)
+            .await
+    }
+
     async fn consent(
         &self,
         caller: ClientIdentity,
@@ -249,7 +276,8 @@ service! {
 
 service! {
     SubjectService, for Rights {
-        get_subject(GetSubjectRequest.subject) -> GetSubjectResponse;
+        get_subject(GetSubjectRequest) -> GetSubjectResponse = subject(caller, body);
+        get_inventory(GetInventoryRequest) -> GetInventoryResponse = inventory(caller, body);
         restrict_subject(RestrictSubjectRequest) -> RestrictSubjectResponse = restrict(caller, body);
         lift_restriction(LiftRestrictionRequest.subject, accessor) -> LiftRestrictionResponse;
         object_to_purpose(ObjectToPurposeRequest.subject, accessor) -> ObjectToPurposeResponse;

@@ -344,6 +344,8 @@ pub(super) fn conversation(conversation: &Conversation) -> Value {
         head_seq: _,
         // Only states why the title and the reference are empty.
         content_state: _,
+        // It repeats the labels and the names of the fields.
+        detail_purposes: _,
     } = conversation;
     let people = |people: &[Participant]| people.iter().map(person).collect::<Value>();
     let markers = read_markers.iter().map(|ReadMarker { participant, seq }| {

@@ -227,6 +227,8 @@ pub(super) fn conversation(l: Language, number: u64, conversation: &Conversation
         head_seq: _,
         // Only states why the title and the reference are empty.
         content_state: _,
+        // It repeats the labels and the names of the fields.
+        detail_purposes: _,
     } = conversation;
     let people = |people: &[Participant]| join(people.iter().map(|each| person(l, each, subject)));
     let fields = fields

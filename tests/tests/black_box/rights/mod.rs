@@ -18,6 +18,7 @@ mod linking;
 mod masking;
 mod policy;
 mod privacy_link;
+mod required_policy;
 mod restore;
 mod restriction;
 pub(crate) mod scenario;

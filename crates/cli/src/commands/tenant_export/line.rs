@@ -11,11 +11,13 @@ use eunoe_cli_common::json::{insert_text, object, short, time_text};
 use eunoe_cli_common::output::json_line;
 use eunoe_client::types::part::Content;
 use eunoe_client::types::{
-    ContentState, Conversation, ConversationState, Data, Message, Part, Participant, ParticipantKind, Profile,
+    ContentState, Conversation, ConversationState, Data, DetailPurpose, Message, Part, Participant,
+    ParticipantKind, Profile,
 };
 use eunoe_import::RECORD_BYTES_MAX;
 use serde_json::{Value, json};
 
+use super::people::Link;
 use super::summary::Counts;
 
 /// What closes the list of turns and the object.
@@ -49,6 +51,7 @@ impl Line {
             former_participants,
             labels,
             fields,
+            detail_purposes,
             // An import renumbers the messages, and its format has no read markers.
             head_seq: _,
             read_markers: _,
@@ -56,14 +59,8 @@ impl Line {
         let (current, former) = (people(participants), people(former_participants));
         let is_peer = *profile == i32::from(Profile::Peer);
         let is_readable = *content_state == i32::from(ContentState::Ok);
-        let visitor = participants
-            .iter()
-            .find(|who| who.kind() == ParticipantKind::Visitor);
-        let has_principal = visitor
-            .or(participants.first())
-            .is_some_and(|who| !who.subject.is_empty());
         let listed = current.len() + former.len();
-        if !is_readable || listed == 0 || !(is_peer || has_principal) {
+        if !is_readable || listed == 0 || !(is_peer || has_principal(participants)) {
             return None;
         }
         let id = match external_ref.as_str() {
@@ -80,6 +77,7 @@ impl Line {
             ("former_participants", json!(former)),
             ("labels", json!(labels)),
             ("fields", json!(fields)),
+            ("detail_purposes", purposes_json(detail_purposes, purposes)),
         ]);
         head.retain(|_, value| *value != json!([]) && *value != json!({}));
         insert_text(&mut head, "title", title);
@@ -99,6 +97,7 @@ impl Line {
             indexes: HashMap::new(),
             counts: Counts {
                 lost_participants: (everyone - listed) as u64,
+                lost_details: detail_purposes.iter().filter(|it| it.withheld).count() as u64,
                 ..Counts::default()
             },
         })
@@ -187,8 +186,16 @@ impl Line {
     }
 
     /// Returns the line with its line feed.
-    pub(super) fn finish(mut self) -> (String, Counts) {
-        self.text.push_str(END);
+    pub(super) fn finish(mut self, links: &[Link]) -> (String, Counts) {
+        let links = links
+            .iter()
+            .map(|(visitor, person)| json!({"visitor": visitor, "person": person}));
+        match links.len() {
+            0 => self.text.push_str(END),
+            _ => self
+                .text
+                .push_str(&format!("],\"links\":{}}}\n", json_line(&links.collect()))),
+        }
         (self.text, self.counts)
     }
 }
@@ -201,6 +208,36 @@ pub(super) fn has_content(message: &Message) -> bool {
     };
     matches!(message.state(), ContentState::Ok | ContentState::PartlyErased)
         && message.author.as_ref().is_some_and(is_attributable)
+}
+
+/// Whether the person whom a support conversation is about has a readable reference.
+fn has_principal(participants: &[Participant]) -> bool {
+    let visitor = participants
+        .iter()
+        .find(|who| who.kind() == ParticipantKind::Visitor);
+    visitor
+        .or(participants.first())
+        .is_some_and(|who| !who.subject.is_empty())
+}
+
+/// A conversation with one purpose needs no list.
+fn purposes_json(details: &[DetailPurpose], purposes: &[String]) -> Value {
+    let served = details
+        .iter()
+        .filter(|it| it.title || !it.labels.is_empty() || !it.fields.is_empty());
+    served.filter(|_| purposes.len() > 1).map(purpose_json).collect()
+}
+
+fn purpose_json(details: &DetailPurpose) -> Value {
+    let DetailPurpose {
+        purpose,
+        labels,
+        fields,
+        title,
+        // It then names nothing.
+        withheld: _,
+    } = details;
+    json!({"purpose": purpose, "labels": labels, "fields": fields, "title": title})
 }
 
 fn role(kind: i32) -> String {
@@ -256,7 +293,7 @@ mod tests {
             };
             line.add(&message, HashMap::new());
         }
-        let (text, counts) = line.finish();
+        let (text, counts) = line.finish(&[]);
         let expected = json!({
             "id": "eunoe/0c", "profile": "support", "status": "open", "purposes": ["support"],
             "participants": [{"subject": "v", "kind": "visitor"}],

@@ -4,6 +4,7 @@ mod changes;
 mod destination;
 mod exceptions;
 mod line;
+mod people;
 mod reader;
 mod spool;
 mod summary;
@@ -21,6 +22,7 @@ use eunoe_client::desk_types::{InboxFilter, ListInboxRequest};
 
 use changes::{Changes, Visited};
 use destination::Destination;
+use people::Inventory;
 use reader::Outcome;
 use summary::Summary;
 
@@ -89,9 +91,16 @@ impl Export {
             ..Default::default()
         };
         let (mut visited, mut start) = (Visited::new()?, None);
+        self.summary.inventory = Inventory::read(&self.client).await?;
+        self.summary.omitted = Some(0);
         loop {
             let page = self.client.list_inbox(request.clone()).await?;
             start.get_or_insert(page.position);
+            self.summary.omitted = self
+                .summary
+                .omitted
+                .zip(page.omitted)
+                .map(|(sum, more)| sum + more);
             for conversation in page.entries.into_iter().filter_map(|entry| entry.conversation) {
                 visited.add(&conversation.id)?;
                 self.write(&conversation.id, &conversation.purposes).await?;
@@ -130,7 +139,7 @@ impl Export {
             None => purposes,
         };
         let read = Box::pin(reader::read(
-            &self.client,
+            (&self.client, &self.summary.inventory),
             &self.destination,
             id,
             purposes,
@@ -138,7 +147,8 @@ impl Export {
         ))
         .await?;
         match read {
-            Outcome::Line(line, counts) => {
+            Outcome::Line(line, counts, links) => {
+                self.summary.inventory.add(&links);
                 self.summary.add(&counts);
                 return self.destination.write_line(&line);
             }

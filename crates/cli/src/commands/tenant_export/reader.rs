@@ -4,14 +4,16 @@ use std::collections::{BTreeSet, HashMap};
 
 use eunoe_cli_common::failure::Failure;
 use eunoe_client::types::part::Content;
-use eunoe_client::types::{Attachment, Message};
+use eunoe_client::types::{Attachment, Message, ParticipantKind, Profile};
 use eunoe_client::{Client, ClientError, ErrorCode, MessageQuery, input};
+use eunoe_import::RECORD_BYTES_MAX;
 use eunoe_types::limits;
 use serde_json::{Value, json};
 
 use super::destination::Destination;
 use super::exceptions::any_restricted;
 use super::line::{Line, has_content};
+use super::people::{Inventory, Link};
 use super::summary::Counts;
 
 /// How often a download continues after an erasure elsewhere in its conversation has aborted it.
@@ -28,7 +30,7 @@ const UNREADABLE_REASONS: [&str; 6] = [
 
 /// The result of reading a conversation.
 pub(super) enum Outcome {
-    Line(String, Counts),
+    Line(String, Counts, Vec<Link>),
     /// It was erased or became withheld after it was listed.
     Unreadable,
     /// It concerns a restricted person, and can be read only for this purpose, which would not withhold their data.
@@ -39,7 +41,7 @@ pub(super) enum Outcome {
 
 /// Reads a conversation for the first of `purposes` that is permitted. Those in `exempt` come last.
 pub(super) async fn read(
-    client: &Client,
+    (client, inventory): (&Client, &Inventory),
     destination: &Destination,
     id: &str,
     purposes: &[String],
@@ -50,6 +52,7 @@ pub(super) async fn read(
     for purpose in purposes {
         let reader = Reader {
             client,
+            inventory,
             destination,
             id,
             purpose,
@@ -76,6 +79,7 @@ fn is_unreadable(error: &ClientError) -> bool {
 
 struct Reader<'a> {
     client: &'a Client,
+    inventory: &'a Inventory,
     destination: &'a Destination,
     id: &'a str,
     purpose: &'a str,
@@ -94,7 +98,11 @@ impl Reader<'_> {
             .participants
             .iter()
             .chain(&conversation.former_participants);
-        let mut people: BTreeSet<String> = everyone.map(|person| person.subject.clone()).collect();
+        let mut people: BTreeSet<String> = everyone.clone().map(|person| person.subject.clone()).collect();
+        // Staff own nothing of a support conversation, so no erasure needs their links.
+        let owners = everyone
+            .filter(|it| it.kind() == ParticipantKind::Visitor || conversation.profile() == Profile::Peer);
+        let mut owners: BTreeSet<String> = owners.map(|person| person.subject.clone()).collect();
         let mut pages = self.client.list_messages(MessageQuery {
             page_size: i32::try_from(limits::PAGE_MAX).unwrap_or(0),
             ..MessageQuery::all(name, self.purpose)
@@ -105,9 +113,7 @@ impl Reader<'_> {
                 if message.seq > conversation.head_seq {
                     break 'pages;
                 }
-                if self.is_exempt {
-                    people.extend(message.parts.iter().flat_map(|part| part.about.clone()));
-                }
+                owners.extend(message.parts.iter().flat_map(|part| part.about.clone()));
                 let files = Box::pin(self.attachments(&message)).await?;
                 line.add(&message, files);
                 if line.is_too_large() {
@@ -115,11 +121,16 @@ impl Reader<'_> {
                 }
             }
         }
+        people.extend(owners.iter().cloned());
         if self.is_exempt && any_restricted(self.client, people).await? {
             return Ok(Outcome::NeedsException(self.purpose.to_owned()));
         }
-        let (text, counts) = line.finish();
-        Ok(Outcome::Line(text, counts))
+        let links = self.inventory.links_of(self.client, owners).await?;
+        let (text, counts) = line.finish(&links);
+        Ok(match text.len() > RECORD_BYTES_MAX {
+            true => Outcome::TooLarge,
+            false => Outcome::Line(text, counts, links),
+        })
     }
 
     /// Stores a message's readable attachments, and describes each by the index of its part.

@@ -3,12 +3,15 @@
 use eunoe_cli_common::failure::Failure;
 use eunoe_cli_common::output::{self, Output, counted};
 use eunoe_client::types::ContentState;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
+
+use super::people::Inventory;
 
 /// Maximum number of changed conversations that the result names.
 const CHANGED_IDS_MAX: usize = 1_000;
-const UNLISTED: &str =
-    "conversations that were already erased or withheld as a whole are neither exported nor counted";
+const ERASED: &str = "conversations that were already erased are neither exported nor counted";
+const UNCOUNTED: &str = "conversations that were already erased or withheld as a whole, links, attributes, consents, \
+    restrictions and legal holds are neither exported nor counted: that needs the role platform and upgraded nodes";
 const ERASURES: &str = "content was erased, expired or became withheld during the export, and the output \
     may still contain it: export again";
 const BUSY: &str = "the tenant was still changing, so conversations that changed during the export \
@@ -27,6 +30,8 @@ pub(super) struct Counts {
     /// Exported messages whose author is erased or withheld.
     pub(super) lost_authors: u64,
     pub(super) lost_participants: u64,
+    /// Purposes of a conversation whose labels, fields or title are withheld.
+    pub(super) lost_details: u64,
 }
 
 impl Counts {
@@ -53,6 +58,9 @@ pub(super) struct Summary {
     /// Conversations that changed or were created before they were listed, and were read at the end.
     pub(super) late: u64,
     pub(super) unreadable: u64,
+    /// Conversations that the inbox did not list, if it counts them.
+    pub(super) omitted: Option<u64>,
+    pub(super) inventory: Inventory,
     pub(super) too_large: u64,
     pub(super) is_caught_up: bool,
     pub(super) has_erasures: bool,
@@ -71,6 +79,17 @@ impl Summary {
         total.lost_parts += counts.lost_parts;
         total.lost_authors += counts.lost_authors;
         total.lost_participants += counts.lost_participants;
+        total.lost_details += counts.lost_details;
+    }
+
+    fn note(&self) -> &'static str {
+        self.omitted
+            .and(self.inventory.left_out())
+            .map_or(UNCOUNTED, |_| ERASED)
+    }
+
+    fn lost_conversations(&self) -> u64 {
+        self.unreadable + self.omitted.unwrap_or(0)
     }
 
     /// Counts a conversation that may have changed after it was read.
@@ -110,12 +129,17 @@ impl Summary {
 
     fn to_json(&self) -> Value {
         let counts = &self.counts;
+        let values = self
+            .inventory
+            .left_out()
+            .map(|all| Map::from_iter(all.into_iter().map(|it| (it.kind, it.count.into()))));
         json!({
+            "links": self.inventory.links(),
             "conversations": self.conversations,
             "messages": counts.messages,
             "attachments": counts.attachments,
             "left_out": {
-                "conversations": self.unreadable,
+                "conversations": self.lost_conversations(),
                 "too_large": self.too_large,
                 "erased": counts.erased,
                 "redacted": counts.redacted,
@@ -123,13 +147,15 @@ impl Summary {
                 "parts": counts.lost_parts,
                 "authors": counts.lost_authors,
                 "participants": counts.lost_participants,
+                "details": counts.lost_details,
+                "values": values,
             },
             "changed": self.changed,
             "changed_ids": self.changed_ids,
             "late": self.late,
             "caught_up": self.is_caught_up,
             "erasures_during_export": self.has_erasures,
-            "note": UNLISTED,
+            "note": self.note(),
         })
     }
 
@@ -142,7 +168,15 @@ impl Summary {
             counted(counts.attachments, "attachment")
         )];
         for (count, what) in [
-            (self.unreadable, "conversations left out as erased or withheld"),
+            (self.inventory.links(), "links of visitors exported"),
+            (
+                self.lost_conversations(),
+                "conversations left out as erased, withheld or of another purpose",
+            ),
+            (
+                counts.lost_details,
+                "sets of labels, fields and title left out as withheld",
+            ),
             (counts.erased, "messages left out as erased or expired"),
             (counts.redacted, "messages left out as redacted"),
             (counts.withheld, "messages left out as withheld"),
@@ -171,7 +205,14 @@ impl Summary {
                 lines.push(format!("{what}: {count}"));
             }
         }
-        lines.push(UNLISTED.to_owned());
+        for it in self.inventory.left_out().into_iter().flatten() {
+            let kind = it.kind.replace('_', " ");
+            lines.push(output::printable(&format!(
+                "{kind} records left out: {} ({})",
+                it.count, it.not_moved
+            )));
+        }
+        lines.push(self.note().to_owned());
         lines.join("\n")
     }
 }

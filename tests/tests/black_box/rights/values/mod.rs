@@ -1,6 +1,7 @@
 //! Plants a marker in every kind of value, and checks each cell of the inventory.
 
 mod markers;
+mod moving;
 mod restoring;
 
 use eunoe_chat::inventory::{Duty, End, Export, Lookup, Value};
@@ -137,4 +138,18 @@ async fn a_withdrawn_upload_is_not_counted_as_another_persons() {
     shop.run("consent withdraw anna --purpose marketing --urgent --wait destroyed")
         .await;
     assert_eq!(shop.run("subject export anna -o copy").await["omitted_parts"], 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_end_of_a_purpose_removes_a_message_that_is_only_about_its_person() {
+    let cluster = start().await;
+    let shop = Tenant::with_policy(&cluster, "mentions").await;
+    shop.chat("anna").await;
+    shop.append("anna", "support", "wife").await;
+    shop.run("edit --ref anna --seq 2 --text wife --about bert").await;
+    assert_eq!(
+        shop.run("subject complete bert --purpose support").await["redacted_messages"],
+        1
+    );
+    shop.assert_texts("--ref anna", &["help", "REDACTED"]).await;
 }

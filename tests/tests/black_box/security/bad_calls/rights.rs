@@ -52,6 +52,7 @@ const METHODS: &[(&str, &str)] = &[
         rights!("ConsentService/GetNotice"),
         "dpo platform agent subject auditor",
     ),
+    (rights!("SubjectService/GetInventory"), "dpo platform"),
     (rights!("ConsentService/RecordNoticeShown"), "platform subject"),
     (rights!("ConsentService/RecordConsent"), "platform subject"),
     (rights!("ConsentService/StartConversation"), "platform"),
@@ -122,6 +123,7 @@ pub(super) fn unauthorised(world: &World) -> Vec<Row> {
     let anna = GetSubjectRequest {
         tenant: TENANT.into(),
         subject: "visitor/anna".into(),
+        with_person: false,
     };
     let mut rows = Rows::of(world.certified("dpo"));
     for &(path, allowed) in METHODS {
@@ -206,6 +208,7 @@ pub(super) fn malformed(world: &World) -> Vec<Row> {
     let unknown = GetSubjectRequest {
         tenant: TENANT.into(),
         subject: "visitor/unknown".into(),
+        with_person: false,
     };
     rows.absent(
         "an unknown person",
