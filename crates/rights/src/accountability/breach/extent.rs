@@ -236,7 +236,7 @@ mod tests {
                 until_time: Some(timestamp(TimeMs(200))),
                 ..Breach::default()
             }),
-            readers: Vec::new(),
+            ..StoredBreach::default()
         };
         for (change, ms, counts, is_earlier) in [
             (ChangeKind::Unspecified, 50, true, false),
