@@ -1,10 +1,11 @@
 //! Masks new values as the [inventory](crate::inventory) states, if their purpose has that option
 //! (docs/dpo/policy.md#masking). It is pure.
 
+use super::json_numbers;
 use super::numbers::mask;
 use super::permit::Rules;
 use crate::inventory::{Duty, Mask, Value};
-use crate::storage::content::{PartContent, PartInput, json_strings};
+use crate::storage::content::{PartContent, PartInput};
 
 /// Whether new values are masked.
 #[derive(Clone, Copy)]
@@ -39,12 +40,9 @@ fn mask_content(content: &mut PartContent) -> u32 {
             Masking(true).text(kind, text)
         }
         PartContent::Data { value, .. } if kind.duties().mask == Duty::By(Mask::JsonStrings) => {
-            let mut strings = json_strings(value);
-            let count = mask(&mut strings);
-            if count > 0 {
-                let merge = |(old, new): (&u8, u8)| if new == b'*' { new } else { *old };
-                *value = value.iter().zip(strings.bytes()).map(merge).collect();
-            }
+            let mut json = value.to_vec();
+            let count = json_numbers::mask(&mut json);
+            *value = json.into();
             count
         }
         PartContent::Data { .. } | PartContent::Quote(_) => 0,

@@ -2,6 +2,7 @@
 
 pub mod ended;
 pub mod growth;
+mod json_numbers;
 pub mod masking;
 mod numbers;
 pub(crate) mod ownership;

@@ -6,7 +6,7 @@ use iban::Iban;
 use zeroize::Zeroizing;
 
 /// How many characters stay readable at the end of a number.
-const KEPT: usize = 4;
+pub(super) const KEPT: usize = 4;
 const CARD_DIGITS: RangeInclusive<usize> = 13..=19;
 const IBAN_CHARACTERS: RangeInclusive<usize> = 15..=34;
 
