@@ -60,7 +60,15 @@ pub async fn extend(groups: &Groups, tenant: Kid) -> ApiResult<()> {
 
 /// Ends the changes in flight of the conversations that a new hold on `target` covers. Returns the erasures that have
 /// fenced one of their keys, which no pin can stop.
-pub async fn settle(groups: &Groups, target: Kid) -> ApiResult<BTreeSet<ErasureId>> {
+pub async fn settle(groups: &Groups, tenant: Kid, target: Kid) -> ApiResult<BTreeSet<ErasureId>> {
+    // No change starts before a restore is confirmed, and the confirmation needs the restored versions.
+    let unconfirmed = groups
+        .control()
+        .with_view(|view| control::unconfirmed_since(view, &tenant))??;
+    let raise = async |batch: Vec<ConversationId>| match unconfirmed {
+        Some(_) => Ok(()),
+        None => version::raise(groups, &batch).await,
+    };
     let people = Reach::Owned.of(groups, &[target])?.all();
     let (mut erasures, mut batch) = (BTreeSet::new(), Vec::new());
     if people.is_empty() {
@@ -73,11 +81,11 @@ pub async fn settle(groups: &Groups, target: Kid) -> ApiResult<BTreeSet<ErasureI
             add_erasures(groups, &id, &mut erasures).await?;
             batch.push(id);
             if batch.len() == limits::COMMAND_OPERATIONS_MAX {
-                version::raise(groups, &std::mem::take(&mut batch)).await?;
+                raise(std::mem::take(&mut batch)).await?;
             }
         }
     }
-    version::raise(groups, &batch).await?;
+    raise(batch).await?;
     Ok(erasures)
 }
 

@@ -21,6 +21,7 @@ use eunoe_proto::record::{ChangeKind, Unused};
 use eunoe_types::{ConversationId, Kid, TenantId, TimeMs, limits};
 
 use super::DeskService;
+use crate::rights::policy::stale;
 
 /// How long before its expiry a conversation can no longer be reopened, so that the two never race.
 const REOPEN_MARGIN_MS: u64 = 60_000;
@@ -76,6 +77,9 @@ impl DeskService {
         let attempt = || async {
             let group = self.context.groups.of(id);
             self.context.barrier_of(group).await?;
+            if self.gate.awaits_confirmation(cached.tenant())? {
+                Box::pin(stale::remove_details(&self.chat, self.chat.journal(cached))).await?;
+            }
             let version = group.ask(data::DeskOf(*id)).await?.version;
             self.apply_action(id, DeskAction::AtVersion(version, Box::new(action.clone())))
                 .await

@@ -21,7 +21,7 @@ mod minimise;
 mod notices;
 mod objection;
 mod obsolete;
-mod policy;
+pub(crate) mod policy;
 pub mod rectify;
 mod reinstate;
 mod restriction;

@@ -4,6 +4,7 @@
 use eunoe_chat::gate::permit;
 use eunoe_chat::gate::subject::Subject;
 use eunoe_chat::records::{Opened, retry_conflicts, unchanged};
+use eunoe_chat::storage::journal::Journal;
 use eunoe_chat::storage::reach::{self, Reach};
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::control::{self, ErasureRow, ErasureState};
@@ -19,6 +20,7 @@ use prost_types::Timestamp;
 use super::RightsService;
 use super::deferred::{asked_again, deferred_request};
 use super::family::{Family, Member, job_name, stored_kid, strictness};
+use super::policy::stale;
 
 /// Gives a visitor what has been decided for their person since the fence with this index.
 fn follow(visitor: &mut Member, person: &Status, fence_leaf: u64, now: Option<Timestamp>) {
@@ -76,6 +78,15 @@ fn topmost_people(view: &dyn StateView, id: &ErasureId, erasure: &ErasureRow) ->
     Ok(people)
 }
 
+/// Returns the work that follows the cancellation of the erasure of a job's key.
+pub(super) fn reinstatement_of<'a>(job: &'a mut Job, tenant: &TenantId) -> &'a mut Reinstatement {
+    job.reinstatement.get_or_insert_with(|| Reinstatement {
+        tenant: tenant.to_string(),
+        fence_leaf: u64::MAX,
+        ..Reinstatement::default()
+    })
+}
+
 impl RightsService {
     /// Stores the work that must follow the cancellation of an erasure, so that no failure can lose it. Returns the
     /// keys that have such work.
@@ -116,11 +127,7 @@ impl RightsService {
                     ..Job::default()
                 };
             }
-            let work = job.reinstatement.get_or_insert_with(|| Reinstatement {
-                tenant: tenant.to_string(),
-                fence_leaf: u64::MAX,
-                ..Reinstatement::default()
-            });
+            let work = reinstatement_of(job, tenant);
             work.fence_leaf = work.fence_leaf.min(fence_leaf.unwrap_or(u64::MAX));
         };
         for kid in &people {
@@ -147,6 +154,7 @@ impl RightsService {
                     is_visitor
                         || !it.decisions.is_empty()
                         || it.restriction.is_some()
+                        || !it.stale_owners.is_empty()
                         || !job.erasure.is_empty()
                 });
             })?];
@@ -194,10 +202,17 @@ impl RightsService {
                     key.is_none_or(|key| matches!(key.state, control::KeyState::Erased { .. }))
                 }));
             }
-            for visitor in Reach::Owned.of(&self.context.groups, &[kid])?.fenced {
+            let owners = work.stale_owners.iter().map(|it| stored_kid(it));
+            let owners = owners.collect::<Result<Vec<_>, _>>()?;
+            for other in [
+                &Reach::Owned.of(&self.context.groups, &[kid])?.fenced[..],
+                &owners,
+            ]
+            .concat()
+            {
                 // A large erasure is cancelled in batches.
                 if self
-                    .fence_of(visitor)?
+                    .fence_of(other)?
                     .is_some_and(|(_, row)| row.state.cancelled().is_some())
                 {
                     return Ok(None);
@@ -205,9 +220,25 @@ impl RightsService {
             }
             let tenant_id =
                 TenantId::new(&work.tenant).map_err(|_| Fault::broken("a job's tenant is malformed"))?;
-            retry_conflicts(|| self.reconcile((&tenant_id, tenant), kid, work)).await?;
-            Box::pin(self.replay(&Subject::of_key(&tenant_id, tenant, kid), work)).await?;
-            Box::pin(self.join_reused_names((&tenant_id, tenant), kid)).await?;
+            for owner in owners {
+                self.context.barrier_of_all().await?;
+                let records = self.context.records();
+                stale::remove(
+                    self,
+                    &tenant_id,
+                    Journal {
+                        records,
+                        tenant,
+                        owner,
+                    },
+                )
+                .await?;
+            }
+            if (self.context.groups.key_state(&kid)?).is_some_and(|key| key.kind == KeyKind::Subject.tag()) {
+                retry_conflicts(|| self.reconcile((&tenant_id, tenant), kid, work)).await?;
+                Box::pin(self.replay(&Subject::of_key(&tenant_id, tenant, kid), work)).await?;
+                Box::pin(self.join_reused_names((&tenant_id, tenant), kid)).await?;
+            }
             // Another cancellation may have replaced the work meanwhile.
             self.change_job(tenant, kid, &|job| {
                 drop(job.reinstatement.take_if(|it| it == work))

@@ -75,13 +75,13 @@ impl RightsService {
             let stored = groups
                 .control()
                 .with_view(|view| control::hold(view, &tenant, &id))??;
-            let (mut erasures, mut deferred) = (pins::settle(groups, target).await?, Vec::new());
+            let (mut erasures, mut deferred) = (pins::settle(groups, tenant, target).await?, Vec::new());
             for id in &erasures {
                 deferred.extend(Box::pin(defer_waiting(self, tenant_id, *id)).await?);
             }
             if !deferred.is_empty() {
                 pins::extend(groups, tenant).await?;
-                erasures = pins::settle(groups, target).await?;
+                erasures = pins::settle(groups, tenant, target).await?;
             }
             ApiResult::Ok(PlaceHoldResponse {
                 hold: Some(self.hold_view(id, &stored.unwrap_or(hold))?),

@@ -5,6 +5,6 @@ mod floors;
 mod former;
 mod replay;
 mod restore;
-mod stale;
+pub(crate) mod stale;
 mod store;
 mod validate;

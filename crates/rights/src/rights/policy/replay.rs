@@ -89,14 +89,12 @@ impl RightsService {
                 };
                 match Entry::parse(&name).map_err(Fault::from)? {
                     Entry::Removal(_) | Entry::Details | Entry::Attributes if replay.listed.is_some() => {}
-                    Entry::Details => {
-                        replay.report.removed_values += Box::pin(stale::remove_details(self, own)).await?
-                    }
-                    Entry::Attributes => {
-                        replay.report.removed_values +=
-                            Box::pin(stale::remove_attributes(self, tenant_id, own)).await?
+                    Entry::Details | Entry::Attributes => {
+                        replay.report.removed_values += stale::remove(self, tenant_id, own).await?
                     }
                     Entry::Removal(kid) => {
+                        // A removal raises the version.
+                        replay.report.removed_values += stale::remove(self, tenant_id, own).await?;
                         let is_repeated = retry_conflicts(|| self.remove_again(&id, kid)).await?;
                         replay.report.repeated_removals += u64::from(is_repeated);
                     }

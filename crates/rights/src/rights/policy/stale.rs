@@ -1,6 +1,7 @@
 //! Removes the titles, labels, fields and attributes that were lost after the restored data. Any newer value is lost
 //! with the restore. No legal hold keeps them, because they were gone when it was placed.
 
+use eunoe_chat::chat::ChatService;
 use eunoe_chat::chat::conversations::reply_error;
 use eunoe_chat::chat::desk_state::stored_details;
 use eunoe_chat::gate::permitted::Permitted;
@@ -12,13 +13,14 @@ use eunoe_chat::storage::version;
 use eunoe_cluster::api_error::ApiResult;
 use eunoe_core::data::{ConversationOf, DeskAction, DeskOf, Operation, Rejection, Reply};
 use eunoe_core::record::{Collection, Expected, RecordName, RecordWrite};
-use eunoe_proto::record::Details;
+use eunoe_proto::record::{Details, Job};
 use eunoe_proto::rights::Attribute;
 use eunoe_types::{ConversationId, TenantId, limits};
 
 use crate::notifier::item::update_name;
 use crate::rights::RightsService;
 use crate::rights::attributes::loss_of;
+use crate::rights::reinstate::reinstatement_of;
 use crate::value_names::hash;
 
 /// Number of raises of a version that are proposed together.
@@ -28,8 +30,30 @@ fn count(details: &Details) -> u64 {
     (details.labels.len() + details.fields.len()) as u64 + u64::from(!details.title.is_empty())
 }
 
-/// Removes a conversation's stale details, and returns their number.
-pub(super) async fn remove_details(rights: &RightsService, journal: Journal<'_>) -> ApiResult<u64> {
+/// Removes the stale values of a person or a conversation, and returns their number. A fenced key opens neither
+/// them nor the entry, so they are left to the cancellation of its erasure.
+pub(in crate::rights) async fn remove(
+    rights: &RightsService,
+    tenant: &TenantId,
+    journal: Journal<'_>,
+) -> ApiResult<u64> {
+    let Some((_, erasure)) = rights.fence_of(journal.owner)? else {
+        let details = Box::pin(remove_details(&rights.chat, journal)).await?;
+        return Ok(details + Box::pin(remove_attributes(rights, tenant, journal)).await?);
+    };
+    let change = |job: &mut Job| {
+        let owners = &mut reinstatement_of(job, tenant).stale_owners;
+        if owners.iter().all(|it| it[..] != journal.owner.0) {
+            owners.push(journal.owner.0.to_vec().into());
+        }
+    };
+    rights.change_job(journal.tenant, erasure.target, &change).await?;
+    Ok(0)
+}
+
+/// Removes a conversation's stale details, and returns their number. Until a restore is confirmed, this must precede
+/// whatever raises the conversation's version, because the version shows what is stale.
+pub(crate) async fn remove_details(chat: &ChatService, journal: Journal<'_>) -> ApiResult<u64> {
     let (records, id) = (journal.records, ConversationId(journal.owner.0));
     let Some(losses) = journal.losses(Entry::Details)? else {
         return Ok(0);
@@ -68,14 +92,8 @@ pub(super) async fn remove_details(rights: &RightsService, journal: Journal<'_>)
         is_stale(Value::Title, ""),
     );
     let encrypted;
-    if untitled
-        && rights
-            .chat
-            .first_title(&id)
-            .await?
-            .is_some_and(|it| !it.is_empty())
-    {
-        encrypted = rights.chat.encrypt_title(&id, "").await?;
+    if untitled && chat.first_title(&id).await?.is_some_and(|it| !it.is_empty()) {
+        encrypted = chat.encrypt_title(&id, "").await?;
         actions.push(DeskAction::Rename(&encrypted));
         removed += 1;
     }
@@ -94,16 +112,15 @@ pub(super) async fn remove_details(rights: &RightsService, journal: Journal<'_>)
 }
 
 /// Removes a person's stale attributes with their pending updates, and returns their number.
-pub(super) async fn remove_attributes(
+async fn remove_attributes(
     rights: &RightsService,
     tenant: &TenantId,
     journal: Journal<'_>,
 ) -> ApiResult<u64> {
     let (records, rules) = (journal.records, rights.gate.rules(journal.tenant)?);
-    let lost = journal
-        .losses(Entry::Attributes)?
-        .map(|it| it.value.last)
-        .unwrap_or_default();
+    let Some(lost) = journal.losses(Entry::Attributes)?.map(|it| it.value.last) else {
+        return Ok(0);
+    };
     let prefix = Permitted::for_write(RecordName::new(Collection::Attribute, journal.owner, []));
     let (mut after, mut removed) = (None, 0);
     loop {

@@ -90,3 +90,65 @@ async fn restoring_older_data_brings_back_no_value_that_was_removed_or_overwritt
         );
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "for make test-all"]
+async fn no_waiting_erasure_hold_or_removal_keeps_a_stale_value() {
+    let directory = tempfile::tempdir().unwrap();
+    let cluster = start(directory.path(), &["--epoch-period", "5", "--lease", "5"]).await;
+    let mut shop = plant(&cluster, "stale").await;
+    let names = ["person", "chat", "held", "removed", "removed-again"];
+    for name in names {
+        for line in [
+            format!("conversation create --ref {name} --visitor {name} --purpose support"),
+            format!("append --ref {name} --from agent --author agent/1 --text hello"),
+            format!("conversation update --ref {name} --label old --label kept"),
+        ] {
+            shop.run(&line).await;
+        }
+    }
+    shop.consent("person").await;
+    let set = "subject set person --purpose marketing email";
+    shop.run(&format!("{set}=old@example.com")).await;
+    let data = back_up(&cluster).await;
+
+    for name in names {
+        shop.run(&format!("conversation update --ref {name} --unlabel old"))
+            .await;
+    }
+    shop.run(&format!("{set}=new@example.com")).await;
+    shop.run("conversation remove --ref removed agent/1").await;
+    let mut waiting = Vec::new();
+    for target in [
+        "subject erase person",
+        "conversation erase --ref chat --reason purpose-ended",
+    ] {
+        let erasure = shop.run(&format!("{target} --hold 6000")).await;
+        waiting.push(erasure["request"].as_str().unwrap().to_owned());
+    }
+    shop.run("subject complete held --purpose marketing").await;
+    until_true("the journal is backed up", async || {
+        shop.run("subject show held").await["backed_up"] == true
+    })
+    .await;
+    cluster.stop().await;
+
+    let node = restore(&cluster, &data).await;
+    shop.endpoint = Some(node.endpoint());
+    for line in [
+        "hold place --subject held --ground legal-claims --review 2099-01-31",
+        "conversation remove --ref removed-again agent/1",
+        "policy confirm-restore",
+    ] {
+        shop.run(line).await;
+    }
+    for id in waiting {
+        shop.run(&format!("erasure cancel {id}")).await;
+    }
+    for name in names {
+        let shown = shop.run(&format!("conversation show --ref {name}")).await;
+        assert_eq!(shown["labels"], serde_json::json!(["kept"]), "{name}");
+    }
+    let attributes = shop.lines("subject get person --purpose marketing").await;
+    assert!(!format!("{attributes:?}").contains("old@"), "{attributes:?}");
+}
