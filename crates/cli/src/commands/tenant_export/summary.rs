@@ -9,7 +9,8 @@ use super::people::Inventory;
 
 /// Maximum number of changed conversations that the result names.
 const CHANGED_IDS_MAX: usize = 1_000;
-const ERASED: &str = "conversations that were already erased are neither exported nor counted";
+const ERASED: &str = "conversations that were already erased, even if that can still be cancelled, and uploads \
+    without a message are neither exported nor counted";
 const UNCOUNTED: &str = "conversations that were already erased or withheld as a whole, links, attributes, consents, \
     restrictions and legal holds are neither exported nor counted: that needs the role platform and upgraded nodes";
 const ERASURES: &str = "content was erased, expired or became withheld during the export, and the output \
