@@ -3,7 +3,7 @@
 use eunoe_client::desk_types::{
     AssignConversationRequest, RemoveParticipantRequest, UpdateConversationRequest,
 };
-use eunoe_client::types::{Conversation, LinkSubjectRequest, Participant, Timestamp};
+use eunoe_client::types::{Conversation, GetSubjectRequest, LinkSubjectRequest, Participant, Timestamp};
 use eunoe_client::{Client, ClientError, ErrorCode, input};
 
 use crate::chat::{Chat, Desk};
@@ -17,7 +17,11 @@ const NOT_LINKED: Warning = (
 );
 const DETAILS_LEFT_OUT: Warning = (
     "detail_purposes",
-    "has labels, fields or a title that may be left out; they need upgraded nodes, and a permitted purpose or a consent",
+    "has labels, fields or a title that may be left out; they need upgraded nodes, and a permitted purpose that has never ended for the person",
+);
+const UNKNOWN_PERSON: Warning = (
+    "links",
+    "is already stored and links to an unknown person, who may have been erased; otherwise run `eunoe subject link`",
 );
 
 /// Returns a call's response, or `None` if the tenant's rules or records have refused it.
@@ -28,12 +32,36 @@ fn accepted<T>(result: Result<T, ClientError>) -> Result<Option<T>, ClientError>
     }
 }
 
+async fn link(
+    client: &Client,
+    visitor: String,
+    person: String,
+    is_repeated: bool,
+) -> Result<Option<Warning>, ClientError> {
+    let known = GetSubjectRequest {
+        subject: person.clone(),
+        ..Default::default()
+    };
+    if is_repeated && accepted(client.get_subject(known).await)?.is_none() {
+        return Ok(Some(UNKNOWN_PERSON));
+    }
+    let request = LinkSubjectRequest {
+        visitor,
+        person,
+        ..Default::default()
+    };
+    let linked = accepted(client.link_subject(request).await)?;
+    Ok(linked.is_none().then_some(NOT_LINKED))
+}
+
 /// What is left to do once all turns are stored.
 pub(super) struct Ending {
     pub(super) conversation_id: String,
     pub(super) purpose: String,
     pub(super) desk: Desk,
     pub(super) links: Vec<(String, String)>,
+    /// Whether an earlier import created the conversation. A link then creates no person, who may be erased since.
+    pub(super) is_repeated: bool,
     pub(super) is_closing: bool,
     pub(super) close_time: Option<Timestamp>,
 }
@@ -43,16 +71,7 @@ impl Ending {
     pub(super) async fn send(self, client: &Client) -> Result<(bool, Vec<Warning>), ClientError> {
         let (name, desk, mut warnings) = (input::by_id(self.conversation_id), self.desk, Vec::new());
         for (visitor, person) in self.links {
-            let request = LinkSubjectRequest {
-                visitor,
-                person,
-                ..Default::default()
-            };
-            warnings.extend(
-                accepted(client.link_subject(request).await)?
-                    .is_none()
-                    .then_some(NOT_LINKED),
-            );
+            warnings.extend(link(client, visitor, person, self.is_repeated).await?);
         }
         if !desk.labels.is_empty() || !desk.fields.is_empty() {
             let request = UpdateConversationRequest {

@@ -53,14 +53,25 @@ impl Erased {
         self.conversations.contains(&fingerprint(external_ref.trim()))
     }
 
+    /// Returns whether any person is listed.
+    pub(super) fn has_subjects(&self) -> bool {
+        !self.subjects.is_empty()
+    }
+
+    /// Lists the visitors that a conversation links to a listed person, whose erasure includes them.
+    pub(super) fn add_visitors(&mut self, chat: &Chat) {
+        for (visitor, person) in &chat.links {
+            if self.has_subject(person) {
+                self.subjects.insert(digest(visitor));
+            }
+        }
+    }
+
     /// Removes listed people from a conversation, as erasing them would. Returns whether anything is left.
     pub(super) fn filter(&self, chat: &mut Chat) -> bool {
-        // A person's erasure includes their visitors.
-        let linked = chat.links.extract_if(.., |(visitor, person)| {
-            self.has_subject(visitor) || self.has_subject(person)
-        });
-        let linked = HashSet::<String>::from_iter(linked.map(|(visitor, _)| visitor));
-        let is_erased = |subject: &String| self.has_subject(subject) || linked.contains(subject);
+        let is_erased = |subject: &String| self.has_subject(subject);
+        chat.links
+            .retain(|(visitor, person)| !is_erased(visitor) && !is_erased(person));
         let is_listed = |who: &Participant| is_erased(&who.subject);
         if self.has_conversation(&chat.external_ref) || chat.principal().is_some_and(is_listed) {
             return false;

@@ -84,7 +84,7 @@ pub async fn run(global: &Global, arguments: ImportArgs) -> Result<(), Failure> 
         let limit = arguments.conversations.unwrap_or(u64::MAX);
         move || {
             // The receiver is closed if the pipeline has failed.
-            let _ = done.send(source.feed(&sender, limit, &erased, &tally, &bar));
+            let _ = done.send(source.feed(&sender, limit, erased, &tally, &bar));
         }
     };
     // The runtime would wait for a blocking task, and a read from an idle pipe never returns.

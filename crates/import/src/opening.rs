@@ -73,7 +73,7 @@ impl Opener {
         if self.has_expired(&mut chat).await? {
             return Ok(None);
         }
-        let Some(conversation) = self.create(&chat).await? else {
+        let Some((conversation, is_new)) = self.create(&chat).await? else {
             self.tally.line_erased();
             return Ok(None);
         };
@@ -107,6 +107,7 @@ impl Opener {
             purpose: purpose.clone(),
             desk,
             links: std::mem::take(&mut chat.links),
+            is_repeated: !is_new,
             is_closing,
             close_time: chat.closed_at.map(timestamp),
         });
@@ -141,7 +142,7 @@ impl Opener {
     }
 
     /// Creates or finds the conversation. Returns `None` if it was imported before and has been erased.
-    async fn create(&self, chat: &Chat) -> Result<Option<Conversation>, Failure> {
+    async fn create(&self, chat: &Chat) -> Result<Option<(Conversation, bool)>, Failure> {
         // An older cluster would ignore the fields, and show a private note to the visitor.
         let has_history =
             chat.has_times() || chat.desk != Desk::default() || chat.turns.iter().any(|turn| turn.is_private);
@@ -178,7 +179,7 @@ impl Opener {
             }
             self.tally.warnings().add(chat.place, "line", NOT_REMEMBERED);
         }
-        Ok(Some(created.conversation))
+        Ok(Some((created.conversation, created.created)))
     }
 
     /// Builds a turn's message. Its request id is deterministic, so importing it again adds nothing.

@@ -7,6 +7,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use eunoe_cli_common::failure::Failure;
+use eunoe_cli_common::output::Output;
 use indicatif::ProgressBar;
 use tokio::sync::mpsc::Sender;
 
@@ -55,11 +56,19 @@ impl Source {
         self,
         sender: &Sender<Chat>,
         limit: u64,
-        erased: &Erased,
+        mut erased: Erased,
         tally: &Tally,
         bar: &ProgressBar,
     ) -> Result<(), Failure> {
         let (selection, mut taken) = (self.select(bar)?, 0);
+        if selection.format == Format::Native && erased.has_subjects() {
+            // Any line may have the link of an earlier line's visitor. The second pass reports the errors.
+            let silent = Tally::new(false, Output::Text, ProgressBar::hidden());
+            read(&selection, &self.settings, &silent, &mut |next| {
+                next.iter().for_each(|chat| erased.add_visitors(chat));
+                Ok(true)
+            })?;
+        }
         read(&selection, &self.settings, tally, &mut |next| {
             if taken == limit {
                 return Ok(false);
@@ -289,7 +298,7 @@ mod tests {
         let (sender, mut receiver) = tokio::sync::mpsc::channel(100);
         let tally = Tally::new(skip_bad, Output::Text, ProgressBar::hidden());
         let source = Source::open(&path, Settings::new(ReadOptions::default())).unwrap();
-        let fed = source.feed(&sender, limit, &Erased::default(), &tally, &ProgressBar::hidden());
+        let fed = source.feed(&sender, limit, Erased::default(), &tally, &ProgressBar::hidden());
         let mut references = Vec::new();
         while let Ok(chat) = receiver.try_recv() {
             references.push(format!("{}:{}", chat.place.line, chat.external_ref));

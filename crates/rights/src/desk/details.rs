@@ -1,6 +1,7 @@
 //! A conversation's labels, custom fields, changed title and read markers. They are records under the conversation's
 //! key. A marker is also under its participant's key, and the others under that of the purpose for which they were set.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use eunoe_chat::call::caller::{Caller, Reader};
@@ -8,7 +9,7 @@ use eunoe_chat::chat::ConversationView;
 use eunoe_chat::chat::desk_state::{merged, stored_details};
 use eunoe_chat::gate::growth::Growth;
 use eunoe_chat::gate::masking::Masking;
-use eunoe_chat::gate::permit::{Involvement, Rules};
+use eunoe_chat::gate::permit::{self, Involvement, Rules};
 use eunoe_chat::gate::permitted::Permitted;
 use eunoe_chat::inventory::Value;
 use eunoe_chat::records::{Opened, retry_conflicts, unchanged};
@@ -71,7 +72,7 @@ fn is_only_title(change: &UpdateConversationRequest) -> bool {
 }
 
 /// Masks a change. A name that it removes or overwrites may be stored in either form.
-fn masked(change: &UpdateConversationRequest, masking: Masking) -> UpdateConversationRequest {
+fn masked(change: &UpdateConversationRequest, masking: Masking) -> ApiResult<UpdateConversationRequest> {
     let mask = |value, text: &String| {
         let mut text = text.clone();
         masking.text(value, &mut text);
@@ -81,13 +82,20 @@ fn masked(change: &UpdateConversationRequest, masking: Masking) -> UpdateConvers
     let fields = change.fields.iter();
     let deleted = fields.clone().map(|(name, _)| (name.clone(), String::new()));
     let set = fields.map(|(name, value)| (mask(Value::Field, name), mask(Value::Field, value)));
-    UpdateConversationRequest {
+    let kept = set.clone().filter(|(_, value)| !value.is_empty());
+    if BTreeSet::from_iter(kept.clone().map(|(name, _)| name)).len() < kept.count() {
+        return Err(ApiError::invalid(
+            "fields",
+            "must not have names that are equal once they are masked",
+        ));
+    }
+    Ok(UpdateConversationRequest {
         add_labels: labels(&change.add_labels),
         remove_labels: [labels(&change.remove_labels), change.remove_labels.clone()].concat(),
         fields: deleted.chain(set).collect(),
         title: change.title.as_ref().map(|it| mask(Value::Title, it)),
         ..change.clone()
-    }
+    })
 }
 
 /// Returns the hashes of the names of what a change removes or overwrites.
@@ -152,19 +160,10 @@ impl DeskService {
             &self.gate.obsolete_purposes(&rules, &cached, false)?,
         )
         .await?;
-        if change.only_if_unset {
-            let (prefix, titles) = match change.per_purpose {
-                true => (purpose_details_name(id, cached.purpose(target.2)?, None), 0),
-                false => (
-                    details_name(id),
-                    stored.iter().filter(|it| it.value.has_only_title).count(),
-                ),
-            };
-            if records.fetch_rows(&prefix, None, titles + 1).await?.len() > titles {
-                return Ok((cached, None));
-            }
+        if change.only_if_unset && self.were_set(&cached, target.2, change, &stored).await? {
+            return Ok((cached, None));
         }
-        let (mut change, mut old) = (masked(change, Masking::of(&rules, [target.2])), merged(&stored));
+        let (mut change, mut old) = (masked(change, Masking::of(&rules, [target.2]))?, merged(&stored));
         if change.title.is_some() && old.title.is_empty() {
             records.require(Capability::TitleChanges).await?;
             old.title = self.chat.first_title(id).await?.ok_or_else(ApiError::erased)?;
@@ -204,6 +203,32 @@ impl DeskService {
             true => self.apply_action(id, action).await?,
         }
         Ok((cached, title))
+    }
+
+    /// Returns whether a change with `only_if_unset` must change nothing.
+    async fn were_set(
+        &self,
+        cached: &CachedConversation,
+        purpose: &str,
+        change: &UpdateConversationRequest,
+        stored: &[Opened<Details>],
+    ) -> ApiResult<bool> {
+        let records = self.context.records();
+        if !change.per_purpose {
+            let titles = stored.iter().filter(|it| it.value.has_only_title).count();
+            let rows = records
+                .fetch_rows(&details_name(&cached.id), None, titles + 1)
+                .await?;
+            return Ok(rows.len() > titles);
+        }
+        // The end of a purpose deletes its records.
+        let rules = self.gate.rules(cached.tenant())?;
+        let status = cached
+            .served()
+            .map_or(Ok(None), |person| self.gate.status(&rules, person))?;
+        let entry = permit::entry(status.as_ref().map(|it| &it.status), purpose);
+        let prefix = purpose_details_name(&cached.id, cached.purpose(purpose)?, None);
+        Ok(entry.is_some_and(|it| it.has_ended) || !records.fetch_rows(&prefix, None, 1).await?.is_empty())
     }
 
     /// Returns the writes that apply a change to one record, so that all of them together are `new`.

@@ -63,6 +63,8 @@ async fn a_tenants_export_carries_or_counts_every_kind_of_value() {
     target
         .run(&format!("consent withdraw {PERSON} --purpose marketing"))
         .await;
+    target.consent(PERSON).await;
+    target.run("import out/all.jsonl").await;
     let shown = target.run(&format!("conversation show {chat}")).await.to_string();
     assert!(
         purposes.iter().all(|it| !shown.contains(&super::address(*it))),
@@ -100,4 +102,26 @@ async fn an_import_warns_of_links_and_details_that_the_target_does_not_permit() 
         shop.run("conversation show --ref t").await["labels"],
         serde_json::json!(["vip"])
     );
+
+    // The person may have been erased since, and the visitor was not theirs then.
+    shop.run(&format!("policy apply {}", shop.write("policy.toml", POLICY)))
+        .await;
+    let warnings = &shop.run("import refusing-t.jsonl").await["warnings"];
+    assert!(warnings.to_string().contains("unknown person"), "{warnings}");
+    shop.assert_refused("subject show customer", "NOT_FOUND").await;
+
+    let earlier = serde_json::json!({"id": "u", "visitor": "anna", "turns": []});
+    let (file, erased) = (
+        shop.write("u.jsonl", &format!("{earlier}\n{line}")),
+        shop.write("erased.txt", "customer"),
+    );
+    assert_eq!(
+        shop.run(&format!("import {file} --erased {erased}")).await["erased"],
+        2
+    );
+
+    shop.consent("anna").await;
+    let twins = "--purpose marketing --field 4111111111111111=one --field 4000000000061111=two";
+    shop.assert_refused(&format!("conversation update --ref t {twins}"), "INVALID_FIELD")
+        .await;
 }
