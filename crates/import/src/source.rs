@@ -63,8 +63,8 @@ impl Source {
         let (selection, mut taken) = (self.select(bar)?, 0);
         if selection.format == Format::Native && erased.has_subjects() {
             // Any line may have the link of an earlier line's visitor. The second pass reports the errors.
-            let silent = Tally::new(false, Output::Text, ProgressBar::hidden());
-            read(&selection, &self.settings, &silent, &mut |next| {
+            let unused = Tally::new(false, Output::Text, ProgressBar::hidden());
+            read(&selection, &self.settings, &unused, &mut |next| {
                 next.iter().for_each(|chat| erased.add_visitors(chat));
                 Ok(true)
             })?;

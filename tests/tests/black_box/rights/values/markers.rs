@@ -95,48 +95,49 @@ pub(super) async fn upload(client: &Client, conversation: &str, visitor: &str, c
     client.put_attachment(header, &mut content, |_| {}).await.unwrap()
 }
 
-/// Stores every marker, for the purpose `marketing` where it has one. The conversation is that of a linked visitor.
-pub(super) async fn plant<'a>(cluster: &'a Cluster, name: &'static str) -> Tenant<'a> {
-    let shop = Tenant::new(cluster, name);
-    shop.run(&format!("policy apply {}", shop.write("policy.toml", POLICY)))
-        .await;
-    let (visitor, reference, client) = (
-        marker(Value::Link),
-        marker(Value::ExternalRef),
-        cluster.client(name).await,
-    );
-    let (chat, purpose) = (
-        format!("--ref {reference} --purpose marketing"),
-        "--purpose marketing",
-    );
-    shop.run(&format!(
-        "conversation create {chat} --purpose support --visitor {visitor} --agent ida"
-    ))
-    .await;
-    shop.run(&format!("subject link {visitor} {PERSON}")).await;
-    shop.run(&format!("notice shown {PERSON} --notice chat")).await;
-    let evidence = marker(Value::Decision);
-    shop.run(&format!(
-        "consent give {PERSON} {purpose} --notice chat --method form --evidence {evidence}"
-    ))
-    .await;
-    let id = shop.run(&format!("conversation show {chat}")).await["id"]
-        .as_str()
-        .unwrap()
-        .to_owned();
-    let append = async |part: Part| {
-        let author = input::participant(ParticipantKind::Visitor, &visitor);
-        let mut message = input::text_message(&id, author, "marketing", "");
-        message.parts = vec![part];
-        client.append(message).await.unwrap();
-        Vec::new()
-    };
-    let data = |content_type: &str, text: &str| Part {
+fn data(content_type: &str, text: &str) -> Part {
+    Part {
         content: Some(part::Content::Data(Data {
             content_type: content_type.into(),
             value: format!("\"{text}\"").into(),
         })),
         ..Part::default()
+    }
+}
+
+/// Stores every marker, for the purpose `marketing` where it has one. The conversation is that of a linked visitor.
+pub(super) async fn plant<'a>(cluster: &'a Cluster, name: &'static str) -> Tenant<'a> {
+    let shop = Tenant::new(cluster, name);
+    let (visitor, evidence) = (marker(Value::Link), marker(Value::Decision));
+    let chat = format!("--ref {} --purpose marketing", marker(Value::ExternalRef));
+    for line in [
+        format!("policy apply {}", shop.write("policy.toml", POLICY)),
+        format!("conversation create {chat} --purpose support --visitor {visitor} --agent ida"),
+        format!("subject link {visitor} {PERSON}"),
+        format!("notice shown {PERSON} --notice chat"),
+        format!(
+            "consent give {PERSON} --purpose marketing --notice chat --method form --evidence {evidence}"
+        ),
+    ] {
+        shop.run(&line).await;
+    }
+    plant_values(&shop, &cluster.client(name).await, &chat).await;
+    shop
+}
+
+async fn plant_values(shop: &Tenant<'_>, client: &Client, chat: &str) {
+    let (visitor, purpose) = (marker(Value::Link), "--purpose marketing");
+    let shown = shop.run(&format!("conversation show {chat}")).await;
+    let id = shown["id"].as_str().unwrap();
+    let file = async |name: &str, content: &str| {
+        input::attachment(upload(client, id, &visitor, content).await, name, "text/plain")
+    };
+    let append = async |part: Part| {
+        let author = input::participant(ParticipantKind::Visitor, &visitor);
+        let mut message = input::text_message(id, author, "marketing", "");
+        message.parts = vec![part];
+        client.append(message).await.unwrap();
+        Vec::new()
     };
     for value in Value::ALL {
         let text = marker(*value);
@@ -145,23 +146,9 @@ pub(super) async fn plant<'a>(cluster: &'a Cluster, name: &'static str) -> Tenan
             Value::Note => vec![format!("append {chat} --private --text {text}")],
             Value::AgentItem => append(data("application/vnd.eunoe.item+json", &text)).await,
             Value::Data => append(data("application/json", &text)).await,
-            Value::AttachmentName => {
-                append(input::attachment(
-                    upload(&client, &id, &visitor, "x").await,
-                    text,
-                    "text/plain",
-                ))
-                .await
-            }
-            Value::Attachment => {
-                append(input::attachment(
-                    upload(&client, &id, &visitor, &text).await,
-                    "x",
-                    "text/plain",
-                ))
-                .await
-            }
-            Value::Title => rename(&shop, &reference, "marketing", &text)
+            Value::AttachmentName => append(file(&text, "x").await).await,
+            Value::Attachment => append(file("x", &text).await).await,
+            Value::Title => rename(shop, &marker(Value::ExternalRef), "marketing", &text)
                 .await
                 .map(|()| Vec::new())
                 .unwrap(),
@@ -183,7 +170,7 @@ pub(super) async fn plant<'a>(cluster: &'a Cluster, name: &'static str) -> Tenan
                 )]
             }
             Value::Access => vec![format!("read {chat}")],
-            // The others need these, so they are stored above.
+            // The others need these, so they are already stored.
             Value::ExternalRef | Value::Reference | Value::Link | Value::Notice | Value::Decision => {
                 Vec::new()
             }
@@ -192,7 +179,6 @@ pub(super) async fn plant<'a>(cluster: &'a Cluster, name: &'static str) -> Tenan
             shop.run(&line).await;
         }
     }
-    shop
 }
 
 /// The content of all files of an export.

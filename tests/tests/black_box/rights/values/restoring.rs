@@ -6,6 +6,26 @@ use eunoe_tests::wait::until_true;
 use super::all;
 use super::markers::{Dump, PERSON, marker, plant, rename};
 use crate::rights::restore::{back_up, restore, start};
+use crate::rights::tenant::Tenant;
+
+/// Also releases the hold among the markers.
+async fn add_values_that_stay(shop: &Tenant<'_>) {
+    let hold = shop.run("hold list").await;
+    shop.run(&format!("hold release {}", hold["hold"].as_str().unwrap()))
+        .await;
+    shop.run("conversation create --ref other --visitor bert --title first --purpose support")
+        .await;
+    for text in ["wife", "typo"] {
+        shop.append("other", "support", text).await;
+    }
+    shop.run("conversation update --ref other --label kept --label again --field kept=1")
+        .await;
+    for line in ["--unlabel again", "--label again --field kept=2"] {
+        shop.run(&format!("conversation update --ref other {line}")).await;
+    }
+    shop.run(&format!("subject set {PERSON} --purpose marketing interest=tea"))
+        .await;
+}
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "for make test-all"]
@@ -15,21 +35,7 @@ async fn restoring_older_data_brings_back_no_value_that_was_removed_or_overwritt
     let mut shops = Vec::new();
     for name in ["removed", "overwritten"] {
         let shop = plant(&cluster, name).await;
-        let hold = shop.run("hold list").await;
-        shop.run(&format!("hold release {}", hold["hold"].as_str().unwrap()))
-            .await;
-        shop.run("conversation create --ref other --visitor bert --title first --purpose support")
-            .await;
-        for text in ["wife", "typo"] {
-            shop.append("other", "support", text).await;
-        }
-        shop.run("conversation update --ref other --label kept --label again --field kept=1")
-            .await;
-        for line in ["--unlabel again", "--label again --field kept=2"] {
-            shop.run(&format!("conversation update --ref other {line}")).await;
-        }
-        shop.run(&format!("subject set {PERSON} --purpose marketing interest=tea"))
-            .await;
+        add_values_that_stay(&shop).await;
         shops.push(shop);
     }
     let data = back_up(&cluster).await;
