@@ -71,7 +71,7 @@ impl Client {
             order: query.order.into(),
             start,
             page_size: query.page_size,
-            page_token: String::new(),
+            ..ListMessagesRequest::default()
         };
         MessagePages {
             client: self.clone(),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
-use eunoe_core::data::{MessageAt, MessageRef, MessagesFrom, Page, Start};
+use eunoe_core::data::{MessageAt, MessageRef, MessagesFrom, Page, PageAndHead, Start};
 use eunoe_core::{Capability, control};
 use eunoe_custody::Tenant;
 use eunoe_types::{ConversationId, Seq, TenantId, TimeMs};
@@ -39,6 +39,8 @@ pub struct PageRequest {
     pub start: PageStart,
     /// Maximum number of messages.
     pub size: usize,
+    /// If not empty, the only messages to read, in ascending order. The request is then forward, and has no time.
+    pub only: Vec<Seq>,
 }
 
 /// A page of messages.
@@ -121,9 +123,14 @@ impl ChatService {
             backward: request.backward,
             limit: page_size::limit(request.size),
         };
-        let found = self.context.groups.of(&id).ask(query).await?;
+        let found = match request.only.is_empty() {
+            true => self.context.groups.of(&id).ask(query).await?,
+            false => Box::pin(self.selected(query, &request.only)).await?,
+        };
+        let wanted = request.only.iter().rfind(|seq| **seq <= found.head);
         let end = End {
             head: found.head,
+            last: wanted.copied().unwrap_or(found.head),
             revision: token.map_or(found.revisions, |token| token.revision),
             control_index,
         };
@@ -131,6 +138,40 @@ impl ChatService {
         let mut page = self.page(&id, end, messages, request.backward)?;
         page.position.seq = self.position_seq(read.viewer(), page.position.seq)?;
         Ok(page)
+    }
+
+    /// Answers a forward query with only the listed messages.
+    async fn selected(&self, query: MessagesFrom, only: &[Seq]) -> ApiResult<PageAndHead> {
+        let (group, (id, viewer, limit)) = (
+            self.context.groups.of(&query.id),
+            (query.id, query.viewer, query.limit),
+        );
+        let from = match query.start {
+            Start::Seq(seq) => seq,
+            Start::End | Start::Time(_) => Seq(1),
+        };
+        let start = Start::Seq(Seq(u64::MAX));
+        let mut found = group.ask(MessagesFrom { start, ..query }).await?;
+        let wanted = only.iter().filter(|seq| (from..=found.head).contains(seq));
+        let queries = Vec::from_iter(wanted.take(limit.rows).map(|seq| MessageAt {
+            id,
+            viewer,
+            message: MessageRef::Seq(*seq),
+        }));
+        if queries.is_empty() {
+            return Ok(found);
+        }
+        let size = |page: &Page| {
+            let sections = page.messages.iter().flat_map(|(_, row)| &row.sections);
+            sections.map(|it| it.envelope.len()).sum()
+        };
+        for page in group.ask_some(&queries, limit.bytes, size).await? {
+            found.page.messages.extend(page.messages);
+            found.page.participants.extend(page.participants);
+            found.page.key_sets.extend(page.key_sets);
+            found.page.notes.extend(page.notes);
+        }
+        Ok(found)
     }
 
     /// Decrypts what the policy permits of a page, and notes the read in the ledger.
@@ -154,6 +195,7 @@ impl ChatService {
     ) -> ApiResult<MessagePage> {
         let End {
             head,
+            last: end,
             revision,
             control_index,
         } = end;
@@ -163,7 +205,7 @@ impl ChatService {
         let newest = seqs().max().unwrap_or(if backward { Seq(0) } else { head });
         let next = match seqs().next_back() {
             Some(last) if backward && last > Seq(1) => Some(Seq(last.0 - 1)),
-            Some(last) if !backward && last < head => Some(Seq(last.0 + 1)),
+            Some(last) if !backward && last < end => Some(Seq(last.0 + 1)),
             Some(_) | None => None,
         };
         let incarnation = self.context.incarnation()?;
@@ -271,6 +313,8 @@ impl ChatService {
 struct End {
     /// The last message.
     head: Seq,
+    /// The last message that a forward read asks for.
+    last: Seq,
     /// The last message revision.
     revision: u64,
     /// The control group's applied index.

@@ -2,6 +2,7 @@
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
 use eunoe_core::record::{Collection, RecordName};
+use eunoe_custody::Tenant;
 use eunoe_proto::policy::{ProcessingPolicy, Purpose};
 use eunoe_types::{Kid, TenantId, limits};
 
@@ -59,6 +60,13 @@ impl Subject {
     pub fn record(&self, collection: Collection, id: impl Into<Vec<u8>>) -> ApiResult<RecordName> {
         Ok(RecordName::new(collection, self.kid()?, id))
     }
+}
+
+/// Returns what identifies a person's key to a caller. It is a keyed hash, because the key's id outlives an erasure.
+pub fn generation(tenant: &Tenant, person: Kid) -> [u8; 16] {
+    // Request ids use the same key, and are text, which never starts with this byte.
+    let name = [&b"\xffgeneration"[..], &person.0].concat();
+    tenant.lookup().message_id(&name).0
 }
 
 impl PolicyGate {

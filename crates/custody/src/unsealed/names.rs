@@ -169,6 +169,22 @@ impl Unsealed {
             .map(|kid| ConversationId(kid.0)))
     }
 
+    /// Returns whether every slot of a conversation's reference has a key.
+    pub fn is_conversation_name_full(
+        &self,
+        view: &dyn StateView,
+        tenant: &Tenant,
+        reference: &[u8],
+    ) -> Result<bool, KeyringError> {
+        self.check_epoch(view)?;
+        for slot in tenant.name_slots(IndexKind::ConvRef, reference) {
+            if self.kid_in_slot(view, slot)?.is_none() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
     /// A retention bucket's kid, for storing new data.
     ///
     /// # Errors

@@ -19,6 +19,7 @@ use crate::rights::erasing::{Order, Started};
 use crate::rights::tickets::openings_of;
 use eunoe_chat::gate::permit::Refusal;
 use eunoe_chat::records::conflict;
+use eunoe_chat::storage::cache::by_external_ref;
 use eunoe_chat::storage::held::legal_hold;
 use eunoe_chat::storage::naming::ConversationName;
 use eunoe_cluster::telemetry::metrics;
@@ -184,6 +185,15 @@ impl ErasureService {
         };
         same_name_keys.retain(|kid| *kid != target);
         let two_people = matches!(request.target, ErasureTarget::Tenant);
+        // Otherwise the reference would be unusable until the next scheduled re-key.
+        let blocks_name = match &request.target {
+            ErasureTarget::Conversation(ConversationName::ExternalRef(reference)) => {
+                (self.context.keys).is_conversation_name_full(tenant, &by_external_ref(reference))?
+            }
+            ErasureTarget::Conversation(ConversationName::Id(_))
+            | ErasureTarget::Subject(_)
+            | ErasureTarget::Tenant => false,
+        };
         let command = RequestErasure {
             id,
             target,
@@ -192,7 +202,7 @@ impl ErasureService {
             requester: self.requester(target, &id, &request.person)?.unwrap_or_default(),
             two_people,
             reason: request.reason,
-            urgent: request.urgent,
+            urgent: request.urgent || blocks_name,
             hold_s: request.hold_s,
             same_name_keys,
             nonce: request.nonce.map(|nonce| nonce_commitment(&id.0, &nonce)),

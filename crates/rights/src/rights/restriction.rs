@@ -1,6 +1,7 @@
 //! Restricts the processing of a person's data, lifts the restriction, and reports a person's status.
 
 use eunoe_chat::call::caller::Caller;
+use eunoe_chat::gate::subject::generation;
 use eunoe_chat::records::retry_conflicts;
 use eunoe_chat::storage::reach::Reach;
 use eunoe_chat::wire::stored_time;
@@ -26,8 +27,10 @@ impl RightsService {
     ) -> ApiResult<GetSubjectResponse> {
         let subject = self.gate.known_subject(tenant, &request.subject).await?;
         let status = self.subject_status(subject.tenant, subject.kid()?)?;
+        let generation = generation(&*self.context.known_tenant(tenant).await?, subject.kid()?);
         Ok(GetSubjectResponse {
             status: Some(status),
+            generation: generation.to_vec().into(),
             ..Default::default()
         })
     }

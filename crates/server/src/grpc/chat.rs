@@ -454,7 +454,16 @@ pub(super) fn page_request(request: &proto::ListMessagesRequest) -> ApiResult<Pa
         }
         (token, _) => PageStart::Token(token.to_owned()),
     };
+    let is_list = request.seqs.len() <= limits::PAGE_MAX
+        && request.seqs.is_sorted_by(|one, next| one < next)
+        && request.seqs.first() != Some(&0);
+    if !is_list || (!request.seqs.is_empty() && (backward || matches!(start, PageStart::Time(_)))) {
+        let rule =
+            "must be at most 1,000 ascending numbers from 1 on, in the forward order and without from_time";
+        return Err(ApiError::invalid("seqs", rule));
+    }
     Ok(PageRequest {
+        only: request.seqs.iter().copied().map(Seq).collect(),
         backward,
         start,
         size: input::page_size(request.page_size)?,

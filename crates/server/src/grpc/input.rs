@@ -269,13 +269,28 @@ pub(super) fn new_conversation(request: proto::CreateConversationRequest) -> Api
         ));
     }
     bounded("title", &request.title, 0, limits::TITLE_BYTES_MAX)?;
+    let participants = participants(request.participants)?;
+    let is_about_first = profile == Profile::Support
+        && participants
+            .first()
+            .is_some_and(|it| it.kind == ParticipantKind::Visitor);
+    let visitor_generation = match request.visitor_generation[..].try_into() {
+        _ if request.visitor_generation.is_empty() => None,
+        Ok(generation) if is_about_first => Some(generation),
+        Ok(_) | Err(_) => {
+            let rule =
+                "must have 16 bytes, and needs a SUPPORT conversation whose first participant is a visitor";
+            return Err(ApiError::invalid("visitor_generation", rule));
+        }
+    };
     Ok(NewConversation {
+        visitor_generation,
         profile,
         external_ref: request.external_ref,
         request_id: request.request_id,
         title: request.title,
         time: optional_time("create_time", request.create_time)?,
-        participants: participants(request.participants)?,
+        participants,
         purposes: purposes(request.purposes)?,
         retention_class: retention_class(request.retention_class)?,
         origin: match request.origin.len() {

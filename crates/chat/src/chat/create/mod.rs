@@ -22,6 +22,7 @@ use crate::call::caller::Caller;
 use crate::cipher::decrypt::ParticipantView;
 use crate::gate::growth::Growth;
 use crate::gate::masking::Masking;
+use crate::gate::subject::generation;
 use crate::inventory::Value;
 use crate::records::conflict;
 use crate::storage::cache::by_external_ref;
@@ -54,6 +55,8 @@ pub struct NewConversation {
     pub origin: Vec<u8>,
     /// When it started, if it is imported.
     pub time: Option<TimeMs>,
+    /// The [generation](crate::gate::subject::generation) that its first visitor must have.
+    pub visitor_generation: Option<[u8; 16]>,
 }
 
 pub(super) fn by_request_id(request_id: &str) -> Vec<u8> {
@@ -175,6 +178,12 @@ impl ChatService {
         let found = self
             .find_current(&tenant, &mut new, &name, granted, is_current)
             .await?;
+        if let Some(expected) = new.visitor_generation {
+            let kid = new.first_visitor().and_then(|at| found.kids[at]);
+            if kid.map(|kid| generation(&tenant, kid)) != Some(expected) {
+                return Err(ApiError::erased());
+            }
+        }
         let (rules, purposes) = (self.gate.rules(tenant.key().kid())?, new.purposes.iter());
         Masking::of(&rules, purposes.map(String::as_str)).text(Value::Title, &mut new.title);
         Ok(Creation {
@@ -210,6 +219,11 @@ impl ChatService {
         }
         let (principal, id) = match found.is_own_principal {
             true => (None, keys.conversation(&tenant, None, name).await?),
+            // The person may have been erased since the check, and must then get no new key.
+            false if new.visitor_generation.is_some() => (
+                found.kids[0],
+                keys.conversation(&tenant, found.kids[0], name).await?,
+            ),
             false => {
                 let (subject, is_new) = (&new.participants[0].subject, found.kids[0].is_none());
                 let (kid, id) = self

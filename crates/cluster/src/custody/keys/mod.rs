@@ -241,6 +241,11 @@ impl Keys {
         self.lookup(|keys, view| keys.conversation_id(view, tenant, reference))
     }
 
+    /// Returns whether `reference` can get no further conversation until a re-key.
+    pub fn is_conversation_name_full(&self, tenant: &Tenant, reference: &[u8]) -> ApiResult<bool> {
+        self.lookup(|keys, view| keys.is_conversation_name_full(view, tenant, reference))
+    }
+
     /// Returns the conversation that `reference` resolves to. Its key, and thus its id, is created on first
     /// use, and again after an erasure.
     pub async fn conversation(

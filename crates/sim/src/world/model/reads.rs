@@ -62,6 +62,7 @@ impl Calls {
     /// Returns where reads of the conversation with the reference `text` return that text.
     pub(super) async fn read(&self, text: &str, purpose: Purpose, by: &Caller) -> ApiResult<Served> {
         let request = PageRequest {
+            only: Vec::new(),
             backward: false,
             start: PageStart::End,
             size: 1,

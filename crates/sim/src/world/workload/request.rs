@@ -234,6 +234,7 @@ impl Caller {
             .start(self.client, node, Operation::Read(chat.create.chat));
         let (tenant, name) = (names::tenant(chat.create.tenant), ConversationName::Id(chat.id));
         let request = PageRequest {
+            only: Vec::new(),
             backward,
             start,
             size: PAGE,

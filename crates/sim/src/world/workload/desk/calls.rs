@@ -187,6 +187,7 @@ impl Ticket {
         let count = match look {
             Look::Messages => {
                 let request = PageRequest {
+                    only: Vec::new(),
                     backward: false,
                     start: PageStart::End,
                     size: PAGE,

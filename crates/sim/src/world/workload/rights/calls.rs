@@ -181,6 +181,7 @@ impl Case {
                 .into(),
             retention_class: DEFAULT_CLASS.into(),
             origin: Vec::new(),
+            visitor_generation: None,
         };
         self.chat = Some(
             services
@@ -266,6 +267,7 @@ impl Case {
 
     async fn read(&self, services: &Services, tenant: &TenantId, purpose: Purpose) -> ApiResult<Answer> {
         let request = PageRequest {
+            only: Vec::new(),
             backward: false,
             start: PageStart::End,
             size: PAGE,
