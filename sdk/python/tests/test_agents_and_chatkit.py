@@ -2,10 +2,20 @@
 
 import asyncio
 from datetime import UTC, datetime
+from types import SimpleNamespace
 
 import pytest
+from agents.memory import OpenAIResponsesCompactionSession
 from chatkit.store import NotFoundError
-from chatkit.types import AssistantMessageContent, AssistantMessageItem, FileAttachment, LockedStatus, ThreadMetadata
+from chatkit.types import (
+    AssistantMessageContent,
+    AssistantMessageItem,
+    FileAttachment,
+    HiddenContextItem,
+    LockedStatus,
+    SDKHiddenContextItem,
+    ThreadMetadata,
+)
 
 from eunoe import errors, types
 from eunoe.adapters.agents import EunoeSession
@@ -34,6 +44,96 @@ def test_a_session_limits_pops_and_clears(client):
         EunoeSession("s", client, person="", purpose="support")
 
 
+def session(client):
+    return EunoeSession("s", client, person="anna", purpose="support")
+
+
+def items_of(*texts, role="user"):
+    return [{"role": role, "content": text} for text in texts]
+
+
+def stored(client):
+    threads = client.conversations("anna", purpose="support", by_activity=True)
+    return [it for thread in threads for it in client.messages(thread.id, purpose="support")]
+
+
+def compact(underlying, items):
+    async def model(**_):
+        return SimpleNamespace(output=items, usage=None)
+
+    provider = SimpleNamespace(responses=SimpleNamespace(compact=model))
+    history = OpenAIResponsesCompactionSession("s", underlying, client=provider, compaction_mode="input")
+    asyncio.run(history.run_compaction({"force": True}))
+
+
+def test_a_session_is_cleared_and_compacted_any_number_of_times(client):
+    for turn in range(10):
+        asyncio.run(session(client).clear_session())
+        asyncio.run(session(client).add_items(items_of(f"question {turn}")))
+        assert asyncio.run(session(client).get_items()) == items_of(f"question {turn}")
+    for turn in range(10):
+        compact(session(client), items_of(f"summary {turn}"))
+        asyncio.run(session(client).add_items(items_of("next")))
+        assert asyncio.run(session(client).get_items()) == items_of(f"summary {turn}", "next")
+    assert [it.parts[0].text for it in stored(client) if it.parts and it.parts[0].text] == ["summary 9", "next"]
+
+
+def test_a_compaction_leaves_the_summary_or_the_old_items(client, cluster, context, monkeypatch):
+    asyncio.run(session(client).add_items(items_of("old")))
+    plain, calls = client.append_atomically, []
+
+    def fail_second_batch(*arguments, **options):
+        calls.append(1)
+        if len(calls) == 2:
+            raise errors.UnavailableError("NO_LEADER", "no leader")
+        return plain(*arguments, **options)
+
+    with monkeypatch.context() as patch, pytest.raises(errors.UnavailableError):
+        patch.setattr(client, "append_atomically", fail_second_batch)
+        compact(session(client), items_of(*["long"] * 250))
+    assert asyncio.run(session(client).get_items()) == items_of("old")
+    cluster.hold(context.tenant, "anna")
+    compact(session(client), items_of("summary"))
+    assert asyncio.run(session(client).get_items()) == items_of("summary")
+    assert stored(client)[0].parts[0].text == "old"
+
+
+@pytest.mark.parametrize("is_known", [True, False])
+def test_a_session_never_stores_its_erased_person_again(client, is_known):
+    if is_known:
+        asyncio.run(EunoeSession("other", client, person="anna", purpose="support").add_items(items_of("a")))
+    old = session(client)
+    asyncio.run(old.get_items() if is_known else old.add_items(items_of("a")))
+    client.erase_subject("anna")
+    asyncio.run(old.clear_session())
+    for call in (old.add_items, old._atomic_replace_items):
+        with pytest.raises(errors.FailedPreconditionError, match="ERASED"):
+            asyncio.run(call(items_of("secret")))
+    with pytest.raises(errors.NotFoundError):
+        client.subject_status("anna")
+    asyncio.run(session(client).add_items(items_of("new")))
+    for late in (old.clear_session(), old.add_items(items_of("secret"))):
+        with pytest.raises(errors.FailedPreconditionError, match="ERASED"):
+            asyncio.run(late)
+    assert asyncio.run(session(client).get_items()) == items_of("new")
+
+
+def test_system_items_and_hidden_context_are_private(client):
+    items = [*items_of("hidden", role="system"), *items_of("hidden", role="developer"), *items_of("shown")]
+    asyncio.run(session(client).add_items(items))
+    assert asyncio.run(session(client).get_items()) == items
+    store = EunoeStore(client, person=lambda user: user, purpose="support")
+    asyncio.run(store.save_thread(ThreadMetadata(id="a", created_at=NOW), "anna"))
+    for kind in (HiddenContextItem, SDKHiddenContextItem):
+        item = kind(id=kind.__name__, thread_id="a", created_at=NOW, content="hidden")
+        asyncio.run(store.add_thread_item("a", item, "anna"))
+        assert asyncio.run(store.load_item("a", item.id, "anna")) == item
+    assert sorted((it.parts[0].text, it.private) for it in stored(client)) == [
+        *[("hidden", True)] * 4,
+        ("shown", False),
+    ]
+
+
 def answer(item_id, text):
     return AssistantMessageItem(id=item_id, thread_id="a", created_at=NOW, content=[AssistantMessageContent(text=text)])
 
@@ -56,8 +156,10 @@ def test_a_store_pages_replaces_and_deletes(client):
         await store.delete_thread_item("a", "z", "anna")
         assert await ids(store.load_thread_items, "a", None, 1, "desc") == ("y", "y")
         assert await ids(store.load_thread_items, "a", "y", 1, "desc") == ("x", None)
-        assert await ids(store.load_threads, 2, None, "desc") == ("ac", "c")
-        assert await ids(store.load_threads, 2, "c", "desc") == ("b", None)
+        first, after = await ids(store.load_threads, 2, None, "desc")
+        assert first == "ac"
+        for cursor in (after, "c"):
+            assert await ids(store.load_threads, 2, cursor, "desc") == ("b", None)
 
         changes = {"title": "Grüße", "status": LockedStatus(), "metadata": {"long": "€" * 5_000}}
         await store.save_thread(changed := threads["a"].model_copy(update=changes), "anna")
@@ -79,5 +181,35 @@ def test_a_store_pages_replaces_and_deletes(client):
         client.restrict("anna", types.RestrictionGround.RESTRICTION_GROUND_ACCURACY)
         with pytest.raises(errors.FailedPreconditionError, match="RESTRICTED"):
             await store.load_threads(9, None, "desc", "anna")
+
+    asyncio.run(play())
+
+
+def test_a_store_keeps_each_answer_pages_through_changes_and_deletes_a_threads_attachments(client):
+    store = EunoeStore(client, person=lambda user: user, purpose="support")
+
+    async def second_page(order, change):
+        page = await store.load_threads(2, None, order, "anna")
+        await change(page.data[-1].id)
+        return "".join(it.id for it in (await store.load_threads(2, page.after, order, "anna")).data)
+
+    async def play():
+        for name in "abcdef":
+            await store.save_thread(ThreadMetadata(id=name, created_at=NOW), "anna")
+        assert await second_page("desc", lambda name: store.delete_thread(name, "anna")) == "dc"
+        assert await second_page("desc", lambda name: store.save_item(name, answer("x", "x"), "anna")) == "cb"
+        assert await second_page("asc", lambda name: store.save_item(name, answer("x", "x"), "anna")) == "cf"
+
+        for text in ("first", "second"):
+            await store.add_thread_item("a", answer("__fake_id__", text), "anna")
+        page = await store.load_thread_items("a", None, 9, "asc", "anna")
+        assert [it.content[0].text for it in page.data] == ["first", "second"]
+
+        for name in "ab":
+            await store.save_attachment(FileAttachment(id=name, name="n", mime_type="a/b", thread_id=name), "anna")
+        await store.delete_thread("a", "anna")
+        assert (await store.load_attachment("b", "anna")).id == "b"
+        with pytest.raises(NotFoundError):
+            await store.load_attachment("a", "anna")
 
     asyncio.run(play())

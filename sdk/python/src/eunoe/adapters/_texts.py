@@ -62,10 +62,15 @@ def texts_of(message: types.Message) -> list[str]:
     return [part.text for part in message.parts if part.HasField("text")]
 
 
-def dumps(item: object) -> tuple[list[str], bytes]:
+def dumps(item: object, *, is_compacted: bool = False) -> tuple[list[str], bytes]:
     rest, paths, texts = split(item)
-    encoded = json.dumps({"item": rest, "texts": paths}, ensure_ascii=False, separators=(",", ":"))
+    stored = {"item": rest, "texts": paths} | ({"compacted": True} if is_compacted else {})
+    encoded = json.dumps(stored, ensure_ascii=False, separators=(",", ":"))
     return texts, encoded.encode(errors="surrogatepass")
+
+
+def is_compacted(data: bytes) -> bool:
+    return data.endswith(b',"compacted":true}')
 
 
 def loads(texts: Sequence[str], data: bytes) -> Any:

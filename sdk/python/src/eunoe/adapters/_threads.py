@@ -1,8 +1,10 @@
 """A framework's threads as conversations. Each is about one person, whose erasure therefore reaches all of it."""
 
+import bisect
 import hashlib
 import json
-from collections.abc import Iterator, Sequence
+import time
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -17,6 +19,9 @@ _WITHHELD = types.ContentState.CONTENT_STATE_WITHHELD
 _MESSAGE_BYTES_MAX = 240 << 10
 _BATCH_MESSAGES_MAX = 200
 _BATCH_BYTES_MAX = 400 << 10
+_PAGE_MAX = 1_000
+# How long a creation waits for the re-key that frees a name which was erased four times.
+_REKEY_SECONDS = 60
 
 
 def digest(*names: object) -> str:
@@ -43,6 +48,7 @@ class Record:
     data: bytes = b""
     content_type: str = _texts.JSON
     reference: str = ""
+    private: bool = False
 
 
 class Threads:
@@ -55,6 +61,9 @@ class Threads:
     def author(self, role: str, person: str) -> types.Participant:
         return content.visitor(person) if role == "user" else content.bot(f"{self._application}/{role}")
 
+    def is_application(self, author: types.Participant) -> bool:
+        return author.subject.startswith(f"{self._application}/")
+
     def ref(self, *names: object) -> str:
         return digest(self._application, *names)
 
@@ -65,7 +74,14 @@ class Threads:
             return None
         return None if found.content_state == _ERASED else found
 
-    def create(self, ref: str, person: str, origin: str = "") -> types.Conversation:
+    def generation(self, person: str) -> bytes | None:
+        """Returns what changes with the erasure of a person, or None if nothing is stored about them."""
+        try:
+            return self.client.services.subject.get_subject(types.GetSubjectRequest(subject=person)).generation
+        except NotFoundError:
+            return None
+
+    def create(self, ref: str, person: str, origin: str = "", generation: bytes = b"") -> types.Conversation:
         """Returns the conversation if it exists. Fails if that is about someone else."""
         request = types.CreateConversationRequest(
             profile=types.Profile.PROFILE_SUPPORT,
@@ -74,8 +90,16 @@ class Threads:
             purposes=[self.purpose],
             retention_class=self._retention_class,
             origin=bytes.fromhex(origin),
+            visitor_generation=generation,
         )
-        return self.client.services.chat.create_conversation(request).conversation
+        deadline = time.monotonic() + _REKEY_SECONDS
+        while True:
+            try:
+                return self.client.services.chat.create_conversation(request).conversation
+            except FailedPreconditionError as error:
+                if error.reason != "ERASURE_UNDER_WAY" or time.monotonic() > deadline:
+                    raise
+            time.sleep(0.2)
 
     def erase(self, ref: str) -> None:
         reason = types.ErasureReason.ERASURE_REASON_PURPOSE_ENDED
@@ -84,17 +108,34 @@ class Threads:
         except NotFoundError:
             return
 
+    def redact(self, conversation: str, seq: int | str) -> bool:
+        """Returns whether it was this call that redacted the message."""
+        reason = types.RedactionReason.REDACTION_REASON_WITHDRAWN
+        return not self.client.redact(conversation, seq, reason, purpose=self.purpose).replayed
+
     def messages(
-        self, conversation: str, *, backward: bool = False, from_seq: int | None = None, page_size: int = 1_000
+        self, conversation: str, *, backward: bool = False, from_seq: int | None = None, page_size: int = _PAGE_MAX
     ) -> Iterator[types.Message]:
         """Yields also the messages that are gone. One that is only withheld raises an error."""
         stored = self.client.messages(
             conversation, purpose=self.purpose, backward=backward, from_seq=from_seq, page_size=page_size
         )
-        for message in stored:
-            if message.state == _WITHHELD:
-                raise FailedPreconditionError("RESTRICTED", "a message of the thread may not be processed")
-            yield message
+        return map(_unless_withheld, stored)
+
+    def select(self, conversation: str, seqs: Iterable[int]) -> Iterator[types.Message]:
+        """Like `messages`, but yields only these. A node of release 0.2.0 also sends the ones in between."""
+        rest = sorted(seqs)
+        while rest:
+            request = types.ListMessagesRequest(
+                conversation=types.ConversationName(id=conversation),
+                purpose=self.purpose,
+                from_seq=rest[0],
+                seqs=rest[:_PAGE_MAX],
+                page_size=_PAGE_MAX,
+            )
+            page = self.client.services.chat.list_messages(request).messages
+            yield from map(_unless_withheld, page)
+            rest = rest[bisect.bisect(rest, page[-1].seq) :] if page else []
 
     def parts(self, conversation: str, record: Record, edited_message_id: str = "") -> list[str | types.Part]:
         """Uploads data that is too large for a message."""
@@ -125,7 +166,12 @@ class Threads:
         for record in records:
             parts = self.parts(conversation, record)
             message = content.message(
-                conversation, record.author, *parts, purpose=self.purpose, request_id=record.reference
+                conversation,
+                record.author,
+                *parts,
+                purpose=self.purpose,
+                private=record.private,
+                request_id=record.reference,
             )
             size += message.ByteSize()
             if not batches or size > _BATCH_BYTES_MAX or len(batches[-1]) == _BATCH_MESSAGES_MAX:
@@ -137,6 +183,12 @@ class Threads:
             if acks[-1].state == _ERASED:
                 raise erased()
             head = None if head is None else acks[-1].seq
+
+
+def _unless_withheld(message: types.Message) -> types.Message:
+    if message.state == _WITHHELD:
+        raise FailedPreconditionError("RESTRICTED", "a message of the thread may not be processed")
+    return message
 
 
 def content_type_of(message: types.Message) -> str:

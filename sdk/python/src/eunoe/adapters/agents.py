@@ -10,11 +10,16 @@ from agents.memory.session import await_session_mutation
 from agents.memory.session_settings import coerce_session_settings, resolve_session_limit
 
 from .. import content, types
+from ..errors import FailedPreconditionError
 from ..sync import Client
 from . import _texts
-from ._threads import OK, Record, Threads, required
+from ._threads import OK, Record, Threads, content_type_of, erased, required
 
 _REDACTED = types.ContentState.CONTENT_STATE_REDACTED
+# Follows the items of a compaction, and has their number. They count only with it, and then nothing earlier does.
+_COMPACTION = "application/vnd.eunoe.compaction"
+# No person has it.
+_ERASED_GENERATION = bytes(16)
 
 
 def _role(item: Any) -> str:
@@ -26,8 +31,9 @@ def _role(item: Any) -> str:
 class EunoeSession:
     """The history of one person's session.
 
-    An object stays with the conversation that it first used. Once that is erased, it refuses new items until
-    `clear_session` is called on it, so a run that is in progress does not bring the session back.
+    An object stays with the conversation and the person that it first used, so a run that is in progress brings
+    neither back. It refuses new items once the conversation is erased, until `clear_session` is called on it, and
+    permanently once the person is erased.
     """
 
     def __init__(
@@ -46,14 +52,14 @@ class EunoeSession:
         self._threads = Threads(client, purpose, application, retention_class)
         self._ref = self._threads.ref(self._person, session_id)
         self._id = ""
+        self._generation: bytes | None = None
         self._binding = threading.Lock()
 
     async def get_items(self, limit: int | None = None) -> list[TResponseInputItem]:
         return await asyncio.to_thread(self._get, resolve_session_limit(limit, self.session_settings))
 
     async def add_items(self, items: list[TResponseInputItem]) -> None:
-        records = [Record(self._threads.author(_role(it), self._person), *_texts.dumps(it)) for it in items]
-        if records:
+        if records := [self._record(item) for item in items]:
             await await_session_mutation(asyncio.to_thread(self._add, records))
 
     async def pop_item(self) -> TResponseInputItem | None:
@@ -64,25 +70,50 @@ class EunoeSession:
         """Erases the conversation."""
         await await_session_mutation(asyncio.to_thread(self._clear))
 
+    async def _atomic_replace_items(self, items: list[TResponseInputItem]) -> bool:
+        """The framework's compaction calls this instead of `clear_session` and `add_items`, unless it returns False."""
+        if type(self).add_items is not EunoeSession.add_items:
+            # A subclass changes the items.
+            return False
+        await asyncio.to_thread(self._replace, [self._record(item, is_compacted=True) for item in items])
+        return True
+
+    def _record(self, item: TResponseInputItem, *, is_compacted: bool = False) -> Record:
+        role = _role(item)
+        author = self._threads.author(role, self._person)
+        return Record(author, *_texts.dumps(item, is_compacted=is_compacted), private=role == "system")
+
     def _conversation(self, *, creates: bool = False) -> str:
         with self._binding:
             if not self._id:
-                found = self._threads.create(self._ref, self._person) if creates else self._threads.find(self._ref)
-                self._id = found.id if found else ""
+                found, generation = self._threads.find(self._ref), self._threads.generation(self._person)
+                self._generation = generation if self._generation is None else self._generation
+                self._id = found.id if found and generation == self._generation else ""
+            if not self._id and creates:
+                self._id = self._threads.create(self._ref, self._person, generation=self._generation or b"").id
+            if self._id and self._generation is None:
+                generation = self._threads.generation(self._person)
+                self._generation = _ERASED_GENERATION if generation is None else generation
             return self._id
 
     def _newest_first(self, page_size: int) -> Iterator[tuple[int, Any]]:
         """Yields each item with its position, and None for one that has expired or is erased."""
-        conversation = self._conversation()
+        conversation, first = self._conversation(), 0
         for message in self._threads.messages(conversation, backward=True, page_size=page_size) if conversation else []:
-            if message.state == _REDACTED or message.private:
-                continue
-            item = self._threads.item(conversation, message)
-            if item is None and message.state == OK:
+            if message.seq < first:
+                return
+            if message.state == OK and content_type_of(message) == _COMPACTION:
+                first = message.seq - int(message.parts[-1].data.value)
+            elif message.state == OK and content_type_of(message) == _texts.JSON:
+                data = self._threads.data(conversation, message.parts[-1])
+                if first or not _texts.is_compacted(data):
+                    yield message.seq, _texts.loads(_texts.texts_of(message), data)
+            elif message.state == OK and not message.private:
                 # Another program wrote or rectified it.
                 is_visitor = message.author.kind == types.ParticipantKind.PARTICIPANT_KIND_VISITOR
-                item = {"role": "user" if is_visitor else "assistant", "content": content.text_of(message)}
-            yield message.seq, item
+                yield message.seq, {"role": "user" if is_visitor else "assistant", "content": content.text_of(message)}
+            elif message.state != _REDACTED and not message.private:
+                yield message.seq, None
 
     def _get(self, limit: int | None) -> list[TResponseInputItem]:
         items: list[Any] = []
@@ -102,15 +133,34 @@ class EunoeSession:
     def _add(self, records: list[Record]) -> None:
         self._threads.append(self._conversation(creates=True), records)
 
+    def _replace(self, records: list[Record]) -> None:
+        threads, conversation = self._threads, self._conversation(creates=True)
+        old = list(threads.messages(conversation))
+        end = Record(threads.author("state", self._person), [], str(len(records)).encode(), _COMPACTION)
+        threads.append(conversation, [*records, end], len(old))
+        try:
+            for message in old:
+                # A private note without an item is a desk's own.
+                if message.state == OK and (not message.private or content_type_of(message) == _texts.JSON):
+                    threads.redact(conversation, message.seq)
+        except FailedPreconditionError as error:
+            # The history is replaced. The next compaction removes what the hold has kept.
+            if error.reason != "LEGAL_HOLD":
+                raise
+
     def _pop(self) -> TResponseInputItem | None:
-        threads, reason = self._threads, types.RedactionReason.REDACTION_REASON_WITHDRAWN
         for seq, item in self._newest_first(16):
             # A concurrent call may have taken the item.
-            if item is None or not threads.client.redact(self._id, seq, reason, purpose=threads.purpose).replayed:
+            if item is None or self._threads.redact(self._id, seq):
                 return item
         return None
 
     def _clear(self) -> None:
+        self._conversation()
         with self._binding:
-            self._threads.erase(self._ref)
+            if self._generation in (None, self._threads.generation(self._person)):
+                self._threads.erase(self._ref)
+            elif self._threads.find(self._ref):
+                # That session started after the erasure, and a compaction that rolls back must not clear it.
+                raise erased()
             self._id = ""

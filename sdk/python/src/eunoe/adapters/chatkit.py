@@ -2,6 +2,7 @@
 
 import asyncio
 import itertools
+import uuid
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, TypeVar
 
@@ -16,10 +17,18 @@ from ._threads import Record, Threads, digest, required
 
 _ITEM: TypeAdapter[ThreadItem] = TypeAdapter(ThreadItem)
 _ATTACHMENT: TypeAdapter[Attachment] = TypeAdapter(Attachment)
-_ROLES = {"user_message": "user", "client_tool_call": "tool", "hidden_context_item": "system"}
+_ROLES = {
+    "user_message": "user",
+    "client_tool_call": "tool",
+    "hidden_context_item": "system",
+    "sdk_hidden_context": "system",
+}
+# The Agents SDK gives this id to every answer of a Chat Completions model.
+_PLACEHOLDER_ID = "__fake_id__"
 # A thread's JSON is cut into fields. One has 1 KiB, which is at least 256 characters.
 _FIELDS = [f"chatkit.{number:02}" for number in range(32)]
 _FIELD_CHARACTERS = 256
+_CURSOR_SEPARATOR = "\x1f"
 _TITLE_BYTES_MAX = 1_024
 _WITHDRAWN = types.RedactionReason.REDACTION_REASON_WITHDRAWN
 Entry = TypeVar("Entry", ThreadItem, ThreadMetadata)
@@ -29,6 +38,15 @@ def _page(entries: Iterable[Entry], limit: int) -> Page[Entry]:
     found = list(itertools.islice(entries, limit + 1))
     data, has_more = found[:limit], len(found) > limit
     return Page(data=data, has_more=has_more, after=data[-1].id if has_more and data else None)
+
+
+def _start(threads: list[ThreadMetadata], cursor: str, order: str) -> int:
+    """A cursor names the threads on both sides of a page's end. Either may have been deleted or become the newest."""
+    last, _, following = cursor.partition(_CURSOR_SEPARATOR)
+    starts = [at + (it.id == last) for at, it in enumerate(threads) if it.id in (last, following)]
+    if not starts:
+        raise NotFoundError("no such thread")
+    return max(starts) if order == "desc" else min(starts)
 
 
 def _thread_of(conversation: types.Conversation) -> ThreadMetadata | None:
@@ -70,8 +88,8 @@ class EunoeStore(Store[TContext]):
         return page
 
     async def delete_thread(self, thread_id: str, context: TContext) -> None:
-        """Erases the conversation."""
-        await self._call(lambda person: self._threads.erase(self._threads.ref(person, thread_id)), context)
+        """Erases the conversation, and redacts the metadata of its attachments."""
+        await self._call(self._delete_thread, context, thread_id)
 
     async def load_thread_items(
         self, thread_id: str, after: str | None, limit: int, order: str, context: TContext
@@ -80,6 +98,8 @@ class EunoeStore(Store[TContext]):
         return page
 
     async def add_thread_item(self, thread_id: str, item: ThreadItem, context: TContext) -> None:
+        if item.id == _PLACEHOLDER_ID:
+            item = item.model_copy(update={"id": f"msg_{uuid.uuid4().hex}"})
         await self.save_item(thread_id, item, context)
 
     async def save_item(self, thread_id: str, item: ThreadItem, context: TContext) -> None:
@@ -137,9 +157,20 @@ class EunoeStore(Store[TContext]):
                 return
 
         threads = newest_first() if order == "desc" else reversed(list(newest_first()))
-        if after is not None and all(thread.id != after for thread in threads):
-            raise NotFoundError("no such thread")
-        return _page(threads, limit)
+        found = list(itertools.islice(threads, limit + 1) if after is None else threads)
+        found = found[0 if after is None else _start(found, after, order) :]
+        page = _page(found, limit)
+        page.after = page.after and f"{page.after}{_CURSOR_SEPARATOR}{found[limit].id}"
+        return page
+
+    def _delete_thread(self, person: str, thread_id: str) -> None:
+        threads = self._threads
+        # The erasure is first, because a restriction prevents the read. A repeated call finishes the rest.
+        threads.erase(self._ref(person, thread_id))
+        if found := threads.find(self._ref(person, None)):
+            for message in threads.messages(found.id):
+                if (threads.item(found.id, message) or {}).get("thread_id") == thread_id:
+                    threads.redact(found.id, message.seq)
 
     def _message(self, conversation: str, item_id: str) -> types.Message | None:
         try:
@@ -170,7 +201,7 @@ class EunoeStore(Store[TContext]):
         threads, ref = self._threads, self._ref(person, thread_id)
         conversation = (threads.create(ref, person) if thread_id is None else self._conversation(person, thread_id)).id
         texts, data = _texts.dumps(item.model_dump(mode="json"))
-        record = Record(threads.author(role, person), texts, data, reference=digest(item.id))
+        record = Record(threads.author(role, person), texts, data, reference=digest(item.id), private=role == "system")
         if (stored := self._message(conversation, item.id)) is None:
             threads.append(conversation, [record])
         elif threads.item(conversation, stored) != _texts.loads(texts, data):
