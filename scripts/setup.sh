@@ -52,16 +52,20 @@ if [ "${1:-}" != build ]; then
     need openssl command -v openssl
     # The test of docs/operations/nginx.md, which runs its own instance.
     need nginx test -x /usr/sbin/nginx
+    # The test that copies LangGraph threads from its own instance.
+    need postgresql test -x /usr/lib/postgresql/15/bin/initdb
 fi
 
 if [ "${#missing[@]}" -gt 0 ]; then
     echo "installing ${missing[*]}"
     root=()
     [ "$(id -u)" -eq 0 ] || root=(sudo)
-    if [[ " ${missing[*]} " == *" nginx "* ]] && command -v systemctl >/dev/null; then
-        echo "masking nginx.service, which would listen on port 80; undo it with: systemctl unmask nginx"
-        "${root[@]}" systemctl mask --quiet nginx.service
-    fi
+    for service in nginx postgresql; do
+        if [[ " ${missing[*]} " == *" $service "* ]] && command -v systemctl >/dev/null; then
+            echo "masking $service.service, which would listen on a port; undo it with: systemctl unmask $service"
+            "${root[@]}" systemctl mask --quiet "$service.service"
+        fi
+    done
     "${root[@]}" apt-get update -qq
     "${root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}"
 fi

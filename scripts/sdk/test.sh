@@ -31,7 +31,7 @@ for suite in "$@"; do
     python)
         . scripts/dist/tools.sh
         PATH="$PATH:/usr/sbin"
-        need nginx:nginx
+        need nginx:nginx postgresql:/usr/lib/postgresql/15/bin/initdb
         "$python" -m pytest --quiet sdk/python/tests sdk/conformance/test_masking.py
         ;;
     typescript) scripts/sdk/typescript.sh ;;

@@ -2,17 +2,21 @@
 
 import asyncio
 import operator
+import uuid
 from concurrent.futures import ThreadPoolExecutor
-from typing import Annotated
+from typing import Annotated, TypedDict
 
 import pytest
-from langchain_core.messages import AIMessage, HumanMessage, RemoveMessage, ToolMessage
+from langchain_core.messages import AIMessage, HumanMessage, RemoveMessage, SystemMessage, ToolMessage
+from langgraph.channels import DeltaChannel
 from langgraph.checkpoint.conformance import checkpointer_test, validate
 from langgraph.checkpoint.memory import InMemorySaver
+from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.types import Command, Send, interrupt
 
 from eunoe import errors, types
+from eunoe.adapters import _threads
 from eunoe.adapters.langgraph import EunoeSaver
 
 CONFIG = {"configurable": {"thread_id": "thread", "user_id": "anna"}}
@@ -53,7 +57,7 @@ def test_the_conformance_suite_passes(client):
 
     results = asyncio.run(validate(savers)).results.values()
     assert [failure for result in results for failure in result.failures] == []
-    assert sum(result.tests_passed for result in results) == 58
+    assert sum(result.tests_passed for result in results) == 66
 
 
 @pytest.mark.parametrize("durability", DURABILITIES)
@@ -141,3 +145,119 @@ def test_a_redacted_result_takes_its_call_along(client, saver):
     reason = types.RedactionReason.REDACTION_REASON_SENSITIVE
     client.redact(hit.conversation_id, hit.message.seq, reason, purpose="support")
     assert contents(agent.get_state(CONFIG).values) == ["a", "done"]
+
+
+@pytest.mark.parametrize("durability", DURABILITIES)
+@pytest.mark.parametrize("thread", ["thread", uuid.UUID(int=1)])
+def test_a_first_run_does_not_store_its_erased_person_again(client, saver, durability, thread):
+    def erase(_):
+        client.erase_subject("anna")
+
+    agent, config = graph(saver, erase, graph(None, echo)), {"configurable": {"thread_id": thread, "user_id": "anna"}}
+    with pytest.raises(errors.FailedPreconditionError, match="ERASED"):
+        agent.invoke({"messages": "secret"}, config, durability=durability)
+    assert agent.get_state(config).values == {}
+    with pytest.raises(errors.NotFoundError):
+        client.subject_status("anna")
+
+
+def test_a_thread_is_deleted_and_used_any_number_of_times(saver):
+    agent = graph(saver, graph(True, echo))
+    for turn in range(10):
+        assert contents(agent.invoke({"messages": f"{turn}"}, CONFIG, durability="exit")) == [f"{turn}", "echo 1"]
+        saver.delete_thread("thread")
+
+
+def test_a_run_may_name_an_unknown_checkpoint(saver):
+    graph(saver, echo).invoke({"messages": "a"}, CONFIG)
+    config = {"configurable": CONFIG["configurable"] | {"checkpoint_id": str(uuid.uuid4())}}
+    assert contents(graph(saver, echo).invoke({"messages": "b"}, config)) == ["b", "echo 1"]
+
+
+def test_a_system_message_is_private(client, saver):
+    given = [SystemMessage("hidden 1", id="1"), {"role": "developer", "content": "hidden 2"}, ("user", "shown")]
+    assert contents(graph(saver, echo).invoke({"messages": given}, CONFIG))[:2] == ["hidden 1", "hidden 2"]
+    assert [it.private for it in stored(client) if b"hidden" in it.SerializeToString()] == [True, True]
+    assert sum(it.private for it in stored(client)) == 2
+
+
+def test_an_encrypting_serializer_gets_the_data_and_a_warning(client):
+    class Cipher:
+        def encrypt(self, data):
+            return "toy", bytes(it ^ 85 for it in data)
+
+        def decrypt(self, _, data):
+            return self.encrypt(data)[1]
+
+    with pytest.warns(UserWarning, match="does not encrypt"):
+        agent = graph(EunoeSaver(client, purpose="support", serde=EncryptedSerializer(Cipher())), echo)
+    agent.invoke({"messages": [HumanMessage("a", id="marzipan")]}, CONFIG)
+    assert agent.get_state(CONFIG).values["messages"][0] == HumanMessage("a", id="marzipan")
+    assert b"marzipan" not in b"".join(it.SerializeToString() for it in stored(client))
+
+
+def keep_ten(state):
+    return {"messages": [*(RemoveMessage(it.id) for it in state["messages"][:-9]), AIMessage("answer " * 60)]}
+
+
+@pytest.mark.parametrize("turns, has_subgraph", [(500, False), (60, True)])
+def test_a_turn_reads_no_more_as_its_thread_grows(client, monkeypatch, turns, has_subgraph):
+    sizes, plain = [], _threads._unless_withheld
+
+    def counted(message):
+        sizes[-1] += message.ByteSize()
+        return plain(message)
+
+    # Every record that an adapter receives passes this function.
+    monkeypatch.setattr(_threads, "_unless_withheld", counted)
+    for _ in range(turns):
+        sizes.append(0)
+        nodes = [graph(None, echo), keep_ten] if has_subgraph else [keep_ten]
+        state = graph(EunoeSaver(client, purpose="support"), *nodes).invoke({"messages": "question " * 20}, CONFIG)
+    assert len(state["messages"]) == 10
+    assert sizes[19] > 3_000 and sizes[-1] <= 1.5 * sizes[19]
+
+
+def test_pruning_keeps_the_state_and_the_interrupt_and_redacts_the_rest(client, saver):
+    def ask(_):
+        return {"messages": [HumanMessage(interrupt("which?"))]}
+
+    def forget(state):
+        return {"messages": [RemoveMessage(state["messages"][0].id)]}
+
+    graph(saver, echo, forget).invoke({"messages": "marzipan", "notes": [1]}, CONFIG)
+    agent = graph(saver, graph(None, ask))
+    agent.invoke({"messages": "b"}, CONFIG)
+    for _ in range(2):
+        saver.prune(["thread"])
+        assert len(list(agent.get_state_history(CONFIG))) == 1
+    assert b"marzipan" not in b"".join(it.SerializeToString() for it in stored(client))
+    state = agent.invoke(Command(resume="this"), CONFIG)
+    assert (contents(state), state["notes"][0]) == (["echo 1", "b", "this"], 1)
+
+
+def test_a_run_loses_nothing_to_a_concurrent_pruning(client, saver):
+    def prune(_):
+        with ThreadPoolExecutor() as pool:
+            pool.submit(graph(saver, echo).invoke, {"messages": "other", "notes": [2]}, CONFIG).result()
+        saver.prune(["thread"])
+        return {"messages": "last"}
+
+    graph(saver, echo).invoke({"messages": "a", "notes": [1]}, CONFIG)
+    result = graph(saver, prune).invoke({"messages": "b"}, CONFIG, durability="exit")
+    assert graph(saver, echo).get_state(CONFIG).values == result
+
+
+def test_pruning_keeps_what_a_delta_channel_is_made_of(saver):
+    def joined(state, writes):
+        return [*state, *(it for write in writes for it in write)]
+
+    class Deltas(TypedDict):
+        words: Annotated[list, DeltaChannel(joined, snapshot_frequency=5)]
+
+    agent = StateGraph(Deltas).add_node("add", lambda _: {"words": ["and"]}).add_edge(START, "add").compile(saver)
+    for turn in range(1, 9):
+        agent.invoke({"words": [f"word {turn}"]}, CONFIG)
+        saver.prune(["thread"])
+        assert agent.get_state(CONFIG).values["words"] == [it for n in range(turn) for it in (f"word {n + 1}", "and")]
+    assert len(list(agent.get_state_history(CONFIG))) < 10
