@@ -18,7 +18,6 @@ mod linking;
 mod masking;
 mod policy;
 mod privacy_link;
-mod required_policy;
 mod restore;
 mod restriction;
 pub(crate) mod scenario;

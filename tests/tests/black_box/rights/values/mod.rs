@@ -2,6 +2,7 @@
 
 mod markers;
 mod moving;
+mod required_policy;
 mod restoring;
 
 use eunoe_chat::inventory::{Duty, End, Export, Lookup, Value};

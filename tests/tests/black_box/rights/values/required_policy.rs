@@ -2,7 +2,7 @@
 
 use eunoe_tests::cluster::{Cluster, Setup};
 
-use super::tenant::Tenant;
+use crate::rights::tenant::Tenant;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_tenant_stores_nothing_until_it_applies_a_starting_policy() {
