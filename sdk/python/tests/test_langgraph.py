@@ -168,6 +168,11 @@ def test_a_thread_is_deleted_and_used_any_number_of_times(saver):
         saver.delete_thread("thread")
 
 
+def test_a_streamed_checkpoint_has_nothing_of_its_run(saver):
+    *_, last = graph(saver, echo).stream({"messages": "a"}, CONFIG, stream_mode="checkpoints")
+    assert last["config"]["configurable"].keys() == {"thread_id", "user_id", "checkpoint_ns", "checkpoint_id"}
+
+
 def test_a_run_may_name_an_unknown_checkpoint(saver):
     graph(saver, echo).invoke({"messages": "a"}, CONFIG)
     config = {"configurable": CONFIG["configurable"] | {"checkpoint_id": str(uuid.uuid4())}}
