@@ -45,7 +45,7 @@ pub fn simulate(hook: Option<Hook>) {
 ///
 /// If the signal cannot be sent. A task of a simulated node that terminates here unwinds without a message:
 /// nothing after the step runs, and the simulator terminates the rest of the node.
-pub fn reached(step: Failpoint) {
+pub(super) fn reached(step: Failpoint) {
     if let Some(hook) = SIMULATED.with_borrow(Clone::clone) {
         if hook(step) {
             resume_unwind(Box::new(step));
@@ -66,7 +66,7 @@ pub fn arm_from(dir: PathBuf) {
 }
 
 /// Reads the number of days from the file [`DAYS_AHEAD`] in the failpoint directory.
-pub fn days_ahead() -> u32 {
+pub(crate) fn days_ahead() -> u32 {
     let days = DIR
         .get()
         .and_then(|dir| fs::read_to_string(dir.join(DAYS_AHEAD)).ok());
@@ -74,7 +74,7 @@ pub fn days_ahead() -> u32 {
 }
 
 /// Reads this process's clock error from the file [`CLOCK_ERROR`] in the failpoint directory.
-pub fn clock_error_ms() -> i64 {
+pub(crate) fn clock_error_ms() -> i64 {
     let text = DIR
         .get()
         .and_then(|dir| fs::read_to_string(dir.join(CLOCK_ERROR)).ok());

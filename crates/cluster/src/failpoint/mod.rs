@@ -104,13 +104,16 @@ impl Failpoint {
     }
 }
 
-/// Marks a step as reached. Compiles to nothing without the feature.
-#[cfg(not(feature = "failpoints"))]
+/// Marks a step as reached. Compiles to nothing without the feature. It has one definition for both builds, because
+/// tests and lints compile only the one with the feature.
 #[inline(always)]
-pub(crate) const fn reached(_step: Failpoint) {}
+pub fn reached(_step: Failpoint) {
+    #[cfg(feature = "failpoints")]
+    armed::reached(_step);
+}
 
 #[cfg(feature = "failpoints")]
-pub use armed::{clock_error_ms, days_ahead, reached};
+pub(crate) use armed::{clock_error_ms, days_ahead};
 
 /// Returns the milliseconds by which a test made the wall clock wrong: always 0 without the feature.
 #[cfg(not(feature = "failpoints"))]
