@@ -34,8 +34,8 @@ from ._graph_run import Run, Writes
 from ._graph_values import Codec
 from ._threads import Threads, digest, erased, required
 
-# LangGraph passes the configuration of a run's first read to its later calls, and to its subgraphs. It removes keys with
-# this prefix from what it streams.
+# LangGraph passes the configuration of a run's first read to its later calls, and to its subgraphs. It removes keys
+# with this prefix from what it streams.
 _RUN_KEY, _RUNTIME_KEY = "__pregel_eunoe_run", "__pregel_runtime"
 # Subgraphs get another configuration if the thread's id is no string.
 _LAST_RUN = ContextVar[Run | None]("eunoe_run", default=None)
