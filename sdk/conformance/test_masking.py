@@ -1,5 +1,6 @@
 """Compares masking with python-stdnum, on generated numbers in their usual groupings."""
 
+import itertools
 import random
 import re
 import string
@@ -47,6 +48,14 @@ def numbers(source: random.Random) -> Iterator[tuple[str, bool]]:
             yield from ((form, iban.is_valid(number, check_country=False)) for form in forms)
 
 
+def within_cards(number: str) -> set[int]:
+    """Returns the positions in those consecutive groups of a number that have a card's length and check digit."""
+    groups = list(re.finditer(r"\b\d+\b", number))
+    spans = (range(first.start(), last.end()) for first, last in itertools.combinations(groups, 2))
+    digits = ((span, re.sub(r"\W", "", number[span.start : span.stop])) for span in spans)
+    return {at for span, it in digits if it.isdigit() and 13 <= len(it) <= 19 and luhn.is_valid(it) for at in span}
+
+
 def test_exactly_the_valid_numbers_are_masked() -> None:
     cases = list(numbers(random.Random(1)))
     with running_cluster() as cluster:
@@ -56,7 +65,15 @@ def test_exactly_the_valid_numbers_are_masked() -> None:
         text = "\n".join(f"It is {number}, thanks." for number, _ in cases)
         [ack] = cluster.json("append", "--tenant", "shop", "--ref", "a", "--from", "visitor", "--text", text)
         [message] = cluster.json("read", "--tenant", "shop", "--ref", "a")
+    inner = 0
     for (number, is_valid), line in zip(cases, message["text"].split("\n"), strict=True):
-        masked = re.sub(r"[A-Za-z0-9](?=(?:[^A-Za-z0-9]*[A-Za-z0-9]){4})", "*", number)
-        assert line == f"It is {masked if is_valid else number}, thanks."
-    assert ack["masked"] == sum(is_valid for _, is_valid in cases) > len(cases) // 3
+        stored = line.removeprefix("It is ").removesuffix(", thanks.")
+        if is_valid:
+            assert stored == re.sub(r"[A-Za-z0-9](?=(?:[^A-Za-z0-9]*[A-Za-z0-9]){4})", "*", number)
+        elif stored != number:
+            # Some of its groups are a valid card number, and the others may be its security code.
+            changed = {at for at, (old, new) in enumerate(zip(number, stored, strict=True)) if old != new}
+            assert changed <= within_cards(number), number
+            inner += 1
+    valid = sum(is_valid for _, is_valid in cases)
+    assert ack["masked"] == valid + inner and valid > len(cases) // 3 and inner < (len(cases) - valid) // 10
