@@ -362,7 +362,8 @@ impl Filesystem for FuseDisk {
     fn statfs(&self, _req: &Request, _ino: INodeNo, reply: ReplyStatfs) {
         let model = &self.lock().model;
         let size = model.faults.bytes_max.unwrap_or(UNLIMITED_BYTES);
-        let free = size.saturating_sub(model.bytes()) / u64::from(BLOCK_BYTES);
+        let free = size.saturating_sub(model.bytes());
+        let free = free.min(model.faults.free_max.unwrap_or(free)) / u64::from(BLOCK_BYTES);
         let blocks = size / u64::from(BLOCK_BYTES);
         reply.statfs(blocks, free, free, 0, 0, BLOCK_BYTES, NAME_BYTES_MAX, BLOCK_BYTES);
     }

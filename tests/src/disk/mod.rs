@@ -84,6 +84,11 @@ impl Disk {
         self.send_command(&format!("leave-free {bytes}"));
     }
 
+    /// Like [`Self::leave_free`], but deleting files does not raise the reported free space above `bytes`.
+    pub fn keep_free(&mut self, bytes: u64) {
+        self.send_command(&format!("keep-free {bytes}"));
+    }
+
     /// Removes the space limit.
     pub fn make_space(&mut self) {
         self.send_command("leave-free");

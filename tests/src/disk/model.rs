@@ -28,6 +28,8 @@ pub(super) struct Faults {
     pub(super) failing_syncs: u64,
     /// Limit on the total size of all files. A write beyond it fails with `ENOSPC`.
     pub(super) bytes_max: Option<u64>,
+    /// Limit on the free space that the disk reports, however much is deleted.
+    pub(super) free_max: Option<u64>,
 }
 
 /// A change to one directory entry.

@@ -41,9 +41,10 @@ fn run_commands(state: &Mutex<State>) -> io::Result<()> {
             ("crash", seed) => state.model.crash(seed.map(Random::from_seed)),
             ("ignore-syncs", None) => state.model.faults.ignores_sync = true,
             ("fail-syncs", Some(count)) => state.model.faults.failing_syncs = count,
-            ("leave-free", bytes) => {
+            ("leave-free" | "keep-free", bytes) => {
                 let used = state.model.bytes();
                 state.model.faults.bytes_max = bytes.map(|free| used + free);
+                state.model.faults.free_max = bytes.filter(|_| command == "keep-free");
             }
             ("freeze", None) => state.freeze(),
             ("thaw", None) => state.thaw(),

@@ -68,7 +68,8 @@ async fn a_purge_that_might_fill_the_disk_waits_for_space() {
     }
     let is_flushed = async || cluster.status_of(1).await.groups[1].state_bytes > 96 << 20;
     until_true("the uploads are in the tables", is_flushed).await;
-    disks.get_mut(&1).unwrap().leave_free(40 << 20);
+    // The log segments that the node deletes later would be enough for the purge.
+    disks.get_mut(&1).unwrap().keep_free(40 << 20);
     tenant.run("subject erase anna --urgent --wait destroyed").await;
     let until_logged = async |text| until_true(text, async || cluster.log(1).contains(text)).await;
     until_logged("free bytes; enlarge the disk").await;
