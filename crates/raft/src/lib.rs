@@ -26,6 +26,7 @@ mod peer;
 mod peers_test;
 mod rounds;
 mod runtime;
+mod stage;
 mod state;
 #[cfg(test)]
 mod suite_test;
@@ -49,5 +50,6 @@ pub use node::{Counts, NodeParts, PinnedSnapshot, RaftNode, StoredLog};
 pub use peer::Node;
 pub use rounds::{RoundReceiver, RoundSender, Turn};
 pub use runtime::seed_elections;
+pub use stage::MessageStage;
 pub use state::StateObserver;
 pub use transport::{CallKind, Channel, PeerTransport, Target, TransportError, with_idle_timeout};

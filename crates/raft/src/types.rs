@@ -17,8 +17,12 @@ use crate::runtime::Runtime;
 pub(crate) struct Command(pub(crate) Bytes);
 
 /// A reply as openraft carries it: opaque bytes, never printed.
-#[derive(Clone, Default, PartialEq, Eq)]
-pub(crate) struct Reply(pub(crate) Bytes);
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct Reply {
+    pub(crate) bytes: Bytes,
+    /// When this node started to apply the entry.
+    pub(crate) applied_from: tokio::time::Instant,
+}
 
 impl fmt::Display for Command {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -34,7 +38,7 @@ impl fmt::Debug for Command {
 
 impl fmt::Debug for Reply {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Reply({} bytes)", self.0.len())
+        write!(f, "Reply({} bytes)", self.bytes.len())
     }
 }
 

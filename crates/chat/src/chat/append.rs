@@ -12,7 +12,9 @@ use eunoe_core::data::{
 };
 use eunoe_crypto::MessageAad;
 use eunoe_custody::{Conversation, Tenant};
+use eunoe_raft::MessageStage;
 use eunoe_types::{Bucket, ConversationId, Kid, MessageId, Seq, TenantId, TimeMs};
+use tokio::time::Instant;
 
 use super::conversations::reply_error;
 use super::idempotency::request_id;
@@ -116,6 +118,7 @@ impl ChatService {
         tenant: &Tenant,
         message: &mut MessageInput,
     ) -> ApiResult<EncryptedMessage> {
+        let started = Instant::now();
         let cached = self
             .conversations
             .conversation(tenant, &message.conversation, "conversation_id")
@@ -172,6 +175,7 @@ impl ChatService {
             })
             .collect::<ApiResult<_>>()?;
         let author = self.author(tenant, &cached, &keys, author_kid, &message.author)?;
+        MessageStage::Encrypt.record(started.elapsed());
         failpoint::reached(Failpoint::AppendEncrypted);
         Ok(EncryptedMessage {
             cached,

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_cluster::telemetry::metrics;
 use eunoe_core::data::{KeySetRow, MessageRow, ParticipantKind, ParticipantRow, RevisionState};
 use eunoe_crypto::{ContentKey, EditAad, MessageAad, SecretBytes, open};
 use eunoe_types::{ConversationId, Day, Fault, MessageId, Realm, Seq, TimeMs};
@@ -145,6 +146,7 @@ impl Cipher {
                 purpose: row.purpose,
             })
         };
+        metrics::count(&metrics::DECRYPTED, page.messages.len() as u64, &[]);
         let mut messages = Vec::with_capacity(page.messages.len());
         for message in &page.messages {
             messages.push(decrypt_message(message).map_err(|fault| self.damaged(id, fault))?);

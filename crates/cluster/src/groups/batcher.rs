@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use eunoe_core::data;
-use eunoe_raft::{GroupHandle, RoundReceiver, RoundSender, Turn};
+use eunoe_raft::{GroupHandle, MessageStage, RoundReceiver, RoundSender, Turn};
 use eunoe_types::limits;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
@@ -171,6 +171,9 @@ async fn send(group: &Routes, peers: &Peers, turn: &mut Turn, batch: Vec<Pending
     let Some(oldest) = batch.first().map(|pending| pending.since) else {
         return;
     };
+    if turn.is_in_round() {
+        MessageStage::Round.record(oldest.elapsed());
+    }
     let operations = Vec::from_iter(batch.iter().flat_map(Pending::operations));
     let (count, command) = (operations.len(), data::encode_command(operations.into_iter()));
     let deadline = (oldest + PROPOSE_TIMEOUT).max(Instant::now() + PROPOSE_TIMEOUT_MIN);

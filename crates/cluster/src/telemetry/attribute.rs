@@ -6,6 +6,7 @@ use std::sync::{Arc, LazyLock};
 
 use eunoe_core::invariant::Invariant;
 use eunoe_proto::DESCRIPTORS;
+use eunoe_raft::MessageStage;
 use eunoe_types::{GroupId, NodeId, Role};
 use opentelemetry::{Key, KeyValue, StringValue};
 use prost::Message as _;
@@ -26,6 +27,8 @@ pub enum Attribute {
     Reason(&'static str),
     /// `state`: a lifecycle state; a literal in the code.
     State(&'static str),
+    /// `stage`: a part of a message's way through a node.
+    Stage(MessageStage),
     /// `files`: the files that the node reloads at runtime; a literal in the code.
     Files(&'static str),
     /// `field`: a configuration field; a literal in the code.
@@ -46,6 +49,7 @@ impl Attribute {
             Self::Role(role) => KeyValue::new("role", role.name()),
             Self::Reason(reason) => KeyValue::new("reason", reason),
             Self::State(state) => KeyValue::new("state", state),
+            Self::Stage(stage) => KeyValue::new("stage", stage.name()),
             Self::Files(files) => KeyValue::new("files", files),
             Self::Field(field) => KeyValue::new("field", field),
             Self::Invariant(invariant) => KeyValue::new("invariant", invariant.name()),

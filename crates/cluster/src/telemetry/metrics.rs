@@ -4,6 +4,7 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use eunoe_raft::MessageStage;
 use opentelemetry::KeyValue;
 use opentelemetry::metrics::{AsyncInstrument, Counter, Histogram, Meter};
 
@@ -15,6 +16,7 @@ static METER: OnceLock<Meter> = OnceLock::new();
 pub fn install(meter: Meter) {
     // Telemetry starts once per process, so the meter is not set yet.
     let _first = METER.set(meter);
+    MessageStage::install(|stage, time| record_duration(&STAGES, time, &[Attribute::Stage(stage)]));
 }
 
 /// The type of a metric.
@@ -51,6 +53,9 @@ pub struct Metric<Instrument> {
 
 const LATENCY: Kind = Kind::Histogram(&[
     0.000_5, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0,
+]);
+const STAGE_LATENCY: Kind = Kind::Histogram(&[
+    0.000_1, 0.000_2, 0.000_5, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.5, 2.0,
 ]);
 const SIZE: Kind = Kind::Histogram(&[1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0, 512.0]);
 
@@ -101,6 +106,8 @@ metrics! {
              the histogram's count is the number of commands");
         PROPOSE: Histogram<f64> = ("eunoe_proposal_duration_seconds", LATENCY, "s", [], "Time from submitting a command to its group until the reply \
              arrives or the proposal is abandoned");
+        STAGES: Histogram<f64> = ("eunoe_message_stage_duration_seconds", STAGE_LATENCY, "s", ["stage"], "Time in each stage from an append to its delivery: `encrypt`, `round`, `sync`, `replicate`, `apply` and `feed`");
+        DECRYPTED: Counter<u64> = ("eunoe_decrypted_messages_total", Kind::Counter, "1", [], "Messages that this node has decrypted; the subscribers of a live message share one decryption");
         BARRIER: Histogram<f64> = ("eunoe_read_barrier_duration_seconds", LATENCY, "s", [], "Time that a read waited for the barriers of its data group and of the control group");
         FENCE: Histogram<f64> = ("eunoe_fence_duration_seconds", LATENCY, "s", [], "Time from an erasure request until it can be answered, with its fence in effect on every node");
         INVARIANT_VIOLATIONS: Counter<u64> = ("eunoe_invariant_violations_total", Kind::Counter, "1", ["group", "invariant"], "State rows found to violate an invariant, counted again in each \
@@ -179,6 +186,7 @@ metrics! {
         KEYS = ("eunoe_keys_in_memory", Kind::Gauge, "1", [], "Keys in locked memory, across all caches");
         BLOCK_CACHE = ("eunoe_block_cache_bytes", Kind::Gauge, "By", [], "Bytes in the block cache shared by the state of all groups; included in resident memory");
         STATE_LOOKUPS = ("eunoe_state_lookups_total", Kind::Counter, "1", [], "Rows looked up by key in RocksDB, across all groups");
+        STATE_WRITES = ("eunoe_state_written_rows_total", Kind::Counter, "1", [], "Rows put into or deleted from RocksDB, across all groups");
         ROUNDS = ("eunoe_raft_rounds_total", Kind::Counter, "1", [], "Rounds that this node started; the proposals and read barriers of all groups share each");
         FRAMES = ("eunoe_raft_frames_total", Kind::Counter, "1", [], "Frames with log entries that this node sent to its peers");
         LOG_SYNCS = ("eunoe_log_syncs_total", Kind::Counter, "1", [], "Syncs of Raft log files, across all groups");

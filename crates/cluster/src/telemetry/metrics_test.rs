@@ -113,6 +113,7 @@ fn names_are_unique_and_match_kind_and_unit() {
             "node",
             "files",
             "field",
+            "stage",
         ];
         assert!(
             definition.labels.iter().all(|label| known.contains(label)),

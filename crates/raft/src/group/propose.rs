@@ -8,14 +8,16 @@ use eunoe_types::{GroupId, LogPosition};
 use openraft::errors::{ClientWriteError, ForwardToLeader};
 use openraft::raft::ClientWriteResult;
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
 use super::GroupHandle;
 use crate::admission::Responder;
 use crate::rounds::Work;
 use crate::types::{Command, TypeConfig, leader};
-use crate::{ProposeError, RoundReceiver, RoundSender, Turn};
+use crate::{MessageStage, ProposeError, RoundReceiver, RoundSender, Turn};
 
-type Outcome = oneshot::Receiver<ClientWriteResult<TypeConfig>>;
+/// The result of a proposal, and when it was submitted.
+type Outcome = (oneshot::Receiver<ClientWriteResult<TypeConfig>>, Instant);
 
 impl GroupHandle {
     /// Proposes `command` and awaits the state machine's reply, which is sent after the command is committed
@@ -110,17 +112,21 @@ impl GroupHandle {
             .admission
             .try_acquire(command.len())
             .ok_or(ProposeError::Overloaded)?;
-        let (responder, outcome) = Responder::new(permit);
+        let ((responder, outcome), submitted) = (Responder::new(permit), Instant::now());
         let sent = self
             .inner
             .raft
             .client_write_ff(Command(command), Some(responder))
             .await;
         sent.map_err(|_| ProposeError::Stopped)?;
-        Ok(outcome)
+        Ok((outcome, submitted))
     }
 
-    async fn await_outcome(&self, outcome: Outcome, is_in_round: bool) -> Result<Bytes, ProposeError> {
+    async fn await_outcome(
+        &self,
+        (outcome, submitted): Outcome,
+        is_in_round: bool,
+    ) -> Result<Bytes, ProposeError> {
         // Without an outcome, openraft's core has stopped, and may or may not have written the entry.
         let response = outcome
             .await
@@ -129,7 +135,10 @@ impl GroupHandle {
         if self.id().is_control() && !is_in_round {
             self.send_commit(response.log_id.index);
         }
-        Ok(response.data.0)
+        if !self.id().is_control() {
+            MessageStage::Replicate.record(response.data.applied_from - submitted);
+        }
+        Ok(response.data.bytes)
     }
 }
 

@@ -9,7 +9,7 @@ use eunoe_store::{Completion, LogRecord};
 use tokio::time::Instant;
 
 use super::LogPins;
-use crate::Moment;
+use crate::{MessageStage, Moment};
 
 /// Bytes between two marks, and thus the most that is kept beyond the requested tail.
 const MARK_BYTES: u64 = 64 * 1024;
@@ -138,8 +138,11 @@ impl LogMeter {
         self.lock().writes.push_back(Instant::now());
         let inner = Arc::clone(&self.inner);
         Box::new(move |result| {
-            lock(&inner).writes.pop_front();
+            let submitted = lock(&inner).writes.pop_front();
             done(result);
+            if let Some(submitted) = submitted {
+                MessageStage::Sync.record(submitted.elapsed());
+            }
         })
     }
 

@@ -39,7 +39,8 @@ impl Turn {
         *self = Self::default();
     }
 
-    pub(crate) fn is_in_round(&self) -> bool {
+    /// Whether it belongs to a round.
+    pub fn is_in_round(&self) -> bool {
         self.running.is_some()
     }
 

@@ -13,12 +13,13 @@ use eunoe_types::{Fault, GroupId, LogPosition};
 use futures::{FutureExt, Stream, StreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, Raft};
+use tokio::time::Instant;
 
 use super::{Builder, GroupState, SnapshotDir, Snapshots, StateObserver};
 use crate::codec::{decode_applied, encode_applied};
 use crate::types::{Entry, LogId, Reply, SnapshotMeta, StoredMembership, TypeConfig, position};
 use crate::usage::UsageToken;
-use crate::{Blocking, watch};
+use crate::{Blocking, MessageStage, watch};
 
 /// Maximum entries in a batch.
 const BATCH_ENTRIES_MAX: usize = 256;
@@ -94,7 +95,7 @@ impl StateMachine {
 
     fn apply_batch(&mut self, batch: Vec<Item>) -> Result<(), Fault> {
         let (entries, responders): (Vec<Entry>, Vec<_>) = batch.into_iter().unzip();
-        let mut outcome = Outcome::default();
+        let (mut outcome, started) = (Outcome::default(), Instant::now());
         self.state.commit(&mut |view| {
             outcome = Outcome::default();
             let mut txn = Txn::new(view);
@@ -105,7 +106,10 @@ impl StateMachine {
             let applied = encode_applied(outcome.last.as_ref(), members);
             Ok((txn.into_changes(), applied))
         })?;
-        self.announce(outcome, responders);
+        self.announce(outcome, responders, started);
+        if !self.group.is_control() {
+            MessageStage::Apply.record(started.elapsed());
+        }
         Ok(())
     }
 
@@ -130,7 +134,12 @@ impl StateMachine {
     /// Publishes a committed batch to the observer, then to the position watchers, then to the proposers. The
     /// observer goes first, so that a reader that passes a barrier sees the observer's derived state up to
     /// date.
-    fn announce(&mut self, outcome: Outcome, responders: Vec<Option<ApplyResponder<TypeConfig>>>) {
+    fn announce(
+        &mut self,
+        outcome: Outcome,
+        responders: Vec<Option<ApplyResponder<TypeConfig>>>,
+        applied_from: Instant,
+    ) {
         if let Some(members) = outcome.members {
             self.members = members;
         }
@@ -138,9 +147,9 @@ impl StateMachine {
             self.observer.applied(self.group, &outcome.effects);
         }
         self.applied.send_replace(outcome.last.as_ref().map(position));
-        for (responder, reply) in responders.into_iter().zip(outcome.replies) {
+        for (responder, bytes) in responders.into_iter().zip(outcome.replies) {
             if let Some(responder) = responder {
-                responder.send(Reply(reply));
+                responder.send(Reply { bytes, applied_from });
             }
         }
     }

@@ -179,6 +179,9 @@ fn observe_storage(log: &SegmentLog, states: Arc<RocksStates>) {
     observe(&metrics::STATE_LOOKUPS, |observed| {
         observed.set(eunoe_store::rocks::lookups() as f64, &[]);
     });
+    observe(&metrics::STATE_WRITES, |observed| {
+        observed.set(eunoe_store::rocks::written_rows() as f64, &[]);
+    });
     of_log(log, &metrics::LOG_SYNCS, |log| log.syncs as f64);
     of_log(log, &metrics::LOG_BATCHES, |log| log.batches as f64);
     of_log(log, &metrics::LOG_RECORDS, |log| log.records as f64);

@@ -28,10 +28,16 @@ const BATCH_BYTES: usize = 64;
 const TABLE_SUFFIX: &str = ".sst";
 
 static LOOKUPS: AtomicU64 = AtomicU64::new(0);
+static WRITTEN_ROWS: AtomicU64 = AtomicU64::new(0);
 
 /// The number of rows that this process has looked up by key, in all databases.
 pub fn lookups() -> u64 {
     LOOKUPS.load(Ordering::Relaxed)
+}
+
+/// The number of rows that this process has put or deleted, in all databases.
+pub fn written_rows() -> u64 {
+    WRITTEN_ROWS.load(Ordering::Relaxed)
 }
 
 /// The state of one group in RocksDB.
@@ -191,6 +197,7 @@ impl StateEngine for RocksState {
             }
         }
         batch.put(APPLIED_KEY, applied);
+        WRITTEN_ROWS.fetch_add(batch.len() as u64, Ordering::Relaxed);
         let written = self.db.write_opt(batch, &self.write);
         self.seek_bounds.finish_commit();
         written.map_err(|error| fault("commit to", self.group, &error))

@@ -231,8 +231,9 @@ const ONLY_IF_IT_HAPPENS: [&str; 14] = [
     "eunoe_telemetry_spans_dropped_total",
     "eunoe_fence_duration_seconds",
 ];
-/// Metrics that only some nodes have, such as a leader or a node that refused a call.
-const ONLY_ON_SOME: [&str; 3] = [
+/// Metrics that only some nodes have, such as a leader, or a node that served a read or refused a call.
+const ONLY_ON_SOME: [&str; 4] = [
+    "eunoe_decrypted_messages_total",
     "eunoe_group_follower_lag_entries",
     "eunoe_refusals_total",
     "eunoe_read_barrier_duration_seconds",

@@ -11,6 +11,7 @@ use eunoe_core::data::{
 };
 use eunoe_raft::Moment;
 use eunoe_types::{Kid, Seq, TimeMs};
+use tokio::time::Instant;
 
 use super::guard::Watched;
 use super::hub::{Listener, TypingNotice};
@@ -56,8 +57,8 @@ pub(super) struct Newest {
 pub(super) enum Unsent {
     /// New messages, and whether the conversation has more to report after them.
     Messages(Page, bool),
-    /// A message from apply, and a moment after it was submitted.
-    Live(Page, Moment),
+    /// A message from apply, and its page.
+    Live(Page, Arc<LiveMessage>),
     /// Changed messages with their revision numbers, and the last revision that was scanned.
     Revisions(Page, Vec<u64>, u64),
     Typing(ParticipantRow, bool),
@@ -75,6 +76,12 @@ impl Unsent {
         }
     }
 
+    /// Returns when a live message was applied.
+    pub(super) fn applied(&self) -> Option<Instant> {
+        let Self::Live(_, live) = self else { return None };
+        Some(live.applied)
+    }
+
     /// Returns the control barrier that must pass before it is decrypted (docs/design/erasure.md, rule R2).
     pub(super) fn barrier(&self) -> NeededBarrier {
         match self {
@@ -82,7 +89,7 @@ impl Unsent {
                 NeededBarrier::None
             }
             Self::Messages(..) | Self::Revisions(..) | Self::Typing(..) => NeededBarrier::New,
-            Self::Live(_, logged) => NeededBarrier::After(*logged),
+            Self::Live(_, live) => NeededBarrier::After(live.logged),
             Self::Closed(_) | Self::Reinstated => NeededBarrier::None,
         }
     }
@@ -111,7 +118,7 @@ impl Cursor {
     }
 
     /// Takes a new message without a read, if it directly follows what has been read.
-    pub(super) fn follow(&mut self, live: &LiveMessage) -> Step {
+    pub(super) fn follow(&mut self, live: Arc<LiveMessage>) -> Step {
         if let Some(Newest { stored, shown }) = self.caught_up {
             if live.seq <= stored {
                 return Step::Nothing;
@@ -121,7 +128,7 @@ impl Cursor {
             if let Some(page) = page.filter(|_| live.seq.0 == stored.0 + 1) {
                 let stored = live.seq;
                 (self.caught_up, self.has_unsent) = (Some(Newest { stored, shown }), true);
-                return Step::Send(Unsent::Live(page, live.logged));
+                return Step::Send(Unsent::Live(page, live));
             }
         }
         self.read()

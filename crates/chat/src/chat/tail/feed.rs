@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use eunoe_cluster::api_error::{ApiError, ApiResult};
+use eunoe_raft::MessageStage;
 use eunoe_types::TenantId;
 use futures::future::join_all;
 use futures::stream::{self, BoxStream, Stream, StreamExt as _};
@@ -308,6 +309,7 @@ impl Feed {
             Some(NeededBarrier::After(logged)) => keys.barrier_after(logged).await?,
             Some(NeededBarrier::None) | None => {}
         }
+        let oldest = unsent.iter().filter_map(|(_, rows)| rows.applied()).min();
         for (id, rows) in unsent {
             let Some(cursor) = self.cursors.get_mut(&id) else {
                 continue;
@@ -326,6 +328,9 @@ impl Feed {
                 Ok(()) => {}
                 Err(error) => self.fail(id, error),
             }
+        }
+        if let Some(applied) = oldest {
+            MessageStage::Feed.record(applied.elapsed());
         }
         Ok(bytes)
     }
@@ -347,7 +352,7 @@ impl Feed {
                 }
                 Due::Check => continue,
                 Due::Read => cursor.read(),
-                Due::Live(message) => cursor.follow(&message),
+                Due::Live(message) => cursor.follow(message),
                 Due::Typing(notice) => match Box::pin(cursor.read_typing(&self.subscriber, notice)).await {
                     Ok(rows) => rows.map_or(Step::Nothing, Step::Send),
                     Err(error) => {

@@ -9,6 +9,7 @@ use eunoe_core::data::ConversationKeys;
 use eunoe_core::{Effect, ShardMap};
 use eunoe_raft::{Moment, watch};
 use eunoe_types::{ConversationId, GroupId, Kid};
+use tokio::time::Instant;
 
 use super::guard::Checked;
 use super::inbox::{LiveMessage, Signal};
@@ -212,16 +213,21 @@ impl Hub {
 
     /// Passes on the effects of entries that were proposed before `logged`.
     pub fn applied(&self, effects: &[Effect], logged: Moment) {
-        let listeners = self.lock();
+        let (listeners, applied) = (self.lock(), Instant::now());
         for effect in effects {
             match effect {
                 Effect::ConversationChanged(id) => listeners.of(*id).for_each(Signal::wake),
                 Effect::MessageAppended(id, appended) => {
                     let (mut message, seq) = (None, appended.seq);
                     let decode = || {
-                        appended
-                            .decode()
-                            .map(|row| Arc::new(LiveMessage { seq, row, logged }))
+                        appended.decode().map(|row| {
+                            Arc::new(LiveMessage {
+                                seq,
+                                row,
+                                logged,
+                                applied,
+                            })
+                        })
                     };
                     for signal in listeners.of(*id) {
                         match message.get_or_insert_with(decode) {

@@ -9,6 +9,7 @@ use eunoe_core::data::MessageRow;
 use eunoe_raft::Moment;
 use eunoe_types::Seq;
 use tokio::sync::Notify;
+use tokio::time::Instant;
 
 use super::hub::TypingNotice;
 
@@ -28,6 +29,7 @@ pub(super) struct LiveMessage {
     pub(super) row: MessageRow,
     /// A moment after it was submitted.
     pub(super) logged: Moment,
+    pub(super) applied: Instant,
 }
 
 /// What a subscription needs.
@@ -215,19 +217,21 @@ mod tests {
             seq: Seq(1),
             row,
             logged: Moment::default(),
+            applied: Instant::now(),
         })
     }
 
     #[test]
     fn any_other_change_replaces_a_waiting_message_with_a_read() {
         let inbox = Arc::new(Inbox::default());
+        let message = message();
         let [changed, ended, quiet] = [1, 2, 3].map(|id| inbox.signal(id));
         [&changed, &ended, &quiet]
             .into_iter()
-            .for_each(|signal| signal.offer(&message()));
+            .for_each(|signal| signal.offer(&message));
         changed.wake();
         ended.unlist();
-        assert_eq!(inbox.take(8), [(3, Due::Live(message())), (1, Due::Read)]);
+        assert_eq!(inbox.take(8), [(3, Due::Live(message)), (1, Due::Read)]);
     }
 
     #[test]
