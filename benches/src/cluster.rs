@@ -1,5 +1,6 @@
 //! The harness's cluster as the benchmarks set it up, and its resource usage.
 
+use std::collections::BTreeMap;
 use std::error::Error;
 use std::ops::Sub;
 use std::path::{Path, PathBuf};
@@ -8,6 +9,7 @@ use std::time::{Duration, Instant};
 use eunoe_client::{Context, Timeouts};
 use eunoe_harness::cluster::{self as harness, Process, Setup, programs};
 use eunoe_harness::processes;
+use eunoe_harness::wait::until_true;
 use rustix::process::Signal;
 
 /// Number of nodes in the cluster.
@@ -154,6 +156,18 @@ impl Cluster {
         cluster
     }
 
+    /// Waits until every group has its preferred leader, which takes some seconds after a start. Without a replica
+    /// table, that is node 1.
+    pub async fn until_leaders_are_settled(&self) {
+        until_true("every group has its preferred leader", async || {
+            let groups = self.harness.status_of(1).await.groups;
+            groups
+                .iter()
+                .all(|it| it.leader == it.preferred_leader.or(Some(1)))
+        })
+        .await;
+    }
+
     /// Kills all nodes simultaneously, as `kill -9` does, and restarts them.
     pub async fn kill_and_start(&mut self) {
         self.end_all(Signal::KILL);
@@ -251,6 +265,19 @@ impl Cluster {
         for node in self.harness.nodes() {
             for (sum, value) in sums.iter_mut().zip(self.metrics_of(node, names).await?) {
                 *sum += value;
+            }
+        }
+        Ok(sums)
+    }
+
+    /// Reads all series, each summed over the nodes. A name includes the labels.
+    pub async fn series(&self) -> Result<BTreeMap<String, f64>, Box<dyn Error>> {
+        let mut sums = BTreeMap::new();
+        for node in self.harness.nodes() {
+            let text = String::from_utf8(self.harness.try_admin_get(node, "/metrics").await?.1)?;
+            let samples = text.lines().filter(|line| !line.starts_with('#'));
+            for (name, value) in samples.filter_map(|line| line.rsplit_once(' ')) {
+                *sums.entry(name.to_owned()).or_default() += value.parse::<f64>()?;
             }
         }
         Ok(sums)

@@ -71,7 +71,9 @@ pub(crate) async fn run(plan: &Plan, record: &mut Record) -> Result<Option<Compa
         .await;
     }
     Box::pin(with_competition(plan, record, (&mut cluster, &population), &peer)).await?;
-    let systems = [&eunoe, &postgres, &batched];
+    // Last, because the inbox's index stays.
+    let desk = Box::pin(with_inbox(plan, &mut cluster, &population)).await;
+    let systems = [&eunoe, &postgres, &batched, &desk];
     table::print(
         &format!("live chat, {} conversations", plan.conversations),
         &systems,
@@ -90,6 +92,18 @@ pub(crate) async fn run(plan: &Plan, record: &mut Record) -> Result<Option<Compa
         postgres,
         batched,
     }))
+}
+
+/// Runs one more round of Eunoe while a desk watches the inbox.
+async fn with_inbox(plan: &Plan, cluster: &mut Cluster, population: &Population) -> Measured {
+    let mut desk = Measured::new("Eunoe, inbox watched");
+    cluster.start_again().await;
+    match population.subscribe(cluster, Subscribers::FeedsAndInbox).await {
+        Ok(chat) => turn(&mut desk, plan, async |rate, length| chat.run(rate, length).await).await,
+        Err(error) => desk.ramp.obstacle = Some(error.to_string()),
+    }
+    cluster.stop().await;
+    desk
 }
 
 /// Runs one more round of Eunoe and PostgreSQL while another load slows all cores.

@@ -17,7 +17,7 @@ use futures::stream::{self, StreamExt as _};
 use tokio::sync::{Mutex, mpsc};
 use tokio::task::JoinSet;
 
-use super::subscribers::{Subscriber, Subscribers};
+use super::subscribers::{Subscriber, Subscribers, watch_inbox};
 use crate::eunoe::newest;
 use crate::system::{Failure, NODES, PAGE};
 
@@ -93,6 +93,8 @@ impl Population {
     ) -> Result<LiveChat<'a>, Failure> {
         // The nodes may run another build by now.
         self.people.takes_steps.store(false, Ordering::Relaxed);
+        // A subscription stays on the node that led its group when it started.
+        cluster.until_leaders_are_settled().await;
         let (mut tasks, (proofs, proven)) = (JoinSet::new(), mpsc::unbounded_channel());
         for number in 0..SUBSCRIBERS {
             let subscriber = Subscriber {
@@ -101,7 +103,7 @@ impl Population {
                 deliveries: Arc::clone(&self.deliveries),
             };
             match kind {
-                Subscribers::Feeds => {
+                Subscribers::Feeds | Subscribers::FeedsAndInbox => {
                     tasks.spawn(
                         subscriber.follow_all(connect(cluster, "platform").await?, Arc::clone(&self.ids)),
                     );
@@ -121,6 +123,10 @@ impl Population {
             Ok(proof.ok_or("the subscribers ended")??)
         };
         prepare_all("subscribers", self.ids.len() * SUBSCRIBERS, prove, |_, ()| {}).await?;
+        if let Subscribers::FeedsAndInbox = kind {
+            let client = connect(cluster, "platform").await?;
+            tasks.spawn(watch_inbox(client, Arc::clone(&self.deliveries)).await?);
+        }
         let chat = EunoeChat {
             client: connect(cluster, "platform").await?.with_batched_appends(),
             ids: Arc::clone(&self.ids),

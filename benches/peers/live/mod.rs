@@ -12,6 +12,7 @@ pub(crate) mod scale;
 mod subscribers;
 mod table;
 mod tls;
+mod work;
 
 pub(crate) use comparison::{Comparison, LIGHT_RATES, run, with_own_connections};
 pub(crate) use eunoe::Population;

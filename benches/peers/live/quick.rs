@@ -1,4 +1,4 @@
-//! The live chat at one rate, for comparing the CPU time of builds.
+//! The live chat at fixed rates, for comparing the CPU time of builds.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -10,13 +10,14 @@ use eunoe_harness::cluster::Setup;
 use super::eunoe::Population;
 use super::subscribers::Subscribers;
 use super::table::{self, Measured};
+use super::work::{self, Work};
 use crate::plan::Plan;
 use crate::system::Failure;
 
 /// Few enough to be created within a minute, and too many for a flush of the ledger to merge their reads.
 const CONVERSATIONS: usize = 30_000;
 /// Two cores must sustain it. On a saturated machine every build takes all the CPU time there is.
-const RATE: usize = 1_000;
+const RATE: &str = "1000";
 
 /// Measures each of these `eunoed` programs in turn, on the same data. The last one stores it.
 #[expect(clippy::print_stdout, reason = "printing the ratios is the program's purpose")]
@@ -36,32 +37,39 @@ pub(crate) async fn run(mut plan: Plan, programs: impl Iterator<Item = String>) 
     };
     let mut cluster = Cluster::start(setup).await;
     let population = Population::create(&cluster, plan.conversations, plan.history()).await?;
-    let (rate, mut builds, mut cpu_us) = (
-        setting("EUNOE_BENCH_RATE", RATE).max(1) as f64,
-        Vec::new(),
-        Vec::new(),
-    );
+    let rates = std::env::var("EUNOE_BENCH_RATE").unwrap_or_else(|_| RATE.to_owned());
+    let rates: Vec<f64> = rates.split(',').map(str::parse).collect::<Result<_, _>>()?;
+    let subscribers = match setting("EUNOE_BENCH_INBOX", 0) {
+        0 => Subscribers::Feeds,
+        _ => Subscribers::FeedsAndInbox,
+    };
+    let (mut builds, mut runs) = (Vec::new(), Vec::new());
     for program in &programs {
         cluster.stop().await;
         select(program)?;
         cluster.start_again().await;
-        let chat = population.subscribe(&cluster, Subscribers::Feeds).await?;
-        let warm_up = chat.run(rate, 2 * plan.length).await?;
-        eprintln!("measuring the processes {:?}", cluster.pids());
-        let step = chat.run(rate, plan.round_length).await?;
-        cpu_us.push(step.server_cpu_us);
-        builds.push(Measured {
-            others: vec![("warm-up", warm_up), ("measured", step)],
-            ..Measured::new(program)
-        });
+        let chat = population.subscribe(&cluster, subscribers).await?;
+        let mut build = Measured::new(program);
+        build
+            .others
+            .push(("warm-up", chat.run(rates[0], 2 * plan.length).await?));
+        for rate in &rates {
+            eprintln!("measuring the processes {:?}", cluster.pids());
+            let (step, work) = Work::during(&cluster, chat.run(*rate, plan.round_length)).await?;
+            build.others.push(("measured", step.clone()));
+            runs.push((program.as_str(), step, work));
+        }
+        builds.push(build);
     }
-    let title = format!("live chat at one rate, {} conversations", plan.conversations);
+    let title = format!("live chat at fixed rates, {} conversations", plan.conversations);
     table::print(&title, &Vec::from_iter(&builds));
-    for (build, own_us) in builds.iter().zip(&cpu_us).skip(1) {
+    work::print(&runs);
+    let (firsts, others) = runs.split_at(rates.len());
+    for ((build, own, _), (_, first, _)) in others.iter().zip(firsts.iter().cycle()) {
+        let ratio = own.server_cpu_us / first.server_cpu_us;
         println!(
-            "\nserver CPU of {} ÷ the first: {:.2}",
-            build.name,
-            own_us / cpu_us[0]
+            "\nserver CPU of {build} ÷ the first, at {:.0}: {ratio:.2}",
+            own.rate
         );
     }
     Ok(())
