@@ -93,12 +93,7 @@ impl Starter {
     /// Opens the state and the snapshots of a group that does not run.
     pub(super) fn open_state(&self, group: GroupId) -> BoxFuture<'_, Result<OpenedState, Fault>> {
         let states = Arc::clone(&self.parts.states);
-        let rows = if group.is_control() {
-            0
-        } else {
-            self.parts.config.cached_rows
-        };
-        let groups = self.parts.config.initial_groups;
+        let (rows, groups) = (self.parts.config.cached_rows, self.parts.config.initial_groups);
         Box::pin(async move {
             let state = self.open(move || states.open_slot(group, rows, groups)).await?;
             let (root, blocking) = (state.snapshot_dir(), self.parts.blocking);

@@ -1,62 +1,140 @@
-//! A cache of rows that commands read recently.
+//! A cache of small rows, shared by a group's state machine and its readers.
 //!
-//! Successive commands read the same few rows: a conversation's head, whether a key is erased, a page's
-//! generation. Only the state machine writes a group's state, so a cached row stays valid until the state
-//! machine changes it. Readers have their own views and do not use this cache.
+//! Successive commands and calls read the same few rows: a conversation's head, the epoch, a page's generation. An
+//! entry has the row's newest value, and the number of the commit since which it has had it. A view uses only entries
+//! that are not newer than itself, so it shows one state.
 
-use std::cell::RefCell;
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use eunoe_core::{Changes, Row, ScanRange, StateView};
+use eunoe_core::{Changes, Row, RowVisitor, ScanRange, StateView};
 use eunoe_types::Fault;
 
 /// Minimum rows in a generation, about half a megabyte.
 const ROWS_MIN: usize = 4_096;
+/// Growing or dropping a single table of all rows would stop the group for tens of milliseconds.
+const SHARDS: usize = 64;
 /// Fits a table tag, an id and a number. Longer keys identify single messages, which are not read again.
 const KEY_BYTES_MAX: usize = 21;
+/// Fits a table tag and a number. Readers add no row with an id, because a scan would evict what commands need.
+const READER_KEY_BYTES_MAX: usize = 9;
 const VALUE_BYTES_MAX: usize = 192;
 
 /// A key's length and its padded bytes. Stored inline, so that a lookup follows no pointer.
 type Key = (u8, [u8; KEY_BYTES_MAX]);
-type Rows = HashMap<Key, Option<Box<[u8]>>>;
+type Rows = HashMap<Key, Entry>;
 
-/// Cached values by key, including absent keys.
-#[derive(Default)]
-pub(super) struct RecentRows(RefCell<Generations>);
+struct Entry {
+    /// `None` for an absent row.
+    value: Option<Box<[u8]>>,
+    since: u64,
+}
 
-/// A row is in at most one of them. When `young` is full it replaces `old`, so a row stays while it is read.
+/// A row is in at most one generation. When `young` is full it replaces `old`, so a row stays while it is read.
 #[derive(Default)]
-struct Generations {
+struct Shard {
     young: Rows,
     old: Rows,
 }
 
-impl RecentRows {
-    /// Wraps `view`, which must be of the newest state, with this cache. It keeps at least the last `rows`
-    /// that were read, and at most twice as many.
-    pub(super) fn wrap<'a>(&'a self, view: &'a dyn StateView, rows: usize) -> impl StateView {
+impl Shard {
+    fn insert(&mut self, key: Key, entry: Entry, rows_max: usize) {
+        if self.young.len() >= rows_max {
+            self.old = std::mem::take(&mut self.young);
+        }
+        self.young.insert(key, entry);
+    }
+}
+
+/// Cached values by key, including absent keys.
+pub(super) struct RowCache {
+    shards: [Mutex<Shard>; SHARDS],
+    /// The size of a shard's generation.
+    rows_max: AtomicUsize,
+    /// The numbers of commits that have started and finished.
+    started: AtomicU64,
+    finished: AtomicU64,
+}
+
+impl Default for RowCache {
+    fn default() -> Self {
+        Self {
+            shards: std::array::from_fn(|_| Mutex::default()),
+            rows_max: AtomicUsize::new(ROWS_MIN / SHARDS),
+            started: AtomicU64::new(0),
+            finished: AtomicU64::new(0),
+        }
+    }
+}
+
+impl RowCache {
+    /// Keeps about the last `rows` that were read, and at most twice as many.
+    pub(super) fn resize(&self, rows: usize) {
+        self.rows_max
+            .store(rows.max(ROWS_MIN) / SHARDS, Ordering::Relaxed);
+    }
+
+    /// Wraps the view that `take` returns, for a reader.
+    pub(super) fn for_reader<V>(&self, take: impl FnOnce() -> V) -> CachedView<'_, V> {
+        // First, so that the view includes at least these commits.
+        let commits = self.finished.load(Ordering::SeqCst);
         CachedView {
-            rows: self,
-            rows_max: rows.max(ROWS_MIN),
-            view,
+            cache: self,
+            commits,
+            added_bytes_max: READER_KEY_BYTES_MAX,
+            view: take(),
         }
     }
 
-    /// Updates the cache with the changes of a commit.
-    pub(super) fn update(&mut self, changes: &Changes) {
-        let Generations { young, old } = self.0.get_mut();
-        for (key, value) in changes
-            .iter()
-            .filter_map(|(key, value)| Some((short(key)?, value.as_deref())))
-        {
-            old.remove(&key);
-            if !is_small(value) {
-                young.remove(&key);
-            } else if let Some(cached) = young.get_mut(&key) {
-                *cached = value.map(Box::from);
-            }
+    /// Like [`for_reader`](Self::for_reader), for the state machine.
+    pub(super) fn for_commands<V>(&self, take: impl FnOnce() -> V) -> CachedView<'_, V> {
+        CachedView {
+            added_bytes_max: KEY_BYTES_MAX,
+            ..self.for_reader(take)
         }
     }
+
+    /// Updates the cache, and passes the changes to `write`. One commit at a time.
+    pub(super) fn commit(
+        &self,
+        changes: Changes,
+        write: impl FnOnce(Changes) -> Result<(), Fault>,
+    ) -> Result<(), Fault> {
+        // From here on no view adds a row, so none adds an outdated one behind this loop.
+        let since = self.started.fetch_add(1, Ordering::SeqCst) + 1;
+        for (key, value) in &changes {
+            let Some(key) = short(key) else { continue };
+            let Shard { young, old } = &mut *self.shard(&key);
+            old.remove(&key);
+            if !is_small(value.as_deref()) {
+                young.remove(&key);
+            } else if let Some(entry) = young.get_mut(&key) {
+                let value = value.as_deref().map(Box::from);
+                *entry = Entry { value, since };
+            }
+        }
+        let written = write(changes).inspect_err(|_| self.clear());
+        self.finished.store(since, Ordering::SeqCst);
+        written
+    }
+
+    /// Forgets all rows. No view may add one meanwhile.
+    pub(super) fn clear(&self) {
+        self.shards
+            .iter()
+            .for_each(|shard| *lock(shard) = Shard::default());
+    }
+
+    fn shard(&self, (_, bytes): &Key) -> MutexGuard<'_, Shard> {
+        let mixed = bytes.iter().fold(0, |mixed, byte| mixed ^ byte);
+        lock(&self.shards[usize::from(mixed) % SHARDS])
+    }
+}
+
+/// No code panics while it holds the lock.
+fn lock(shard: &Mutex<Shard>) -> MutexGuard<'_, Shard> {
+    shard.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn short(key: &[u8]) -> Option<Key> {
@@ -69,30 +147,44 @@ fn is_small(value: Option<&[u8]>) -> bool {
     value.is_none_or(|value| value.len() <= VALUE_BYTES_MAX)
 }
 
-struct CachedView<'a> {
-    rows: &'a RecentRows,
-    rows_max: usize,
-    view: &'a dyn StateView,
+/// A view that looks into the cache first.
+pub(super) struct CachedView<'a, V> {
+    cache: &'a RowCache,
+    /// The view includes at least this many commits.
+    commits: u64,
+    /// The longest key that it adds to the cache.
+    added_bytes_max: usize,
+    view: V,
 }
 
-impl StateView for CachedView<'_> {
+impl<V: StateView> StateView for CachedView<'_, V> {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
         let Some(short) = short(key) else {
             return self.view.get(key);
         };
-        let Generations { young, old } = &mut *self.rows.0.borrow_mut();
-        if let Some(cached) = young.get(&short) {
-            return Ok(cached.as_deref().map(Vec::from));
-        }
-        let value = match old.remove(&short) {
-            Some(cached) => cached.map(Vec::from),
-            None => self.view.get(key)?,
-        };
-        if is_small(value.as_deref()) {
-            if young.len() >= self.rows_max {
-                *old = std::mem::take(young);
+        let rows_max = self.cache.rows_max.load(Ordering::Relaxed);
+        {
+            let mut shard = self.cache.shard(&short);
+            if let Some(entry) = shard.old.remove(&short) {
+                shard.insert(short, entry, rows_max);
             }
-            young.insert(short, value.as_deref().map(Box::from));
+            if let Some(entry) = shard
+                .young
+                .get(&short)
+                .filter(|entry| entry.since <= self.commits)
+            {
+                return Ok(entry.value.as_deref().map(Vec::from));
+            }
+        }
+        let value = self.view.get(key)?;
+        if key.len() <= self.added_bytes_max && is_small(value.as_deref()) {
+            let mut shard = self.cache.shard(&short);
+            // Under the lock: a commit that starts after this test still finds the entry.
+            if self.cache.started.load(Ordering::SeqCst) == self.commits {
+                let (value, since) = (value.as_deref().map(Box::from), self.commits);
+                shard.old.remove(&short);
+                shard.insert(short, Entry { value, since }, rows_max);
+            }
         }
         Ok(value)
     }
@@ -100,73 +192,12 @@ impl StateView for CachedView<'_> {
     fn scan(&self, range: &ScanRange<'_>) -> Result<Vec<Row>, Fault> {
         self.view.scan(range)
     }
+
+    fn visit(&self, range: &ScanRange<'_>, take: RowVisitor<'_>) -> Result<(), Fault> {
+        self.view.visit(range, take)
+    }
 }
 
 #[cfg(test)]
-mod tests {
-    use std::cell::Cell;
-
-    use super::*;
-
-    #[derive(Default)]
-    struct Stored {
-        rows: Changes,
-        reads: Cell<usize>,
-    }
-
-    impl StateView for Stored {
-        fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
-            self.reads.set(self.reads.get() + 1);
-            Ok(self.rows.get(key).cloned().flatten())
-        }
-
-        fn scan(&self, _: &ScanRange<'_>) -> Result<Vec<Row>, Fault> {
-            Ok(Vec::new())
-        }
-    }
-
-    #[test]
-    fn a_small_row_is_read_once_and_tracks_commits() {
-        let (mut recent, mut stored) = (RecentRows::default(), Stored::default());
-        let large = Some(vec![3; VALUE_BYTES_MAX + 1]);
-        for (value, reads) in [
-            (None, 1),
-            (Some(vec![1]), 1),
-            (None, 1),
-            (large, 2),
-            (Some(vec![2]), 3),
-            (Some(vec![]), 3),
-        ] {
-            stored.rows = Changes::from([(vec![7], value.clone())]);
-            recent.update(&stored.rows);
-            assert_eq!(recent.wrap(&stored, 0).get(&[7]).unwrap(), value);
-            assert_eq!(stored.reads.get(), reads);
-        }
-    }
-
-    #[test]
-    fn the_cache_is_bounded_and_keeps_a_row_that_is_read() {
-        let (recent, stored) = (RecentRows::default(), Stored::default());
-        for key in 0..4 * ROWS_MIN {
-            let view = recent.wrap(&stored, 0);
-            view.get(&key.to_be_bytes()).unwrap();
-            view.get(b"hot").unwrap();
-        }
-        assert_eq!(stored.reads.get(), 4 * ROWS_MIN + 1);
-        let rows = recent.0.borrow();
-        assert!(rows.young.len() + rows.old.len() <= 2 * ROWS_MIN);
-    }
-
-    #[test]
-    fn a_commit_reaches_a_row_of_the_old_generation() {
-        let (mut recent, mut stored) = (RecentRows::default(), Stored::default());
-        recent.wrap(&stored, 0).get(&[7]).unwrap();
-        for key in 0..ROWS_MIN {
-            recent.wrap(&stored, 0).get(&key.to_be_bytes()).unwrap();
-        }
-        stored.rows = Changes::from([(vec![7], Some(vec![1]))]);
-        recent.update(&stored.rows);
-        assert_eq!(recent.wrap(&stored, 0).get(&[7]).unwrap(), Some(vec![1]));
-        assert_eq!(recent.wrap(&stored, 0).get(&[7, 0]).unwrap(), None);
-    }
-}
+#[path = "row_cache_test.rs"]
+mod tests;

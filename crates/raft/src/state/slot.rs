@@ -11,12 +11,15 @@ use eunoe_core::{Changes, ShardRange, StateView};
 use eunoe_store::{StateEngine, StateFactory};
 use eunoe_types::{Fault, GroupId};
 
-use super::row_cache::RecentRows;
+use super::row_cache::RowCache;
 
 /// How long to poll for exclusive access to a state that is constantly read, or for compactions to finish.
 const POLL_TIMEOUT: Duration = Duration::from_secs(60);
 /// Delay between polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
+
+/// The control group's row cache has space for the generations of all leaf pages.
+const CONTROL_ROWS: usize = 1 << 17;
 
 /// Computes a batch's writes from a view, and the resulting applied position.
 pub(crate) type Compute<'a> = &'a mut dyn FnMut(&dyn StateView) -> Result<(Changes, Vec<u8>), Fault>;
@@ -67,7 +70,7 @@ pub(crate) struct Slot<F: StateFactory> {
     /// `None` after a failed replacement, in which case the node is faulted.
     engine: RwLock<Option<F::Engine>>,
     /// The row cache of that engine. Used only while the engine lock is held.
-    recent: Mutex<RecentRows>,
+    cache: RowCache,
     /// The size of the row caches of all data groups together, and their number before any split.
     cached_rows: (usize, u32),
     unpurged: Mutex<Unpurged>,
@@ -90,7 +93,7 @@ impl<F: StateFactory> Slot<F> {
             group,
             factory,
             engine: RwLock::new(Some(engine)),
-            recent: Mutex::default(),
+            cache: RowCache::default(),
             cached_rows: (0, 1),
             unpurged: Mutex::new(Unpurged {
                 changed: ObsoleteKeys::all(),
@@ -108,7 +111,7 @@ impl<F: StateFactory> Slot<F> {
     /// A split halves the cache, so that more groups need no more memory.
     fn cache_size(&self, view: &dyn StateView) -> Result<usize, Fault> {
         Ok(match self.cached_rows {
-            (0, _) => 0,
+            _ if self.group.is_control() => CONTROL_ROWS,
             (rows, groups) => match SplitRow::read(view)? {
                 Some(own) => rows * own.shards.count() / ShardRange::ALL.count(),
                 None => rows / groups.max(1) as usize,
@@ -118,10 +121,6 @@ impl<F: StateFactory> Slot<F> {
 
     fn unpurged(&self) -> MutexGuard<'_, Unpurged> {
         self.unpurged.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn recent(&self) -> MutexGuard<'_, RecentRows> {
-        self.recent.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn with_engine<T>(&self, run: impl FnOnce(&F::Engine) -> Result<T, Fault>) -> Result<T, Fault> {
@@ -163,26 +162,22 @@ impl<F: StateFactory> Slot<F> {
 impl<F: StateFactory> GroupState for Slot<F> {
     fn with_view(&self, read: &mut dyn FnMut(&dyn StateView)) -> Result<(), Fault> {
         self.with_engine(|engine| {
-            read(&engine.view());
+            read(&self.cache.for_reader(|| engine.view()));
             Ok(())
         })
     }
 
     fn commit(&self, compute: Compute<'_>) -> Result<(), Fault> {
         self.with_engine(|engine| {
-            // The cache is restored only if the commit succeeds.
-            let mut recent = std::mem::take(&mut *self.recent());
-            let view = engine.view();
-            let rows = self.cache_size(&recent.wrap(&view, usize::MAX))?;
-            let (changes, applied) = compute(&recent.wrap(&view, rows))?;
+            let view = self.cache.for_commands(|| engine.view());
+            self.cache.resize(self.cache_size(&view)?);
+            let (changes, applied) = compute(&view)?;
             // Before the commit, so that a rewrite includes every change that a view has shown. A rewrite
             // that starts between the two waits for the commit, which holds the engine lock.
             self.unpurged().changed.record(&view, &changes)?;
             drop(view);
-            recent.update(&changes);
-            engine.commit(changes, &applied)?;
-            *self.recent() = recent;
-            Ok(())
+            self.cache
+                .commit(changes, |changes| engine.commit(changes, &applied))
         })
     }
 
@@ -196,7 +191,7 @@ impl<F: StateFactory> GroupState for Slot<F> {
 
     fn replace(&self, from: &Path) -> Result<(), Fault> {
         let mut slot = self.lock_exclusive();
-        *self.recent() = RecentRows::default();
+        self.cache.clear();
         self.unpurged().changed = ObsoleteKeys::all();
         let old = slot
             .take()
