@@ -53,6 +53,11 @@ impl<'a> Txn<'a> {
         }
     }
 
+    /// Whether this transaction has written or deleted `key`.
+    pub(crate) fn has_changed(&self, key: &[u8]) -> bool {
+        self.changes.contains_key(key)
+    }
+
     /// Returns the first rows whose keys start with `prefix` (and sort after `after`), taking buffered writes
     /// into account.
     pub fn scan_prefix(

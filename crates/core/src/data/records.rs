@@ -11,7 +11,7 @@ use crate::record::{RecordWrite, Written};
 
 pub(super) fn write(txn: &mut Txn<'_>, writes: &[RecordWrite]) -> Result<Answer, Fault> {
     match apply::check(txn, writes, |kid| Ok(!purge::is_erased(txn, kid)?))? {
-        Verdict::Valid => apply::write(txn, writes, Written::default())?,
+        Verdict::Valid(absent) => apply::write(txn, writes, absent, Written::default())?,
         Verdict::Applied => {}
         Verdict::Conflict => return Ok(Err(Rejection::RecordConflict)),
         Verdict::KeyErased => return Ok(Err(Rejection::KeyErased)),

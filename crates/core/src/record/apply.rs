@@ -9,10 +9,10 @@ use super::write::{Expected, RecordWrite};
 use crate::Txn;
 
 /// Whether a batch of writes may take effect.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
     /// It may.
-    Valid,
+    Valid(Absent),
     /// It already has: this is a retry after a lost reply.
     Applied,
     /// A record does not have the expected state.
@@ -21,22 +21,27 @@ pub(crate) enum Verdict {
     KeyErased,
 }
 
+/// Whether each record of a batch was absent before it, which saves the write its lookup.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Absent(Vec<bool>);
+
 /// Checks a batch before the first write.
 pub(crate) fn check(
     txn: &Txn<'_>,
     writes: &[RecordWrite],
     is_usable: impl Fn(&Kid) -> Result<bool, Fault>,
 ) -> Result<Verdict, Fault> {
-    let mut verdict = Verdict::Valid;
+    let (mut refusal, mut absent) = (None, Vec::with_capacity(writes.len()));
     for write in writes {
         let stored = get(txn, &write.name)?.map(|row| row.sealed.version);
+        absent.push(stored.is_none());
         if let Some(sealed) = &write.sealed {
             if stored == Some(sealed.version) {
                 return Ok(Verdict::Applied);
             }
             for key in sealed.refs.as_slice() {
                 if !is_usable(&key.kid)? {
-                    verdict = Verdict::KeyErased;
+                    refusal = Some(Verdict::KeyErased);
                 }
             }
         }
@@ -45,21 +50,30 @@ pub(crate) fn check(
             Expected::Absent => stored.is_none(),
             Expected::Version(version) => stored == Some(version),
         };
-        if !is_expected && verdict == Verdict::Valid {
-            verdict = Verdict::Conflict;
+        if !is_expected {
+            refusal.get_or_insert(Verdict::Conflict);
         }
     }
-    Ok(verdict)
+    Ok(refusal.unwrap_or(Verdict::Valid(Absent(absent))))
 }
 
 /// Applies a batch that [`check`] found valid.
-pub(crate) fn write(txn: &mut Txn<'_>, writes: &[RecordWrite], written: Written) -> Result<(), Fault> {
-    for RecordWrite { name, sealed, .. } in writes {
+pub(crate) fn write(
+    txn: &mut Txn<'_>,
+    writes: &[RecordWrite],
+    Absent(absent): Absent,
+    written: Written,
+) -> Result<(), Fault> {
+    for (RecordWrite { name, sealed, .. }, was_absent) in writes.iter().zip(absent) {
         let Some(sealed) = sealed else {
             delete(txn, name)?;
             continue;
         };
-        let former = get(txn, name)?.map(|row| row.sealed);
+        let key = name.key();
+        let former = match was_absent && !txn.has_changed(&key) {
+            true => None,
+            false => get(txn, name)?.map(|row| row.sealed),
+        };
         // Most replacements keep their keys, and so their index rows.
         if former.as_ref().is_none_or(|former| former.refs != sealed.refs) {
             for kid in former.iter().flat_map(Sealed::indexed_keys) {
@@ -69,7 +83,7 @@ pub(crate) fn write(txn: &mut Txn<'_>, writes: &[RecordWrite], written: Written)
                 txn.put(name.index_key(&kid), Vec::new());
             }
         }
-        txn.put(name.key(), StoredRecord::encode(sealed, written));
+        txn.put(key, StoredRecord::encode(sealed, written));
     }
     Ok(())
 }

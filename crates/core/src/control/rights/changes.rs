@@ -9,6 +9,9 @@ use crate::{StateView, Txn, table};
 /// Number of changes that are listed. A node that has missed more clears its cache.
 const CHANGES_KEPT: u64 = 4_096;
 
+/// Up to this many changes are looked up singly. A scan costs as much as that, and nearly every call finds one change.
+const LOOKUPS_MAX: u64 = 4;
+
 fn key(number: u64) -> Vec<u8> {
     table::key(table::RULE_CHANGE, &[&number.to_be_bytes()])
 }
@@ -24,6 +27,11 @@ pub fn last_rule_change(view: &dyn StateView) -> Result<u64, Fault> {
 /// Returns the keys of the tenants and subjects whose rules changed after the change `after`, or `None` if
 /// some of those changes are no longer listed.
 pub fn rule_changes(view: &dyn StateView, after: u64) -> Result<Option<Vec<Kid>>, Fault> {
+    let last = last_rule_change(view)?;
+    if last.saturating_sub(after) <= LOOKUPS_MAX {
+        let rows = (after..last).map(|before| view.get(&key(before + 1))?.as_deref().map(owner).transpose());
+        return rows.collect();
+    }
     let (from, to) = (key(after + 1), table::after_prefix(&[table::RULE_CHANGE]));
     let rows = range(view, (&from, &to), false, CHANGES_KEPT as usize)?;
     if let Some((first, _)) = rows.first()
@@ -31,11 +39,11 @@ pub fn rule_changes(view: &dyn StateView, after: u64) -> Result<Option<Vec<Kid>>
     {
         return Ok(None);
     }
-    let owners = rows.iter().map(|(_, owner)| Kid::try_from(&owner[..]));
-    let owners = owners.collect::<Result<_, _>>();
-    Ok(Some(
-        owners.map_err(|_| Fault::broken("a listed change is malformed"))?,
-    ))
+    rows.iter().map(|(_, value)| owner(value).map(Some)).collect()
+}
+
+fn owner(value: &[u8]) -> Result<Kid, Fault> {
+    Kid::try_from(value).map_err(|_| Fault::broken("a listed change is malformed"))
 }
 
 /// Lists a change.

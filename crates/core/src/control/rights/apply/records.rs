@@ -41,17 +41,17 @@ pub(super) fn write_all(
     at: LogPosition,
     writes: &[RecordWrite],
 ) -> Result<Option<Answer>, Fault> {
-    match apply::check(txn, writes, |kid| is_in_use(txn, *kid))? {
-        Verdict::Valid => {}
+    let absent = match apply::check(txn, writes, |kid| is_in_use(txn, *kid))? {
+        Verdict::Valid(absent) => absent,
         Verdict::Applied => return Ok(Some(Ok(Reply::Done))),
         Verdict::Conflict => return Ok(Some(Err(Rejection::RecordConflict))),
         Verdict::KeyErased => return Ok(Some(Err(Rejection::KeyErased))),
-    }
+    };
     let written = Written {
         index: at.index,
         epoch: current_epoch(txn)?,
     };
-    apply::write(txn, writes, written)?;
+    apply::write(txn, writes, absent, written)?;
     for write in writes.iter().filter(|write| write.name.collection.is_cached()) {
         changes::note(txn, &write.name.owner)?;
     }
