@@ -53,6 +53,7 @@ pub struct ParticipantView {
 }
 
 /// A part of a message.
+#[derive(Clone)]
 pub struct PartView {
     /// The content.
     pub content: MaybeErased<PartContent>,
@@ -74,6 +75,7 @@ impl PartView {
 }
 
 /// A message.
+#[derive(Clone)]
 pub struct MessageView {
     /// Its id.
     pub id: MessageId,

@@ -30,7 +30,9 @@ fn routes(are_remote: bool) -> Setup {
 }
 
 async fn count(cluster: &Cluster, node: u64, name: &str) -> f64 {
-    exposition::parse(&cluster.metrics(node).await).unwrap()[name].sum(name, &[])
+    let families = exposition::parse(&cluster.metrics(node).await).unwrap();
+    // A counter appears with its first count.
+    families.get(name).map_or(0.0, |family| family.sum(name, &[]))
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -63,6 +65,8 @@ async fn streamed_appends_share_syncs_on_every_node() {
 const ROUNDS: &str = "eunoe_raft_rounds_total";
 const FRAMES: &str = "eunoe_raft_frames_total";
 const LOOKUPS: &str = "eunoe_state_lookups_total";
+const ROWS: &str = "eunoe_state_written_rows_total";
+const DECRYPTIONS: &str = "eunoe_decrypted_messages_total";
 const RECORDS: &str = "eunoe_log_records_total";
 
 /// Returns the rounds, frames and log records of the leader, and the most syncs of any node, for a load on all groups.
@@ -169,8 +173,8 @@ async fn receive(feed: &mut Feed, seq: u64) {
     }
 }
 
-/// Returns how much a counter of all nodes grows while messages are delivered one at a time.
-async fn count_live_chat(name: &str, are_remote: bool) -> f64 {
+/// Returns how much counters of all nodes grow for each message, while messages are delivered one at a time.
+async fn count_live_chat<const N: usize>(names: [&str; N], are_remote: bool) -> [f64; N] {
     let cluster = Cluster::start_with(Setup {
         arguments: URGENT_REKEYS_ONLY,
         ..routes(are_remote)
@@ -205,34 +209,66 @@ async fn count_live_chat(name: &str, are_remote: bool) -> f64 {
     };
     // The feeds move to the leader meanwhile.
     chat(20).await;
-    let before = total(&cluster, name).await;
+    let totals = async || join_all(names.map(|name| total(&cluster, name))).await;
+    let before = totals().await;
     chat(LIVE_MESSAGES as usize).await;
-    total(&cluster, name).await - before
+    let after = totals().await;
+    std::array::from_fn(|at| (after[at] - before[at]) / f64::from(LIVE_MESSAGES))
 }
 
 /// The nodes' timers start rounds too. A barrier for each delivery would make two or three for each message.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_live_delivery_has_no_barrier_of_its_own() {
-    let rounds = Box::pin(count_live_chat(ROUNDS, false)).await / f64::from(LIVE_MESSAGES);
+    let [rounds] = Box::pin(count_live_chat([ROUNDS], false)).await;
     assert!((1.0..1.75).contains(&rounds), "{rounds} rounds for each message");
 }
 
-/// The appends and the nodes' timers look up rows too, but far fewer than one for each delivery of a feed.
+/// Each replica looks up the request id, and writes the message, its id, the head and its applied position. The rest
+/// is allowed for the nodes' timers.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_live_delivery_looks_up_no_row() {
-    let counted = Box::pin(count_live_chat(LOOKUPS, false)).await;
-    let allowed = f64::from(LIVE_MESSAGES)..f64::from(LIVE_MESSAGES * SUBSCRIPTIONS);
-    assert!(allowed.contains(&counted), "{counted} lookups");
+async fn a_live_message_takes_few_lookups_and_rows_and_one_decryption() {
+    let counted = Box::pin(count_live_chat([LOOKUPS, ROWS, DECRYPTIONS], false)).await;
+    for (count, allowed) in counted.into_iter().zip([1.0..=5.0, 4.0..=13.0, 1.0..=1.1]) {
+        assert!(
+            allowed.contains(&count),
+            "{counted:?} lookups, rows and decryptions"
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_stage_of_a_live_message_is_timed() {
+    let cluster = Cluster::start_with(Setup {
+        nodes: 1,
+        ..routes(false)
+    })
+    .await;
+    let client = cluster.client(TENANT).await;
+    let created = client.create_conversation(input::support("chat", visitor("anna"), PURPOSE));
+    let (id, mut feed) = (created.await.unwrap().conversation.id, client.feed());
+    for _ in 0..SUBSCRIPTIONS {
+        feed.subscribe(input::by_id(&id), PURPOSE, TailStart::AfterSeq(0));
+    }
+    for seq in 1..=3 {
+        let message = input::text_message(&id, visitor("anna"), PURPOSE, "hello");
+        client.append(message).await.unwrap();
+        receive(&mut feed, seq).await;
+    }
+    let name = "eunoe_message_stage_duration_seconds";
+    let family = &exposition::parse(&cluster.metrics(1).await).unwrap()[name];
+    for stage in ["encrypt", "round", "sync", "replicate", "apply", "feed"] {
+        assert!(
+            family.sum(&format!("{name}_count"), &[("stage", stage)]) >= 1.0,
+            "{stage}"
+        );
+    }
 }
 
 /// It also shows that the test switch has an effect.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_delivery_from_a_remote_group_is_read() {
-    let counted = Box::pin(count_live_chat(LOOKUPS, true)).await;
-    assert!(
-        counted > f64::from(2 * LIVE_MESSAGES * SUBSCRIPTIONS),
-        "{counted} lookups"
-    );
+    let [counted] = Box::pin(count_live_chat([LOOKUPS], true)).await;
+    assert!(counted > f64::from(2 * SUBSCRIPTIONS), "{counted} lookups");
 }
 
 /// The ledger and the nodes' timers add entries too, so this takes the median of many chats.

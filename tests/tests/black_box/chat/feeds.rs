@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
+use eunoe_client::types::ContentState;
 use eunoe_client::{Client, Feed, SubscriptionId, TailEvent, TailStart, input};
 use eunoe_tests::cluster::{Cluster, Setup, connect};
 use eunoe_tests::wait::{WAIT_TIMEOUT, until_true};
@@ -281,4 +282,44 @@ async fn a_round_interval_is_accepted_and_feeds_work() {
     .await;
     Box::pin(an_erasure_resets_only_its_subscription(&cluster)).await;
     Box::pin(each_message_arrives_once_and_in_order(&cluster)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_shared_decryption_serves_each_subscriber_only_what_its_purpose_permits() {
+    let cluster = start_cluster().await;
+    let tenant = Tenant::with_policy(&cluster, "shared").await;
+    let client = cluster.client("shared").await;
+    let mut new = input::support("chat", visitor("anna"), "support");
+    new.purposes.push("fraud".into());
+    let id = client.create_conversation(new).await.unwrap().conversation.id;
+    tenant.chat("carl").await;
+    tenant.run("subject object carl --purpose fraud").await;
+    let mut feed = client.feed();
+    let subscribe = |purpose| {
+        (
+            feed.subscribe(input::by_id(&id), purpose, TailStart::AfterSeq(0)),
+            purpose,
+        )
+    };
+    let purposes = HashMap::from(["support", "fraud", "support", "fraud"].map(subscribe));
+    for _ in 0..4 {
+        let mut message = input::text_message(&id, visitor("anna"), "support", "Carl has my bicycle");
+        message.parts[0].about.push("carl".into());
+        client.append(message).await.unwrap();
+        for _ in &purposes {
+            let next = tokio::time::timeout(WAIT_TIMEOUT, Box::pin(feed.next())).await;
+            let (subscription, Ok(TailEvent::Message(message))) = next.unwrap().unwrap() else {
+                panic!("expected a message");
+            };
+            let expected = match purposes[&subscription] {
+                "support" => (ContentState::Ok, 1),
+                _ => (ContentState::Withheld, 0),
+            };
+            assert!(
+                (message.state(), message.parts.len()) == expected,
+                "{}",
+                purposes[&subscription]
+            );
+        }
+    }
 }

@@ -11,11 +11,10 @@ use eunoe_core::data::{
 };
 use eunoe_raft::Moment;
 use eunoe_types::{Kid, Seq, TimeMs};
-use tokio::time::Instant;
 
 use super::guard::Watched;
 use super::hub::{Listener, TypingNotice};
-use super::inbox::LiveMessage;
+use super::live::LiveMessage;
 use super::subscription::{Subscriber, Subscription, TailEvent};
 use crate::chat::Position;
 use crate::chat::sight::admit;
@@ -76,10 +75,9 @@ impl Unsent {
         }
     }
 
-    /// Returns when a live message was applied.
-    pub(super) fn applied(&self) -> Option<Instant> {
+    pub(super) fn live(&self) -> Option<&Arc<LiveMessage>> {
         let Self::Live(_, live) = self else { return None };
-        Some(live.applied)
+        Some(live)
     }
 
     /// Returns the control barrier that must pass before it is decrypted (docs/design/erasure.md, rule R2).
@@ -227,9 +225,14 @@ impl Cursor {
         let (tenant, caller) = (&subscriber.tenant, &subscriber.caller);
         self.has_unsent = false;
         let has_more = matches!(unsent, Unsent::Messages(_, true));
+        let live = unsent.live().cloned();
         match unsent {
             Unsent::Messages(page, _) | Unsent::Live(page, _) => {
-                for message in self.watched().decrypt(page, tenant, caller).await? {
+                for message in self
+                    .watched()
+                    .decrypt(page, live.as_deref(), tenant, caller)
+                    .await?
+                {
                     self.last = message.seq;
                     emit(TailEvent::Message(Box::new(message)), self.position(subscriber)?);
                 }
@@ -238,7 +241,7 @@ impl Cursor {
                 }
             }
             Unsent::Revisions(page, revisions, last) => {
-                let messages = self.watched().decrypt(page, tenant, caller).await?;
+                let messages = self.watched().decrypt(page, None, tenant, caller).await?;
                 for (message, revision) in messages.into_iter().zip(revisions) {
                     self.revision = revision;
                     let event = match message.revision_state {
@@ -280,10 +283,10 @@ pub(super) fn news_bytes((news, _): &(News, ConversationKeys)) -> usize {
 }
 
 fn page_bytes(page: &Page) -> usize {
-    page.messages.iter().map(|(_, row)| size(row)).sum()
+    page.messages.iter().map(|(_, row)| row_bytes(row)).sum()
 }
 
-fn size(row: &MessageRow) -> usize {
+pub(super) fn row_bytes(row: &MessageRow) -> usize {
     let sections = row.sections.iter().map(|section| section.envelope.len());
     FRAME_BYTES + sections.sum::<usize>()
 }

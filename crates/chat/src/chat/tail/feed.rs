@@ -309,7 +309,10 @@ impl Feed {
             Some(NeededBarrier::After(logged)) => keys.barrier_after(logged).await?,
             Some(NeededBarrier::None) | None => {}
         }
-        let oldest = unsent.iter().filter_map(|(_, rows)| rows.applied()).min();
+        let oldest = unsent
+            .iter()
+            .filter_map(|(_, rows)| Some(rows.live()?.applied))
+            .min();
         for (id, rows) in unsent {
             let Some(cursor) = self.cursors.get_mut(&id) else {
                 continue;

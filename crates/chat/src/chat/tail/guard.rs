@@ -17,6 +17,7 @@ use futures::stream::{BoxStream, Stream, StreamExt as _};
 use super::hub::Hub;
 use super::inbox::Signal;
 use super::known_keys::KnownKeys;
+use super::live::LiveMessage;
 use crate::call::caller::Caller;
 use crate::chat::ChatService;
 use crate::cipher::decrypt::MessageView;
@@ -292,6 +293,7 @@ impl Watched {
     pub(super) async fn decrypt(
         &self,
         page: Page,
+        live: Option<&LiveMessage>,
         tenant: &TenantId,
         caller: &Caller,
     ) -> ApiResult<Vec<MessageView>> {
@@ -305,10 +307,11 @@ impl Watched {
         self.chat
             .ledger
             .note_delivery(visit.as_ref(), self.conversation(), &page)?;
-        let (id, messages) = (
-            &self.conversation().id,
-            self.chat.cipher.decrypt_page(&self.conversation().id, &page)?,
-        );
+        let id = &self.conversation().id;
+        let messages = match live {
+            Some(live) => live.decrypt(&self.chat.cipher, id, &page)?,
+            None => self.chat.cipher.decrypt_page(id, &page)?,
+        };
         // A visitor who is linked to the reader may have joined since the start, and then the reader sees no notes.
         if self.read.viewer().member.is_some() && messages.iter().any(|it| it.is_private) {
             let tenant = self.chat.context.known_tenant(tenant).await?;

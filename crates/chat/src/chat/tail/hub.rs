@@ -12,8 +12,9 @@ use eunoe_types::{ConversationId, GroupId, Kid};
 use tokio::time::Instant;
 
 use super::guard::Checked;
-use super::inbox::{LiveMessage, Signal};
+use super::inbox::Signal;
 use super::known_keys::KnownKeys;
+use super::live::LiveMessage;
 
 /// The longest that a feed waits for the screen.
 const SCREEN_WAIT_MAX: Duration = Duration::from_millis(5);
@@ -220,14 +221,9 @@ impl Hub {
                 Effect::MessageAppended(id, appended) => {
                     let (mut message, seq) = (None, appended.seq);
                     let decode = || {
-                        appended.decode().map(|row| {
-                            Arc::new(LiveMessage {
-                                seq,
-                                row,
-                                logged,
-                                applied,
-                            })
-                        })
+                        appended
+                            .decode()
+                            .map(|row| Arc::new(LiveMessage::new(seq, row, logged, applied)))
                     };
                     for signal in listeners.of(*id) {
                         match message.get_or_insert_with(decode) {

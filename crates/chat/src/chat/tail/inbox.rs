@@ -5,32 +5,19 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
-use eunoe_core::data::MessageRow;
-use eunoe_raft::Moment;
-use eunoe_types::Seq;
 use tokio::sync::Notify;
-use tokio::time::Instant;
 
+use super::cursor::row_bytes;
 use super::hub::TypingNotice;
+use super::live::LiveMessage;
 
 /// Number of typing notices buffered for a slow feed before it misses some.
 const TYPING_MAX: usize = 256;
 /// Checks per round. A new policy makes all subscriptions of a tenant check, which must not delay messages.
 const CHECKS_MAX: usize = 32;
 
-/// Number of live messages buffered for a feed, each of at most 4 KiB. Beyond that, its subscriptions read.
-const LIVE_MAX: usize = 128;
-
-/// A message that this node has just applied, still encrypted.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) struct LiveMessage {
-    /// The stored sequence number.
-    pub(super) seq: Seq,
-    pub(super) row: MessageRow,
-    /// A moment after it was submitted.
-    pub(super) logged: Moment,
-    pub(super) applied: Instant,
-}
+/// Bytes of live messages buffered for a feed. Beyond that, its subscriptions read, which costs far more.
+const LIVE_BYTES_MAX: usize = 512 << 10;
 
 /// What a subscription needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,6 +42,7 @@ pub(super) struct Inbox {
 struct Queues {
     reads: VecDeque<Arc<Signal>>,
     live: Vec<(Arc<Signal>, Arc<LiveMessage>)>,
+    live_bytes: usize,
     checks: VecDeque<u64>,
     typing: VecDeque<(Arc<Signal>, TypingNotice)>,
 }
@@ -93,6 +81,7 @@ impl Inbox {
         let Queues {
             reads,
             live,
+            live_bytes,
             checks,
             typing,
         } = &mut *self.lock();
@@ -110,6 +99,7 @@ impl Inbox {
         let is_current = |signal: &Signal| {
             !signal.is_queued.load(Ordering::SeqCst) && !signal.is_unlisted.load(Ordering::SeqCst)
         };
+        *live_bytes = 0;
         let live = live.drain(..).filter(|(signal, _)| is_current(signal));
         due.extend(live.map(|(signal, message)| (signal.id, Due::Live(message))));
         let mut ids = BTreeSet::new();
@@ -152,10 +142,12 @@ impl Signal {
     pub(super) fn offer(self: &Arc<Self>, message: &Arc<LiveMessage>) {
         let Some(inbox) = self.inbox.upgrade() else { return };
         let mut queues = inbox.lock();
-        if queues.live.len() == LIVE_MAX {
+        let bytes = queues.live_bytes + row_bytes(&message.row);
+        if bytes > LIVE_BYTES_MAX {
             drop(queues);
             return self.wake();
         }
+        queues.live_bytes = bytes;
         queues.live.push((Arc::clone(self), Arc::clone(message)));
         inbox.filled.notify_one();
     }
@@ -199,7 +191,9 @@ impl Signal {
 #[cfg(test)]
 mod tests {
     use eunoe_core::data::{MessageRow, RevisionState};
+    use eunoe_raft::Moment;
     use eunoe_types::{MessageId, Seq, TimeMs};
+    use tokio::time::Instant;
 
     use super::*;
 
@@ -213,12 +207,7 @@ mod tests {
             attachments: Vec::new(),
             revision_state: RevisionState::Original,
         };
-        Arc::new(LiveMessage {
-            seq: Seq(1),
-            row,
-            logged: Moment::default(),
-            applied: Instant::now(),
-        })
+        Arc::new(LiveMessage::new(Seq(1), row, Moment::default(), Instant::now()))
     }
 
     #[test]
@@ -237,8 +226,11 @@ mod tests {
     #[test]
     fn slow_feed_reads_instead_of_buffering_messages() {
         let inbox = Arc::new(Inbox::default());
-        (0..=LIVE_MAX as u64).for_each(|id| inbox.signal(id).offer(&message()));
-        assert_eq!(inbox.take(8)[LIVE_MAX..], [(LIVE_MAX as u64, Due::Read)]);
+        let buffered = LIVE_BYTES_MAX / row_bytes(&message().row);
+        for _ in 0..2 {
+            (0..=buffered as u64).for_each(|id| inbox.signal(id).offer(&message()));
+            assert_eq!(inbox.take(8)[buffered..], [(buffered as u64, Due::Read)]);
+        }
     }
 
     #[test]

@@ -10,6 +10,7 @@ pub(crate) mod guard;
 pub(crate) mod hub;
 mod inbox;
 mod known_keys;
+mod live;
 mod outbox;
 pub(crate) mod presence;
 mod reads;
