@@ -32,8 +32,11 @@ impl Scheduler {
             self.rounds.until_ready(0).await;
             if let Some(Wait { callers, deadline }) = wait
                 && Instant::now() < deadline
+                && timeout_at(deadline, self.rounds.until_ready(callers))
+                    .await
+                    .is_err()
             {
-                let _arrived_or_timed_out = timeout_at(deadline, self.rounds.until_ready(callers)).await;
+                spacing.note_timeout();
             }
             let (started, (running, ended)) = (Instant::now(), latch());
             let served = self.start(running).await;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::spacing::INTERVAL_MAX;
+use super::spacing::{INTERVAL_MAX, UNSPACED_ROUNDS};
 use super::*;
 use crate::network::Links;
 use crate::peers_test::MockTransport;
@@ -66,6 +66,30 @@ async fn a_shared_round_is_followed_by_a_wait_for_its_callers() {
         [(0, 3), (6, 1), (50, 1)]
     );
     assert_eq!(turns(&started(), 1, &[0, 0, 0, 5, 5, 5]).await, [(0, 3), (5, 3)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_steady_load_waits_in_few_rounds() {
+    // Three callers arrive during each round.
+    let arrivals = Vec::from_iter((0..400).filter(|ms| ms % 4 != 0));
+    let (origin, rounds) = (Instant::now(), started());
+    let (sender, mut callers) = rounds.queue(Work::Proposal(GroupId(1)), 64);
+    tokio::spawn(async move {
+        for at in arrivals {
+            sleep_until(origin + at * MS).await;
+            sender.try_send(()).unwrap();
+        }
+    });
+    let (mut turn, mut idle, mut waits) = (Turn::default(), Instant::now(), 0);
+    while let Some(next) = callers.collect(turn, &mut Vec::new(), 64).await {
+        turn = next;
+        drop(turn.placing());
+        waits += u64::from(idle.elapsed() > MS);
+        sleep(4 * MS).await;
+        idle = Instant::now();
+    }
+    let allowed = 1..=2 * rounds.started() / u64::from(UNSPACED_ROUNDS) + 1;
+    assert!(allowed.contains(&waits), "{waits} of {} rounds", rounds.started());
 }
 
 #[tokio::test(start_paused = true)]
