@@ -25,9 +25,10 @@ const SURPLUS_INTERVAL: Duration = Duration::from_millis(40);
 pub const APPLY_INTERVAL: Duration = Duration::from_millis(250);
 /// The same for the control group, whose state a node also uses without a read barrier.
 const CONTROL_APPLY_INTERVAL: Duration = Duration::from_millis(50);
-/// Bytes of commands at which a request, or their commit index, is sent without waiting for more. They are about
-/// a thousand short messages.
+/// Bytes of commands at which a request is sent without waiting for more. They are about a thousand short messages.
 pub(super) const DELAYED_BYTES_MAX: usize = 256 << 10;
+/// The same for their commit index. A larger batch is hardly cheaper to apply, and delays the follower's syncs.
+const UNAPPLIED_BYTES_MAX: usize = 32 << 10;
 
 pub(super) type Request = AppendEntriesRequest<TypeConfig>;
 
@@ -168,7 +169,7 @@ impl Pacer {
     }
 
     fn applies_late(&self, follower: Follower) -> bool {
-        self.unapplied_bytes < DELAYED_BYTES_MAX && !follower.has_readers
+        self.unapplied_bytes < UNAPPLIED_BYTES_MAX && !follower.has_readers
     }
 }
 
