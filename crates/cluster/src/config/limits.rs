@@ -150,7 +150,7 @@ pub(super) struct LimitsFile {
     round_interval_ms: Option<u32>,
     /// Proposals per group that may await a reply: 1 to 1,048,576.
     proposals_in_flight: Option<usize>,
-    /// A group builds a snapshot once it has logged this many bytes since the last one: 1 MiB to 1 TiB.
+    /// A group builds a snapshot before it has logged more than this many bytes since the last one: 1 MiB to 1 TiB.
     snapshot_log_bytes: Option<u64>,
     /// Size of the block cache that all groups share, including indexes and filters: 16 MiB to 1 TiB.
     /// Default: an eighth of the memory, and at least 256 MiB.

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
 use eunoe_store::LogEngine;
-use eunoe_types::GroupId;
+use eunoe_types::{GroupId, NodeId};
 use tokio::time::MissedTickBehavior;
 
 use super::Inner;
@@ -127,8 +127,15 @@ fn wants_snapshot(
     // does resume it after a snapshot, for which the next leader's first entry is enough.
     let resumes_purge = !metrics.state.is_leader() && group.inner.meter.pins().is_purge_deferred();
     let has_new_entries = metrics.last_applied > metrics.snapshot;
-    has_new_entries
-        && (frees || resumes_purge || group.inner.meter.since_snapshot() >= config.snapshot_log_bytes)
+    let due_bytes = staggered(config.snapshot_log_bytes, group.node_id(), group.id());
+    has_new_entries && (frees || resumes_purge || group.inner.meter.since_snapshot() >= due_bytes)
+}
+
+/// Lowers a threshold by up to a quarter. All replicas of all groups grow alike, and would otherwise build their
+/// snapshots together.
+fn staggered(bytes: u64, node: NodeId, group: GroupId) -> u64 {
+    let step = (node.0 % 16 * 5 + u64::from(group.0)) % 16;
+    bytes - bytes / 64 * step
 }
 
 async fn request_snapshot(group: &GroupHandle, metrics: &Metrics, pending: &mut Pending) {
@@ -145,13 +152,20 @@ async fn request_snapshot(group: &GroupHandle, metrics: &Metrics, pending: &mut 
 mod tests {
     use std::time::Duration;
 
-    use eunoe_types::NodeId;
-
     use super::*;
     use crate::peers_test::single_node;
 
     const GROUP: GroupId = GroupId(1);
     const TIMEOUT: Duration = Duration::from_secs(60);
+
+    #[test]
+    fn the_replicas_of_a_default_cluster_have_different_thresholds() {
+        let replicas = (1..=3).flat_map(|node| (0..5).map(move |group| (NodeId(node), GroupId(group))));
+        let all =
+            std::collections::BTreeSet::from_iter(replicas.map(|(node, group)| staggered(64, node, group)));
+        assert_eq!(all.len(), 15);
+        assert!(all.iter().all(|bytes| (49..=64).contains(bytes)));
+    }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn a_snapshot_is_requested_until_it_covers_the_goal() {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use eunoe_types::Fault;
 use openraft::RaftSnapshotBuilder;
 
-use super::machine::{blocking, stored_position};
+use super::machine::stored_position;
 use super::{GroupState, SnapshotDir, Snapshots};
 use crate::types::TypeConfig;
 use crate::usage::UsageToken;
@@ -30,7 +30,14 @@ impl Builder {
 
     pub(super) async fn build(&self) -> Result<SnapshotDir, Fault> {
         let builder = self.clone();
-        blocking(self.snapshots.blocking(), move || builder.build_blocking()).await
+        // Hashing the new tables can occupy a core for seconds.
+        let built = self
+            .snapshots
+            .blocking()
+            .run_low_priority(move || builder.build_blocking());
+        built
+            .await
+            .map_err(|panicked| Fault::broken(panicked.to_string()))?
     }
 
     fn build_blocking(&self) -> Result<SnapshotDir, Fault> {

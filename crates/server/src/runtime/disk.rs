@@ -64,8 +64,8 @@ impl Disk {
             ..RocksOptions::default()
         };
         let shared = options.clone();
-        // Run compactions at low priority: they are not urgent, and run continuously under heavy writes.
-        with_low_priority(move || shared.start_compaction_threads())
+        // Flushes and compactions are not urgent, and at normal priority they would delay messages.
+        with_low_priority(move || shared.start_background_threads())
             .map_err(|panicked| Fault::broken(panicked.to_string()))??;
         let states = Arc::new(RocksStates::new(&root.join(STATE_DIR), &options)?);
         Ok(Self {

@@ -67,14 +67,14 @@ impl RocksOptions {
         Ok(options)
     }
 
-    /// Starts the compaction threads for all databases of this process, with the priority of the calling
-    /// thread. Otherwise they inherit the priority of the thread that opens the first database, as the flush
-    /// threads do.
-    pub fn start_compaction_threads(&self) -> Result<(), Fault> {
+    /// Starts the flush and compaction threads for all databases of this process, with the priority of the calling
+    /// thread. Otherwise they inherit the priority of the thread that opens the first database.
+    pub fn start_background_threads(&self) -> Result<(), Fault> {
         let mut threads = Env::new()
             .map_err(|error| Fault::broken(format!("cannot access the RocksDB thread pool: {error}")))?;
-        // Start as many threads as RocksDB assigns to compaction for this number of background jobs.
+        // Start as many threads as RocksDB assigns to each for this number of background jobs.
         let flushes = (self.background_threads / 4).max(1);
+        threads.set_high_priority_background_threads(flushes);
         threads.set_low_priority_background_threads((self.background_threads - flushes).max(1));
         Ok(())
     }
