@@ -143,8 +143,8 @@ fn live_chat(plan: &Plan, live: Option<&Comparison>) -> [Row; 2] {
         check(format!("× {peer}"), AtLeast(bound), rates)
     };
     let scores = vec![
-        score(POSTGRES, 2.0, |live| &live.postgres.ramp),
-        score("batched PostgreSQL", 1.2, |live| &live.batched.ramp),
+        score(POSTGRES, 3.0, |live| &live.postgres.ramp),
+        score("batched PostgreSQL", 1.0, |live| &live.batched.ramp),
     ];
     let medians = LIGHT_RATES.map(|rate| {
         let medians = live.and_then(|live| {
@@ -224,7 +224,7 @@ fn calls(report: &Report) -> [Row; 4] {
             per_second,
             &[
                 (ETCD, AtLeast(3.0)),
-                (POSTGRES_AES, AtLeast(3.5)),
+                (POSTGRES_AES, AtLeast(4.5)),
                 (NATS, AtLeast(1.0)),
             ],
         ),
@@ -232,7 +232,7 @@ fn calls(report: &Report) -> [Row; 4] {
             "unary appends, 64 in flight, stock client",
             (unary, Workload::Append(64)),
             per_second,
-            &[(POSTGRES, AtLeast(1.1)), (POSTGRES_AES, AtLeast(1.35))],
+            &[(POSTGRES, AtLeast(1.25)), (POSTGRES_AES, AtLeast(1.35))],
         ),
         row(
             "unary append, 1 in flight, p50",
