@@ -34,6 +34,13 @@ async fn the_reserve_refuses_new_data_until_an_erasure_frees_space() {
             .iter()
             .any(|it| it.message.starts_with("The disk of node 3 is full"))
     );
+    for node in cluster.nodes() {
+        let append = format!("append --ref flood --from visitor --text more --node {node}");
+        until_true("each node has the report of the full disk", async || {
+            !noisy.output(&append).await.status.success()
+        })
+        .await;
+    }
     assert_only_growth_is_refused(&shop, "DISK_RESERVE").await;
     let create = "conversation create --ref a --visitor a";
     Tenant::new(&cluster, "new")
