@@ -8,6 +8,8 @@ use unicode_properties::{GeneralCategory, UnicodeGeneralCategory as _};
 pub const WORDS_MAX: usize = 16;
 /// A shorter number must be grouped as in the query, or `12` would find `1, 2`.
 const REGROUPED_BYTES_MIN: usize = 4;
+/// Follows each text of a message, so that no phrase or number continues in the next one.
+const TEXT_END: char = '\n';
 
 /// The words of a query. It has no `Debug`, because they may be personal data.
 pub struct Words {
@@ -143,7 +145,10 @@ impl Words {
     /// the folded text.
     pub fn match_all<'a>(&self, texts: impl IntoIterator<Item = &'a str>, buffer: &mut String) -> bool {
         buffer.clear();
-        texts.into_iter().for_each(|text| fold(text, buffer));
+        for text in texts {
+            fold(text, buffer);
+            buffer.push(TEXT_END);
+        }
         let mut regrouped = None;
         self.patterns.iter().enumerate().all(|(index, pattern)| {
             buffer.contains(pattern.as_str())
@@ -264,6 +269,14 @@ mod tests {
             ("notebook", "note book 2", false),
         ] {
             assert_eq!(finds(query, text), expected, "{query} in {text}");
+        }
+    }
+
+    #[test]
+    fn no_phrase_or_number_continues_in_the_next_text() {
+        for (query, expected) in [("12 34 box", true), ("1234", false), ("12-34", false)] {
+            let found = Words::parse(query).unwrap().match_all(["box 12", "34"], &mut String::new());
+            assert_eq!(found, expected, "{query}");
         }
     }
 
